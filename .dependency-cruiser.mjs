@@ -74,7 +74,7 @@ const rules = [
     to: { dependencyTypes: ["core"], pathNot: "^crypto$" },
   },
   { name: "file-cycle", from: {}, to: { circular: true } },
-  // pnpm links only declared dependencies, so this also finds undeclared ones.
+  // pnpm links only declared dependencies, so an undeclared dependency also shows up as an unresolved import.
   { name: "unresolved-import", from: {}, to: { couldNotResolve: true } },
 ];
 

@@ -2,7 +2,7 @@ packages:
   - packages/*
   - proto
   - e2e
-# Rely on no install script: packages that have one are named here as refused.
+# No dependency needs its install script, so every install script is explicitly disabled.
 allowBuilds:
   esbuild: false
   koffi: false

@@ -1,4 +1,4 @@
-/** npm run check: everything of the gate but the tests. Prints one line a step, and a step's output when it fails. */
+/** Runs the static checks for `npm run check`. Prints one line per step, and the output of any step that fails. */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 

@@ -6,7 +6,7 @@ import { crdFiles } from "./generate-crds.ts";
 
 const CRDS = join(import.meta.dirname, "..", "deploy", "crds");
 
-test("deploy/crds is what generate-crds.ts makes of the schemas", () => {
+test("deploy/crds matches the output of generate-crds.ts", () => {
   const files = crdFiles();
   assert.deepEqual(globSync("*/*", { cwd: CRDS }).sort(), files.map(({ path }) => path).sort());
   for (const { path, text } of files)

@@ -1,4 +1,4 @@
-/** Writes `deploy/crds` from the schemas of packages/model, and takes away what is not among them. */
+/** Generates `deploy/crds` from the schemas in packages/model and deletes obsolete CRD files. */
 import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { formatYaml } from "../packages/kube/src/yaml.ts";
@@ -17,11 +17,11 @@ export function crdFiles(): { path: string; text: string }[] {
 
 if (import.meta.main) {
   const files = crdFiles();
-  const wanted = new Set(files.map(({ path }) => path));
+  const generatedPaths = new Set(files.map(({ path }) => path));
   for (const { path, text } of files) {
     mkdirSync(dirname(join(CRDS, path)), { recursive: true });
     writeFileSync(join(CRDS, path), text);
   }
-  for (const path of globSync("*/*.yaml", { cwd: CRDS })) if (!wanted.has(path)) rmSync(join(CRDS, path));
-  process.stdout.write(`${files.length} files in deploy/crds\n`);
+  for (const path of globSync("*/*.yaml", { cwd: CRDS })) if (!generatedPaths.has(path)) rmSync(join(CRDS, path));
+  process.stdout.write(`Wrote ${files.length} files to deploy/crds\n`);
 }

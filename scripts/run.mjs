@@ -23,7 +23,7 @@ const child = spawn(join(bin, "node"), ["--conditions=bulrush-source", join(ROOT
   },
 });
 for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));
-process.on("SIGINT", () => {}); // the terminal sends it to the child as well
+process.on("SIGINT", () => {}); // The terminal also sends SIGINT to the child, so wait for the child to exit.
 child.on("exit", (code, signal) => {
   process.exit(code ?? (signal === "SIGINT" ? 130 : 1));
 });

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Makes a clone ready: a newer Node and every package into node_modules, and (--debian) the programs that the tests use.
-// Runs on the Node 20 that a machine has; a second run does nothing but compare a stamp.
+// Installs Node 24 and all npm packages into node_modules. With --debian, also installs the programs that tests need.
+// Must run on Node 20. Skips the package installation if the lockfile and package manifests are unchanged.
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -29,7 +29,7 @@ const E2E_PROGRAMS = { ...PROGRAMS, chromium: "chromium" };
 /** Debian leaves the sbin directories out of a regular user's PATH. */
 export const SYSTEM_PATH = `${process.env.PATH ?? ""}:/usr/sbin:/sbin`;
 
-function say(text) {
+function log(text) {
   process.stderr.write(`setup: ${text}\n`);
 }
 
@@ -45,16 +45,16 @@ function stamp() {
   return hash.digest("hex");
 }
 
-function isReady(want) {
-  if (!existsSync(STAMP) || readFileSync(STAMP, "utf8") !== want) return false;
+function isReady(expectedStamp) {
+  if (!existsSync(STAMP) || readFileSync(STAMP, "utf8") !== expectedStamp) return false;
   return BINS.every((bin) => existsSync(join(ROOT, "node_modules", ".bin", bin)));
 }
 
-/** Packages and Node into node_modules. Returns false when there was nothing to do. */
+/** Installs the npm packages and Node into node_modules. Returns false if they were already up to date. */
 function installPackages() {
-  const want = stamp();
-  if (isReady(want)) return false;
-  say("installing packages and Node 24 into node_modules (about 15 s)");
+  const expectedStamp = stamp();
+  if (isReady(expectedStamp)) return false;
+  log("installing packages and Node 24 into node_modules (about 15 s)");
   rmSync(STAMP, { force: true });
   const result = spawnSync("npx", ["--yes", `pnpm@${PNPM}`, "install", "--frozen-lockfile"], {
     cwd: ROOT,
@@ -62,16 +62,16 @@ function installPackages() {
     encoding: "utf8",
   });
   if (result.status !== 0) {
-    const why =
+    const detail =
       result.error === undefined ? result.stderr.trim().split("\n").slice(-8).join("\n") : String(result.error);
-    say(`'npx pnpm@${PNPM} install' failed; it needs the npm registry. It said:\n${why}`);
+    log(`'npx pnpm@${PNPM} install' failed. Check access to the npm registry. Output:\n${detail}`);
     process.exit(1);
   }
   mkdirSync(dirname(STAMP), { recursive: true });
-  writeFileSync(STAMP, want);
-  if (!isReady(want)) {
+  writeFileSync(STAMP, expectedStamp);
+  if (!isReady(expectedStamp)) {
     const missing = BINS.filter((bin) => !existsSync(join(ROOT, "node_modules", ".bin", bin)));
-    say(`the installation lacks ${missing.join(", ")}; is this Linux on x64 or arm64?`);
+    log(`the installation lacks ${missing.join(", ")}; is this Linux on x64 or arm64?`);
     process.exit(1);
   }
   return true;
@@ -87,24 +87,24 @@ function installPrograms(programs) {
   if (missing.length === 0) return;
   const packages = [...new Set(missing.map((name) => programs[name]))];
   if (process.getuid?.() !== 0 || !hasProgram("apt-get")) {
-    say(`missing programs: ${missing.join(", ")}. Install them: apt-get install ${packages.join(" ")}`);
+    log(`missing programs: ${missing.join(", ")}. Install them: apt-get install ${packages.join(" ")}`);
     return;
   }
-  say(`installing Debian packages: ${packages.join(" ")}`);
+  log(`installing Debian packages: ${packages.join(" ")}`);
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
   const options = { stdio: ["ignore", "ignore", "inherit"], env };
   try {
     execFileSync("apt-get", ["update", "-qq"], options);
     execFileSync("apt-get", ["install", "-y", "-qq", "--no-install-recommends", ...packages], options);
   } catch {
-    say(`apt-get failed; the tests that need ${missing.join(", ")} cannot run`);
+    log(`apt-get failed; the tests that need ${missing.join(", ")} cannot run`);
   }
 }
 
-/** Builds kube-apiserver and etcd unless they are cached. Without Go, their tests are skipped. */
+/** Builds kube-apiserver and etcd unless they are cached. Without Go, the tests that need them are skipped. */
 function buildKube() {
   if (!hasProgram("go")) {
-    say("Go is not installed; the tests that need kube-apiserver or etcd cannot run");
+    log("Go is not installed; the tests that need kube-apiserver or etcd cannot run");
     return;
   }
   if (spawnSync("npm", ["run", "--silent", "setup:kube"], { cwd: ROOT, stdio: "inherit" }).status !== 0)
@@ -113,7 +113,7 @@ function buildKube() {
 
 /**
  * Installs Node and the npm packages; returns false if they were up to date. `debian` adds the system programs that the
- * tests call. `e2e` adds Chromium to those, and builds kube-apiserver and etcd. `demo` adds only openssl.
+ * tests call. `e2e` also installs Chromium and builds kube-apiserver and etcd. `demo` adds only openssl.
  */
 export function setup({ debian = false, e2e = false, demo = false } = {}) {
   const installed = installPackages();
@@ -125,5 +125,5 @@ export function setup({ debian = false, e2e = false, demo = false } = {}) {
 
 if (process.argv[1] !== undefined && import.meta.url === pathToFileURL(process.argv[1]).href) {
   const installed = setup({ debian: process.argv.includes("--debian") });
-  say(installed ? "done" : "nothing to do");
+  log(installed ? "done" : "already up to date");
 }

@@ -14,7 +14,10 @@ import { report } from "./test-reporter.ts";
 const isUnit = (file: string): boolean =>
   file === "e2e/src/tests/smoke.test.ts" || !(file.startsWith("e2e/") || file.endsWith(".slow.test.ts"));
 
-/** Timeouts only catch hangs, so they leave room for an overloaded machine. Kernel tests mostly wait for packets. */
+/**
+ * Settings per test suite. Timeouts are generous because they only catch hangs. The unit suite runs several files per
+ * core, because kernel tests mostly wait for packets.
+ */
 const SUITES = new Map([
   ["unit", { includes: isUnit, filesPerCore: 3, testTimeoutSeconds: 180 }],
   ["e2e", { includes: (file: string) => !isUnit(file), filesPerCore: 1, testTimeoutSeconds: 900 }],

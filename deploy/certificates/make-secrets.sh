@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints the Secrets typha-certs and node-certs and the ConfigMap typha-ca, with a new CA, for kubectl apply -f -.
-# Usage: make-secrets.sh [NAMESPACE [DAYS]]. Needs openssl. The CA's key is thrown away: run it again for new ones, and
-# apply all three together.
+# Usage: make-secrets.sh [NAMESPACE [DAYS]]. Needs openssl. The CA's key is discarded. To renew the certificates,
+# run the script again and apply all three objects together.
 set -eu
 namespace=${1:-kube-system}
 days=${2:-365}
@@ -13,7 +13,7 @@ key() {
   openssl ecparam -name prime256v1 -genkey -noout 2>/dev/null | openssl pkcs8 -topk8 -nocrypt -out "$1.key"
 }
 
-# issue NAME COMMON-NAME USAGES
+# Creates NAME.key and a CA-signed NAME.crt. Arguments: NAME, common name, extended key usages.
 issue() {
   key "$1"
   openssl req -new -key "$1.key" -subj "/CN=$2" -out "$1.csr"
@@ -22,7 +22,7 @@ issue() {
     -out "$1.crt" 2>/dev/null
 }
 
-# secret NAME FILE
+# Prints a TLS Secret. Arguments: Secret name, base name of the .crt and .key files.
 secret() {
   cat <<EOF
 ---
@@ -41,7 +41,7 @@ EOF
 key ca
 printf '[req]\ndistinguished_name=name\nx509_extensions=ca\n[name]\n[ca]\nbasicConstraints=critical,CA:true\nkeyUsage=critical,keyCertSign,cRLSign\nsubjectKeyIdentifier=hash\n' >ca.cnf
 openssl req -new -x509 -key ca.key -subj "/CN=bulrush-ca" -days "$days" -config ca.cnf -out ca.crt
-# Typhas ask one another with theirs, so that it is good for both sides.
+# Typha's certificate also needs clientAuth, because replicas poll each other's load.
 issue typha typha-server serverAuth,clientAuth
 issue node typha-client clientAuth
 secret typha-certs typha

@@ -14,7 +14,7 @@ RUN module=github.com/containernetworking/plugins version=v1.9.1 \
     && install -D -m644 /tmp/go/pkg/mod/$module@$version/LICENSE /out/licenses/cni-plugins \
     && rm -rf /tmp/go
 
-# Only the package manifests, so that a source change does not reinstall dependencies.
+# Extracts only the package manifests, so that a source change does not reinstall dependencies.
 FROM ${NODE_IMAGE} AS manifests
 COPY . /src
 RUN mkdir /out && cd /src && cp --parents pnpm-*.yaml package.json */package.json packages/*/package.json /out

@@ -1,4 +1,4 @@
-# Denies all incoming connections to the pods in one namespace. Used by docs/getting-started.md.
+# Denies all incoming connections to the pods in one namespace. Used by docs/tutorials/getting-started.md.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,6 +1,6 @@
-# Restricts access to Bulrush's host ports. See "Ports" in deploy/README.md.
+# Restricts access to Bulrush's host ports. See docs/reference/rbac.md#host-ports.
 
-# List the nodes' networks here.
+# List the nodes' CIDRs here.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata:
@@ -10,7 +10,7 @@ metadata:
 spec:
   nets: []
 ---
-# And here those of Prometheus, or whoever else reads metrics.
+# List the CIDRs of Prometheus and any other metrics scrapers here.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata:
@@ -20,7 +20,7 @@ metadata:
 spec:
   nets: []
 ---
-# A tier of its own, which passes on whatever it does not decide: nothing but our own ports changes.
+# This tier passes unmatched traffic to the next tier, so it affects only Bulrush's ports.
 apiVersion: projectcalico.org/v3
 kind: Tier
 metadata:
@@ -29,8 +29,8 @@ spec:
   order: 10
   defaultAction: Pass
 ---
-# Typha's port is among the failsafe ports by default, which no policy closes: take tcp:5473 out of
-# FailsafeInboundHostPorts for this to decide on it.
+# Typha's port is a failsafe port by default, so policy cannot block it. Remove tcp:5473 from
+# FailsafeInboundHostPorts to let this policy restrict the port.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata:
@@ -42,7 +42,7 @@ spec:
   types:
     - Ingress
   ingress:
-    # Sync: agents, and Typhas that ask one another.
+    # Allow agents and other Typha replicas to reach the sync port.
     - action: Allow
       protocol: TCP
       source:
@@ -50,7 +50,7 @@ spec:
       destination:
         ports:
           - 5473
-    # Metrics of Typha and of the agent.
+    # Allow scrapers to reach the metrics ports of Typha and the agent.
     - action: Allow
       protocol: TCP
       source:
@@ -59,7 +59,7 @@ spec:
         ports:
           - 9093
           - 9091
-    # Health and the admin API are for the host itself, by the loopback device, which policy does not see.
+    # Deny all other access. Health checks and the admin API use loopback, where policy does not apply.
     - action: Deny
       protocol: TCP
       destination:

@@ -247,7 +247,7 @@ spec:
               value: kubernetes
             - name: TYPHA_DATASTORETYPE
               value: kubernetes
-            - name: TYPHA_INITIALISEDATASTORE
+            - name: TYPHA_INITIALIZEDATASTORE
               value: never
             - name: TYPHA_LOGFILEPATH
               value: none

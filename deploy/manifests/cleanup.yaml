@@ -74,7 +74,7 @@ data:
               type: RuntimeDefault
           affinity:
             # The scheduler holds this pod back until the node's agent has exited. It never runs next to
-            # Calico, whose tables and devices have the same names as ours.
+            # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
                 - topologyKey: kubernetes.io/hostname
@@ -232,7 +232,7 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
-  # Helm does not delete the remains of other hooks.
+  # Helm does not delete the pods and Jobs that other hooks leave behind.
   - apiGroups: ["", batch]
     resources: [pods, jobs]
     resourceNames: [bulrush-test, bulrush-initialize]

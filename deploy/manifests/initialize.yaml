@@ -126,7 +126,7 @@ spec:
         - name: bulrushctl
           image: "bulrush-typha:0.1.0"
           command: [bulrushctl]
-          args: ["initialise","--install-crds"]
+          args: ["initialize","--install-crds"]
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

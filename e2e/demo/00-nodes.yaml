@@ -1,4 +1,4 @@
-# Two machines. Every Node becomes a host of the demo: a network namespace with an agent of its own.
+# The demo runs each Node as a network namespace with its own agent.
 apiVersion: v1
 kind: Node
 metadata:

@@ -1,5 +1,5 @@
-# A small shop: a web front, an API behind it, a database. Every Pod becomes a network namespace that listens on its
-# containerPorts; its address is the one that a CNI plugin would have written into its status.
+# A shop with a web frontend, an API and a database. Each Pod runs as a network namespace that listens on its
+# containerPorts and uses the addresses in status.podIPs.
 apiVersion: v1
 kind: Namespace
 metadata:

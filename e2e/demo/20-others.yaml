@@ -1,4 +1,4 @@
-# The rest of the cluster: a resolver that everybody may use, a monitoring stack, and a pod that nobody trusts.
+# The other workloads: a shared DNS server, Prometheus and an untrusted pod.
 apiVersion: v1
 kind: Namespace
 metadata: { name: infra, labels: { team: platform } }

@@ -1,6 +1,6 @@
-# What the shop's own team wrote: plain Kubernetes policies. They live in the tier "default".
+# The shop team's policies, all in the "default" tier.
 #
-# Nothing reaches a pod of the shop unless something below (or an earlier tier) says so.
+# Deny ingress to the shop's pods unless another policy allows it.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: default-deny, namespace: shop }
@@ -8,7 +8,7 @@ spec:
   podSelector: {}
   policyTypes: [Ingress]
 ---
-# Anybody may see the web front.
+# Allow traffic from any source to the web frontend.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: web-is-public, namespace: shop }
@@ -17,7 +17,7 @@ spec:
   ingress:
     - ports: [{ port: http }]
 ---
-# The web front calls the API, by the name of the API's port.
+# Allow the web frontend to reach the API on its named port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: web-to-api, namespace: shop }
@@ -27,7 +27,7 @@ spec:
     - from: [{ podSelector: { matchLabels: { app: web } } }]
       ports: [{ port: rest }]
 ---
-# Only service accounts with the role "backend" talk to the database: a Calico policy, in the same tier.
+# A Calico policy that allows only service accounts with the role "backend" to reach the database.
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: { name: backend-to-db, namespace: shop }

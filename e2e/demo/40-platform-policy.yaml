@@ -1,11 +1,11 @@
-# What the platform team wrote. Its tier is asked before "default", so the shop cannot overrule it.
+# The platform team's policies. This tier is evaluated before "default", so the shop team cannot override it.
 apiVersion: projectcalico.org/v3
 kind: Tier
 metadata: { name: platform }
 spec: { order: 100 }
 ---
-# Metrics may be scraped everywhere; the untrusted subnet reaches nothing but the resolver and the web front; all else is passed on to
-# the teams' own policies.
+# Allow Prometheus to scrape all pods. Restrict the untrusted subnet to the DNS server and the web frontend. Pass all
+# other traffic to the teams' policies.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: { name: platform.guardrails }
@@ -24,14 +24,14 @@ spec:
       destination: { notSelector: "app in {'web', 'dns'}" }
     - action: Pass
 ---
-# Addresses can be named too: everything that carries this label is one set in the kernel.
+# A network set attaches labels to CIDRs, so that selectors can match them.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata: { name: untrusted, labels: { trust: none } }
 spec:
   nets: [10.65.1.64/27]
 ---
-# The untrusted pods may ask the resolver, and open the shop; nothing else leaves them.
+# Restrict egress from the untrusted pods to the DNS server and the web frontend.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: { name: lab-egress }
@@ -47,7 +47,7 @@ spec:
       protocol: TCP
       destination: { selector: app == 'web', ports: ["8000:8999"] }
 ---
-# A change that is only being thought about: staged policies are shown, never enforced.
+# A staged policy previews a change without enforcing it.
 apiVersion: projectcalico.org/v3
 kind: StagedGlobalNetworkPolicy
 metadata: { name: no-dns-over-tcp }

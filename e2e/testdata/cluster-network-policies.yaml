@@ -1,9 +1,9 @@
-# ClusterNetworkPolicy on the cluster of the oracle: namespaces x, y and z (label ns), pods a, b and c in each (label pod),
-# at 10.65.N.10, .40 and .70 with N 1, 2 and 3, each listening on the ports 80 and 81 of TCP, UDP and SCTP by the names
-# serve-80-tcp and so on. Of each case: what is denied, all the rest connects. `FROM -> TO [PORTS]`, commas between
-# alternatives, * for all.
+# ClusterNetworkPolicy test cases. The cluster has namespaces x, y and z (label ns), each with pods a, b and c (label pod)
+# at 10.65.N.10, .40 and .70, where N is 1, 2 or 3. Pods listen on TCP, UDP and SCTP ports 80 and 81, with names such as
+# serve-80-tcp. Each case lists its denied flows as `FROM -> TO [PORTS]`, and all other flows are allowed. Commas
+# separate alternatives, and * is a wildcard.
 ---
-name: Admin Deny, subject a namespace, peer a namespace
+name: Admin Deny with a namespace subject and a namespace peer
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -22,7 +22,7 @@ objects:
           matchLabels: {ns: "y"}
 denied: [y/* -> x/*]
 ---
-name: Admin Deny, subject pods, peer every namespace
+name: Admin Deny with a pod subject and all namespaces as peers
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -43,7 +43,7 @@ objects:
       - namespaces: {}
 denied: ['*/* -> x/a']
 ---
-name: Accept of a lower number goes before Deny
+name: Accept with a lower priority number precedes Deny
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -79,7 +79,7 @@ objects:
       - namespaces: {}
 denied: ['x/*,y/b,y/c,z/* -> x/*']
 ---
-name: Deny of a lower number goes before Accept
+name: Deny with a lower priority number precedes Accept
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -111,7 +111,7 @@ objects:
       - namespaces: {}
 denied: ['*/* -> x/*']
 ---
-name: Pass skips the rest of the Admin tier; where nothing else decides, it is open
+name: Pass skips the rest of the Admin tier, and traffic is allowed if no other policy applies
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -144,7 +144,7 @@ objects:
       - namespaces: {}
 denied: ['x/*,z/* -> x/*']
 ---
-name: Admin Accept goes before a NetworkPolicy that isolates
+name: Admin Accept overrides NetworkPolicy isolation
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -170,7 +170,7 @@ objects:
     ingress: []
 denied: ['x/*,z/* -> x/*']
 ---
-name: Pass leaves it to a NetworkPolicy; unmatched traffic goes there too
+name: NetworkPolicy evaluates passed and unmatched traffic
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -207,7 +207,7 @@ objects:
           matchLabels: {ns: "y"}
 denied: ['x/*,y/b,y/c,z/* -> x/*']
 ---
-name: Baseline Deny holds where no NetworkPolicy selects the pod
+name: Baseline Deny applies when no NetworkPolicy selects the pod
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -225,7 +225,7 @@ objects:
       - namespaces: {}
 denied: ['*/* -> x/*']
 ---
-name: a NetworkPolicy goes before the Baseline for the pods that it selects
+name: a NetworkPolicy overrides the Baseline tier for the pods that it selects
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -254,7 +254,7 @@ objects:
           matchLabels: {ns: "y"}
 denied: ['x/*,z/* -> x/a', '*/* -> x/b,x/c']
 ---
-name: Baseline Accept does not open what a NetworkPolicy isolates
+name: Baseline Accept does not override NetworkPolicy isolation
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -280,7 +280,7 @@ objects:
     ingress: []
 denied: ['*/* -> x/a']
 ---
-name: priorities within the Baseline
+name: Baseline policies are evaluated in priority order
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -313,7 +313,7 @@ objects:
       - namespaces: {}
 denied: ['x/*,z/* -> x/*']
 ---
-name: Pass in the Baseline skips the rest of it
+name: Pass skips the rest of the Baseline tier
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -569,7 +569,7 @@ objects:
             range: {start: 80, end: 81}
 denied: ['*/* -> x/* TCP/80,TCP/81']
 ---
-name: a range that begins at a port
+name: a port range includes its start
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -591,7 +591,7 @@ objects:
             range: {start: 81, end: 90}
 denied: ['*/* -> x/* UDP/81']
 ---
-name: a range that ends at a port
+name: a port range includes its end
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -633,7 +633,7 @@ objects:
       - {destinationNamedPort: serve-80-tcp}
 denied: ['*/* -> x/* TCP/80']
 ---
-name: a named port is of whatever protocol its pod gives it
+name: a named port matches the protocol that the pod declares
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -719,7 +719,7 @@ objects:
           destinationPort: {number: 81}
 denied: ['*/* -> x/* SCTP/81,TCP/81']
 ---
-name: a port and a range beside it
+name: a port and a port range in one rule
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -743,7 +743,7 @@ objects:
             range: {start: 81, end: 100}
 denied: ['*/* -> x/* TCP/80,TCP/81']
 ---
-name: peers are pods by label in every namespace, the subject is every namespace
+name: a pod label peer and a subject that both span all namespaces
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -763,7 +763,7 @@ objects:
             matchLabels: {pod: c}
 denied: ['*/c -> */*']
 ---
-name: a subject by expression
+name: a subject selected by matchExpressions
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -785,7 +785,7 @@ objects:
           matchLabels: {ns: z}
 denied: ['z/* -> x/*,y/*']
 ---
-name: a peer by negative expression
+name: a peer selected by a negated expression
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -807,7 +807,7 @@ objects:
             values: [x]
 denied: ['y/*,z/* -> x/*']
 ---
-name: a peer whose label must not be there picks nobody, one whose label must be there everybody
+name: for a label that all peers have, DoesNotExist matches none and Exists matches all
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -851,7 +851,7 @@ objects:
             - {key: pod, operator: Exists}
 denied: [y/* -> z/a]
 ---
-name: the first rule of a policy that matches decides
+name: the first matching rule of a policy determines the verdict
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -878,7 +878,7 @@ objects:
           matchLabels: {ns: "y"}
 denied: ['y/* -> x/* TCP/81,UDP/80,UDP/81,SCTP/80,SCTP/81']
 ---
-name: one of several peers suffices
+name: a rule matches if any of its peers matches
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -927,7 +927,7 @@ objects:
           matchLabels: {ns: z}
 denied: [y/* -> x/*, x/* -> z/*]
 ---
-name: what one end accepts the other may deny
+name: traffic accepted at one endpoint can be denied at the other
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -964,7 +964,7 @@ objects:
           matchLabels: {ns: x}
 denied: [y/* -> x/*]
 ---
-name: equal priorities go by name
+name: policies of equal priority are sorted by name
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -1001,7 +1001,7 @@ objects:
           matchLabels: {ns: "y"}
 denied: ['y/b,y/c -> x/*']
 ---
-name: the first and the last priority
+name: the minimum and maximum priorities
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -1034,7 +1034,7 @@ objects:
       - namespaces: {}
 denied: ['x/*,z/* -> x/*']
 ---
-name: Admin Deny goes before a GlobalNetworkPolicy of order 1 in the default tier
+name: Admin Deny precedes a GlobalNetworkPolicy of order 1 in the default tier
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
@@ -1062,7 +1062,7 @@ objects:
     - {action: Allow}
 denied: [y/* -> x/*]
 ---
-name: a tier of order 500 goes before Admin, one of order 2000 after it
+name: the Admin tier is evaluated between tiers of order 500 and 2000
 objects:
 - apiVersion: projectcalico.org/v3
   kind: Tier
@@ -1145,7 +1145,7 @@ objects:
       - networks: [0.0.0.0/0]
 denied: ['x/* -> x/*,z/*']
 ---
-name: Pass goes past Accepts of its own tier, down to a Baseline Deny
+name: Pass skips later Accept rules in its tier and reaches a Baseline Deny
 objects:
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy

@@ -748,7 +748,7 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - rule: "!has(self.routeTableRange) || !has(self.routeTableRanges) || size(self.routeTableRanges) == 0"
-                  message: routeTableRange and routeTableRanges exclude each other
+                  message: routeTableRange and routeTableRanges are mutually exclusive
           x-kubernetes-validations:
             - rule: "!has(self.spec) || !has(self.spec.nodeSelector) || self.spec.nodeSelector == '' || !(self.metadata.name == 'default' || self.metadata.name.startsWith('node.'))"
               message: nodeSelector is not allowed in a configuration named default or node.<name>

@@ -71,7 +71,7 @@ spec:
                       - Ingress
                       - Egress
                     type: string
-                  description: "Default: Ingress, and also Egress if there are egress rules."
+                  description: "The directions that the policy applies to. Default: Ingress, plus Egress if there are egress rules."
                   x-kubernetes-list-type: set
                 ingress:
                   type: array
@@ -171,7 +171,7 @@ spec:
                                 - UDP
                                 - SCTP
                               type: string
-                              description: "Default: TCP."
+                              description: "The protocol to match. Default: TCP."
                             port:
                               x-kubernetes-int-or-string: true
                             endPort:
@@ -279,7 +279,7 @@ spec:
                                 - UDP
                                 - SCTP
                               type: string
-                              description: "Default: TCP."
+                              description: "The protocol to match. Default: TCP."
                             port:
                               x-kubernetes-int-or-string: true
                             endPort:
@@ -300,7 +300,7 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - rule: "!has(self.stagedAction) || self.stagedAction != 'Delete' || ((!has(self.podSelector) || !(has(self.podSelector.matchLabels) || has(self.podSelector.matchExpressions))) && (!has(self.ingress) || size(self.ingress) == 0) && (!has(self.egress) || size(self.egress) == 0))"
-                  message: a staged policy that deletes has no other fields
+                  message: other fields must be empty when stagedAction is Delete
       additionalPrinterColumns:
         - name: Action
           type: string

@@ -46,18 +46,18 @@ spec:
                     - Deny
                     - Pass
                   type: string
-                  description: "Applies when a policy of the tier selects the endpoint and no rule decides. Default: Deny."
+                  description: "The action when a policy in the tier selects the endpoint but no rule allows, denies or passes. Default: Deny."
               x-kubernetes-preserve-unknown-fields: true
             status:
               type: object
               x-kubernetes-preserve-unknown-fields: true
           x-kubernetes-validations:
             - rule: self.metadata.name != 'kube-admin' || !has(self.spec) || ((!has(self.spec.order) || self.spec.order == 1000.0) && (!has(self.spec.defaultAction) || self.spec.defaultAction == 'Pass'))
-              message: tier kube-admin has order 1000 and default action Pass
+              message: tier kube-admin must have order 1000 and default action Pass
             - rule: self.metadata.name != 'default' || !has(self.spec) || ((!has(self.spec.order) || self.spec.order == 1000000.0) && (!has(self.spec.defaultAction) || self.spec.defaultAction == 'Deny'))
-              message: tier default has order 1000000 and default action Deny
+              message: tier default must have order 1000000 and default action Deny
             - rule: self.metadata.name != 'kube-baseline' || !has(self.spec) || ((!has(self.spec.order) || self.spec.order == 10000000.0) && (!has(self.spec.defaultAction) || self.spec.defaultAction == 'Pass'))
-              message: tier kube-baseline has order 10000000 and default action Pass
+              message: tier kube-baseline must have order 10000000 and default action Pass
       subresources:
         status: {}
       additionalPrinterColumns:

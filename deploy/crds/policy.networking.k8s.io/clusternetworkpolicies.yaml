@@ -198,7 +198,7 @@ spec:
                                       x-kubernetes-preserve-unknown-fields: true
                                       x-kubernetes-validations:
                                         - rule: self.start <= self.end
-                                          message: start is above end
+                                          message: start must not be greater than end
                                   x-kubernetes-preserve-unknown-fields: true
                                   x-kubernetes-validations:
                                     - rule: has(self.number) != has(self.range)
@@ -234,7 +234,7 @@ spec:
                                       x-kubernetes-preserve-unknown-fields: true
                                       x-kubernetes-validations:
                                         - rule: self.start <= self.end
-                                          message: start is above end
+                                          message: start must not be greater than end
                                   x-kubernetes-preserve-unknown-fields: true
                                   x-kubernetes-validations:
                                     - rule: has(self.number) != has(self.range)
@@ -270,7 +270,7 @@ spec:
                                       x-kubernetes-preserve-unknown-fields: true
                                       x-kubernetes-validations:
                                         - rule: self.start <= self.end
-                                          message: start is above end
+                                          message: start must not be greater than end
                                   x-kubernetes-preserve-unknown-fields: true
                                   x-kubernetes-validations:
                                     - rule: has(self.number) != has(self.range)
@@ -436,7 +436,7 @@ spec:
                                       x-kubernetes-preserve-unknown-fields: true
                                       x-kubernetes-validations:
                                         - rule: self.start <= self.end
-                                          message: start is above end
+                                          message: start must not be greater than end
                                   x-kubernetes-preserve-unknown-fields: true
                                   x-kubernetes-validations:
                                     - rule: has(self.number) != has(self.range)
@@ -472,7 +472,7 @@ spec:
                                       x-kubernetes-preserve-unknown-fields: true
                                       x-kubernetes-validations:
                                         - rule: self.start <= self.end
-                                          message: start is above end
+                                          message: start must not be greater than end
                                   x-kubernetes-preserve-unknown-fields: true
                                   x-kubernetes-validations:
                                     - rule: has(self.number) != has(self.range)
@@ -508,7 +508,7 @@ spec:
                                       x-kubernetes-preserve-unknown-fields: true
                                       x-kubernetes-validations:
                                         - rule: self.start <= self.end
-                                          message: start is above end
+                                          message: start must not be greater than end
                                   x-kubernetes-preserve-unknown-fields: true
                                   x-kubernetes-validations:
                                     - rule: has(self.number) != has(self.range)

@@ -116,11 +116,11 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - rule: "!((has(self.node) && self.node != '') && (has(self.nodeSelector) && self.nodeSelector != ''))"
-                  message: node and nodeSelector exclude each other
+                  message: node and nodeSelector are mutually exclusive
                 - rule: "!((has(self.peerSelector) && self.peerSelector != '') && (has(self.peerIP) && self.peerIP != ''))"
-                  message: peerSelector and peerIP exclude each other
+                  message: peerSelector and peerIP are mutually exclusive
                 - rule: "!((has(self.peerSelector) && self.peerSelector != '') && (has(self.asNumber) && self.asNumber != 0))"
-                  message: peerSelector and asNumber exclude each other
+                  message: peerSelector and asNumber are mutually exclusive
                 - rule: "!(has(self.localWorkloadSelector) && self.localWorkloadSelector != '') || (has(self.asNumber) && self.asNumber != 0)"
                   message: localWorkloadSelector needs asNumber
                 - rule: "!(has(self.reachableBy) && self.reachableBy != '') || !(has(self.peerIP) && self.peerIP != '') || self.reachableBy.contains(':') == (self.peerIP.contains('[') || self.peerIP.indexOf(':') != self.peerIP.lastIndexOf(':'))"

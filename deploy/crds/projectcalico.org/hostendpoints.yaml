@@ -43,7 +43,7 @@ spec:
                 interfaceName:
                   type: string
                   pattern: ^(\*|[a-zA-Z0-9_.-]{1,15}|)$
-                  description: An interface, or "*" for all.
+                  description: The interface name, or "*" for all interfaces.
                 expectedIPs:
                   type: array
                   items:
@@ -51,7 +51,7 @@ spec:
                     anyOf:
                       - format: ipv4
                       - format: ipv6
-                  description: Addresses of the interface. They identify it if it is not named.
+                  description: The addresses of the interface. They identify the interface if interfaceName is not set.
                 profiles:
                   type: array
                   items:
@@ -80,7 +80,7 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - rule: (has(self.interfaceName) && self.interfaceName != '') || (has(self.expectedIPs) && size(self.expectedIPs) > 0)
-                  message: expected an interface or expectedIPs
+                  message: interfaceName or expectedIPs is required
       additionalPrinterColumns:
         - name: Node
           type: string

@@ -47,7 +47,7 @@ spec:
                   format: int64
                   minimum: 0
                   maximum: 1000000
-                  description: 0 means no limit.
+                  description: The maximum number of blocks per host. 0 means no limit.
                 ipCooldownSeconds:
                   type: integer
                   format: int64

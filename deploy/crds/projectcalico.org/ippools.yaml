@@ -102,15 +102,15 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
               x-kubernetes-validations:
                 - rule: isCIDR(self.cidr) && cidr(self.cidr).masked() == cidr(self.cidr)
-                  message: cidr has host bits
+                  message: cidr must not have host bits set
                 - rule: "!isCIDR(self.cidr) || (self.cidr.contains(':') ? !cidr('fe80::/10').containsCIDR(self.cidr) : !cidr('169.254.0.0/16').containsCIDR(self.cidr))"
-                  message: cidr is link-local
+                  message: cidr must not be link-local
                 - rule: "!has(self.blockSize) || (self.cidr.contains(':') ? self.blockSize >= 116 && self.blockSize <= 128 : self.blockSize >= 20 && self.blockSize <= 32)"
-                  message: blockSize is from 20 to 32 for IPv4 and from 116 to 128 for IPv6
+                  message: blockSize must be from 20 to 32 for IPv4 and from 116 to 128 for IPv6
                 - rule: "!isCIDR(self.cidr) || cidr(self.cidr).prefixLength() <= (has(self.blockSize) ? self.blockSize : (self.cidr.contains(':') ? 122 : 26))"
                   message: cidr is smaller than one block
                 - rule: "!((has(self.ipipMode) && self.ipipMode != 'Never' && self.ipipMode != '') && (has(self.vxlanMode) && self.vxlanMode != 'Never' && self.vxlanMode != ''))"
-                  message: ipipMode and vxlanMode exclude each other
+                  message: ipipMode and vxlanMode are mutually exclusive
                 - rule: "!(self.cidr.contains(':') && (has(self.ipipMode) && self.ipipMode != 'Never' && self.ipipMode != ''))"
                   message: IPIP needs an IPv4 pool
                 - rule: "!(has(self.allowedUses) && 'LoadBalancer' in self.allowedUses) || size(self.allowedUses) == 1"
@@ -118,7 +118,7 @@ spec:
                 - rule: "!(has(self.allowedUses) && 'LoadBalancer' in self.allowedUses) || !((has(self.ipipMode) && self.ipipMode != 'Never' && self.ipipMode != '') || (has(self.vxlanMode) && self.vxlanMode != 'Never' && self.vxlanMode != ''))"
                   message: a LoadBalancer pool cannot use encapsulation
                 - rule: "!(has(self.allowedUses) && 'LoadBalancer' in self.allowedUses) || !(has(self.disableBGPExport) && self.disableBGPExport)"
-                  message: a LoadBalancer pool must be exported
+                  message: a LoadBalancer pool cannot disable BGP export
                 - rule: "!(has(self.allowedUses) && 'LoadBalancer' in self.allowedUses) || !has(self.nodeSelector) || self.nodeSelector in ['', 'all()']"
                   message: a LoadBalancer pool must select all nodes
                 - rule: self.cidr == oldSelf.cidr

@@ -108,7 +108,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.code) || has(self.type)"
-                            message: a code needs a type
+                            message: an ICMP code requires an ICMP type
                       notICMP:
                         type: object
                         properties:
@@ -125,7 +125,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.code) || has(self.type)"
-                            message: a code needs a type
+                            message: an ICMP code requires an ICMP type
                       source:
                         type: object
                         properties:
@@ -187,7 +187,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services excludes selectors, nets, service accounts and ports
+                            message: services cannot be combined with selectors, nets, service accounts or ports
                       destination:
                         type: object
                         properties:
@@ -249,7 +249,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services excludes selectors, nets, service accounts and ports
+                            message: services cannot be combined with selectors, nets, service accounts or ports
                       http:
                         type: object
                         properties:
@@ -359,7 +359,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.code) || has(self.type)"
-                            message: a code needs a type
+                            message: an ICMP code requires an ICMP type
                       notICMP:
                         type: object
                         properties:
@@ -376,7 +376,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.code) || has(self.type)"
-                            message: a code needs a type
+                            message: an ICMP code requires an ICMP type
                       source:
                         type: object
                         properties:
@@ -438,7 +438,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services excludes selectors, nets, service accounts and ports
+                            message: services cannot be combined with selectors, nets, service accounts or ports
                       destination:
                         type: object
                         properties:
@@ -500,7 +500,7 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                         x-kubernetes-validations:
                           - rule: "!has(self.services) || ((!has(self.selector) || self.selector == '') && (!has(self.notSelector) || self.notSelector == '') && (!has(self.namespaceSelector) || self.namespaceSelector == '') && (!has(self.nets) || size(self.nets) == 0) && (!has(self.notNets) || size(self.notNets) == 0) && (!has(self.ports) || size(self.ports) == 0) && (!has(self.notPorts) || size(self.notPorts) == 0) && !has(self.serviceAccounts))"
-                            message: services excludes selectors, nets, service accounts and ports
+                            message: services cannot be combined with selectors, nets, service accounts or ports
                       http:
                         type: object
                         properties:

@@ -3,19 +3,19 @@
 image:
   # Registry path that holds bulrush-typha and bulrush-agent. Leave empty for images loaded onto the nodes.
   repository: ""
-  # Defaults to the chart's appVersion.
+  # Image tag. Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
-# For example: [{name: registry-credentials}]
+# Pull secrets for all pods, for example [{name: registry-credentials}]
 imagePullSecrets: []
 
 # Pod networking for a cluster that has no CNI plugin. Every Node needs spec.podCIDRs.
 networking:
   enabled: false
-  # Always or CrossSubnet.
+  # When to use VXLAN encapsulation: Always, or CrossSubnet for traffic between subnets only.
   vxlanMode: Always
   natOutgoing: true
-  # 0 detects the MTU.
+  # MTU of pods and tunnels. 0 derives it from the node's MTU.
   mtu: 0
 
 # With another CNI plugin, start no pod after a reboot until policy is enforced. Implied by networking.enabled.
@@ -34,15 +34,15 @@ cleanupTimeoutSeconds: 180
 crds:
   # Create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.
   install: true
-  # crd.projectcalico.org/v1 or projectcalico.org/v3. Empty uses the group that the cluster already has.
+  # API group of Calico's CRDs: crd.projectcalico.org/v1 or projectcalico.org/v3. Detected if empty.
   apiGroup: ""
 
 certs:
-  # generated, cert-manager, values or existing.
+  # Source of the TLS certificates: generated, cert-manager, values or existing.
   from: generated
   typha:
     commonName: typha-server
-    # PEM, only with "from: values".
+    # PEM-encoded certificate, key and CA bundle. Used only with "from: values".
     cert: ""
     key: ""
     caBundle: ""
@@ -52,13 +52,13 @@ certs:
     key: ""
 
 typha:
-  # A number, or "auto" to follow the node count at each install and upgrade.
+  # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
   replicas: auto
-  # Follow the node count continuously, with the cluster-proportional-autoscaler.
+  # Scale Typha continuously with the node count, using the cluster-proportional-autoscaler.
   autoscaler:
     enabled: false
     image: registry.k8s.io/cpa/cluster-proportional-autoscaler:v1.9.0
-    # [nodes, replicas] pairs. Empty uses the same steps as "replicas: auto".
+    # Scaling steps as [nodes, replicas] pairs. Empty uses the same steps as "replicas: auto".
     nodesToReplicas: []
   podDisruptionBudget:
     enabled: true
@@ -70,7 +70,7 @@ typha:
   nodeSelector:
     kubernetes.io/os: linux
   affinity: {}
-  # Added to the tolerations that Typha needs to start on a new cluster.
+  # Extra tolerations for Typha. The chart always adds the tolerations needed to start on a new cluster.
   tolerations: []
   resources:
     requests:
@@ -80,12 +80,13 @@ typha:
 agent:
   # Prefix of the pod interfaces that Calico's (cali) or the AWS VPC (eni) CNI plugin creates.
   interfacePrefix: cali
-  # Never add or remove routes.
+  # Enforce policy only; the agent never adds or removes routes.
   policyOnly: false
   # Allocate tunnel addresses from Calico IPPools. For clusters that use Calico's CNI plugin.
   tunnelAddresses: false
+  # Experimental. Encrypt traffic between nodes with WireGuard.
   wireguard: false
-  # A stopped agent leaves its rules in the kernel, so a rolling update opens nothing.
+  # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%
   logLevel: INFO
   extraEnv: []
@@ -110,11 +111,11 @@ hooks:
       memory: 128Mi
 
 monitoring:
-  # Metrics endpoints, their Services and the Grafana dashboards.
+  # Enable the metrics endpoints, their Services and the Grafana dashboards.
   enabled: false
   typhaPort: 9093
   agentPort: 9091
-  # PodMonitors and a PrometheusRule. Requires the Prometheus operator's CRDs.
+  # Create PodMonitors and a PrometheusRule. Requires the Prometheus operator's CRDs.
   operator: false
-  # Labels by which your Prometheus selects those objects.
+  # Labels by which your Prometheus selects the PodMonitors and the PrometheusRule.
   labels: {}

@@ -9,7 +9,7 @@ import { REPOSITORY } from "../harness/paths.ts";
 
 const MAIN: string = join(REPOSITORY, "packages/calc/bench/main.ts");
 
-/** One run in a process of its own, on one core where that can be had: a true heap, and nobody beside it. */
+/** Runs a benchmark case in a new process to isolate its heap, pinned to one core if taskset is available. */
 function runCase({ name }: CalcCase): readonly Figure[] {
   const node = [process.execPath, "--max-old-space-size=8192", "--conditions=bulrush-source", MAIN, name];
   const command = existsSync("/usr/bin/taskset") ? ["/usr/bin/taskset", "-c", "0", ...node] : node;
@@ -17,10 +17,10 @@ function runCase({ name }: CalcCase): readonly Figure[] {
   return JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as readonly Figure[];
 }
 
-/** The figures of all runs of a case, each metric as one row. `scale`: how much slower this machine is. */
+/** Returns the median of each metric over all runs. `scale` converts Calico's recorded timings to this machine. */
 function rows({ name, size }: CalcCase, runs: readonly (readonly Figure[])[], scale: number): BenchRow[] {
-  return (runs[0] ?? []).map(({ metric, unit, reference, limit }, at) => {
-    const value = median(runs.map((figures) => figures[at]?.value ?? Number.NaN));
+  return (runs[0] ?? []).map(({ metric, unit, reference, limit }, index) => {
+    const value = median(runs.map((figures) => figures[index]?.value ?? Number.NaN));
     const scaled = reference === undefined ? undefined : reference * (unit === "MB" ? 1 : scale);
     return {
       bench: "calc",
@@ -36,18 +36,18 @@ function rows({ name, size }: CalcCase, runs: readonly (readonly Figure[])[], sc
 
 export const calcBench: Bench = {
   name: "calc",
-  summary: "whole clusters loaded into the calculation graph and changed there, outputs checked: CPU and memory",
+  summary: "CPU time and memory to load and update large clusters in the calculation graph",
   async run({ quick, progress }, print) {
     const { calibrationObjectsMs } = calcReference();
     let before = calibrateObjects() / calibrationObjectsMs;
-    progress(`This machine takes ${before.toFixed(2)} times as long as the reference's for work on objects`);
-    for (const one of calcCases()) {
-      if (quick && !one.quick) continue;
-      progress(`running ${one.name}`);
-      const runs = Array.from({ length: quick ? 1 : one.runs }, () => runCase(one));
-      // What else runs on a machine changes: the long form asks again around each case.
+    progress(`Calibration: scaling Calico's recorded timings by ${before.toFixed(2)}`);
+    for (const benchCase of calcCases()) {
+      if (quick && !benchCase.quick) continue;
+      progress(`running ${benchCase.name}`);
+      const runs = Array.from({ length: quick ? 1 : benchCase.runs }, () => runCase(benchCase));
+      // Background load varies over time, so a full run recalibrates after each case.
       const after = quick ? before : calibrateObjects() / calibrationObjectsMs;
-      for (const row of rows(one, runs, (before + after) / 2)) print(row);
+      for (const row of rows(benchCase, runs, (before + after) / 2)) print(row);
       before = after;
     }
   },

@@ -3,8 +3,8 @@ import { cpuMs, median } from "@bulrush/testkit/bench";
 const RUNS = 5;
 
 /**
- * CPU milliseconds for Map and string work like a calculation graph's: insert, look up, change, drop; the median of
- * five. By it, figures of one machine are scaled to another for work on objects.
+ * Returns the median CPU time in milliseconds of five runs of a Map and string workload that resembles the calculation
+ * graph. Benchmarks use it to scale timings that were recorded on another machine.
  */
 export function calibrateObjects(): number {
   const runs: number[] = [];
@@ -28,5 +28,6 @@ function churn(): void {
     hits += entry.labels.length;
   }
   for (let i = 0; i < 300_000; i += 2) map.delete(`ns-${i % 100}/pod-${i}`);
-  if (hits !== 600_000 || map.size !== 150_000) throw new Error("The calibration is broken");
+  if (hits !== 600_000 || map.size !== 150_000)
+    throw new Error("The calibration workload produced an unexpected result");
 }

@@ -10,16 +10,13 @@ import { REPOSITORY } from "../harness/paths.ts";
 const PROGRAMS: string = join(REPOSITORY, "packages/datastore/bench");
 const SIZE = { pods: 100_000, policies: 10_000 } as const;
 const QUICK_SIZE = { pods: 10_000, policies: 1000 } as const;
-/**
- * Each figure is the least of so many, taken in turns: what else the machine does makes a figure larger, never smaller,
- * and seldom all of them.
- */
-const TURNS = 3;
+/** Number of interleaved rounds. The lowest CPU time is reported, because background load only increases it. */
+const ROUNDS = 3;
 
-/** CPU, as a multiple of what `JSON.parse` of the same bytes takes. */
+/** CPU time limit, as a multiple of the time that `JSON.parse` takes for the same data. */
 const CPU_LIMIT = 4;
 const PEAK_LIMIT_MB = 700;
-/** Bytes, as a multiple of one full list. */
+/** Limit on transferred bytes, as a multiple of the size of one full list. */
 const BYTES_LIMIT = 1.05;
 
 interface Size {
@@ -27,7 +24,7 @@ interface Size {
   readonly policies: number;
 }
 
-const LISTS = ["paged", "streamed"] as const;
+const LIST_MODES = ["paged", "streamed"] as const;
 
 interface Floor {
   readonly cpuMs: number;
@@ -42,7 +39,7 @@ interface Load {
 }
 
 interface MeasuredLoad extends Load {
-  /** Of all answers of the API server. */
+  /** Total size of the API server's responses. */
   readonly bytes: number;
 }
 
@@ -50,13 +47,13 @@ function nodeArguments(program: string, ...args: readonly (string | number)[]): 
   return ["--conditions=bulrush-source", join(PROGRAMS, program), ...args.map(String)];
 }
 
-/** A program in a process of its own: its CPU and memory are those of its work alone. Its last line is its answer. */
+/** Runs a script in a new process to isolate its CPU and memory use. Returns its last output line, parsed as JSON. */
 function run<T>(program: string, ...args: readonly (string | number)[]): T {
   const { stdout } = execaSync(process.execPath, nodeArguments(program, ...args));
   return JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as T;
 }
 
-/** The API server of the bench. It makes its objects while it sends them: it is slow, which nobody measures. */
+/** A fake API server in a child process. It generates objects on demand, and its CPU time is not measured. */
 class ApiServer {
   readonly #child: ChildProcess;
   readonly #lines: Interface;
@@ -69,12 +66,12 @@ class ApiServer {
   }
 
   async start(): Promise<void> {
-    this.port = await this.#line();
+    this.port = await this.#readLine();
   }
 
-  /** Bytes of all answers since the last call. */
+  /** Returns the number of response bytes sent since the previous call. */
   async sentBytes(): Promise<number> {
-    const line = this.#line();
+    const line = this.#readLine();
     this.#child.stdin?.write("\n");
     return Object.values(JSON.parse(await line) as Record<string, number>).reduce((sum, bytes) => sum + bytes, 0);
   }
@@ -83,7 +80,7 @@ class ApiServer {
     this.#child.stdin?.end();
   }
 
-  async #line(): Promise<string> {
+  async #readLine(): Promise<string> {
     const [line] = (await once(this.#lines, "line")) as [string];
     return line;
   }
@@ -93,7 +90,7 @@ function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
 }
 
-/** CPU at its least, memory and bytes at their most. */
+/** Returns result rows with the minimum CPU time and the maximum memory and bytes over all rounds. */
 function rows(
   base: Pick<BenchRow, "bench" | "case">,
   floors: readonly Floor[],
@@ -113,7 +110,7 @@ function rows(
       unit: "ms",
       floor: digits(floorMs),
       ratio: digits(cpuMs / floorMs),
-      // A short run is half compiling and connecting.
+      // The CPU limit does not apply to a quick run, which is dominated by JIT compilation and connection setup.
       ...(!isQuick && { limit: CPU_LIMIT }),
     },
     { ...base, metric: "peak-rss", value: digits(peakMB), unit: "MB", limit: PEAK_LIMIT_MB },
@@ -131,25 +128,26 @@ function rows(
 
 export const datastoreBench: Bench = {
   name: "datastore",
-  summary: "a cluster's pods and policies listed from an API server and converted: CPU, peak memory, bytes",
+  summary: "CPU time, peak memory and bytes to list and convert pods and policies from an API server",
   async run({ quick, progress }, print) {
     const size = quick ? QUICK_SIZE : SIZE;
     const server = new ApiServer(size);
     try {
       await server.start();
       const floors: Floor[] = [];
-      const loads = new Map(LISTS.map((lists) => [lists, [] as MeasuredLoad[]]));
-      for (let turn = 1; turn <= TURNS; turn++) {
+      const loads = new Map(LIST_MODES.map((lists) => [lists, [] as MeasuredLoad[]]));
+      for (let round = 1; round <= ROUNDS; round++) {
         const floor = run<Floor>("parse-floor.ts", server.port, size.pods, size.policies);
         floors.push(floor);
-        progress(`${turn}: JSON.parse of ${(floor.bytes / 1e6).toFixed(0)} MB takes ${seconds(floor.cpuMs)} of CPU`);
+        progress(`${round}: JSON.parse of ${(floor.bytes / 1e6).toFixed(0)} MB takes ${seconds(floor.cpuMs)} of CPU`);
         for (const [lists, measured] of loads) {
           await server.sentBytes();
           const load = run<Load>("list-load.ts", server.port, lists);
-          // Every endpoint and policy, and three keys for each namespace's profile.
-          if (load.values < size.pods + size.policies) throw new Error(`Only ${load.values} values came out`);
+          // Expect at least one value per pod and policy. Each namespace's profile adds three more.
+          if (load.values < size.pods + size.policies)
+            throw new Error(`Incomplete list: received only ${load.values} values`);
           measured.push({ ...load, bytes: await server.sentBytes() });
-          progress(`${turn}: ${lists} in sync after ${seconds(load.wallMs)}, ${seconds(load.cpuMs)} of CPU`);
+          progress(`${round}: ${lists} in sync after ${seconds(load.wallMs)}, ${seconds(load.cpuMs)} of CPU`);
         }
       }
       for (const [lists, measured] of loads)

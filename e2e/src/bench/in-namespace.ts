@@ -10,25 +10,25 @@ import { REPOSITORY } from "../harness/paths.ts";
 const MAIN: string = join(REPOSITORY, "packages/dataplane/bench/main.ts");
 
 /**
- * A network namespace: as root in the machine's user namespace where that is allowed, since `nft` needs it to send large
- * rulesets; else as nobody in particular.
+ * Returns the command prefix that runs a program in a new network namespace. Creates a user namespace only if
+ * unprivileged, because `nft` needs real root to send large rulesets.
  */
-export function enterNamespace(): string[] {
+export function unshareCommand(): string[] {
   const asRoot = ["unshare", "--net", "--mount"];
-  const [program = "", ...words] = asRoot;
-  return spawnSync(program, [...words, "true"]).status === 0 ? asRoot : ["unshare", "-Urnm"];
+  const [program = "", ...args] = asRoot;
+  return spawnSync(program, [...args, "true"]).status === 0 ? asRoot : ["unshare", "-Urnm"];
 }
 
-/** A bench of packages/dataplane/bench in a process and a network namespace of its own. */
+/** Defines a benchmark from packages/dataplane/bench that runs in its own process and network namespace. */
 function inNamespace(name: string, summary: string): Bench {
   return {
     name,
     summary,
     async run({ quick, progress }, print) {
       const scale = calibrateObjects() / calcReference().calibrationObjectsMs;
-      progress(`This machine takes ${scale.toFixed(2)} times as long as the reference's for work on objects`);
+      progress(`Calibration: scaling Calico's recorded timings by ${scale.toFixed(2)}`);
       const node = [process.execPath, "--conditions=bulrush-source", MAIN, name, `--scale=${scale}`];
-      const child = execa({ stderr: "inherit" })`${enterNamespace()} ${node} ${quick ? ["--quick"] : []}`;
+      const child = execa({ stderr: "inherit" })`${unshareCommand()} ${node} ${quick ? ["--quick"] : []}`;
       for await (const line of child) print(JSON.parse(line) as BenchRow);
     },
   };
@@ -36,17 +36,17 @@ function inNamespace(name: string, summary: string): Bench {
 
 export const dataplaneBench: Bench = inNamespace(
   "dataplane",
-  "nf_tables: rendering, changes, read-back, the first program against nft -f, latency of one change",
+  "nftables rendering, updates, read-back, update latency, and initial programming compared with nft -f",
 );
 
 export const churnBench: Bench = inNamespace(
   "churn",
-  "a thousand changes a second on a host with 10,000 rules: CPU, and time to the commit",
+  "CPU time and commit latency at 1,000 changes per second on a node with 10,000 rules",
 );
 
 export const largeHostBench: Bench = inNamespace(
   "large-host",
-  "500 endpoints under 50 policies each, 2,000 sets: first apply, restart, read-back, memory",
+  "initial programming, restart, read-back and memory with 500 endpoints, 50 policies each and 2,000 sets",
 );
 
-export const routesBench: Bench = inNamespace("routes", "routes added, compared and deleted, against ip -batch");
+export const routesBench: Bench = inNamespace("routes", "time to add, diff and delete routes, compared with ip -batch");

@@ -20,9 +20,11 @@ const BENCHES: readonly Bench[] = [
 
 const HELP = `Usage: npm run bench -- NAME [--quick]
 
-Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?}. A reference is what
-the reference system needs for the same work, scaled to this machine by a calibration in the same run; a floor is measured
-in the same run. ratio = value / reference (or / floor); limit bounds it.
+Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?}.
+  reference     Calico's result for the same workload, scaled to this machine by a calibration run
+  floor         A baseline measured in the same run
+  ratio         value / reference, or value / floor
+  limit         Upper bound on ratio if present, otherwise on value
 
 ${BENCHES.map(({ name, summary }) => `  ${name.padEnd(14)}${summary}`).join("\n")}
 `;

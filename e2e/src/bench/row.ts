@@ -8,6 +8,6 @@ interface BenchOptions {
 export interface Bench {
   readonly name: string;
   readonly summary: string;
-  /** Hands out rows as they come. */
+  /** Runs the benchmark and calls `print` with each result as soon as it is available. */
   run(options: BenchOptions, print: (row: BenchRow) => void): Promise<void>;
 }

@@ -13,7 +13,7 @@ function bench(name: string, rows: (options: { quick: boolean }) => AsyncIterabl
   };
 }
 
-/** Each runs one Typha on one core and its clients on another. */
+/** Typha benchmarks. Each runs Typha on one core and its clients on another. */
 export const TYPHA_BENCHES: readonly Bench[] = [
   bench("fanout", benchFanOut, "Typha's CPU time and bytes per client and delta, with 100 to 1,000 clients"),
   bench("snapshot", benchSnapshot, "snapshots sent to 200 clients at once, after a change, and per handshake"),

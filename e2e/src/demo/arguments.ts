@@ -9,35 +9,34 @@ export type DemoDatastore = (typeof DEMO_DATASTORES)[number];
 export interface DemoArguments {
   readonly once: boolean;
   readonly json: boolean;
-  /** File or directory. */
+  /** Path of the manifest file or directory. */
   readonly path: string;
-  /** True for the sample that comes with the clone. */
+  /** True if the demo uses the sample manifests in e2e/demo. */
   readonly isSample: boolean;
-  /** What Typha reads: the directory, or a server that is filled from it. */
+  /** The datastore that Typha reads. Kubernetes and etcd are populated from the manifests. */
   readonly datastore: DemoDatastore;
 }
 
 export const DEMO_HELP = `Usage: npm start -- [--once] [-f PATH] [-o json] [--datastore file|kubernetes|etcdv3]
 
-A small cluster on this machine alone: every Node of the manifests becomes a host, every Pod a network namespace that
-listens on its containerPorts. One Typha, an agent on each host. Every pod tries to reach every other pod's ports; the
-table shows what really connected, and is compared with what 'bulrushctl explain' says. Then edit the manifests: the
-table comes again, with the time from your save to the kernels. The console of the Typha can be seen in a browser
-meanwhile, at http://localhost:9097/ or where the demo says.
+Run a small cluster on this machine, with one Typha and one agent per node. Each Node and Pod in the manifests becomes
+a network namespace, and each pod listens on its containerPorts. The demo tests every connection between pods, prints
+a connectivity table and compares it with 'bulrushctl explain'. Edit a manifest to see the updated table and the
+propagation latency. The Typha console is served at http://localhost:9097/, or on a free port if 9097 is in use.
 
-Nothing of this machine's own network is touched, and no root is needed where the kernel lets users make namespaces.
+The demo does not change the host's network. Root is not required if unprivileged user namespaces are enabled.
 
 Options:
-  -f, --file PATH     Your own manifests, a file or a directory. Default: the sample in e2e/demo.
-      --once          One table, then the end. Exit code 0 when reality and explanation agree.
-  -o, --output json   The answers as JSON; the last line is {"flows":[...]}.
-      --datastore T   Where Typha reads: file (the manifests themselves; the default), or kubernetes or etcdv3 (a real
-                      kube-apiserver or etcd inside the demo, filled from them; needs 'npm run setup:kube' once).
+  -f, --file PATH     Read manifests from this file or directory. Default: the sample in e2e/demo.
+      --once          Print one table and exit. The exit code is 0 if all connections match 'explain'.
+  -o, --output json   Print the results as JSON. The last line is {"flows":[...]}.
+      --datastore T   Use the file (default), kubernetes or etcdv3 datastore. The last two start a real kube-apiserver
+                      or etcd, populated from the manifests, and require 'npm run setup:kube'.
   -h, --help          Show this help.
 `;
 
-/** Reads the command line. A string is what is wrong with it. */
-export function parseDemoArguments(args: readonly string[]): DemoArguments | "help" | { readonly wrong: string } {
+/** Parses the command line. Returns "help" for --help, or `{ error }` for invalid arguments. */
+export function parseDemoArguments(args: readonly string[]): DemoArguments | "help" | { readonly error: string } {
   try {
     const { values } = parseArgs({
       args: [...args],
@@ -50,15 +49,15 @@ export function parseDemoArguments(args: readonly string[]): DemoArguments | "he
       },
     });
     if (values.help) return "help";
-    if (values.output !== undefined && values.output !== "json") return { wrong: `Unknown output '${values.output}'` };
-    const datastore = DEMO_DATASTORES.find((one) => one === values.datastore);
-    if (datastore === undefined) return { wrong: `Unknown datastore '${values.datastore}'` };
-    // npm runs scripts in the root of the clone; a relative path is meant from where the user stands.
+    if (values.output !== undefined && values.output !== "json") return { error: `Unknown output '${values.output}'` };
+    const datastore = DEMO_DATASTORES.find((name) => name === values.datastore);
+    if (datastore === undefined) return { error: `Unknown datastore '${values.datastore}'` };
+    // npm runs scripts in the repository root, so resolve relative paths against the user's directory (INIT_CWD).
     const base = process.env["INIT_CWD"] ?? process.cwd();
     const path = values.file === undefined ? join(REPOSITORY, "e2e", "demo") : resolve(base, values.file);
-    if (!existsSync(path)) return { wrong: `There is nothing at '${path}'` };
+    if (!existsSync(path)) return { error: `No such file or directory: '${path}'` };
     return { once: values.once, json: values.output === "json", path, isSample: values.file === undefined, datastore };
   } catch (error) {
-    return { wrong: (error as Error).message };
+    return { error: (error as Error).message };
   }
 }

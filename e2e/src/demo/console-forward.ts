@@ -4,27 +4,27 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /**
+ * Forwards the Typha console through a Unix socket, because the host cannot reach the demo's network namespace.
  * ```
- *   browser ──> localhost:9097 │ relay ──> a socket in the file system ──> relay │ ──> Typha's admin port
- *               this machine's network                                     the demo's own network
+ *   browser ──> localhost:9097 ──> Unix socket ──> Typha's admin port
+ *               host network                       demo network
  * ```
- * The demo's network cannot be reached from outside; the file system can.
  */
 const PREFERRED_PORT = 9097;
-const SOCKET_ENV = "BULRUSH_DEMO_DOOR";
+const SOCKET_ENV = "BULRUSH_DEMO_CONSOLE_SOCKET";
 const URL_ENV = "BULRUSH_DEMO_CONSOLE";
 
-/** Where the console is seen from outside; undefined where nobody opened a door. */
+/** Returns the console's URL on the host, or undefined if forwarding is not enabled. */
 export function consoleUrl(): string | undefined {
   return process.env[URL_ENV];
 }
 
 /**
- * Outside: opens the port on this machine's loopback, another one where it is taken, and leaves word of it in the
- * environment for the process inside. The function that it gives ends it.
+ * Starts the host side of console forwarding on localhost:9097, or on a free port if that fails. Passes the socket path
+ * and URL to the demo process through environment variables. Returns a function that stops forwarding.
  */
-export async function openDoorOutside(): Promise<() => void> {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-door-"));
+export async function startHostRelay(): Promise<() => void> {
+  const directory = mkdtempSync(join(tmpdir(), "bulrush-console-"));
   const path = join(directory, "console.sock");
   const server = createServer((socket) => relay(socket, connect(path)));
   const port = await listen(server, PREFERRED_PORT).catch(() => listen(server, 0));
@@ -36,8 +36,8 @@ export async function openDoorOutside(): Promise<() => void> {
   };
 }
 
-/** Inside: leads what comes through the door to a port here. Nothing where nobody opened one. */
-export function openDoorInside(port: number): void {
+/** Forwards the console's Unix socket to `port` in the demo's namespace. Does nothing if forwarding is not enabled. */
+export function startLabRelay(port: number): void {
   const path = process.env[SOCKET_ENV];
   if (path === undefined) return;
   createServer((socket) => relay(socket, connect({ port, host: "127.0.0.1" })))
@@ -56,7 +56,7 @@ function listen(server: Server, port: number): Promise<number> {
   });
 }
 
-/** Either side's end ends the other. */
+/** Pipes two sockets to each other and destroys both when either closes. */
 function relay(a: Socket, b: Socket): void {
   for (const [from, to] of [
     [a, b],

@@ -6,20 +6,19 @@ import { buildConsole } from "@bulrush/console";
 import { ADMIN_PORT } from "../harness/lab/cluster.ts";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
 import { describeFlow } from "../harness/lab/matrix.ts";
-import { LabSession, type Refreshed, type TriedFlow } from "../harness/lab/session.ts";
+import { LabSession, type RefreshResult, type ProbedFlow } from "../harness/lab/session.ts";
 import { DEMO_HELP, type DemoArguments, parseDemoArguments } from "./arguments.ts";
-import { consoleUrl, openDoorInside, openDoorOutside } from "./console-forward.ts";
+import { consoleUrl, startLabRelay, startHostRelay } from "./console-forward.ts";
 import { ManifestSource } from "./manifest-source.ts";
-import { openStore, whyNoStore } from "./open-store.ts";
+import { openStore, checkDatastoreBinaries } from "./open-store.ts";
 import { flowsAsJson, renderTable } from "./table.ts";
 
 /**
- * npm start: the demo cluster.
- *
+ * Runs the demo cluster for `npm start`.
  * ```
- *  start -> shape the lab -> settle (acks) -> try every flow, explain it -> table ──once──> exit
- *             ^                                                               │
- *             └──────────────────────── a manifest was saved ─────────────────┘
+ *  start -> create namespaces -> wait for acks -> probe and explain flows -> print table ── --once ──> exit
+ *                  ^                                                              │
+ *                  └────────────────────── a manifest changed ────────────────────┘
  * ```
  */
 const WORK_DIR = "/run/bulrush";
@@ -28,52 +27,54 @@ function progress(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
-function describe({ plan, manifests, problems }: Refreshed): void {
+function printCluster({ plan, manifests, problems }: RefreshResult): void {
   for (const problem of manifests.problems) progress(`  ! ${formatProblem(problem)}`);
   for (const problem of problems) progress(`  ! ${problem}`);
-  for (const { pod, reason } of plan.aside) progress(`  ${pod} is left aside: ${reason}`);
+  for (const { pod, reason } of plan.skipped) progress(`  Skipping ${pod}: ${reason}`);
   const hosts = plan.hosts.map((host) => `${host.name} (${host.addresses.map(formatAddress).join(", ")})`);
   progress(`${plan.pods.length} pods on ${hosts.join(" and ")}`);
 }
 
-/** Prints a table and what to make of it. Returns how many flows are not as explained. */
-function show(flows: readonly TriedFlow[], options: DemoArguments): number {
-  const wrong = flows.filter((flow) => flow.connects !== flow.explained);
+/** Prints the connectivity table and a summary. Returns the number of flows whose result differs from `explain`. */
+function printResults(flows: readonly ProbedFlow[], options: DemoArguments): number {
+  const mismatches = flows.filter((flow) => flow.connects !== flow.explained);
   if (options.json) process.stdout.write(`${flowsAsJson(flows)}\n`);
-  else if (flows.length > 0) process.stdout.write(`\n${renderTable(flows, { colour: process.stdout.isTTY })}\n\n`);
+  else if (flows.length > 0) process.stdout.write(`\n${renderTable(flows, { color: process.stdout.isTTY })}\n\n`);
   const allowed = flows.filter((flow) => flow.connects).length;
   progress(
-    `${flows.length} flows tried: ${allowed} connect, ${flows.length - allowed} do not; ${flows.length - wrong.length} as explained`,
+    `${flows.length} flows tested: ${allowed} allowed, ${flows.length - allowed} denied; ${flows.length - mismatches.length} match explain`,
   );
-  for (const flow of wrong)
-    progress(`  ! ${describeFlow(flow)} ${flow.connects ? "connects" : "does not connect"}, but: ${flow.why}`);
-  return wrong.length;
+  for (const flow of mismatches)
+    progress(
+      `  ! ${describeFlow(flow)} ${flow.connects ? "connects" : "does not connect"}, but explain reports: ${flow.reason}`,
+    );
+  return mismatches.length;
 }
 
-function showChanges(before: readonly TriedFlow[], after: readonly TriedFlow[]): void {
+function printChanges(before: readonly ProbedFlow[], after: readonly ProbedFlow[]): void {
   const old = new Map(before.map((flow) => [describeFlow(flow), flow.connects]));
   for (const flow of after) {
     const name = describeFlow(flow);
     if (old.get(name) !== undefined && old.get(name) !== flow.connects)
-      progress(`  ${name} ${flow.connects ? "now connects" : "no longer connects"}: ${flow.why}`);
+      progress(`  ${name} ${flow.connects ? "now connects" : "no longer connects"}: ${flow.reason}`);
   }
 }
 
-/** Where the console is, and one connection in it that somebody may want explained. */
-function showConsole(url: string, flows: readonly TriedFlow[]): void {
-  progress(`The console of this Typha: ${url}`);
-  const refused = flows.find(({ connects }) => !connects);
-  if (refused === undefined) return;
+/** Prints the console URL and an example link that explains a denied flow. */
+function printConsoleLinks(url: string, flows: readonly ProbedFlow[]): void {
+  progress(`Typha console: ${url}`);
+  const denied = flows.find(({ connects }) => !connects);
+  if (denied === undefined) return;
   const query = new URLSearchParams({
-    from: refused.from.name,
-    to: refused.to.name,
-    protocol: refused.protocol,
-    port: String(refused.port),
+    from: denied.from.name,
+    to: denied.to.name,
+    protocol: denied.protocol,
+    port: String(denied.port),
   });
-  progress(`  why ${describeFlow(refused)} does not connect: ${url}#/explain?${query.toString()}`);
+  progress(`  why ${describeFlow(denied)} does not connect: ${url}#/explain?${query.toString()}`);
 }
 
-async function demo(options: DemoArguments, signal: AbortSignal): Promise<number> {
+async function runDemo(options: DemoArguments, signal: AbortSignal): Promise<number> {
   mkdirSync(WORK_DIR, { recursive: true });
   const source = new ManifestSource(options.path, WORK_DIR);
   const startedMs = performance.now();
@@ -82,7 +83,7 @@ async function demo(options: DemoArguments, signal: AbortSignal): Promise<number
   const consoleDir = join(WORK_DIR, "console");
   if (url !== undefined) {
     await buildConsole(consoleDir);
-    openDoorInside(ADMIN_PORT);
+    startLabRelay(ADMIN_PORT);
   }
   const session = await LabSession.start({
     workDir: WORK_DIR,
@@ -90,23 +91,23 @@ async function demo(options: DemoArguments, signal: AbortSignal): Promise<number
     ...(url !== undefined && { typhaEnv: { TYPHA_CONSOLEDIR: consoleDir } }),
     openStore: () => openStore(options.datastore, source.directory),
   });
-  if (options.datastore !== "file") progress(`A real ${options.datastore} runs, and is filled from the manifests`);
+  if (options.datastore !== "file") progress(`Started the ${options.datastore} datastore; loading the manifests`);
   try {
-    describe(await session.refresh());
-    progress(`Everything is in the kernels after ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
-    let flows = await session.tryAll();
-    const wrong = show(flows, options);
-    if (options.once) return wrong === 0 ? 0 : 1;
-    if (url !== undefined) showConsole(url, flows);
+    printCluster(await session.refresh());
+    progress(`Programmed all nodes in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+    let flows = await session.probeAll();
+    const mismatches = printResults(flows, options);
+    if (options.once) return mismatches === 0 ? 0 : 1;
+    if (url !== undefined) printConsoleLinks(url, flows);
     for (;;) {
-      progress(`Edit a file under ${options.path} and save it. Ctrl-C ends.`);
+      progress(`Edit a file under ${options.path} and save it. Press Ctrl-C to exit.`);
       const savedMs = await source.nextChange(signal);
       const refreshed = await session.refresh();
-      describe(refreshed);
-      progress(`${Math.max(0, Math.round(refreshed.appliedAtMs - savedMs))} ms from your save to every kernel`);
-      const next = await session.tryAll();
-      show(next, options);
-      showChanges(flows, next);
+      printCluster(refreshed);
+      progress(`Applied the change on all nodes in ${Math.max(0, Math.round(refreshed.appliedAtMs - savedMs))} ms`);
+      const next = await session.probeAll();
+      printResults(next, options);
+      printChanges(flows, next);
       flows = next;
     }
   } catch (error) {
@@ -120,24 +121,24 @@ async function demo(options: DemoArguments, signal: AbortSignal): Promise<number
 const options = parseDemoArguments(process.argv.slice(2));
 if (options === "help") {
   process.stdout.write(DEMO_HELP);
-} else if ("wrong" in options) {
-  process.stderr.write(`${options.wrong}\n\n${DEMO_HELP}`);
+} else if ("error" in options) {
+  process.stderr.write(`${options.error}\n\n${DEMO_HELP}`);
   process.exitCode = 2;
-} else if (whyNoStore(options.datastore) !== undefined) {
-  process.stderr.write(`${whyNoStore(options.datastore)}\n`);
+} else if (checkDatastoreBinaries(options.datastore) !== undefined) {
+  process.stderr.write(`${checkDatastoreBinaries(options.datastore)}\n`);
   process.exitCode = 2;
 } else if (isInsideLab()) {
   prepareLab();
   try {
-    process.exitCode = await demo(options, labSignal());
+    process.exitCode = await runDemo(options, labSignal());
   } catch (error) {
     progress(`The demo failed: ${(error as Error).message}`);
     process.exitCode = 1;
   }
-  // The sockets of a lab that failed half-way must not keep it alive.
+  // Exit explicitly, because sockets left open by a failed startup would keep the process alive.
   process.exit();
 } else {
-  const closeDoor = options.once ? () => {} : await openDoorOutside();
+  const stopRelay = options.once ? () => {} : await startHostRelay();
   process.exitCode = await runInsideLab();
-  closeDoor();
+  stopRelay();
 }

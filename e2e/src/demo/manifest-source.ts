@@ -1,30 +1,27 @@
 import { copyFileSync, type FSWatcher, mkdirSync, readdirSync, renameSync, statSync, watch } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
-/** A burst of saves counts as one when nothing more comes for so long. */
-const SETTLE_MS = 15;
-/** Watching is a hint only; this is how often the files are looked at in any case. */
-const LOOK_EVERY_MS = 500;
+/** File changes less than this far apart are reported as one change. */
+const DEBOUNCE_MS = 15;
+/** Interval for polling the manifests, because `fs.watch` can miss events. */
+const POLL_INTERVAL_MS = 500;
 
-interface Facts {
-  /** Names, sizes and times of everything: equal while nothing was saved. */
+interface ScanResult {
+  /** Path, inode, size and modification time of every file, used to detect changes. */
   readonly fingerprint: string;
-  /** When something was saved last, Unix ms. */
+  /** Most recent file modification time, in Unix milliseconds. */
   readonly savedMs: number;
 }
 
 /**
- * The directory that Typha watches: the user's own when it is one; for a single file a directory that always holds its
- * present contents.
- *
- * Invariant: `#seen` is the fingerprint of what the caller has been told of; a save at any time, also while the caller
- * is busy, makes the next `nextChange` resolve.
+ * Provides the manifest directory that Typha watches, and detects changes. A single manifest file is mirrored into a
+ * temporary directory. Changes made between calls to `nextChange` are reported by the next call.
  */
 export class ManifestSource {
   readonly directory: string;
   readonly #path: string;
   readonly #isFile: boolean;
-  #seen: string;
+  #lastFingerprint: string;
 
   constructor(path: string, workDir: string) {
     this.#path = path;
@@ -34,7 +31,7 @@ export class ManifestSource {
       mkdirSync(this.directory, { recursive: true });
       this.#copy();
     }
-    this.#seen = this.#look().fingerprint;
+    this.#lastFingerprint = this.#scan().fingerprint;
   }
 
   #copy(): void {
@@ -44,15 +41,15 @@ export class ManifestSource {
     renameSync(`${target}.new`, target);
   }
 
-  #look(): Facts {
+  #scan(): ScanResult {
     const parts: string[] = [];
     let savedMs = 0;
     const visit = (path: string): void => {
-      const facts = statSync(path, { throwIfNoEntry: false });
-      if (facts === undefined) return;
-      savedMs = Math.max(savedMs, facts.mtimeMs);
-      parts.push(`${path} ${facts.ino} ${facts.size} ${facts.mtimeMs}`);
-      if (facts.isDirectory()) for (const name of readdirSync(path).sort()) visit(join(path, name));
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats === undefined) return;
+      savedMs = Math.max(savedMs, stats.mtimeMs);
+      parts.push(`${path} ${stats.ino} ${stats.size} ${stats.mtimeMs}`);
+      if (stats.isDirectory()) for (const name of readdirSync(path).sort()) visit(join(path, name));
     };
     visit(this.#path);
     return { fingerprint: parts.join("\n"), savedMs };
@@ -60,20 +57,20 @@ export class ManifestSource {
 
   #directories(): string[] {
     if (this.#isFile) return [dirname(this.#path)];
-    const found: string[] = [];
+    const directories: string[] = [];
     const visit = (path: string): void => {
       if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return;
-      found.push(path);
+      directories.push(path);
       for (const entry of readdirSync(path, { withFileTypes: true }))
         if (entry.isDirectory()) visit(join(path, entry.name));
     };
     visit(this.#path);
-    return found;
+    return directories;
   }
 
   /**
-   * Resolves with the time of the last save once something differs from what was told before, a moment after the last
-   * of a burst. Rejects with the signal's reason.
+   * Waits for the manifests to change and returns the latest modification time, in Unix milliseconds. Rejects with the
+   * signal's reason if aborted.
    */
   async nextChange(signal: AbortSignal): Promise<number> {
     let wake = (): void => {};
@@ -91,18 +88,18 @@ export class ManifestSource {
     try {
       for (;;) {
         if (signal.aborted) throw signal.reason as Error;
-        let facts = this.#look();
-        if (facts.fingerprint === this.#seen) {
-          await pause(LOOK_EVERY_MS);
+        let scan = this.#scan();
+        if (scan.fingerprint === this.#lastFingerprint) {
+          await pause(POLL_INTERVAL_MS);
           continue;
         }
-        for (let before = ""; before !== facts.fingerprint; facts = this.#look()) {
-          before = facts.fingerprint;
-          await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
+        for (let before = ""; before !== scan.fingerprint; scan = this.#scan()) {
+          before = scan.fingerprint;
+          await new Promise((resolve) => setTimeout(resolve, DEBOUNCE_MS));
         }
-        this.#seen = facts.fingerprint;
+        this.#lastFingerprint = scan.fingerprint;
         if (this.#isFile) this.#copy();
-        return facts.savedMs;
+        return scan.savedMs;
       }
     } finally {
       for (const watcher of watchers) watcher.close();

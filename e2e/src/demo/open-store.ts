@@ -5,8 +5,8 @@ import { KubernetesStore } from "../harness/lab/kubernetes-store.ts";
 import { directoryStore, type LabStore } from "../harness/lab/store.ts";
 import type { DemoDatastore } from "./arguments.ts";
 
-/** What is missing on this machine for a datastore, in one line; undefined when all is there. */
-export function whyNoStore(datastore: DemoDatastore): string | undefined {
+/** Returns an error message if the datastore's server binaries are missing, otherwise undefined. */
+export function checkDatastoreBinaries(datastore: DemoDatastore): string | undefined {
   if (datastore === "file") return undefined;
   try {
     kubeBinaries();
@@ -16,7 +16,7 @@ export function whyNoStore(datastore: DemoDatastore): string | undefined {
   }
 }
 
-/** Starts what the datastore needs, inside the lab. The caller stops it. */
+/** Starts the datastore in the demo's network namespace. The caller must stop it. */
 export async function openStore(datastore: DemoDatastore, directory: string): Promise<LabStore> {
   if (datastore === "kubernetes") return KubernetesStore.start();
   if (datastore === "etcdv3") return EtcdStore.start();

@@ -1,21 +1,21 @@
-import type { TriedFlow } from "../harness/lab/session.ts";
+import type { ProbedFlow } from "../harness/lab/session.ts";
 
 export interface TableStyle {
-  readonly colour: boolean;
+  readonly color: boolean;
 }
 
 const RESET = "\u001b[0m";
-const CODES = { allow: "\u001b[32m", deny: "\u001b[2m", wrong: "\u001b[41m" } as const;
+const CODES = { allow: "\u001b[32m", deny: "\u001b[2m", mismatch: "\u001b[41m" } as const;
 
-function paint(text: string, kind: keyof typeof CODES, style: TableStyle): string {
-  return style.colour ? `${CODES[kind]}${text}${RESET}` : text;
+function colorize(text: string, kind: keyof typeof CODES, style: TableStyle): string {
+  return style.color ? `${CODES[kind]}${text}${RESET}` : text;
 }
 
 /**
- * The connectivity table: a row for each pod that tries, a column for each port that is tried. "yes" connected, "-" did
- * not, "!" in front of it where the explanation says otherwise, a blank where there is nothing to try.
+ * Renders the connectivity table, with a row per source pod and a column per destination port. A cell is "yes" if the
+ * flow connected, "-" if it did not, or blank if it was not tested. A leading "!" marks a mismatch with `explain`.
  */
-export function renderTable(flows: readonly TriedFlow[], style: TableStyle): string {
+export function renderTable(flows: readonly ProbedFlow[], style: TableStyle): string {
   const rows = [...new Set(flows.map((flow) => flow.from.name))].sort();
   const columns = new Map<string, { readonly pod: string; readonly port: string }>();
   for (const { to, protocol, port } of flows)
@@ -26,12 +26,13 @@ export function renderTable(flows: readonly TriedFlow[], style: TableStyle): str
   const keys = [...columns.keys()].sort();
   const cells = new Map(flows.map((flow) => [`${flow.from.name} ${flow.to.name} ${flow.protocol}/${flow.port}`, flow]));
   const widths = keys.map((key) => Math.max(columns.get(key)?.pod.length ?? 0, columns.get(key)?.port.length ?? 0));
-  const left = Math.max(...rows.map((row) => row.length), "from \\ to".length);
+  const labelWidth = Math.max(...rows.map((row) => row.length), "from \\ to".length);
   const lines = [
-    ["from \\ to".padEnd(left), ...keys.map((_key, i) => headerCell(keys, i, columns).padEnd(widths[i] ?? 0))].join(
-      "  ",
-    ),
-    ["".padEnd(left), ...keys.map((key, i) => (columns.get(key)?.port ?? "").padEnd(widths[i] ?? 0))].join("  "),
+    [
+      "from \\ to".padEnd(labelWidth),
+      ...keys.map((_key, i) => headerCell(keys, i, columns).padEnd(widths[i] ?? 0)),
+    ].join("  "),
+    ["".padEnd(labelWidth), ...keys.map((key, i) => (columns.get(key)?.port ?? "").padEnd(widths[i] ?? 0))].join("  "),
   ];
   for (const row of rows) {
     const line = keys.map((key, i) => {
@@ -39,17 +40,17 @@ export function renderTable(flows: readonly TriedFlow[], style: TableStyle): str
       const flow = cells.get(`${row} ${column?.pod ?? ""} ${column?.port ?? ""}`);
       const width = widths[i] ?? 0;
       if (flow === undefined) return "".padEnd(width);
-      const answer = flow.connects ? "yes" : "-";
+      const text = flow.connects ? "yes" : "-";
       if (flow.connects !== flow.explained)
-        return paint(`!${answer}`, "wrong", style) + " ".repeat(width - answer.length - 1);
-      return paint(answer, flow.connects ? "allow" : "deny", style) + " ".repeat(width - answer.length);
+        return colorize(`!${text}`, "mismatch", style) + " ".repeat(width - text.length - 1);
+      return colorize(text, flow.connects ? "allow" : "deny", style) + " ".repeat(width - text.length);
     });
-    lines.push([row.padEnd(left), ...line].join("  "));
+    lines.push([row.padEnd(labelWidth), ...line].join("  "));
   }
   return lines.map((line) => line.trimEnd()).join("\n");
 }
 
-/** A pod's name stands once, over its first port. */
+/** Returns the pod name for the pod's first column, and "" for its other columns. */
 function headerCell(
   keys: readonly string[],
   i: number,
@@ -59,8 +60,8 @@ function headerCell(
   return i > 0 && columns.get(keys[i - 1] ?? "")?.pod === pod ? "" : pod;
 }
 
-/** The flows as the JSON of `-o json`. */
-export function flowsAsJson(flows: readonly TriedFlow[]): string {
+/** Formats the flows for `-o json`. */
+export function flowsAsJson(flows: readonly ProbedFlow[]): string {
   return JSON.stringify({
     flows: flows.map(({ from, to, protocol, port, connects, explained }) => ({
       from: from.name,

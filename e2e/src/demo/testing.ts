@@ -17,11 +17,11 @@ export function lastFlows(stdout: string): readonly DemoFlow[] {
   return (JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as { flows: readonly DemoFlow[] }).flows;
 }
 
-export function demo(...args: string[]): { status: number | null; stdout: string; stderr: string } {
-  return demoWith({}, ...args);
+export function runDemo(...args: string[]): { status: number | null; stdout: string; stderr: string } {
+  return runDemoWithEnv({}, ...args);
 }
 
-export function demoWith(
+export function runDemoWithEnv(
   env: Readonly<Record<string, string>>,
   ...args: string[]
 ): { status: number | null; stdout: string; stderr: string } {

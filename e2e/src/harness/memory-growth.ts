@@ -1,21 +1,21 @@
-/** Memory of a process after a full garbage collection, bytes. */
+/** Memory usage of a process after a full garbage collection, in bytes. */
 export interface MemorySample {
-  /** V8's heap and what it holds outside of it (buffers). */
+  /** V8 heap plus external memory, such as buffers. */
   readonly heapBytes: number;
-  /** Resident set. */
+  /** Resident set size. */
   readonly rssBytes: number;
 }
 
-/** What may come on top without a leak: caches that fill, fragments. */
+/** Heap growth that is not considered a leak, to allow for cache warm-up and fragmentation. */
 const HEAP_SLACK = { share: 0.1, bytes: 8 << 20 };
-/** The resident set also has what the allocator keeps for later: the peak of a list. */
+/** Tolerated RSS growth. It is larger because the allocator retains memory after peaks, such as a full relist. */
 const RSS_SLACK = { share: 0.25, bytes: 48 << 20 };
 
 /**
- * Undefined if memory is flat: the median of the last third of the samples is not above that of the first third by more
- * than 10 % and 8 MiB for the heap, 25 % and 48 MiB for the resident set. Otherwise, in words, what grew.
+ * Returns a description of memory growth, or undefined if usage is flat. Compares the medians of the first and last
+ * thirds of the samples, tolerating 10% plus 8 MiB for the heap and 25% plus 48 MiB for the resident set.
  *
- * @param samples In order, at least two, all of them at rest with about the same contents.
+ * @param samples At least two samples in time order, each taken while idle with about the same amount of data.
  */
 export function memoryGrowth(samples: readonly MemorySample[]): string | undefined {
   const third = Math.max(1, Math.floor(samples.length / 3));

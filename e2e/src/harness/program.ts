@@ -21,9 +21,9 @@ const PROGRAMS = {
 
 interface ProgramOptions {
   readonly args?: readonly string[];
-  /** Only PATH is inherited from this process. */
+  /** The child's environment variables. Only PATH is inherited from this process. */
   readonly env?: Env;
-  /** Default: the namespace of this process. */
+  /** The child's network namespace. Defaults to the namespace of this process. */
   readonly namespace?: NetNamespace;
   /** Standard output and standard error are appended to this file. */
   readonly logFile: string;
@@ -88,7 +88,7 @@ export class Program {
     return this.exited;
   }
 
-  /** The JSON records in the log so far. */
+  /** Returns the JSON records that the process has logged so far. */
   log(): readonly Readonly<Record<string, unknown>>[] {
     const records = this.#logLines().filter((line) => line.startsWith("{"));
     return records.map((line) => JSON.parse(line) as Record<string, unknown>);

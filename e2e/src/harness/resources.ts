@@ -10,7 +10,7 @@ interface PodOptions {
   readonly ports?: readonly { readonly containerPort: number; readonly protocol: string }[];
 }
 
-/** A running pod with one container. */
+/** Returns a running Pod resource with one container. */
 export function runningPod({ node, ips, ports, ...metadata }: PodOptions): Resource {
   return {
     apiVersion: "v1",
@@ -21,7 +21,7 @@ export function runningPod({ node, ips, ports, ...metadata }: PodOptions): Resou
   };
 }
 
-/** A cluster-scoped projectcalico.org/v3 resource. */
+/** Returns a cluster-scoped projectcalico.org/v3 resource. */
 export function calico(kind: string, name: string, spec: object, labels: PodOptions["labels"] = {}): Resource {
   return { apiVersion: CALICO_V3, kind, metadata: { name, labels }, spec };
 }

@@ -7,9 +7,9 @@ import { fetchMetricLines, fetchReadiness, fetchStatus } from "./endpoints.ts";
 import { Program } from "./program.ts";
 
 export interface TyphaProcessOptions {
-  /** For `KUBECONFIG`. */
+  /** Path of the kubeconfig that Typha uses. */
   readonly kubeconfig: string;
-  /** More settings. */
+  /** Additional environment variables for Typha. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -19,11 +19,11 @@ export interface TyphaProcessOptions {
  *     KubeServer <── list, watch ── bulrush-typha ── felix stream ──> `state`, `deleted`, `statuses`
  *                                     └ readiness, metrics, admin API, log
  *
- * Invariant: `state` has what the stream said last of each path that it did not say is gone.
+ * Invariant: `state` has the latest received value of every key that has not been deleted.
  */
 export class TyphaProcess {
   readonly state: Map<string, unknown> = new Map<string, unknown>();
-  /** Paths of which the stream said that they are gone, in order. */
+  /** Keys for which the client received a delete, in order. */
   readonly deleted: string[] = [];
   readonly statuses: SyncStatus[] = [];
   readonly #program: Program;
@@ -45,7 +45,7 @@ export class TyphaProcess {
     });
   }
 
-  /** Resolves when it has been started; nothing is waited for. */
+  /** Starts Typha and its client. Does not wait until Typha is ready. */
   static async start({ kubeconfig, env = {} }: TyphaProcessOptions): Promise<TyphaProcess> {
     const [syncPort = 0, health = 0, metrics = 0, admin = 0] = await freePorts(4);
     const program = Program.start({
@@ -98,7 +98,7 @@ export class TyphaProcess {
     await waitFor(description, check, { ...this.#program.whileRunning, timeoutMs, intervalMs: 50 });
   }
 
-  /** Ends it as Kubernetes would. The exit code. */
+  /** Stops the client, sends SIGTERM to Typha, and returns Typha's exit code. */
   async stop(): Promise<number | undefined> {
     await this.#client.stop();
     return this.#program.stop();

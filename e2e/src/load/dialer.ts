@@ -3,7 +3,7 @@ import { connect as connectTls, createSecureContext, type SecureContext } from "
 import { formatServerAddress, type ServerAddress, type TLSMaterial, tlsOptions } from "@bulrush/sync-client";
 import { SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 
-/** Opens sockets to servers; TLS settings are worked out once for all of them. */
+/** Opens connections to sync servers, sharing one TLS context among them. */
 export class Dialer {
   readonly #tls: { readonly material: TLSMaterial; readonly context: SecureContext } | undefined;
 
@@ -15,7 +15,7 @@ export class Dialer {
     return this.#tls !== undefined;
   }
 
-  /** Calls `onReady` when TLS is done. Whoever dials listens to `error` and `close`. */
+  /** Connects and calls `onReady` after the TLS handshake, if any. The caller must handle `error` and `close`. */
   dial(address: ServerAddress, onReady: () => void): Socket {
     const { host, port } = address;
     if (this.#tls === undefined) return connectTcp({ host, port, noDelay: true }, onReady);
@@ -33,13 +33,16 @@ export class Dialer {
     return socket.setNoDelay(true);
   }
 
-  /** Without TLS, even where it is asked for. */
+  /** Opens a plain TCP connection, even if TLS is configured. */
   dialPlain({ host, port }: ServerAddress, onReady: () => void): Socket {
     return connectTcp({ host, port, noDelay: true }, onReady);
   }
 }
 
-/** The request of RFC 6455 section 4.1. The nonce is the RFC's own: the answer is not checked. */
+/**
+ * Returns a WebSocket upgrade request (RFC 6455 section 4.1). The nonce is fixed, because load clients do not verify
+ * Sec-WebSocket-Accept.
+ */
 export function upgradeRequest(address: ServerAddress): string {
   return (
     `GET ${SYNC_PATH} HTTP/1.1\r\nHost: ${formatServerAddress(address)}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n` +

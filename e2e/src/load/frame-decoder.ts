@@ -1,31 +1,31 @@
 import { decodeServerMessage, type ServerMessage } from "@bulrush/proto";
 
-/** Frames that are remembered. */
-const SIZE = 16;
-/** Pings and the like differ from client to client, and cost next to nothing. */
-const LEAST_BYTES = 64;
+/** Number of decoded frames to cache. */
+const CACHE_SIZE = 16;
+/** Smaller frames, such as pings, are not cached because they differ per client and are cheap to decode. */
+const MIN_CACHED_BYTES = 64;
 
 /**
- * Decodes what a server sends. It sends the same bytes to every client, and these are decoded once: comparing bytes costs
- * a small part of decoding them, and it is the clients together that must be cheap.
+ * Decodes server messages with a cache shared by all clients in the process. Typha sends identical frames to every
+ * client, and comparing bytes is much cheaper than decoding them again.
  */
 export class FrameDecoder {
   readonly #recent: { readonly frame: Buffer; readonly message: ServerMessage }[] = [];
   #next = 0;
 
   decode(frame: Buffer): ServerMessage {
-    if (frame.length < LEAST_BYTES) return decodeServerMessage(frame);
-    const known = this.#recent.find((entry) => entry.frame.equals(frame));
-    if (known !== undefined) return known.message;
+    if (frame.length < MIN_CACHED_BYTES) return decodeServerMessage(frame);
+    const cached = this.#recent.find((entry) => entry.frame.equals(frame));
+    if (cached !== undefined) return cached.message;
     const message = decodeServerMessage(frame);
-    // A copy: the frame is a piece of what a socket read.
+    // Copy the frame, because it is a view into the socket's read buffer.
     this.#recent[this.#next] = { frame: Buffer.from(frame), message };
-    this.#next = (this.#next + 1) % SIZE;
+    this.#next = (this.#next + 1) % CACHE_SIZE;
     return message;
   }
 }
 
-/** The message's number where that can be seen without decoding (`proto/README.md`, "Frame"); else undefined. */
-export function plainMessageNumber(frame: Buffer): number | undefined {
+/** Returns the message type number of an uncompressed frame, or undefined. See "Frame format" in proto/README.md. */
+export function peekMessageType(frame: Buffer): number | undefined {
   return frame[0] === 0 && ((frame[1] ?? 0) & 0xf0) === 0x90 ? frame[2] : undefined;
 }

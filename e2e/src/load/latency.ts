@@ -8,7 +8,7 @@ declare module "perf_hooks" {
   function importHistogram(data: Uint8Array): RecordableHistogram;
 }
 
-/** Milliseconds, or null if nothing was measured. */
+/** Latency percentiles in milliseconds. They are null if there are no samples. */
 export type Percentiles = { readonly count: number } & Readonly<Record<"p50" | "p90" | "p99" | "max", number | null>>;
 
 /** Records microseconds, because a histogram holds positive integers. Clock skew can make `ms` negative. */
@@ -20,6 +20,7 @@ export function recordLatency(histogram: RecordableHistogram, ms: number): void 
 export function percentilesOf(exported: readonly Uint8Array[]): Percentiles {
   const merged = createHistogram();
   for (const data of exported) merged.add(importHistogram(data));
-  const at = (percent: number) => (merged.count === 0 ? null : Math.round(merged.percentile(percent) / 100) / 10);
-  return { count: merged.count, p50: at(50), p90: at(90), p99: at(99), max: at(100) };
+  const percentile = (percent: number) =>
+    merged.count === 0 ? null : Math.round(merged.percentile(percent) / 100) / 10;
+  return { count: merged.count, p50: percentile(50), p90: percentile(90), p99: percentile(99), max: percentile(100) };
 }

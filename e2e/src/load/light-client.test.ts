@@ -13,8 +13,8 @@ const KVS: readonly KV[] = [
   { path: "/calico/v1/config/LogSeverityScreen", value: "Info", revision: "1", updateType: "new" },
 ];
 
-/** A server that takes one client at a time, and says what it is told to. */
-class Script {
+/** A fake sync server that sends the messages supplied by the test. */
+class FakeServer {
   readonly #server: Server;
   readonly #sockets: Socket[] = [];
 
@@ -22,22 +22,26 @@ class Script {
     this.#server = server;
   }
 
-  static async start(): Promise<Script> {
+  static async start(): Promise<FakeServer> {
     const server = createServer();
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
-    return new Script(server);
+    return new FakeServer(server);
   }
 
   get port(): number {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** The next client: its hello has come. */
-  async accept(): Promise<{ readonly hello: Hello; say(...messages: ServerMessage[]): void; ended: Promise<unknown> }> {
+  /** Waits for the next client to connect and send its hello. */
+  async accept(): Promise<{
+    readonly hello: Hello;
+    send(...messages: ServerMessage[]): void;
+    closed: Promise<unknown>;
+  }> {
     const [socket] = (await once(this.#server, "connection")) as [Socket];
     this.#sockets.push(socket);
-    const ended = once(socket, "close");
+    const closed = once(socket, "close");
     socket.on("error", () => {});
     const hello = await new Promise<Hello>((resolve) => {
       let head = "";
@@ -49,11 +53,11 @@ class Script {
           socket.write("HTTP/1.1 101 Switching Protocols\r\n\r\n");
           return;
         }
-        // The mask is zeros: without its bit and bytes it is what a server sends.
-        const short = (chunk[1] ?? 0) & 127;
-        const header = short === 126 ? 4 : 2;
+        // FrameReader expects unmasked frames. The mask is all zeros, so removing the mask bit and key is enough.
+        const lengthCode = (chunk[1] ?? 0) & 127;
+        const header = lengthCode === 126 ? 4 : 2;
         const plain = Buffer.concat([
-          Buffer.from([0x82, short]),
+          Buffer.from([0x82, lengthCode]),
           chunk.subarray(2, header),
           chunk.subarray(header + 4),
         ]);
@@ -65,8 +69,8 @@ class Script {
     });
     return {
       hello,
-      ended,
-      say: (...messages) => void socket.write(Buffer.concat(messages.map((m) => frameMessage(m)))),
+      closed,
+      send: (...messages) => void socket.write(Buffer.concat(messages.map((m) => frameMessage(m)))),
     };
   }
 
@@ -97,19 +101,19 @@ const delta = (fromSequence: number, sequence: number, seenAtMs: number): Server
   seenAtMs,
 });
 
-const script: Script = await Script.start();
-const other: Script = await Script.start();
+const primary: FakeServer = await FakeServer.start();
+const secondary: FakeServer = await FakeServer.start();
 after(() => {
-  script.close();
-  other.close();
+  primary.close();
+  secondary.close();
 });
 
-function clientOf(...ports: readonly number[]): { readonly client: LightClient; readonly record: LoadRecord } {
+function startClient(...ports: readonly number[]): { readonly client: LightClient; readonly record: LoadRecord } {
   const record = new LoadRecord();
   const client = new LightClient({
     name: "light",
     servers: ports.map((port) => ({ host: "127.0.0.1", port })),
-    first: 0,
+    firstServer: 0,
     dialer: new Dialer(undefined),
     decoder: new FrameDecoder(),
     syncer: "felix",
@@ -121,52 +125,52 @@ function clientOf(...ports: readonly number[]): { readonly client: LightClient; 
   return { client, record };
 }
 
-/** Far enough in the future for any pause to be over. */
+/** A timestamp later than any reconnect backoff. */
 const LATER_MS = 1e15;
 
-test("a light client counts what it gets, and resumes where it was", async () => {
-  const { client, record } = clientOf(script.port);
-  const accepted = script.accept();
+test("counts received updates and resumes from the last sequence number after reconnecting", async () => {
+  const { client, record } = startClient(primary.port);
+  const accepted = primary.accept();
   client.tick(Date.now(), true);
   const first = await accepted;
   assert.equal(first.hello.resume, undefined);
   const future = Date.now() + 60_000;
-  first.say(
+  first.send(
     welcome("snapshot", 5),
     { type: "snapshot", kvs: KVS },
     { type: "snapshot-end", sequence: 5, count: 1 },
     inSync,
-    delta(5, 6, 1), // made before the client was there
+    delta(5, 6, 1), // Predates the connection, so it is not a latency sample.
     delta(6, 8, future),
     { type: "goodbye", code: "draining", reason: "", retryAfterMs: 0, peers: [] },
   );
-  await first.ended;
-  assert.deepEqual(record.endings, { "goodbye draining": 1 });
+  await first.closed;
+  assert.deepEqual(record.disconnects, { "goodbye draining": 1 });
   assert.deepEqual([record.gaps, record.kvs], [0, 3]);
   assert.deepEqual([record.connect.count, record.latency.count], [1, 1]);
   assert.equal(client.isInSync, false);
 
-  const again = script.accept();
+  const reconnected = primary.accept();
   assert.equal(client.tick(LATER_MS, false), false);
   assert.equal(client.tick(LATER_MS, true), true);
-  const second = await again;
+  const second = await reconnected;
   assert.deepEqual(second.hello.resume, { epoch: "e1", sequence: 8 });
   client.stop();
-  await second.ended;
+  await second.closed;
 });
 
-test("a delta that leaves something out is a gap; the next server is asked for everything", async () => {
-  const { client, record } = clientOf(script.port, other.port);
-  const accepted = script.accept();
+test("records a sequence gap and requests a snapshot from the next server", async () => {
+  const { client, record } = startClient(primary.port, secondary.port);
+  const accepted = primary.accept();
   client.tick(Date.now(), true);
   const first = await accepted;
-  first.say(welcome("snapshot", 5), { type: "snapshot-end", sequence: 5, count: 0 }, delta(6, 7, 1));
-  await first.ended;
-  assert.deepEqual([record.gaps, record.endings], [1, { gap: 1 }]);
-  const next = other.accept();
+  first.send(welcome("snapshot", 5), { type: "snapshot-end", sequence: 5, count: 0 }, delta(6, 7, 1));
+  await first.closed;
+  assert.deepEqual([record.gaps, record.disconnects], [1, { gap: 1 }]);
+  const next = secondary.accept();
   client.tick(LATER_MS, true);
   const second = await next;
   assert.equal(second.hello.resume, undefined);
   client.stop();
-  await second.ended;
+  await second.closed;
 });

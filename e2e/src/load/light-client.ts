@@ -3,25 +3,25 @@ import { Backoff } from "@bulrush/base";
 import { encodeMessage, PROTOCOL_VERSION, type ServerMessage, type SyncerType } from "@bulrush/proto";
 import type { ServerAddress } from "@bulrush/sync-client";
 import { type Dialer, upgradeRequest } from "./dialer.ts";
-import { type FrameDecoder, plainMessageNumber } from "./frame-decoder.ts";
+import { type FrameDecoder, peekMessageType } from "./frame-decoder.ts";
 import { FrameReader, maskedFrame, OPCODE_BINARY } from "./frame-reader.ts";
 import { recordLatency } from "./latency.ts";
 import type { LoadRecord } from "./load-record.ts";
 
-/** From the dial to the first message, and the longest silence after it: as a real client has them. */
+/** The dial and read timeouts match those of the real sync client. */
 const DIAL_TIMEOUT_MS = 15_000;
-const SILENCE_MS = 30_000;
-/** The longest pause that a server's word brings. */
-const MAX_PAUSE_MS = 60_000;
-/** Number of a snapshot message (`proto/README.md`). */
-const SNAPSHOT_NUMBER = 17;
+const READ_TIMEOUT_MS = 30_000;
+/** Upper bound on the retry delay that a server can request. */
+const MAX_RETRY_AFTER_MS = 60_000;
+/** Type number of the snapshot message (see proto/README.md). */
+const SNAPSHOT_MESSAGE_TYPE = 17;
 const CODEC_ZSTD = 1;
 
 export interface LightClientOptions {
   readonly name: string;
   readonly servers: readonly ServerAddress[];
-  /** Which of them is tried first. */
-  readonly first: number;
+  /** Index in `servers` of the first server to dial. */
+  readonly firstServer: number;
   readonly dialer: Dialer;
   readonly decoder: FrameDecoder;
   readonly syncer: SyncerType;
@@ -30,14 +30,14 @@ export interface LightClientOptions {
   readonly isCold: boolean;
 }
 
-/** One connection, from the dial on. */
+/** State of one connection to a sync server. */
 interface Stream {
   readonly socket: Socket;
   readonly reader: FrameReader;
-  readonly dialledAtMs: number;
-  heardAtMs: number;
+  readonly dialedAtMs: number;
+  lastReadAtMs: number;
   phase: "dial" | "upgrade" | "hello" | "snapshot" | "streaming";
-  /** Of the answer to the upgrade. */
+  /** Bytes of the HTTP upgrade response received so far. */
   head: Buffer;
   welcomedAtMs: number;
   isInSync: boolean;
@@ -45,28 +45,27 @@ interface Stream {
 }
 
 /**
- * A client of few words: enough to be served as an agent is, to see that nothing is left out, and to measure; but it
- * keeps nothing of what it is sent.
+ * A lightweight sync client that measures latency and detects sequence gaps without storing the data it receives.
  *
  * ```
  *  waiting -> dial (TCP, TLS) -> upgrade -> hello -> [snapshot] -> streaming
- *     ^                                                   |  any end: counted by its reason
+ *     ^                                                   |  disconnect, counted by reason
  *     +---------------------------------------------------+
  * ```
- * Invariant: `#place` is what was received last, of which epoch; it outlives connections.
+ * Invariant: `#cursor` is the epoch and sequence number received last. It survives reconnects.
  */
 export class LightClient {
   readonly #options: LightClientOptions;
   readonly #backoff: Backoff;
-  #server: number;
+  #serverIndex: number;
   #stream: Stream | undefined;
-  /** When to dial; infinite until `start` and after `stop`. */
+  /** Time of the next dial, in Unix milliseconds. Infinite before `start` and after `stop`. */
   #dialAtMs = Number.POSITIVE_INFINITY;
-  #place: { readonly epoch: string; sequence: number } | undefined;
+  #cursor: { readonly epoch: string; sequence: number } | undefined;
 
   constructor(options: LightClientOptions) {
     this.#options = options;
-    this.#server = options.first;
+    this.#serverIndex = options.firstServer;
     this.#backoff = new Backoff({ initialMs: 200, maxMs: 10_000 }, options.random);
   }
 
@@ -84,17 +83,17 @@ export class LightClient {
     this.#stream = undefined;
   }
 
-  /** Ends the connection without a word, and dials again. */
+  /** Closes the connection abruptly and reconnects on the next tick. */
   drop(): void {
     const stream = this.#stream;
     if (stream === undefined) return;
     this.#stream = undefined;
     stream.socket.destroy();
-    this.#options.record.countEnding("dropped by us");
+    this.#options.record.countDisconnect("dropped by client");
     this.#dialAtMs = 0;
   }
 
-  /** Called several times a second: dials when it is time to, and looks for silence. True if it dialled. */
+  /** Dials when due and enforces timeouts. Call several times per second. Returns true if it opened a connection. */
   tick(nowMs: number, mayDial: boolean): boolean {
     const stream = this.#stream;
     if (stream === undefined) {
@@ -102,23 +101,23 @@ export class LightClient {
       this.#dial(nowMs);
       return true;
     }
-    const limitMs = stream.phase === "dial" || stream.phase === "upgrade" ? DIAL_TIMEOUT_MS : SILENCE_MS;
-    if (nowMs - stream.heardAtMs > limitMs) this.#end(stream, `silent during ${stream.phase}`);
+    const limitMs = stream.phase === "dial" || stream.phase === "upgrade" ? DIAL_TIMEOUT_MS : READ_TIMEOUT_MS;
+    if (nowMs - stream.lastReadAtMs > limitMs) this.#disconnect(stream, `timed out during ${stream.phase}`);
     return false;
   }
 
-  /** Says how far it is, if it got further. */
+  /** Acknowledges the latest sequence number if it has advanced. */
   ack(): void {
     const stream = this.#stream;
-    const place = this.#place;
-    if (stream?.phase !== "streaming" || place === undefined || place.sequence === stream.ackedSequence) return;
-    stream.ackedSequence = place.sequence;
-    stream.socket.write(maskedFrame(encodeMessage({ type: "ack", sequence: place.sequence })));
+    const cursor = this.#cursor;
+    if (stream?.phase !== "streaming" || cursor === undefined || cursor.sequence === stream.ackedSequence) return;
+    stream.ackedSequence = cursor.sequence;
+    stream.socket.write(maskedFrame(encodeMessage({ type: "ack", sequence: cursor.sequence })));
   }
 
   get #address(): ServerAddress {
     const { servers } = this.#options;
-    return servers[this.#server % servers.length] as ServerAddress;
+    return servers[this.#serverIndex % servers.length] as ServerAddress;
   }
 
   #dial(nowMs: number): void {
@@ -132,8 +131,8 @@ export class LightClient {
     const stream: Stream = {
       socket,
       reader: new FrameReader(),
-      dialledAtMs: nowMs,
-      heardAtMs: nowMs,
+      dialedAtMs: nowMs,
+      lastReadAtMs: nowMs,
       phase: "dial",
       head: Buffer.alloc(0),
       welcomedAtMs: 0,
@@ -144,19 +143,19 @@ export class LightClient {
     socket.on("data", (chunk) => {
       if (this.#stream === stream) this.#onData(stream, chunk);
     });
-    socket.on("error", (error) => this.#end(stream, reasonOf(error)));
-    socket.on("close", () => this.#end(stream, `closed during ${stream.phase}`));
+    socket.on("error", (error) => this.#disconnect(stream, reasonOf(error)));
+    socket.on("close", () => this.#disconnect(stream, `closed during ${stream.phase}`));
   }
 
   #onData(stream: Stream, chunk: Buffer): void {
     const { record } = this.#options;
     record.bytes += chunk.length;
-    stream.heardAtMs = Date.now();
+    stream.lastReadAtMs = Date.now();
     try {
       if (stream.phase === "upgrade") this.#onUpgrade(stream, chunk);
       else this.#onBytes(stream, chunk);
     } catch (error) {
-      this.#end(stream, `unreadable: ${(error as Error).message}`);
+      this.#disconnect(stream, `malformed message: ${(error as Error).message}`);
     }
   }
 
@@ -166,7 +165,7 @@ export class LightClient {
     if (end < 0) return;
     const status = stream.head.toString("latin1", 0, end).split(" ", 2)[1] ?? "";
     if (status !== "101") {
-      this.#end(stream, `HTTP ${status}`);
+      this.#disconnect(stream, `HTTP ${status}`);
       return;
     }
     const { name, syncer, isCold } = this.#options;
@@ -178,7 +177,7 @@ export class LightClient {
       syncer,
       info: "bulrush-sync-load",
       clientId: name,
-      ...(this.#place !== undefined && !isCold && { resume: { ...this.#place } }),
+      ...(this.#cursor !== undefined && !isCold && { resume: { ...this.#cursor } }),
     });
     stream.socket.write(maskedFrame(hello));
     const rest = stream.head.subarray(end + 4);
@@ -190,8 +189,8 @@ export class LightClient {
     stream.reader.push(chunk, (opcode, frame) => {
       if (this.#stream !== stream || opcode !== OPCODE_BINARY) return;
       this.#options.record.messages++;
-      // Between the welcome and the end of the snapshot nothing else is long enough to be compressed.
-      const isChunk = frame[0] === CODEC_ZSTD || plainMessageNumber(frame) === SNAPSHOT_NUMBER;
+      // Skip snapshot chunks without decoding. No other message during a snapshot is large enough to be compressed.
+      const isChunk = frame[0] === CODEC_ZSTD || peekMessageType(frame) === SNAPSHOT_MESSAGE_TYPE;
       if (stream.phase === "snapshot" && isChunk) return;
       this.#onMessage(stream, this.#options.decoder.decode(frame));
     });
@@ -200,9 +199,9 @@ export class LightClient {
   #onMessage(stream: Stream, message: ServerMessage): void {
     switch (message.type) {
       case "welcome":
-        stream.welcomedAtMs = stream.heardAtMs;
+        stream.welcomedAtMs = stream.lastReadAtMs;
         stream.phase = message.resume === "deltas" ? "streaming" : "snapshot";
-        this.#place = { epoch: message.epoch, sequence: message.sequence };
+        this.#cursor = { epoch: message.epoch, sequence: message.sequence };
         return;
       case "snapshot":
         return;
@@ -217,7 +216,7 @@ export class LightClient {
         if (message.status === "in-sync" && !stream.isInSync) {
           stream.isInSync = true;
           this.#backoff.reset();
-          recordLatency(this.#options.record.connect, stream.heardAtMs - stream.dialledAtMs);
+          recordLatency(this.#options.record.connect, stream.lastReadAtMs - stream.dialedAtMs);
         } else if (message.status !== "in-sync") stream.isInSync = false;
         return;
       case "ping":
@@ -225,41 +224,41 @@ export class LightClient {
         return;
       case "reject":
       case "goodbye":
-        this.#end(stream, `${message.type} ${message.code}`, message.retryAfterMs);
+        this.#disconnect(stream, `${message.type} ${message.code}`, message.retryAfterMs);
     }
   }
 
   #onDelta(stream: Stream, delta: Extract<ServerMessage, { readonly type: "delta" }>): void {
     const { record } = this.#options;
-    const place = this.#place;
-    if (place?.sequence !== delta.fromSequence) {
+    const cursor = this.#cursor;
+    if (cursor?.sequence !== delta.fromSequence) {
       record.gaps++;
-      this.#place = undefined;
-      this.#end(stream, "gap");
+      this.#cursor = undefined;
+      this.#disconnect(stream, "gap");
       return;
     }
-    place.sequence = delta.sequence;
+    cursor.sequence = delta.sequence;
     record.kvs += delta.kvs.length;
-    // What was there before the client says nothing of the way to it.
+    // Changes that predate the connection do not measure propagation latency.
     if (delta.seenAtMs >= stream.welcomedAtMs && delta.kvs.length > 0)
-      recordLatency(record.latency, stream.heardAtMs - delta.seenAtMs);
+      recordLatency(record.latency, stream.lastReadAtMs - delta.seenAtMs);
   }
 
-  /** Counts the end of a connection, and settles when the next begins: with another server, if there is one. */
-  #end(stream: Stream, why: string, pauseMs = 0): void {
+  /** Closes the connection, records the reason and schedules a dial to the next server. */
+  #disconnect(stream: Stream, reason: string, retryAfterMs = 0): void {
     if (this.#stream !== stream) return;
     const { servers, record } = this.#options;
     this.#stream = undefined;
     stream.socket.destroy();
-    record.countEnding(why);
-    this.#server++;
-    const ownMs = this.#backoff.nextMs();
-    const toldMs = servers.length > 1 ? 0 : Math.min(pauseMs, MAX_PAUSE_MS);
-    this.#dialAtMs = Date.now() + Math.max(ownMs, toldMs);
+    record.countDisconnect(reason);
+    this.#serverIndex++;
+    const backoffMs = this.#backoff.nextMs();
+    const requestedMs = servers.length > 1 ? 0 : Math.min(retryAfterMs, MAX_RETRY_AFTER_MS);
+    this.#dialAtMs = Date.now() + Math.max(backoffMs, requestedMs);
   }
 }
 
-/** The system's code, or OpenSSL's, or the words. */
+/** Returns the system or OpenSSL error code, or the message if the error has no code. */
 function reasonOf(error: Error): string {
   return "code" in error && typeof error.code === "string" ? error.code : error.message;
 }

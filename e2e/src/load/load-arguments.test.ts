@@ -5,7 +5,7 @@ import { splitPlan } from "./load-plan.ts";
 
 const SERVER = ["--server", "127.0.0.1:5473"] as const;
 
-test("numbers, servers and TLS are read", () => {
+test("parses numeric, server and TLS options", () => {
   const args = readArguments([
     ...SERVER,
     ..."--server [::1]:5474 --clients 7 --flood 2 --storm-every 0.5 --processes 3".split(" "),
@@ -21,29 +21,32 @@ test("numbers, servers and TLS are read", () => {
   assert.deepEqual([args.processes, args.isJSON, plan.tls.serverURISAN], [3, true, "spiffe://x"]);
 });
 
-test("help is asked for", () => {
+test("returns undefined for -h", () => {
   assert.equal(readArguments(["-h"]), undefined);
 });
 
-const bad: readonly [argv: readonly string[], message: RegExp][] = [
-  [[], /--server HOST:PORT is needed/],
+const invalidCases: readonly [argv: readonly string[], message: RegExp][] = [
+  [[], /--server HOST:PORT is required/],
   [["--server", "x"], /"x" is not host:port/],
-  [[...SERVER, "--clients", "many"], /--clients is 'many', expected a whole number from 0/],
+  [[...SERVER, "--clients", "many"], /--clients is 'many', expected an integer of at least 0/],
   [[...SERVER, "--clients", "-1"], /--clients/],
-  [[...SERVER, "--processes", "0"], /--processes is '0', expected a whole number from 1/],
+  [[...SERVER, "--processes", "0"], /--processes is '0', expected an integer of at least 1/],
   [[...SERVER, "--seconds", "soon"], /--seconds is 'soon', expected seconds/],
   [[...SERVER, "--syncer", "gossip"], /--syncer is 'gossip', expected one of felix, bgp/],
-  [[...SERVER, "--ca", "ca.crt"], /TLS is set in part: certificate file, key file, server common name or URI missing/],
+  [
+    [...SERVER, "--ca", "ca.crt"],
+    /Incomplete TLS configuration: missing certificate file, key file, server common name or URI/,
+  ],
   [[...SERVER, "--no-such"], /no-such/],
 ];
-for (const [argv, message] of bad) {
-  test(`refused: ${argv.join(" ") || "nothing"}`, () => {
+for (const [argv, message] of invalidCases) {
+  test(`rejects ${argv.join(" ") || "an empty command line"}`, () => {
     assert.throws(() => readArguments(argv), message);
   });
 }
 
-test("processes share every sort of client, evenly, under names of their own", () => {
-  const args = readArguments([...SERVER, "--clients", "11", "--judged", "2", "--garbage", "5", "--storm", "4"]);
+test("splitPlan() divides each client type evenly and assigns unique name prefixes", () => {
+  const args = readArguments([...SERVER, "--clients", "11", "--verifying", "2", "--garbage", "5", "--storm", "4"]);
   assert.ok(args !== undefined);
   const parts = splitPlan(args.plan, 3);
   assert.deepEqual(
@@ -51,7 +54,7 @@ test("processes share every sort of client, evenly, under names of their own", (
     [3, 4, 4],
   );
   assert.deepEqual(
-    parts.map(({ judged }) => judged).toSorted((a, b) => a - b),
+    parts.map(({ verifying }) => verifying).toSorted((a, b) => a - b),
     [0, 1, 1],
   );
   assert.deepEqual(

@@ -1,18 +1,18 @@
 import type { LoadPlan } from "./load-plan.ts";
 import type { LoadReport } from "./load-record.ts";
 
-/** To a process of clients. */
+/** IPC message from the parent to a worker process. */
 export type ToWorker =
   | { readonly type: "start"; readonly plan: LoadPlan }
   | { readonly type: "report" }
-  /** Ends storms and what misbehaves. */
-  | { readonly type: "calm" }
+  /** Stops reconnect storms and misbehaving clients. */
+  | { readonly type: "stop-faults" }
   | { readonly type: "stop" };
 
-/** From one: an answer to `report`, or why it cannot go on. */
+/** IPC message from a worker process: the response to a `report` request, or a startup error. */
 export type FromWorker =
   | { readonly type: "report"; readonly report: LoadReport }
   | { readonly type: "failed"; readonly message: string };
 
-/** The argument by which the program starts itself as a process of clients. */
+/** Command-line flag that runs the load generator as a worker process. */
 export const WORKER_ARGUMENT = "--worker";

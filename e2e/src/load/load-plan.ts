@@ -1,42 +1,42 @@
 import type { SyncerType } from "@bulrush/proto";
 import type { ServerAddress, TLSParameters } from "@bulrush/sync-client";
 
-/** Ways in which a client can be a burden. */
-export const BAD_WAYS = ["slow-reader", "black-hole", "garbage", "half-open", "flood"] as const;
-export type BadWay = (typeof BAD_WAYS)[number];
+/** Types of client misbehavior that the load generator can simulate. */
+export const BAD_BEHAVIORS = ["slow-reader", "black-hole", "garbage", "half-open", "flood"] as const;
+export type BadBehavior = (typeof BAD_BEHAVIORS)[number];
 
-/** What is held against the servers; of one process, or of all. */
+/** The load to generate, for a whole run or for one worker process. */
 export interface LoadPlan {
   readonly servers: readonly ServerAddress[];
   readonly tls: TLSParameters;
   readonly syncer: SyncerType;
-  /** Every client's host name begins with it. */
+  /** Prefix of each client's hostname. */
   readonly namePrefix: string;
-  /** Clients that find frames and count, but keep nothing. */
+  /** Number of light clients, which count messages but store no data. */
   readonly light: number;
-  /** Clients as agents have them, which keep everything and are compared. */
-  readonly judged: number;
-  readonly bad: Readonly<Record<BadWay, number>>;
-  /** Light clients that drop their connections together, and dial again at once. */
+  /** Number of full sync clients, whose final states are compared. */
+  readonly verifying: number;
+  readonly bad: Readonly<Record<BadBehavior, number>>;
+  /** Number of light clients that disconnect and reconnect together in each reconnect storm. */
   readonly storm: number;
   readonly stormEveryMs: number;
-  /** Light clients come back with nothing, and are sent a snapshot. */
+  /** If true, light clients request a full snapshot when they reconnect, instead of resuming. */
   readonly isCold: boolean;
-  /** New connections a second; 0: all at once. */
+  /** New connections per second, or 0 for no limit. */
   readonly dialRate: number;
-  /** From one report of what is applied to the next; 0: none. */
+  /** Interval between a light client's acks, or 0 to disable them. */
   readonly ackEveryMs: number;
   readonly slowBytesPerSecond: number;
-  /** Of judged clients. Default: their own. */
+  /** Dial timeout of the verifying clients. Defaults to the sync client's timeout. */
   readonly dialTimeoutMs?: number;
 }
 
-/** Nobody but judged clients, who dial 100 a second. */
-export function judgedPlan(parts: Pick<LoadPlan, "servers" | "tls" | "judged">): LoadPlan {
+/** Returns a plan with only verifying clients, at 100 new connections per second. */
+export function verifyingPlan(options: Pick<LoadPlan, "servers" | "tls" | "verifying">): LoadPlan {
   return {
-    ...parts,
+    ...options,
     syncer: "felix",
-    namePrefix: "judged",
+    namePrefix: "verifying",
     light: 0,
     bad: { "slow-reader": 0, "black-hole": 0, garbage: 0, "half-open": 0, flood: 0 },
     storm: 0,
@@ -48,7 +48,7 @@ export function judgedPlan(parts: Pick<LoadPlan, "servers" | "tls" | "judged">):
   };
 }
 
-/** Shares a plan out among processes: no two differ by more than one client of a sort. */
+/** Divides the clients of each type as evenly as possible among the worker processes. */
 export function splitPlan(plan: LoadPlan, processes: number): readonly LoadPlan[] {
   const share = (count: number, index: number): number =>
     Math.floor(((index + 1) * count) / processes) - Math.floor((index * count) / processes);
@@ -56,9 +56,12 @@ export function splitPlan(plan: LoadPlan, processes: number): readonly LoadPlan[
     ...plan,
     namePrefix: `${plan.namePrefix}-${index}`,
     light: share(plan.light, index),
-    judged: share(plan.judged, index),
+    verifying: share(plan.verifying, index),
     storm: share(plan.storm, index),
     dialRate: plan.dialRate / processes,
-    bad: Object.fromEntries(BAD_WAYS.map((way) => [way, share(plan.bad[way], index)])) as Record<BadWay, number>,
+    bad: Object.fromEntries(BAD_BEHAVIORS.map((behavior) => [behavior, share(plan.bad[behavior], index)])) as Record<
+      BadBehavior,
+      number
+    >,
   }));
 }

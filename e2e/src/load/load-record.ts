@@ -1,17 +1,17 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
-import type { BadWay } from "./load-plan.ts";
+import type { BadBehavior } from "./load-plan.ts";
 
-/** What the judged clients of a process came to. */
-export interface JudgedFigures {
+/** Statistics of one or more verifying clients. */
+export interface VerifyingStats {
   readonly clients: number;
   readonly inSync: number;
-  /** One entry for each different state, and how many have it. */
+  /** Number of clients per state digest. */
   readonly states: Readonly<Record<string, number>>;
-  /** The most that one of them holds. */
+  /** Largest number of keys stored by any client. */
   readonly keys: number;
   readonly updates: number;
   readonly deletes: number;
-  /** Keys that were deleted and came back with the same contents: the delete was wrong. */
+  /** Number of spurious deletes: keys that were deleted and then recreated with the same value. */
   readonly flaps: number;
   readonly connects: number;
   readonly snapshots: number;
@@ -21,47 +21,47 @@ export interface JudgedFigures {
   readonly failures: number;
 }
 
-/** What a process reports; all of it since its start, but for `inSync`. */
+/** Statistics of one worker process. Counters are cumulative since it started. */
 export interface LoadReport {
-  /** Light clients that are in sync now. */
+  /** Number of light clients that are currently in sync. */
   readonly inSync: number;
-  /** From the server seeing a change to the client having it. */
+  /** Serialized histogram of propagation latency from Typha to a client, in microseconds. */
   readonly latency: Uint8Array;
-  /** From the dial to in-sync. */
+  /** Serialized histogram of the time from dialing until in sync, in microseconds. */
   readonly connect: Uint8Array;
   readonly messages: number;
   readonly kvs: number;
   readonly bytes: number;
-  /** Deltas that did not follow what the client had: a fault of the server. */
+  /** Number of deltas that arrived out of sequence, which indicates a server bug. */
   readonly gaps: number;
   readonly dials: number;
-  /** Why connections of light clients ended, each with how often. */
-  readonly endings: Readonly<Record<string, number>>;
-  /** The same of clients that misbehave. */
-  readonly badEndings: Readonly<Partial<Record<BadWay, Readonly<Record<string, number>>>>>;
-  readonly judged: JudgedFigures;
+  /** Disconnect counts of light clients, by reason. */
+  readonly disconnects: Readonly<Record<string, number>>;
+  /** Disconnect counts of misbehaving clients, by behavior and reason. */
+  readonly badDisconnects: Readonly<Partial<Record<BadBehavior, Readonly<Record<string, number>>>>>;
+  readonly verifying: VerifyingStats;
   readonly cpuMs: number;
   readonly rssMB: number;
 }
 
-/** Where light and bad clients count. */
+/** Counters and histograms shared by the light and misbehaving clients of a worker process. */
 export class LoadRecord {
   readonly latency: RecordableHistogram = createHistogram();
   readonly connect: RecordableHistogram = createHistogram();
-  readonly endings: Record<string, number> = {};
-  readonly badEndings: Partial<Record<BadWay, Record<string, number>>> = {};
+  readonly disconnects: Record<string, number> = {};
+  readonly badDisconnects: Partial<Record<BadBehavior, Record<string, number>>> = {};
   messages = 0;
   kvs = 0;
   bytes = 0;
   gaps = 0;
   dials = 0;
 
-  countEnding(why: string): void {
-    this.endings[why] = (this.endings[why] ?? 0) + 1;
+  countDisconnect(reason: string): void {
+    this.disconnects[reason] = (this.disconnects[reason] ?? 0) + 1;
   }
 
-  countBadEnding(way: BadWay, why: string): void {
-    const endings = (this.badEndings[way] ??= {});
-    endings[why] = (endings[why] ?? 0) + 1;
+  countBadDisconnect(behavior: BadBehavior, reason: string): void {
+    const disconnects = (this.badDisconnects[behavior] ??= {});
+    disconnects[reason] = (disconnects[reason] ?? 0) + 1;
   }
 }

@@ -3,33 +3,33 @@ import type { TLSMaterial } from "@bulrush/sync-client";
 import { BadClient } from "./bad-client.ts";
 import { Dialer } from "./dialer.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
-import { addJudged, JudgedClient, NO_JUDGED } from "./verifying-client.ts";
+import { mergeVerifyingStats, VerifyingClient, EMPTY_VERIFYING_STATS } from "./verifying-client.ts";
 import { LightClient } from "./light-client.ts";
-import { BAD_WAYS, type LoadPlan } from "./load-plan.ts";
+import { BAD_BEHAVIORS, type LoadPlan } from "./load-plan.ts";
 import { type LoadReport, LoadRecord } from "./load-record.ts";
 
 const TICK_MS = 100;
-/** Judged clients that are being told everything: with more, a busy machine gives each too little to keep its stream. */
-const MAX_JOINING = 6;
+/** Limits how many verifying clients sync at once. More would starve each other of CPU and be disconnected. */
+const MAX_CONCURRENT_SYNCS = 6;
 
-/** All clients of one process. */
+/** Runs all clients of one worker process. */
 export class LoadWorker {
   readonly #plan: LoadPlan;
   readonly #random: () => number;
   readonly #record: LoadRecord = new LoadRecord();
   readonly #light: readonly LightClient[];
-  readonly #judged: readonly JudgedClient[];
+  readonly #verifying: readonly VerifyingClient[];
   readonly #bad: readonly BadClient[];
-  readonly #waitingJudged: JudgedClient[];
+  readonly #waitingVerifying: VerifyingClient[];
   readonly #timer: NodeJS.Timeout;
-  #isCalm = false;
-  /** Dials that may begin; grows with time. */
+  #faultsStopped = false;
+  /** Token bucket for new connections, refilled at `dialRate` tokens per second. */
   #dialBudget = 0;
   #lastTickMs = Date.now();
   #lastAckMs = 0;
   #lastStormMs = Date.now();
 
-  /** Begins at once; ends with `stop`. */
+  /** Starts the clients immediately. They run until `stop` is called. */
   constructor(plan: LoadPlan, tls: TLSMaterial | undefined, random: () => number) {
     this.#plan = plan;
     this.#random = random;
@@ -37,21 +37,27 @@ export class LoadWorker {
     const record = this.#record;
     const shared = { dialer: new Dialer(tls), decoder: new FrameDecoder(), syncer, random, record };
     const clock = systemClock({ keepAlive: true });
-    const many = <T>(count: number, make: (index: number) => T): T[] =>
+    const createMany = <T>(count: number, make: (index: number) => T): T[] =>
       Array.from({ length: count }, (_, i) => make(i));
-    this.#light = many(
+    this.#light = createMany(
       plan.light,
-      (i) => new LightClient({ ...shared, name: `${namePrefix}-light-${i}`, servers, first: i, isCold }),
+      (i) => new LightClient({ ...shared, name: `${namePrefix}-light-${i}`, servers, firstServer: i, isCold }),
     );
-    this.#judged = many(
-      plan.judged,
-      (i) => new JudgedClient({ name: `${namePrefix}-judged-${i}`, plan, tls, clock, random }),
+    this.#verifying = createMany(
+      plan.verifying,
+      (i) => new VerifyingClient({ name: `${namePrefix}-verifying-${i}`, plan, tls, clock, random }),
     );
-    this.#waitingJudged = [...this.#judged];
-    this.#bad = BAD_WAYS.flatMap((way) =>
-      many(plan.bad[way], (i) => {
+    this.#waitingVerifying = [...this.#verifying];
+    this.#bad = BAD_BEHAVIORS.flatMap((behavior) =>
+      createMany(plan.bad[behavior], (i) => {
         const server = must(servers[i % servers.length], "a server");
-        return new BadClient({ ...shared, way, name: `${namePrefix}-${way}-${i}`, server, slowBytesPerSecond });
+        return new BadClient({
+          ...shared,
+          behavior,
+          name: `${namePrefix}-${behavior}-${i}`,
+          server,
+          slowBytesPerSecond,
+        });
       }),
     );
     for (const client of this.#light) client.start();
@@ -59,14 +65,14 @@ export class LoadWorker {
     this.#tick(Date.now());
   }
 
-  /** No more storms, and those who misbehave leave. */
-  calm(): void {
-    this.#isCalm = true;
+  /** Stops reconnect storms and misbehaving clients. */
+  stopFaults(): void {
+    this.#faultsStopped = true;
     for (const client of this.#bad) client.stop();
   }
 
   report(): LoadReport {
-    const { latency, connect, messages, kvs, bytes, gaps, dials, endings, badEndings } = this.#record;
+    const { latency, connect, messages, kvs, bytes, gaps, dials, disconnects, badDisconnects } = this.#record;
     const { user, system } = process.cpuUsage();
     return {
       inSync: this.#light.filter(({ isInSync }) => isInSync).length,
@@ -77,9 +83,12 @@ export class LoadWorker {
       bytes,
       gaps,
       dials,
-      endings,
-      badEndings,
-      judged: this.#judged.reduce((sum, client) => addJudged(sum, client.figures()), NO_JUDGED),
+      disconnects,
+      badDisconnects,
+      verifying: this.#verifying.reduce(
+        (sum, client) => mergeVerifyingStats(sum, client.stats()),
+        EMPTY_VERIFYING_STATS,
+      ),
       cpuMs: (user + system) / 1000,
       rssMB: process.memoryUsage.rss() / 1e6,
     };
@@ -88,41 +97,41 @@ export class LoadWorker {
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     for (const client of [...this.#light, ...this.#bad]) client.stop();
-    await Promise.all(this.#judged.map((client) => client.stop()));
+    await Promise.all(this.#verifying.map((client) => client.stop()));
   }
 
   #tick(nowMs: number): void {
     const { dialRate, ackEveryMs, stormEveryMs, storm } = this.#plan;
-    // No more than a second's worth is saved up.
+    // Cap the burst at one second's worth of dials.
     this.#dialBudget =
       dialRate === 0
         ? Number.POSITIVE_INFINITY
         : Math.min(Math.max(1, dialRate), this.#dialBudget + ((nowMs - this.#lastTickMs) / 1000) * dialRate);
     this.#lastTickMs = nowMs;
-    for (const client of [...this.#light, ...(this.#isCalm ? [] : this.#bad)])
+    for (const client of [...this.#light, ...(this.#faultsStopped ? [] : this.#bad)])
       if (client.tick(nowMs, this.#dialBudget >= 1)) this.#dialBudget--;
-    while (this.#dialBudget >= 1 && this.#waitingJudged.length > 0 && this.#joining() < MAX_JOINING) {
+    while (this.#dialBudget >= 1 && this.#waitingVerifying.length > 0 && this.#countSyncing() < MAX_CONCURRENT_SYNCS) {
       this.#dialBudget--;
-      this.#waitingJudged.pop()?.start();
+      this.#waitingVerifying.pop()?.start();
     }
     if (ackEveryMs > 0 && nowMs - this.#lastAckMs >= ackEveryMs) {
       this.#lastAckMs = nowMs;
       for (const client of this.#light) client.ack();
     }
-    if (storm > 0 && !this.#isCalm && nowMs - this.#lastStormMs >= stormEveryMs) {
+    if (storm > 0 && !this.#faultsStopped && nowMs - this.#lastStormMs >= stormEveryMs) {
       this.#lastStormMs = nowMs;
-      this.#dropSome(storm);
+      this.#dropClients(storm);
     }
   }
 
-  /** Judged clients that have begun and are not in sync. */
-  #joining(): number {
-    const waiting = new Set(this.#waitingJudged);
-    return this.#judged.filter((client) => !waiting.has(client) && !client.isInSync).length;
+  /** Counts the verifying clients that have started but are not in sync. */
+  #countSyncing(): number {
+    const waiting = new Set(this.#waitingVerifying);
+    return this.#verifying.filter((client) => !waiting.has(client) && !client.isInSync).length;
   }
 
-  /** A run of neighbours: those of one rack, say. */
-  #dropSome(count: number): void {
+  /** Disconnects `count` consecutive light clients, simulating a rack failure. */
+  #dropClients(count: number): void {
     const first = Math.floor(this.#random() * this.#light.length);
     for (let i = 0; i < Math.min(count, this.#light.length); i++) this.#light[(first + i) % this.#light.length]?.drop();
   }

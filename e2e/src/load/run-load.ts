@@ -1,54 +1,63 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type LoadPlan, splitPlan } from "./load-plan.ts";
-import { figuresOf, type LoadFigures } from "./load-figures.ts";
+import { summarizeReports, type LoadSummary } from "./load-summary.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
-export interface LoadRun {
+export interface LoadOptions {
   readonly plan: LoadPlan;
   readonly processes: number;
-  /** What is run for each of them. */
+  /** Path of the script that each worker process runs. */
   readonly program: string;
   readonly seconds: number;
-  /** How long everybody may take to be in sync once nobody misbehaves any more. */
+  /** Time allowed for all clients to get in sync after fault injection stops. */
   readonly settleSeconds: number;
-  /** What else must hold of the figures before everybody counts as settled. Default: nothing. */
-  readonly isSettled?: (figures: LoadFigures) => boolean;
-  /** Ends the load early; everybody still has their time to settle. */
+  /** An additional condition to wait for after fault injection stops. */
+  readonly isSettled?: (summary: LoadSummary) => boolean;
+  /** Ends the load early. Clients still have `settleSeconds` to get in sync. */
   readonly signal: AbortSignal;
-  /** From one call of `onProgress` to the next. Default: 5,000. */
+  /** Interval between calls to `onProgress`. Defaults to 5,000 ms. */
   readonly progressMs?: number;
-  /** Called now and then with what there is so far. */
-  readonly onProgress: (figures: LoadFigures) => void;
+  /** Called periodically with the results so far. */
+  readonly onProgress: (summary: LoadSummary) => void;
 }
 
-const SETTLE_LOOK_MS = 500;
+const SETTLE_POLL_MS = 500;
 
 /**
- * Holds the load for `seconds`, then ends what misbehaves and waits until everybody is in sync.
+ * Generates load for `seconds`, then stops fault injection and waits up to `settleSeconds` for all clients to sync.
  *
- * @throws Error if a process of clients cannot start or ends.
+ * @throws Error if a worker process fails to start or exits early.
  */
-export async function runLoad(run: LoadRun): Promise<LoadFigures> {
-  const { plan, processes, program, seconds, settleSeconds, signal, progressMs = 5000, isSettled = () => true } = run;
+export async function runLoad(options: LoadOptions): Promise<LoadSummary> {
+  const {
+    plan,
+    processes,
+    program,
+    seconds,
+    settleSeconds,
+    signal,
+    progressMs = 5000,
+    isSettled = () => true,
+  } = options;
   const startMs = performance.now();
   const workers = splitPlan(plan, processes).map((share) => new WorkerProcess(program, share));
-  const figures = async (): Promise<LoadFigures> =>
-    figuresOf(plan, await Promise.all(workers.map((worker) => worker.report())), performance.now() - startMs);
+  const collectSummary = async (): Promise<LoadSummary> =>
+    summarizeReports(plan, await Promise.all(workers.map((worker) => worker.report())), performance.now() - startMs);
   try {
-    let leftMs = seconds * 1000;
-    while (leftMs > 0 && !signal.aborted) {
-      // An abort only ends the pause early.
-      await sleep(Math.min(progressMs, leftMs), undefined, { signal }).catch(() => {});
-      leftMs = seconds * 1000 - (performance.now() - startMs);
-      const soFar = await figures();
-      if (leftMs > 0) run.onProgress(soFar);
+    let remainingMs = seconds * 1000;
+    while (remainingMs > 0 && !signal.aborted) {
+      // An abort only shortens the sleep, so ignore the AbortError.
+      await sleep(Math.min(progressMs, remainingMs), undefined, { signal }).catch(() => {});
+      remainingMs = seconds * 1000 - (performance.now() - startMs);
+      const interim = await collectSummary();
+      if (remainingMs > 0) options.onProgress(interim);
     }
-    for (const worker of workers) worker.calm();
+    for (const worker of workers) worker.stopFaults();
     const settleEndMs = performance.now() + settleSeconds * 1000;
-    let last = await figures();
+    let last = await collectSummary();
     while ((last.problems.length > 0 || !isSettled(last)) && performance.now() < settleEndMs) {
-      await sleep(SETTLE_LOOK_MS);
-      last = await figures();
+      await sleep(SETTLE_POLL_MS);
+      last = await collectSummary();
     }
     return last;
   } finally {

@@ -6,25 +6,25 @@ import type { FromWorker, ToWorker } from "./load-messages.ts";
 import type { LoadPlan } from "./load-plan.ts";
 import { LoadWorker } from "./load-worker.ts";
 
-/** The process of some of the clients: does what its parent says, and ends with it. */
+/** Runs a worker process, which handles IPC commands from its parent and exits when the parent disconnects. */
 export function runWorker(): void {
   let worker: Promise<LoadWorker> | undefined;
-  const tell = (message: FromWorker): void => void process.send?.(message, undefined, undefined, () => {});
+  const send = (message: FromWorker): void => void process.send?.(message, undefined, undefined, () => {});
   const start = async (plan: LoadPlan): Promise<LoadWorker> =>
     new LoadWorker(plan, await tlsFromParameters(plan.tls)?.(), randomFor(plan));
   process.on("disconnect", () => process.exit(1));
-  // Ctrl-C is for the parent, which asks for the last reports.
+  // Ignore Ctrl-C so that the parent can still collect the final report.
   process.on("SIGINT", () => {});
   process.on("message", (message: ToWorker) => {
     if (message.type === "start") {
       worker = start(message.plan);
-      worker.catch((error: unknown) => tell({ type: "failed", message: messageOf(error) }));
+      worker.catch((error: unknown) => send({ type: "failed", message: messageOf(error) }));
       return;
     }
     worker?.then(
       async (running) => {
-        if (message.type === "report") tell({ type: "report", report: running.report() });
-        else if (message.type === "calm") running.calm();
+        if (message.type === "report") send({ type: "report", report: running.report() });
+        else if (message.type === "stop-faults") running.stopFaults();
         else {
           await running.stop();
           process.exit(0);

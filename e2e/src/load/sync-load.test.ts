@@ -7,7 +7,7 @@ import { must } from "@bulrush/base";
 import { freePorts, tempDirectory } from "@bulrush/testkit";
 import { Program } from "../harness/program.ts";
 import { readArguments } from "./load-arguments.ts";
-import { formatFigures, type LoadFigures } from "./load-figures.ts";
+import { formatSummary, type LoadSummary } from "./load-summary.ts";
 import { runLoad } from "./run-load.ts";
 
 const MAIN: string = join(import.meta.dirname, "main.ts");
@@ -48,8 +48,8 @@ after(async () => {
   await typha?.stop("SIGKILL");
 });
 
-/** Runs until `isEnough` holds, while things change. */
-async function load(argv: readonly string[], isEnough: (figures: LoadFigures) => boolean): Promise<LoadFigures> {
+/** Generates load and datastore changes until `isDone` returns true. */
+async function runUntil(argv: readonly string[], isDone: (summary: LoadSummary) => boolean): Promise<LoadSummary> {
   const args = must(readArguments(["--server", server, "--seconds", "600", "--settle", "600", ...argv]), "arguments");
   const abort = new AbortController();
   let version = 0;
@@ -60,8 +60,8 @@ async function load(argv: readonly string[], isEnough: (figures: LoadFigures) =>
       program: MAIN,
       progressMs: 300,
       signal: abort.signal,
-      onProgress: (figures) => {
-        if (isEnough(figures)) {
+      onProgress: (summary) => {
+        if (isDone(summary)) {
           clearInterval(writer);
           abort.abort();
         }
@@ -72,35 +72,38 @@ async function load(argv: readonly string[], isEnough: (figures: LoadFigures) =>
   }
 }
 
-test("good clients are served and measured beside bad ones, which are ended for what they do", async () => {
-  const argv = ["--clients", "20", "--judged", "2", "--processes", "2", "--storm", "10", "--storm-every", "1"];
+test("keeps healthy clients in sync while Typha disconnects misbehaving clients", async () => {
+  const argv = ["--clients", "20", "--verifying", "2", "--processes", "2", "--storm", "10", "--storm-every", "1"];
   const bad = ["--garbage", "8", "--half-open", "8", "--slow-reader", "2", "--black-hole", "2", "--flood", "2"];
-  const figures = await load([...argv, ...bad], ({ latencyMs, bad: { garbage, flood }, endings, judged }) => {
-    const isMeasured = latencyMs.count > 50 && judged.updates > SETS * 2;
-    return (
-      isMeasured &&
-      (garbage?.["reject bad-message"] ?? 0) > 0 &&
-      Object.keys(flood ?? {}).length > 0 &&
-      (endings["dropped by us"] ?? 0) > 0
-    );
-  });
-  assert.deepEqual(figures.problems, []);
-  assert.deepEqual([figures.inSync, figures.judged.inSync, figures.judged.differentStates], [20, 2, 1]);
-  assert.ok(figures.judged.keys >= SETS);
-  assert.ok(figures.connectMs.count >= 20);
-  assert.equal(figures.gaps, 0);
-  assert.match(formatFigures(figures), /^clients in sync +20 of 20, after \d+ dials\n/);
+  const summary = await runUntil(
+    [...argv, ...bad],
+    ({ latencyMs, bad: { garbage, flood }, disconnects, verifying }) => {
+      const isMeasured = latencyMs.count > 50 && verifying.updates > SETS * 2;
+      return (
+        isMeasured &&
+        (garbage?.["reject bad-message"] ?? 0) > 0 &&
+        Object.keys(flood ?? {}).length > 0 &&
+        (disconnects["dropped by client"] ?? 0) > 0
+      );
+    },
+  );
+  assert.deepEqual(summary.problems, []);
+  assert.deepEqual([summary.inSync, summary.verifying.inSync, summary.verifying.differentStates], [20, 2, 1]);
+  assert.ok(summary.verifying.keys >= SETS);
+  assert.ok(summary.connectMs.count >= 20);
+  assert.equal(summary.gaps, 0);
+  assert.match(formatSummary(summary), /^clients in sync +20 of 20, after \d+ dials\n/);
 });
 
-test("the program says what it is for, and what is wrong with its command line", () => {
+test("prints help and reports invalid arguments", () => {
   const run = (...args: string[]): { status: number | null; stdout: string; stderr: string } =>
     spawnSync(process.execPath, ["--conditions=bulrush-source", MAIN, ...args], { encoding: "utf8" });
   const help = run("--help");
   assert.equal(help.status, 0);
   assert.match(help.stdout, /^Usage: bulrush-sync-load --server/);
-  const wrong = run("--server", "nowhere");
-  assert.equal(wrong.status, 2);
-  assert.match(wrong.stderr, /"nowhere" is not host:port\nTry bulrush-sync-load --help/);
+  const invalid = run("--server", "nowhere");
+  assert.equal(invalid.status, 2);
+  assert.match(invalid.stderr, /"nowhere" is not host:port\nTry bulrush-sync-load --help/);
   const unreadable = run(
     "--server",
     server,
@@ -117,18 +120,18 @@ test("the program says what it is for, and what is wrong with its command line",
   assert.match(unreadable.stderr, /Cannot read \/nowhere/);
 });
 
-test("as a program: JSON on its last line, and exit code 1 where nobody answers", () => {
-  const run = (address: string, ...args: string[]): { status: number | null; figures: LoadFigures } => {
+test("prints JSON results, and exits with 1 if the server is unreachable", () => {
+  const run = (address: string, ...args: string[]): { status: number | null; summary: LoadSummary } => {
     const { status, stdout } = spawnSync(
       process.execPath,
       ["--conditions=bulrush-source", MAIN, "--server", address, "--json", "--clients", "5", ...args],
       { encoding: "utf8" },
     );
-    return { status, figures: JSON.parse(stdout) as LoadFigures };
+    return { status, summary: JSON.parse(stdout) as LoadSummary };
   };
-  const good = run(server, "--judged", "1", "--seconds", "0", "--settle", "600");
-  assert.deepEqual([good.status, good.figures.inSync, good.figures.problems], [0, 5, []]);
-  // Nobody listens on port 1.
-  const lost = run("127.0.0.1:1", "--seconds", "0", "--settle", "0");
-  assert.deepEqual([lost.status, lost.figures.problems], [1, ["5 of 5 clients are not in sync"]]);
+  const good = run(server, "--verifying", "1", "--seconds", "0", "--settle", "600");
+  assert.deepEqual([good.status, good.summary.inSync, good.summary.problems], [0, 5, []]);
+  // Port 1 is closed, so every dial is refused.
+  const unreachable = run("127.0.0.1:1", "--seconds", "0", "--settle", "0");
+  assert.deepEqual([unreachable.status, unreachable.summary.problems], [1, ["5 of 5 clients are not in sync"]]);
 });

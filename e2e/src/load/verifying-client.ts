@@ -3,9 +3,9 @@ import type { Update } from "@bulrush/model";
 import { BucketDigests, hashValue } from "@bulrush/proto";
 import { createSyncClient, type SyncClient, type TLSMaterial } from "@bulrush/sync-client";
 import type { LoadPlan } from "./load-plan.ts";
-import type { JudgedFigures } from "./load-record.ts";
+import type { VerifyingStats } from "./load-record.ts";
 
-export interface JudgedClientOptions {
+export interface VerifyingClientOptions {
   readonly name: string;
   readonly plan: LoadPlan;
   readonly tls: TLSMaterial | undefined;
@@ -14,22 +14,22 @@ export interface JudgedClientOptions {
 }
 
 /**
- * A client as an agent has it, and what the agent would have been told.
+ * Wraps the agent's sync client and tracks a digest of the received state, so that clients can be compared.
  *
- * Invariant: `#hashes` has each key that was told and not deleted, and `#digest` is their sum; `#gone` has the keys that
- * were deleted, with the contents that they had.
+ * Invariants: `#hashes` maps each current key to its value hash, and `#digest` combines those hashes. `#deleted` maps
+ * each deleted key to its last value hash.
  */
-export class JudgedClient {
+export class VerifyingClient {
   readonly #client: SyncClient;
   readonly #hashes = new Map<string, string>();
-  readonly #gone = new Map<string, string>();
+  readonly #deleted = new Map<string, string>();
   readonly #digest = new BucketDigests(1);
   #updates = 0;
   #deletes = 0;
   #flaps = 0;
   #isInSync = false;
 
-  constructor(options: JudgedClientOptions) {
+  constructor(options: VerifyingClientOptions) {
     const { name, plan, tls, clock, random } = options;
     this.#client = createSyncClient({
       servers: () => Promise.resolve(plan.servers),
@@ -62,7 +62,7 @@ export class JudgedClient {
     return this.#isInSync;
   }
 
-  figures(): JudgedFigures {
+  stats(): VerifyingStats {
     const { phase, counts } = this.#client.state();
     const { connects, snapshots, bucketResumes, resumes, moves, failures } = counts;
     return {
@@ -90,20 +90,19 @@ export class JudgedClient {
       if (value === undefined) {
         this.#deletes++;
         this.#hashes.delete(path);
-        if (old !== undefined) this.#gone.set(path, old);
+        if (old !== undefined) this.#deleted.set(path, old);
         continue;
       }
       const hash = hashValue(path, value);
-      if (this.#gone.get(path) === hash) this.#flaps++;
-      this.#gone.delete(path);
+      if (this.#deleted.get(path) === hash) this.#flaps++;
+      this.#deleted.delete(path);
       this.#hashes.set(path, hash);
       this.#digest.add(path, hash);
     }
   }
 }
 
-/** Nobody. */
-export const NO_JUDGED: JudgedFigures = {
+export const EMPTY_VERIFYING_STATS: VerifyingStats = {
   clients: 0,
   inSync: 0,
   states: {},
@@ -119,7 +118,7 @@ export const NO_JUDGED: JudgedFigures = {
   failures: 0,
 };
 
-export function addJudged(a: JudgedFigures, b: JudgedFigures): JudgedFigures {
+export function mergeVerifyingStats(a: VerifyingStats, b: VerifyingStats): VerifyingStats {
   return {
     clients: a.clients + b.clients,
     inSync: a.inSync + b.inSync,
@@ -137,7 +136,7 @@ export function addJudged(a: JudgedFigures, b: JudgedFigures): JudgedFigures {
   };
 }
 
-/** Adds up counts by name. */
+/** Merges two maps of counters by summing the values of each key. */
 export function addCounts(
   a: Readonly<Record<string, number>>,
   b: Readonly<Record<string, number>>,

@@ -4,13 +4,13 @@ import type { LoadPlan } from "./load-plan.ts";
 import { type FromWorker, type ToWorker, WORKER_ARGUMENT } from "./load-messages.ts";
 import type { LoadReport } from "./load-record.ts";
 
-/** Some of the clients, in a process of their own. */
+/** The parent's handle on a child process that runs a share of the clients. */
 export class WorkerProcess {
   readonly #child: ChildProcess;
-  readonly #waiting: PromiseWithResolvers<LoadReport>[] = [];
+  readonly #pendingReports: PromiseWithResolvers<LoadReport>[] = [];
   #failure: Error | undefined;
 
-  /** @param program What runs when it is started with {@link WORKER_ARGUMENT}. */
+  /** @param program Path of the script to fork with {@link WORKER_ARGUMENT}. */
   constructor(program: string, plan: LoadPlan) {
     this.#child = fork(program, [WORKER_ARGUMENT], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
@@ -18,31 +18,31 @@ export class WorkerProcess {
     });
     this.#child.on("message", (message: FromWorker) => {
       if (message.type === "failed") this.#fail(new Error(message.message));
-      else this.#waiting.shift()?.resolve(message.report);
+      else this.#pendingReports.shift()?.resolve(message.report);
     });
-    this.#child.on("exit", (code, signal) => this.#fail(new Error(`A process of clients ended (${code ?? signal})`)));
+    this.#child.on("exit", (code, signal) => this.#fail(new Error(`Load worker process exited (${code ?? signal})`)));
     this.#send({ type: "start", plan });
   }
 
-  /** @throws Error if the process cannot go on. */
+  /** Requests the worker's current statistics. Rejects if the worker has failed or exited. */
   report(): Promise<LoadReport> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    const waiting = Promise.withResolvers<LoadReport>();
-    this.#waiting.push(waiting);
+    const pending = Promise.withResolvers<LoadReport>();
+    this.#pendingReports.push(pending);
     this.#send({ type: "report" });
-    return waiting.promise;
+    return pending.promise;
   }
 
-  calm(): void {
-    this.#send({ type: "calm" });
+  stopFaults(): void {
+    this.#send({ type: "stop-faults" });
   }
 
   async stop(): Promise<void> {
     const { exitCode, signalCode } = this.#child;
     if (exitCode !== null || signalCode !== null) return;
-    const ended = once(this.#child, "exit");
+    const exited = once(this.#child, "exit");
     this.#send({ type: "stop" });
-    await ended;
+    await exited;
   }
 
   #send(message: ToWorker): void {
@@ -51,6 +51,6 @@ export class WorkerProcess {
 
   #fail(error: Error): void {
     this.#failure ??= error;
-    for (const { reject } of this.#waiting.splice(0)) reject(this.#failure);
+    for (const { reject } of this.#pendingReports.splice(0)) reject(this.#failure);
   }
 }

@@ -1,16 +1,23 @@
 import { waitFor } from "@bulrush/testkit";
-import { checkTraffic, nftGeneration, startGuardedTraffic, startGuardedWorld } from "../harness/lab/guarded-fixture.ts";
+import {
+  checkTraffic,
+  nftGeneration,
+  startGuardedTraffic,
+  startGuardedSession,
+} from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** The traffic itself pauses where the machine does much else; that the kernel was not written to is looked at beside it. */
+/**
+ * Longest tolerated pause in allowed traffic. It is generous because the traffic generator stalls on a loaded machine.
+ */
 const MAX_GAP_MS = 5000;
 
 export const agentKill: Scenario = {
   name: "agent-kill",
-  summary: "agents killed during traffic: the kernel goes on; a restart adopts it without an unfiltered moment",
+  summary: "Policy stays enforced while agents are killed, and restarted agents do not rewrite the ruleset",
   async run({ quick, progress }) {
     const rounds = quick ? 2 : 10;
-    const session = await startGuardedWorld();
+    const session = await startGuardedSession();
     let longestGapMs = 0;
     try {
       const traffic = await startGuardedTraffic(session);
@@ -22,8 +29,8 @@ export const agentKill: Scenario = {
         const before = ["host-a", "host-b"].map((host) => nftGeneration(session, host));
         traffic.reset();
         await Promise.all(["host-a", "host-b"].map((host) => session.cluster.agent(host).stop("SIGKILL")));
-        // New connections and datagrams keep coming while nobody is there: wait for a good number of them.
-        await observe("While the agents were dead");
+        // Check that the kernel keeps filtering new connections and datagrams while no agent runs.
+        await observe("While the agents were down");
         traffic.reset();
         // Every other restart has no saved state, as on the first start after a migration from Calico.
         const env = round % 2 === 0 ? { FELIX_STATEDIR: "none" } : {};
@@ -33,7 +40,7 @@ export const agentKill: Scenario = {
         const after = ["host-a", "host-b"].map((host) => nftGeneration(session, host));
         if (after.join() !== before.join())
           throw new Error(
-            `The restart wrote to nf_tables: generations ${before.join(", ")} became ${after.join(", ")}`,
+            `The restart changed the nftables ruleset: generations ${before.join(", ")} became ${after.join(", ")}`,
           );
         progress(`round ${round} of ${rounds}: no packet leaked, longest pause ${longestGapMs} ms`);
       }

@@ -1,18 +1,18 @@
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
-import type { Expected } from "../harness/lab/cells.ts";
+import type { ExpectedProbe } from "../harness/lab/cells.ts";
 import type { HostPlan } from "../harness/lab/plan.ts";
-import { LoneAgent } from "../harness/lab/standalone-agent.ts";
+import { StandaloneAgentLab } from "../harness/lab/standalone-agent.ts";
 import { calico } from "../harness/resources.ts";
 import type { Scenario } from "./scenario.ts";
 
 const HOSTS: readonly [HostPlan, ...HostPlan[]] = [
   host("bare", "192.0.2.1"),
-  host("friend", "192.0.2.2"),
-  host("stranger", "192.0.2.3"),
+  host("peer1", "192.0.2.2"),
+  host("peer2", "192.0.2.3"),
 ];
-/** Served by everybody. 22 and 2379 are failsafe ports, 53 is one for UDP that leaves. */
+/** Ports on which every host listens. TCP 22 and 2379 are failsafe ports, and UDP 53 is an outbound failsafe port. */
 export const TCP_PORTS = [22, 2379, 80, 8080, 8081] as const;
 const UDP_PORTS = [53, 5000] as const;
 
@@ -31,10 +31,10 @@ function policy(name: string, spec: object): Resource {
   return calico("GlobalNetworkPolicy", name, { selector: "role == 'bare'", ...spec });
 }
 
-const from = (peer: string, port: number): object => ({
+const allowFrom = (peer: string, port: number): object => ({
   action: "Allow",
   protocol: "TCP",
-  source: { nets: [peer === "friend" ? "192.0.2.2/32" : "192.0.2.3/32"] },
+  source: { nets: [peer === "peer1" ? "192.0.2.2/32" : "192.0.2.3/32"] },
   destination: { ports: [port] },
 });
 
@@ -42,20 +42,20 @@ const normal = (peer: string): Resource =>
   policy("normal", {
     order: 10,
     types: ["Ingress", "Egress"],
-    ingress: [from(peer, 80)],
+    ingress: [allowFrom(peer, 80)],
     egress: [{ action: "Allow" }],
   });
 
-/** Without a flow that is known, the answers need a rule of their own. */
-function untracked(withAnswers: boolean): Resource {
-  const answers = { action: "Allow", protocol: "TCP", source: { ports: [8080] } };
+/** Returns a `doNotTrack` policy for port 8080. Without connection tracking, replies need their own egress rule. */
+function untracked(allowReplies: boolean): Resource {
+  const replyRule = { action: "Allow", protocol: "TCP", source: { ports: [8080] } };
   return policy("untracked", {
     order: 5,
     types: ["Ingress", "Egress"],
     doNotTrack: true,
     applyOnForward: true,
-    ingress: [from("friend", 8080)],
-    egress: withAnswers ? [answers] : [],
+    ingress: [allowFrom("peer1", 8080)],
+    egress: allowReplies ? [replyRule] : [],
   });
 }
 
@@ -67,56 +67,66 @@ const preDNAT: Resource = policy("pre-dnat", {
   ingress: [{ action: "Deny", source: { nets: ["192.0.2.2/32"] } }],
 });
 
-/** What the peers reach on the host by TCP beside the failsafes, as `peer:port`, and whether the host reaches out. */
+/** A set of resources and the connectivity expected under it. */
 export interface Step {
   readonly name: string;
   readonly resources: readonly Resource[];
+  /** Inbound TCP flows that must connect, as `peer:port`, in addition to the failsafe ports. */
   readonly open: readonly string[] | "everything";
-  readonly out: boolean;
-  /** `peer:port` of flows that begin and get no answer. */
-  readonly unanswered?: readonly string[];
+  /** Whether the host can connect to ports other than the outbound failsafe ports. */
+  readonly egressAllowed: boolean;
+  /** Inbound flows, as `peer:port`, whose first packet is allowed but whose replies are dropped. */
+  readonly repliesDropped?: readonly string[];
 }
 
 export const STEPS: readonly Step[] = [
-  { name: "nothing is there", resources: [], open: "everything", out: true },
-  { name: "an endpoint without policy", resources: [ENDPOINT], open: [], out: false },
-  { name: "a normal policy", resources: [ENDPOINT, normal("friend")], open: ["friend:80"], out: true },
-  { name: "the policy is edited", resources: [ENDPOINT, normal("stranger")], open: ["stranger:80"], out: true },
+  { name: "no resources", resources: [], open: "everything", egressAllowed: true },
+  { name: "an endpoint without policy", resources: [ENDPOINT], open: [], egressAllowed: false },
+  { name: "a normal policy", resources: [ENDPOINT, normal("peer1")], open: ["peer1:80"], egressAllowed: true },
+  { name: "the policy is edited", resources: [ENDPOINT, normal("peer2")], open: ["peer2:80"], egressAllowed: true },
   {
-    name: "an untracked policy beside it",
-    resources: [ENDPOINT, normal("stranger"), untracked(true)],
-    open: ["stranger:80", "friend:8080"],
-    out: true,
+    name: "an untracked policy is added",
+    resources: [ENDPOINT, normal("peer2"), untracked(true)],
+    open: ["peer2:80", "peer1:8080"],
+    egressAllowed: true,
   },
   {
-    name: "an untracked policy without a rule for the answers, which end as the flow is not known",
-    resources: [ENDPOINT, normal("stranger"), untracked(false)],
-    open: ["stranger:80"],
-    out: true,
-    unanswered: ["friend:8080"],
+    name: "an untracked policy without an egress rule drops replies",
+    resources: [ENDPOINT, normal("peer2"), untracked(false)],
+    open: ["peer2:80"],
+    egressAllowed: true,
+    repliesDropped: ["peer1:8080"],
   },
   {
-    name: "a policy before DNAT denies what the normal one allows",
-    resources: [ENDPOINT, normal("friend"), preDNAT],
+    name: "a pre-DNAT policy overrides the normal policy",
+    resources: [ENDPOINT, normal("peer1"), preDNAT],
     open: [],
-    out: true,
+    egressAllowed: true,
   },
-  { name: "it is taken away", resources: [ENDPOINT, normal("friend")], open: ["friend:80"], out: true },
-  { name: "no policy is left", resources: [ENDPOINT], open: [], out: false },
-  { name: "the endpoint is taken away", resources: [], open: "everything", out: true },
+  {
+    name: "the pre-DNAT policy is deleted",
+    resources: [ENDPOINT, normal("peer1")],
+    open: ["peer1:80"],
+    egressAllowed: true,
+  },
+  { name: "all policies are deleted", resources: [ENDPOINT], open: [], egressAllowed: false },
+  { name: "the endpoint is deleted", resources: [], open: "everything", egressAllowed: true },
 ];
 
-function expectations(lab: LoneAgent, { open, out }: Step): Expected[] {
-  const expected: Expected[] = [];
-  for (const peer of ["friend", "stranger"]) {
+function expectations(lab: StandaloneAgentLab, { open, egressAllowed }: Step): ExpectedProbe[] {
+  const expected: ExpectedProbe[] = [];
+  for (const peer of ["peer1", "peer2"]) {
     for (const port of TCP_PORTS) {
       const isFailsafe = port === 22 || port === 2379;
       const isOpen = open === "everything" || isFailsafe || open.includes(`${peer}:${port}`);
       expected.push(lab.probe(peer, "bare", "TCP", port, isOpen));
     }
     expected.push(lab.probe(peer, "bare", "UDP", 5000, open === "everything"));
-    expected.push(lab.probe("bare", peer, "TCP", 8081, out), lab.probe("bare", peer, "UDP", 5000, out));
-    // Failsafes of what leaves.
+    expected.push(
+      lab.probe("bare", peer, "TCP", 8081, egressAllowed),
+      lab.probe("bare", peer, "UDP", 5000, egressAllowed),
+    );
+    // Outbound failsafe ports are always open.
     expected.push(lab.probe("bare", peer, "UDP", 53, true), lab.probe("bare", peer, "TCP", 2379, true));
   }
   return expected;
@@ -124,9 +134,9 @@ function expectations(lab: LoneAgent, { open, out }: Step): Expected[] {
 
 export const bareHost: Scenario = {
   name: "bare-host",
-  summary: "one agent on a directory: host endpoint, normal, untracked and pre-DNAT policies; failsafes; edits",
+  summary: "A standalone agent enforces normal, untracked and pre-DNAT policy and failsafe ports on a host endpoint",
   async run({ quick, progress }) {
-    const lab = new LoneAgent(HOSTS);
+    const lab = new StandaloneAgentLab(HOSTS);
     let probes = 0;
     const rounds = quick ? 1 : 3;
     try {
@@ -140,18 +150,18 @@ export const bareHost: Scenario = {
         for (const step of STEPS) {
           lab.write(step.resources);
           const expected = expectations(lab, step);
-          await lab.reaches(step.name, expected);
+          await lab.waitForVerdicts(step.name, expected);
           probes += expected.length;
-          progress(`round ${round}: ${step.name}: ${expected.length} probes as they should be`);
+          progress(`round ${round}: ${step.name}: ${expected.length} probes passed`);
         }
       }
-      // What is enforced outlives the agent, and the next one takes it over.
+      // The ruleset must survive a crash and restart of the agent.
       const last = must(STEPS[4], "a step");
       lab.write(last.resources);
-      await lab.reaches(last.name, expectations(lab, last));
+      await lab.waitForVerdicts(last.name, expectations(lab, last));
       await lab.agent.stop("SIGKILL");
       lab.start();
-      await lab.reaches("the agent was killed and started again", expectations(lab, last));
+      await lab.waitForVerdicts("the agent was killed and restarted", expectations(lab, last));
     } finally {
       await lab.stop();
     }

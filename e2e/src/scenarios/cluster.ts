@@ -1,20 +1,20 @@
 import { readFileSync } from "node:fs";
 import type { Resource } from "@bulrush/model";
-import { ClusterWorld } from "../harness/cluster/cluster-fixture.ts";
-import { measureSlo, sloWorld } from "../harness/cluster/latency-slo.ts";
-import { type NodeProcess, whyNotReady } from "../harness/cluster/node-process.ts";
+import { ClusterFixture } from "../harness/cluster/cluster-fixture.ts";
+import { measureSlo, sloResources } from "../harness/cluster/latency-slo.ts";
+import { type NodeProcess, notReadyReason } from "../harness/cluster/node-process.ts";
 import { type Cell, mismatches, probesFor } from "../harness/lab/cells.ts";
 import { verifyTraffic } from "../harness/cluster/verify-traffic.ts";
 import { cellsOfCase, loadClusterPolicyCases } from "../harness/oracles/cluster-policy-cases.ts";
 import { cellsOf, loadOracleCases } from "../harness/oracles/network-policy-cases.ts";
-import { OracleWorld } from "../harness/oracles/network-policy-fixture.ts";
-import { guardedWorld, nftGeneration, startGuardedTraffic } from "../harness/lab/guarded-fixture.ts";
+import { OracleFixture } from "../harness/oracles/network-policy-fixture.ts";
+import { guardedResources, nftGeneration, startGuardedTraffic } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
 
-/** Pods over three hosts, so that there are flows inside a host and between any two. */
-export function spread(resources: readonly Resource[]): Resource[] {
+/** Distributes the pods over three nodes to produce both same-node and cross-node flows. Omits Node resources. */
+export function spreadPods(resources: readonly Resource[]): Resource[] {
   const pods = resources.filter(({ kind }) => kind !== "Node");
   return pods.map((resource) => {
     const { podIPs } = (resource.status ?? {}) as { readonly podIPs?: readonly { readonly ip: string }[] };
@@ -25,51 +25,55 @@ export function spread(resources: readonly Resource[]): Resource[] {
   });
 }
 
-/** Every n-th, so that the list's groups all have their share. */
-function some<T>(all: readonly T[], count: number): readonly T[] {
-  return all.filter((_, i) => Math.floor((i * count) / all.length) !== Math.floor(((i - 1) * count) / all.length));
+/** Returns `count` evenly spaced items, so that a list grouped by topic is sampled across its topics. */
+function sampleEvenly<T>(items: readonly T[], count: number): readonly T[] {
+  return items.filter(
+    (_, i) => Math.floor((i * count) / items.length) !== Math.floor(((i - 1) * count) / items.length),
+  );
 }
 
 /** Fails on errors, rejected certificates and failed system calls in the logs. */
 function checkLogs(processes: readonly NodeProcess[]): void {
   for (const { name, logFile } of processes) {
     const lines = readFileSync(logFile, "utf8").split("\n");
-    const bad = lines.filter((line) =>
+    const errors = lines.filter((line) =>
       /"code":"identity"|EROFS|EACCES|EPERM|ENOENT|"level":"(?:error|fatal)"/.test(line),
     );
-    if (bad.length > 0) throw new Error(`${name} says:\n${bad.slice(0, 5).join("\n")}`);
+    if (errors.length > 0) throw new Error(`${name} logged errors:\n${errors.slice(0, 5).join("\n")}`);
   }
 }
 
-/** Runs what is there in `world`, one part of the story after the other. */
-class Story {
-  readonly #world: ClusterWorld;
+/** Runs the phases of the cluster scenario and collects their measurements. */
+class ClusterRun {
+  readonly #fixture: ClusterFixture;
   readonly #options: ScenarioOptions;
   readonly figures: Record<string, number> = {};
 
-  constructor(world: ClusterWorld, options: ScenarioOptions) {
-    this.#world = world;
+  constructor(fixture: ClusterFixture, options: ScenarioOptions) {
+    this.#fixture = fixture;
     this.#options = options;
   }
 
   /** Replaces every process while traffic flows: Typhas first, then agents. */
   async upgrade(): Promise<void> {
-    const world = this.#world;
-    const wires = { cluster: world };
-    await world.sync(guardedWorld().filter(({ kind }) => kind !== "Node"));
-    const traffic = await startGuardedTraffic(wires);
+    const fixture = this.#fixture;
+    const lab = { cluster: fixture };
+    await fixture.sync(guardedResources().filter(({ kind }) => kind !== "Node"));
+    const traffic = await startGuardedTraffic(lab);
     try {
-      const before = NODES.map((host) => nftGeneration(wires, host));
-      await world.rollTyphas();
-      await world.settle();
-      const after = NODES.map((host) => nftGeneration(wires, host));
+      const before = NODES.map((host) => nftGeneration(lab, host));
+      await fixture.rollTyphas();
+      await fixture.waitForSync();
+      const after = NODES.map((host) => nftGeneration(lab, host));
       if (after.join() !== before.join())
-        throw new Error(`New Typhas wrote to kernels: ${before.join()}, ${after.join()}`);
-      await world.rollAgents();
-      await world.settle();
-      this.figures["upgradeGapMs"] = await verifyTraffic(world, traffic, "During the upgrade");
+        throw new Error(
+          `Restarting Typha changed nftables rulesets: generations ${before.join()} became ${after.join()}`,
+        );
+      await fixture.rollAgents();
+      await fixture.waitForSync();
+      this.figures["upgradeGapMs"] = await verifyTraffic(fixture, traffic, "During the upgrade");
       await this.#outage();
-      this.figures["outageGapMs"] = await verifyTraffic(world, traffic, "During the API server outage");
+      this.figures["outageGapMs"] = await verifyTraffic(fixture, traffic, "During the API server outage");
     } finally {
       await traffic.stop();
     }
@@ -78,50 +82,50 @@ class Story {
 
   /** Kills the API server. Agents must stay ready, and no process may exit. */
   async #outage(): Promise<void> {
-    const world = this.#world;
+    const fixture = this.#fixture;
     const outageMs = this.#options.quick ? 1000 : 20_000;
-    await world.store.server.apiserver.kill();
+    await fixture.store.server.apiserver.kill();
     await new Promise((resolve) => setTimeout(resolve, outageMs));
-    for (const agent of world.agents) {
-      const reason = await whyNotReady(agent);
+    for (const agent of fixture.agents) {
+      const reason = await notReadyReason(agent);
       if (reason !== undefined) throw new Error(reason);
     }
-    await world.store.server.restart();
-    await world.settle();
+    await fixture.store.server.restart();
+    await fixture.waitForSync();
   }
 
-  async oracleCases(): Promise<void> {
+  async runNetworkPolicyCases(): Promise<void> {
     const cases = loadOracleCases();
-    const chosen = this.#options.quick ? some(cases, 6) : cases;
-    for (const [at, one] of chosen.entries()) {
-      const oracle = new OracleWorld();
-      for (const [i, step] of one.steps.entries()) {
+    const chosen = this.#options.quick ? sampleEvenly(cases, 6) : cases;
+    for (const [index, testCase] of chosen.entries()) {
+      const oracle = new OracleFixture();
+      for (const [i, step] of testCase.steps.entries()) {
         for (const action of step.actions) oracle.apply(action);
-        await this.#world.sync(spread(oracle.resources()));
-        await this.#try(cellsOf(step), `${one.description}, step ${i}`);
+        await this.#fixture.sync(spreadPods(oracle.resources()));
+        await this.#verifyCells(cellsOf(step), `${testCase.description}, step ${i}`);
       }
-      if (at % 10 === 9) this.#options.progress(`${at + 1} of ${chosen.length} cases of NetworkPolicy`);
-      // In the middle of the work, as an operator would.
-      if (!this.#options.quick && at === Math.floor(chosen.length / 2)) await this.#world.rollTyphas();
+      if (index % 10 === 9) this.#options.progress(`${index + 1} of ${chosen.length} NetworkPolicy cases passed`);
+      // Restart the Typha replicas halfway through to check that later policy changes still propagate.
+      if (!this.#options.quick && index === Math.floor(chosen.length / 2)) await this.#fixture.rollTyphas();
     }
     this.figures["networkPolicyCases"] = chosen.length;
   }
 
-  async clusterPolicyCases(): Promise<void> {
+  async runClusterPolicyCases(): Promise<void> {
     const cases = loadClusterPolicyCases();
-    const chosen = this.#options.quick ? some(cases, 7) : cases;
-    for (const one of chosen) {
-      await this.#world.sync(spread([...new OracleWorld().resources(), ...one.objects]));
-      await this.#try(cellsOfCase(one), one.name);
+    const chosen = this.#options.quick ? sampleEvenly(cases, 7) : cases;
+    for (const testCase of chosen) {
+      await this.#fixture.sync(spreadPods([...new OracleFixture().resources(), ...testCase.objects]));
+      await this.#verifyCells(cellsOfCase(testCase), testCase.name);
     }
     this.figures["clusterNetworkPolicyCases"] = chosen.length;
-    this.#options.progress(`${chosen.length} cases of ClusterNetworkPolicy`);
+    this.#options.progress(`${chosen.length} ClusterNetworkPolicy cases passed`);
   }
 
-  async slo(): Promise<void> {
+  async measureLatency(): Promise<void> {
     const samples = this.#options.quick ? 5 : 50;
-    await this.#world.sync(sloWorld(samples));
-    const { policyMs, podMs } = await measureSlo(this.#world, samples);
+    await this.#fixture.sync(sloResources(samples));
+    const { policyMs, podMs } = await measureSlo(this.#fixture, samples);
     Object.assign(this.figures, {
       policyEnforcementP50Ms: policyMs.p50,
       policyEnforcementP99Ms: policyMs.p99,
@@ -130,11 +134,11 @@ class Story {
     });
   }
 
-  async #try(cells: readonly Cell[], what: string): Promise<void> {
-    const wrong = await mismatches(this.#world.prober, probesFor(this.#world.network, cells));
+  async #verifyCells(cells: readonly Cell[], label: string): Promise<void> {
+    const failures = await mismatches(this.#fixture.prober, probesFor(this.#fixture.network, cells));
     this.figures["cells"] = (this.figures["cells"] ?? 0) + cells.length;
-    if (wrong.length === 0) return;
-    throw new Error(`${this.#world.logs()}\n${what}: packets go another way:\n${wrong.slice(0, 20).join("\n")}`);
+    if (failures.length === 0) return;
+    throw new Error(`${this.#fixture.logs()}\n${label}: unexpected verdicts:\n${failures.slice(0, 20).join("\n")}`);
   }
 }
 
@@ -142,25 +146,25 @@ async function run({ progress, ...rest }: ScenarioOptions): Promise<ScenarioFigu
   const startMs = performance.now();
   const seconds = (): string => `${((performance.now() - startMs) / 1000).toFixed(1)} s`;
   const options: ScenarioOptions = { ...rest, progress: (text) => progress(`${seconds()}: ${text}`) };
-  const world = await ClusterWorld.create(NODES);
+  const fixture = await ClusterFixture.create(NODES);
   try {
-    await world.start(2);
+    await fixture.start(2);
     options.progress("2 Typhas and 3 agents are ready");
-    const story = new Story(world, options);
-    await story.upgrade();
-    await story.clusterPolicyCases();
-    await story.oracleCases();
-    await story.slo();
-    checkLogs([...world.typhas, ...world.agents]);
-    return { typhas: world.typhas.length, agents: world.agents.length, ...story.figures, wrong: 0 };
+    const phases = new ClusterRun(fixture, options);
+    await phases.upgrade();
+    await phases.runClusterPolicyCases();
+    await phases.runNetworkPolicyCases();
+    await phases.measureLatency();
+    checkLogs([...fixture.typhas, ...fixture.agents]);
+    return { typhas: fixture.typhas.length, agents: fixture.agents.length, ...phases.figures, wrong: 0 };
   } finally {
-    await world.stop();
+    await fixture.stop();
   }
 }
 
 export const cluster: Scenario = {
   name: "cluster",
-  summary: "Typhas and agents on a real API server: an upgrade, an outage, cases of both policy APIs, latencies",
+  summary: "Typha and agents on a real API server: rolling restart, outage, both Kubernetes policy APIs, and latency",
   needsKube: true,
   run,
 };

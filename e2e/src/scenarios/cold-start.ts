@@ -11,50 +11,49 @@ import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { openDirectCluster } from "./direct.ts";
 import {
   checkTraffic,
-  guardedWorld,
+  guardedResources,
   startGuardedTraffic,
-  startGuardedWorld,
+  startGuardedSession,
   WORK_DIR,
 } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
 const WAIT_MS = 240_000;
-/** On a machine that does much else. That nothing leaks is what counts. */
+/** Longest tolerated pause in allowed traffic. It is generous because this scenario tests for leaks, not latency. */
 const MAX_GAP_MS = 20_000;
 const HOST = "host-a";
 const DIRECT_DIR = "/run/bulrush-direct";
 
 /**
- * ```
- *  agent saves ─> SIGKILL of the agent, and of Typha (without Typha: of the API server)
- *     ─> the host's namespace and its pods are made anew, forwarding off
- *     ─> traffic begins ─> agent starts, nobody above it is there ─> friends get through, strangers never did
- *     ─> the manifests change ─> Typha starts ─> the differences are in force, strangers never got through
- * ```
+ * Checks that a rebooted host enforces its saved state while its upstream (Typha or the API server) is down.
+ *
+ * 1. Wait for the agent to save its state, then kill the agent and its upstream.
+ * 2. Recreate the network namespaces of the host and its pods, with IP forwarding off.
+ * 3. Start traffic, then the agent. Allowed flows must recover, and denied flows must never pass.
+ * 4. Restart the upstream and relabel a pod. The agent must apply the change.
  */
 export const coldStart: Scenario = {
   name: "cold-start",
-  summary:
-    "a host rebooted while Typha, or the API server that it reads itself, is down: enforced from the saved state before the agent enables forwarding; then differences",
+  summary: "A host that reboots while Typha or the API server is down enforces its saved state, then catches up",
   async run({ quick, progress }) {
     const rounds = quick ? 1 : 5;
-    const typha = await throughTypha(rounds, progress);
-    // In the short form without the binaries: the rest counts too.
-    const direct = skipWithoutKube() === false ? await withoutTypha(quick ? 1 : 3, progress) : undefined;
+    const typha = await runWithTypha(rounds, progress);
+    // The direct mode needs the kube-apiserver binary. The Typha mode is still useful without it.
+    const direct = skipWithoutKube() === false ? await runWithoutTypha(quick ? 1 : 3, progress) : undefined;
     return { rounds, leaked: 0, enforcedMs: typha, ...(direct !== undefined && { directEnforcedMs: direct }) };
   },
 };
 
 type Progress = (text: string) => void;
 
-async function throughTypha(rounds: number, progress: Progress): Promise<number> {
-  const session = await startGuardedWorld();
+async function runWithTypha(rounds: number, progress: Progress): Promise<number> {
+  const session = await startGuardedSession();
   let enforcedMs = 0;
   try {
     for (let round = 1; round <= rounds; round++) {
       const { typha } = session.cluster;
       enforcedMs = Math.max(enforcedMs, await rebootRound(session.cluster, WORK_DIR, () => typha.stop("SIGKILL")));
-      await differences(session, round);
+      await verifyCatchUp(session, round);
       progress(`round ${round} of ${rounds}: nothing leaked, enforced after ${enforcedMs} ms at most`);
     }
   } catch (error) {
@@ -65,17 +64,19 @@ async function throughTypha(rounds: number, progress: Progress): Promise<number>
   return enforcedMs;
 }
 
-/** Agents that read the API server themselves, which dies. */
-async function withoutTypha(rounds: number, progress: Progress): Promise<number> {
+/**
+ * Runs the reboot rounds with agents that watch the API server directly. Returns the slowest recovery in milliseconds.
+ */
+async function runWithoutTypha(rounds: number, progress: Progress): Promise<number> {
   const { cluster, store } = await openDirectCluster(DIRECT_DIR);
   let enforcedMs = 0;
   const write = async (resources: readonly Resource[]): Promise<void> => {
     const { updates, problems } = await store.sync(resources);
     if (problems.length > 0) throw new Error(problems.join("; "));
-    cluster.reshape(resources, updates);
+    cluster.reconcile(resources, updates);
   };
   try {
-    await write(guardedWorld());
+    await write(guardedResources());
     for (const host of ["host-a", "host-b"]) cluster.startAgent(host);
     await (await startGuardedTraffic({ cluster })).stop();
     for (let round = 1; round <= rounds; round++) {
@@ -83,13 +84,13 @@ async function withoutTypha(rounds: number, progress: Progress): Promise<number>
       enforcedMs = Math.max(enforcedMs, await rebootRound(cluster, DIRECT_DIR, stop));
       const traffic = await startGuardedTraffic({ cluster });
       await store.server.restart();
-      // It answers before it has opened its stores.
-      await waitFor(() => write(formerFriend()), { timeoutMs: WAIT_MS });
-      const isOver = await closedFor(traffic, "friend friend-far connects");
-      if (!isOver) throw new Error("The former friend still makes connections");
+      // A restarted API server accepts requests before its storage is ready, so retry the write.
+      await waitFor(() => write(relabeledResources()), { timeoutMs: WAIT_MS });
+      const isBlocked = await waitUntilBlocked(traffic, "friend friend-far connects");
+      if (!isBlocked) throw new Error("The relabeled pod can still open connections to the server");
       const others = traffic.report().filter(({ name }) => !name.includes("friend-far"));
-      checkTraffic(others, `Round ${round}, while the API server came back`, MAX_GAP_MS);
-      await write(guardedWorld());
+      checkTraffic(others, `Round ${round}, while the API server restarted`, MAX_GAP_MS);
+      await write(guardedResources());
       await traffic.stop();
       await (await startGuardedTraffic({ cluster })).stop();
       progress(`without Typha, round ${round} of ${rounds}: nothing leaked, enforced after ${enforcedMs} ms at most`);
@@ -102,53 +103,57 @@ async function withoutTypha(rounds: number, progress: Progress): Promise<number>
   return enforcedMs;
 }
 
-/** Whether a flow stops to get through: of a good number of tries none does. */
-async function closedFor(traffic: Traffic, flow: string): Promise<boolean> {
-  const now = (): TrafficReport =>
+/** Waits until a flow delivers none of 30 consecutive attempts. Returns false on timeout. */
+async function waitUntilBlocked(traffic: Traffic, flow: string): Promise<boolean> {
+  const currentReport = (): TrafficReport =>
     must(
       traffic.report().find(({ name }) => name === flow),
       flow,
     );
   for (const endMs = performance.now() + WAIT_MS; performance.now() < endMs; ) {
-    const before = now();
-    await waitFor(() => now().sent >= before.sent + 30, { timeoutMs: WAIT_MS });
-    if (now().delivered === before.delivered) return true;
+    const before = currentReport();
+    await waitFor(() => currentReport().sent >= before.sent + 30, { timeoutMs: WAIT_MS });
+    if (currentReport().delivered === before.delivered) return true;
   }
   return false;
 }
 
-/** The world in which one of the friends is a stranger. */
-function formerFriend(): Resource[] {
-  return guardedWorld().map((resource) =>
+/** Returns the fixture's resources with the allowed client on host-b relabeled so that policy denies it. */
+function relabeledResources(): Resource[] {
+  return guardedResources().map((resource) =>
     resource.metadata.name === "friend-far"
       ? { ...resource, metadata: { ...resource.metadata, labels: { role: "stranger" } } }
       : resource,
   );
 }
 
-/** How long after its start the agent let friends through, in milliseconds. */
-async function rebootRound(cluster: LabCluster, workDir: string, stopAbove: () => Promise<unknown>): Promise<number> {
+/** Reboots the host with its upstream down. Returns the milliseconds from agent start until allowed traffic flows. */
+async function rebootRound(
+  cluster: LabCluster,
+  workDir: string,
+  stopUpstream: () => Promise<unknown>,
+): Promise<number> {
   await waitFor(() => existsSync(join(workDir, `state-${HOST}`, "base")), { timeoutMs: WAIT_MS });
-  await Promise.all([cluster.agent(HOST).stop("SIGKILL"), stopAbove()]);
+  await Promise.all([cluster.agent(HOST).stop("SIGKILL"), stopUpstream()]);
   reboot(cluster);
-  const traffic = await startGuardedTraffic({ cluster }, [], { isOpen: false });
+  const traffic = await startGuardedTraffic({ cluster }, [], { waitForAllowed: false });
   await waitFor(() => traffic.report().every(({ sent }) => sent > 5), { timeoutMs: WAIT_MS });
   const startedMs = performance.now();
   cluster.startAgent(HOST);
-  // A connect that was dropped waits for the kernel's next try, for longer and longer: the others go on at once.
-  const counting = (): TrafficReport[] =>
+  // Ignore allowed long-lived flows: after a dropped SYN, they wait for TCP's exponential retransmission backoff.
+  const checkedFlows = (): TrafficReport[] =>
     traffic.report().filter(({ name }) => !(name.startsWith("friend") && name.endsWith("established")));
-  await waitFor(() => counting().every(({ name, delivered }) => !name.startsWith("friend") || delivered > 0), {
+  await waitFor(() => checkedFlows().every(({ name, delivered }) => !name.startsWith("friend") || delivered > 0), {
     timeoutMs: WAIT_MS,
   });
-  const tookMs = Math.round(performance.now() - startedMs);
-  // From before the agent was there until now.
-  checkTraffic(counting(), "After the reboot, with nobody above", Number.POSITIVE_INFINITY);
+  const elapsedMs = Math.round(performance.now() - startedMs);
+  // The counters include the time before the agent started, so this check also detects leaks during boot.
+  checkTraffic(checkedFlows(), "After the reboot, with the upstream down", Number.POSITIVE_INFINITY);
   await traffic.stop();
-  return tookMs;
+  return elapsedMs;
 }
 
-/** The host as a boot leaves it: new devices, no rules, no routes to pods, and it forwards nothing. */
+/** Simulates a reboot by recreating the host with new devices, no ruleset, no pod routes and IP forwarding off. */
 function reboot({ network, prober }: LabCluster): void {
   const host = must(network.host(HOST), HOST).plan;
   const pods = network.pods.filter(({ plan }) => plan.host === HOST);
@@ -163,33 +168,34 @@ function reboot({ network, prober }: LabCluster): void {
     writeFileSync("/proc/sys/net/ipv6/conf/all/forwarding", "0");
   });
   for (const { plan } of pods) {
-    const made = network.addPod(plan);
-    for (const { protocol, port } of plan.ports) prober.serve(made.namespace, protocol, port);
+    const pod = network.addPod(plan);
+    for (const { protocol, port } of plan.ports) prober.serve(pod.namespace, protocol, port);
   }
 }
 
-/** While Typha is away, a friend becomes a stranger and back; when it is there the host follows. */
-async function differences(session: LabSession, round: number): Promise<void> {
+/** Relabels a client pod while Typha is down, starts Typha, checks that the pod is denied, and restores the label. */
+async function verifyCatchUp(session: LabSession, round: number): Promise<void> {
   const { cluster } = session;
   const traffic = await startGuardedTraffic(session);
   const manifests = join(WORK_DIR, "manifests", "world.json");
-  writeManifest(manifests, formerFriend());
+  writeManifest(manifests, relabeledResources());
   cluster.startTypha();
   await session.refresh(WAIT_MS);
   await waitFor(() => traffic.report().every(({ sent }) => sent > 5), { timeoutMs: WAIT_MS });
-  // The flows of the former friend that are known stay; whether it can make new ones is probed below.
+  // Conntrack keeps the relabeled pod's existing flows alive, so only its new connections are checked, below.
   const others = traffic.report().filter(({ name }) => !name.includes("friend-far"));
-  checkTraffic(others, `Round ${round}, while Typha came back`, MAX_GAP_MS);
+  checkTraffic(others, `Round ${round}, while Typha restarted`, MAX_GAP_MS);
   await traffic.stop();
-  const wrong = (await session.tryAll()).filter(({ connects, explained }) => connects !== explained);
-  if (wrong.length > 0)
+  const mismatches = (await session.probeAll()).filter(({ connects, explained }) => connects !== explained);
+  if (mismatches.length > 0)
     throw new Error(
-      `Not as the policy says: ${wrong.map((flow) => `${flow.from.name} -> ${flow.to.name}`).join(", ")}`,
+      `Observed verdicts differ from the explained verdicts: ${mismatches.map((flow) => `${flow.from.name} -> ${flow.to.name}`).join(", ")}`,
     );
-  const denied = (await session.tryAll()).filter(
+  const denied = (await session.probeAll()).filter(
     ({ from, to }) => from.name === "world/friend-far" && to.name === "world/server",
   );
-  if (denied.some(({ connects }) => connects)) throw new Error("The former friend still makes connections");
-  writeManifest(manifests, guardedWorld());
+  if (denied.some(({ connects }) => connects))
+    throw new Error("The relabeled pod can still open connections to the server");
+  writeManifest(manifests, guardedResources());
   await session.refresh(WAIT_MS);
 }

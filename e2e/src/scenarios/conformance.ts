@@ -12,7 +12,7 @@ import type { Scenario } from "./scenario.ts";
 
 /** The suite's 50 specs, less the 3 that open SCTP sockets. Guards against a filter that selects too few. */
 const EXPECTED_SPECS = 47;
-/** The specs mostly wait for denied connections to time out, so this can exceed the number of cores. */
+/** Number of specs run in parallel. It can exceed the core count because specs mostly wait for connection timeouts. */
 const PARALLEL_SPECS = 4;
 
 type GinkgoReport = [{ SpecReports: { LeafNodeType: string; State: string }[] }];

@@ -6,17 +6,20 @@ import { probesFor, waitForVerdicts } from "../harness/lab/cells.ts";
 import { LabCluster } from "../harness/lab/cluster.ts";
 import { KubernetesStore } from "../harness/lab/kubernetes-store.ts";
 import { cellsOf, loadOracleCases, type OracleCase } from "../harness/oracles/network-policy-cases.ts";
-import { OracleWorld } from "../harness/oracles/network-policy-fixture.ts";
+import { OracleFixture } from "../harness/oracles/network-policy-fixture.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
-import { someCases } from "./oracle-kernel.ts";
+import { selectQuickCases } from "./oracle-kernel.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** The address of the Service `kubernetes`: that of the fabric's loopback device here. */
+/**
+ * Cluster IP of the `kubernetes` Service. The lab assigns it to the loopback device of the namespace that links the
+ * hosts.
+ */
 const SERVICE_ADDRESS = "10.96.0.1";
 const HOSTS = ["host-a", "host-b"] as const;
 const QUICK_CASES = 5;
 
-/** A cluster without Typha: agents that are started in it read the API server themselves. No agent runs yet. */
+/** Creates a lab cluster whose agents watch the API server directly, without Typha. Does not start the agents. */
 export async function openDirectCluster(
   workDir: string,
 ): Promise<{ readonly cluster: LabCluster; readonly store: KubernetesStore }> {
@@ -25,7 +28,7 @@ export async function openDirectCluster(
   const cluster = await LabCluster.create({
     workDir,
     manifestDir: join(workDir, "manifests"),
-    // The lab's wires are there when the store is opened.
+    // The lab network already exists when `openStore` is called.
     openStore: async () => {
       const routes = openRouteConnection();
       const device = must(routes.link("lo"), "a loopback device").index;
@@ -46,8 +49,8 @@ export async function openDirectCluster(
   return { cluster, store: must(opened, "a store") };
 }
 
-function chosenCases(quick: boolean): readonly OracleCase[] {
-  const cases = someCases(loadOracleCases());
+function selectCases(quick: boolean): readonly OracleCase[] {
+  const cases = selectQuickCases(loadOracleCases());
   if (!quick) return cases;
   return cases.filter((_, i) => i % Math.ceil(cases.length / QUICK_CASES) === 0);
 }
@@ -56,32 +59,32 @@ function chosenCases(quick: boolean): readonly OracleCase[] {
  * ```
  *  kube-apiserver + etcd (fabric, 10.96.0.1) <─list, watch─ agent (host-a), agent (host-b) ─netlink─> kernels
  * ```
- * Nobody acknowledges anything: packets are tried until the verdicts are the oracle's.
+ * Without Typha, agents do not acknowledge updates, so each step probes until it observes the expected verdicts.
  */
 export const direct: Scenario = {
   name: "direct",
-  summary: "agents on a real kube-apiserver without Typha: the oracle's verdicts through real packets",
+  summary: "Agents that watch a real API server without Typha enforce the NetworkPolicy test cases",
   needsKube: true,
   async run({ quick, progress }) {
     const { cluster, store } = await openDirectCluster(WORK_DIR);
     const totals = { cases: 0, steps: 0, cells: 0 };
     try {
-      for (const one of chosenCases(quick)) {
-        const world = new OracleWorld();
-        for (const [i, step] of one.steps.entries()) {
-          for (const action of step.actions) world.apply(action);
-          const resources = world.resources();
+      for (const testCase of selectCases(quick)) {
+        const fixture = new OracleFixture();
+        for (const [i, step] of testCase.steps.entries()) {
+          for (const action of step.actions) fixture.apply(action);
+          const resources = fixture.resources();
           const { problems, updates } = await store.sync(resources);
           if (problems.length > 0) throw new Error(`The API server rejected resources: ${problems.join("; ")}`);
-          cluster.reshape(resources, updates);
+          cluster.reconcile(resources, updates);
           for (const host of HOSTS) if (!cluster.hasAgent(host)) cluster.startAgent(host);
           const probes = probesFor(cluster.network, cellsOf(step));
-          await waitForVerdicts(`${one.description}, step ${i}`, cluster.prober, probes);
+          await waitForVerdicts(`${testCase.description}, step ${i}`, cluster.prober, probes);
           totals.cells += probes.length;
           totals.steps++;
         }
         totals.cases++;
-        progress(`${totals.cases} cases, ${totals.cells} cells as the oracle says`);
+        progress(`${totals.cases} cases, ${totals.cells} probes passed`);
       }
     } catch (error) {
       throw new Error(`${cluster.logs()}\n${(error as Error).message}`);

@@ -8,8 +8,8 @@ export interface FieldValue {
 }
 
 /**
- * Values that keep the guarded world as it is: who may reach whom must not depend on them. By parameter; the others follow
- * from their type.
+ * Non-default test values by parameter name, chosen so that they do not affect the test traffic. Values for all other
+ * parameters are derived from their types.
  */
 const VALUES: Readonly<Record<string, unknown>> = {
   InterfacePrefix: "cali,eni",
@@ -45,20 +45,23 @@ const VALUES: Readonly<Record<string, unknown>> = {
 };
 
 /** Returns the first candidate that is valid for the field and is not its default. */
-function valueOf(field: string, { type, default: fallback = type.zero as string }: SettingsTable[string]): unknown {
-  const words =
+function nonDefaultValue(
+  field: string,
+  { type, default: fallback = type.zero as string }: SettingsTable[string],
+): unknown {
+  const enumValues =
     (type.field.schema["enum"] as string[] | undefined) ?? /^one of (.*)$/.exec(type.label)?.[1]?.split(", ");
-  const candidates = words ?? [true, false, Number(fallback) + 1, 7, "77s", ["192.0.2.0/24"]];
+  const candidates = enumValues ?? [true, false, Number(fallback) + 1, 7, "77s", ["192.0.2.0/24"]];
   const value = candidates.find(
-    (one) => one !== fallback && felixResourceProblems({ spec: { [field]: one } }).length === 0,
+    (candidate) => candidate !== fallback && felixResourceProblems({ spec: { [field]: candidate } }).length === 0,
   );
   if (value === undefined) throw new Error(`Add a value for ${field} to VALUES`);
   return value;
 }
 
-/** Every field that is a setting. */
+/** A non-default value for every FelixConfiguration field that maps to an agent setting. */
 export const FIELD_VALUES: readonly FieldValue[] = [...FELIX_FIELDS].map(([field, setting]) => ({
   field,
   parameter: setting.name,
-  value: VALUES[setting.name] ?? valueOf(field, setting),
+  value: VALUES[setting.name] ?? nonDefaultValue(field, setting),
 }));

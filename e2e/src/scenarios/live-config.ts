@@ -8,28 +8,28 @@ import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { type FieldValue, FIELD_VALUES } from "./felix-values.ts";
 import {
   checkTraffic,
-  guardedWorld,
+  guardedResources,
   startGuardedTraffic,
-  startGuardedWorld,
+  startGuardedSession,
   WORK_DIR,
 } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
 const WAIT_MS = 240_000;
-/** Of an agent that asks to be started again. */
+/** Exit code with which the agent requests a restart. */
 const EXIT_RESTART = 129;
-/** On a machine that does much else. That nothing leaks is what counts. */
+/** Longest tolerated pause in allowed traffic. It is generous because this scenario tests for leaks, not latency. */
 const MAX_GAP_MS = 20_000;
 const HOSTS = ["host-a", "host-b"] as const;
-/** What the lab's agents have in their environment, which is stronger. */
+/** Settings that the lab passes as environment variables, which take precedence over FelixConfiguration. */
 const IN_ENVIRONMENT: ReadonlySet<string> = new Set(["EndpointStatusPathPrefix", "HealthEnabled"]);
 
 type Settings = Readonly<Record<string, string>>;
 
-/** What an agent's log says from here on. */
+/** Reads the lines that an agent has logged since the last call to `skipToEnd()`. */
 class AgentLog {
   readonly host: string;
-  #from = 0;
+  #offset = 0;
 
   constructor(host: string) {
     this.host = host;
@@ -39,99 +39,105 @@ class AgentLog {
     return readFileSync(join(WORK_DIR, `agent-${this.host}.log`), "utf8");
   }
 
-  forget(): void {
-    this.#from = this.#text().length;
+  skipToEnd(): void {
+    this.#offset = this.#text().length;
   }
 
-  /** The settings that were taken up, with what they say now; by this means. */
-  taken(how: "live" | "graph"): Settings {
-    const wanted = how === "live" ? "Reloaded settings" : "Rebuilt the calculation graph";
-    const lines = this.#text().slice(this.#from).split("\n").slice(0, -1);
-    const taken = lines
+  /** Returns the settings that the agent applied by a live reload or by a graph rebuild, with their new values. */
+  reloadedSettings(mode: "live" | "graph"): Settings {
+    const message = mode === "live" ? "Reloaded settings" : "Rebuilt the calculation graph";
+    const lines = this.#text().slice(this.#offset).split("\n").slice(0, -1);
+    const entries = lines
       .map((line) => JSON.parse(line) as { readonly msg: string; readonly settings?: Settings })
-      .filter(({ msg }) => msg === wanted);
-    return Object.assign({}, ...taken.map(({ settings }) => settings ?? {})) as Settings;
+      .filter(({ msg }) => msg === message);
+    return Object.assign({}, ...entries.map(({ settings }) => settings ?? {})) as Settings;
   }
 }
 
-interface World {
+interface Fixture {
   readonly session: LabSession;
   readonly logs: readonly AgentLog[];
 }
 
-function felixConfiguration(name: string, fields: readonly FieldValue[], more: object = {}): Resource {
-  const spec = { ...Object.fromEntries(fields.map(({ field, value }) => [field, value])), ...more };
+function felixConfiguration(name: string, fields: readonly FieldValue[], extraSpec: object = {}): Resource {
+  const spec = { ...Object.fromEntries(fields.map(({ field, value }) => [field, value])), ...extraSpec };
   return { apiVersion: CALICO_V3, kind: "FelixConfiguration", metadata: { name }, spec };
 }
 
 function write(...configurations: readonly Resource[]): void {
-  writeManifest(join(WORK_DIR, "manifests", "world.json"), [...guardedWorld(), ...configurations]);
+  writeManifest(join(WORK_DIR, "manifests", "world.json"), [...guardedResources(), ...configurations]);
 }
 
-/** How a change of a field must be taken up. */
-function kindOf({ parameter }: FieldValue): "none" | "live" | "graph" | "restart" {
+/** Returns how the agent is expected to apply a change to a field. */
+function reloadModeOf({ parameter }: FieldValue): "none" | "live" | "graph" | "restart" {
   if (IN_ENVIRONMENT.has(parameter)) return "none";
   const change = FELIX_TABLE[parameter]?.reload ?? "none";
   return change === "process" || change === "dataplane" ? "live" : change;
 }
 
-/** Both agents take these up as documented: the same processes, without a restart. */
-async function taken({ logs, session }: World, fields: readonly FieldValue[], what: string): Promise<void> {
-  const expected = (how: "live" | "graph"): string[] =>
-    fields.filter((field) => kindOf(field) === how).map(({ parameter }) => parameter);
-  // Where the graph is made anew, everything of that change is taken up with it.
-  const missing = ({ host }: AgentLog, done: Settings): string[] =>
-    [...expected("live"), ...expected("graph")].filter((name) => !(name in done)).map((name) => `${name} on ${host}`);
-  const all = (log: AgentLog): Settings => ({ ...log.taken("live"), ...log.taken("graph") });
-  let left: string[] = [];
+/** Waits until both agents have applied exactly these fields, without a restart or an unnecessary graph rebuild. */
+async function expectReload({ logs, session }: Fixture, fields: readonly FieldValue[], label: string): Promise<void> {
+  const expected = (mode: "live" | "graph"): string[] =>
+    fields.filter((field) => reloadModeOf(field) === mode).map(({ parameter }) => parameter);
+  // A graph rebuild also applies the live settings of the same change, so accept either log message.
+  const missing = ({ host }: AgentLog, reloaded: Settings): string[] =>
+    [...expected("live"), ...expected("graph")]
+      .filter((name) => !(name in reloaded))
+      .map((name) => `${name} on ${host}`);
+  const all = (log: AgentLog): Settings => ({ ...log.reloadedSettings("live"), ...log.reloadedSettings("graph") });
+  let pending: string[] = [];
   await waitFor(
     () => {
-      left = logs.flatMap((log) => missing(log, all(log)));
+      pending = logs.flatMap((log) => missing(log, all(log)));
       const dead = HOSTS.filter((host) => !session.cluster.agent(host).isRunning);
-      if (dead.length > 0) throw new Error(`${what}: the agent of ${dead.join(", ")} has ended`);
-      return left.length === 0;
+      if (dead.length > 0) throw new Error(`${label}: the agent on ${dead.join(", ")} exited`);
+      return pending.length === 0;
     },
     { timeoutMs: WAIT_MS },
   ).catch((error: Error) => {
-    throw new Error(`${what}: ${error.message}; not taken up: ${left.join(", ")}`);
+    throw new Error(`${label}: ${error.message}; not reloaded: ${pending.join(", ")}`);
   });
   for (const log of logs) {
-    const byGraph = Object.keys(log.taken("graph"));
-    const stray = Object.keys(all(log)).filter((name) => !fields.some(({ parameter }) => parameter === name));
-    if (stray.length > 0) throw new Error(`${what}: ${stray.join(", ")} changed as well`);
+    const byGraph = Object.keys(log.reloadedSettings("graph"));
+    const unexpected = Object.keys(all(log)).filter((name) => !fields.some(({ parameter }) => parameter === name));
+    if (unexpected.length > 0) throw new Error(`${label}: ${unexpected.join(", ")} changed unexpectedly`);
     if (expected("graph").length === 0 && byGraph.length > 0)
-      throw new Error(`${what}: a new graph for ${byGraph.join()}`);
+      throw new Error(`${label}: unexpected calculation graph rebuild for ${byGraph.join()}`);
   }
 }
 
-async function change(world: World, fields: readonly FieldValue[], what: string): Promise<void> {
-  for (const log of world.logs) log.forget();
+async function changeAndRevert(fixture: Fixture, fields: readonly FieldValue[], label: string): Promise<void> {
+  for (const log of fixture.logs) log.skipToEnd();
   write(felixConfiguration("default", fields));
-  await taken(world, fields, what);
-  for (const log of world.logs) log.forget();
+  await expectReload(fixture, fields, label);
+  for (const log of fixture.logs) log.skipToEnd();
   write();
-  await taken(world, fields, `${what}, back`);
+  await expectReload(fixture, fields, `${label}, reverted`);
 }
 
-/** Each field alone; the one before goes back with the same edit. */
-async function oneByOne(world: World, fields: readonly FieldValue[], progress: (text: string) => void): Promise<void> {
+/** Changes the fields one at a time. Each edit also reverts the previous field. */
+async function changeIndividually(
+  fixture: Fixture,
+  fields: readonly FieldValue[],
+  progress: (text: string) => void,
+): Promise<void> {
   let before: readonly FieldValue[] = [];
   for (const [i, field] of fields.entries()) {
-    for (const log of world.logs) log.forget();
+    for (const log of fixture.logs) log.skipToEnd();
     write(felixConfiguration("default", [field]));
-    await taken(world, [...before, field], field.field);
+    await expectReload(fixture, [...before, field], field.field);
     before = [field];
-    progress(`${i + 1} of ${fields.length}: ${field.field}: ${kindOf(field)}`);
+    progress(`${i + 1} of ${fields.length}: ${field.field}: ${reloadModeOf(field)}`);
   }
-  for (const log of world.logs) log.forget();
+  for (const log of fixture.logs) log.skipToEnd();
   write();
-  await taken(world, before, "the last one, back");
+  await expectReload(fixture, before, "the last field, reverted");
 }
 
-/** The host's own beats the selected one, which beats the global one. */
-async function precedence({ logs }: World): Promise<void> {
-  const said = (prefix: string): string[] => logs.map((log) => log.taken("live")[prefix] ?? "");
-  for (const log of logs) log.forget();
+/** Checks FelixConfiguration precedence: per-node overrides selector-scoped, which overrides the global default. */
+async function checkPrecedence({ logs }: Fixture): Promise<void> {
+  const valuesOf = (setting: string): string[] => logs.map((log) => log.reloadedSettings("live")[setting] ?? "");
+  for (const log of logs) log.skipToEnd();
   write(
     felixConfiguration("default", [], { logPrefix: "of-all" }),
     felixConfiguration("some", [], { logPrefix: "of-some", nodeSelector: "has(kubernetes.io/hostname) || all()" }),
@@ -139,58 +145,61 @@ async function precedence({ logs }: World): Promise<void> {
   );
   await waitFor(
     () => {
-      const [a = "", b = ""] = said("LogPrefix");
+      const [a = "", b = ""] = valuesOf("LogPrefix");
       return a.startsWith("of-some (") && b.startsWith("of-one (");
     },
     { timeoutMs: WAIT_MS },
   ).catch(() => {
-    throw new Error(`Precedence of configurations: found ${said("LogPrefix").join(" and ")}`);
+    throw new Error(`Incorrect FelixConfiguration precedence: LogPrefix is ${valuesOf("LogPrefix").join(" and ")}`);
   });
   write();
-  await waitFor(() => said("LogPrefix").every((text) => text === "(default)"), { timeoutMs: WAIT_MS });
+  await waitFor(() => valuesOf("LogPrefix").every((text) => text === "(default)"), { timeoutMs: WAIT_MS });
 }
 
-/** Both agents end, each asking for another process, though what they hold is saved. */
-async function restarted({ logs, session }: World, fields: readonly FieldValue[]): Promise<void> {
-  const ended = new Map<string, number | undefined>();
-  for (const host of HOSTS) void session.cluster.agent(host).exited.then((code) => ended.set(host, code));
-  for (const log of logs) log.forget();
+/** Changes fields that require a restart and checks that both agents exit with the restart code. */
+async function expectRestart({ logs, session }: Fixture, fields: readonly FieldValue[]): Promise<void> {
+  const exitCodes = new Map<string, number | undefined>();
+  for (const host of HOSTS) void session.cluster.agent(host).exited.then((code) => exitCodes.set(host, code));
+  for (const log of logs) log.skipToEnd();
   write(felixConfiguration("default", fields));
-  await waitFor(() => ended.size === HOSTS.length, { timeoutMs: WAIT_MS }).catch((error: Error) => {
-    throw new Error(`A restart: ${error.message}; ended: ${[...ended.keys()].join(", ")}`);
+  await waitFor(() => exitCodes.size === HOSTS.length, { timeoutMs: WAIT_MS }).catch((error: Error) => {
+    throw new Error(
+      `Not all agents exited for a restart: ${error.message}; exited: ${[...exitCodes.keys()].join(", ")}`,
+    );
   });
-  for (const [host, code] of ended)
-    if (code !== EXIT_RESTART) throw new Error(`The agent of ${host} has ended with ${code ?? "a signal"}`);
+  for (const [host, code] of exitCodes)
+    if (code !== EXIT_RESTART)
+      throw new Error(`The agent on ${host} exited with ${code ?? "a signal"}, expected ${EXIT_RESTART}`);
 }
 
 export const liveConfig: Scenario = {
   name: "live-config",
-  summary: "every field of FelixConfiguration: taken up as documented, no unfiltered moment",
+  summary: "Agents apply every FelixConfiguration field as documented, without a gap in enforcement",
   async run({ quick, progress }) {
-    const session = await startGuardedWorld();
-    const world: World = { session, logs: HOSTS.map((host) => new AgentLog(host)) };
+    const session = await startGuardedSession();
+    const fixture: Fixture = { session, logs: HOSTS.map((host) => new AgentLog(host)) };
     const pids = (): string => HOSTS.map((host) => session.cluster.agent(host).pid).join();
     const groups = { none: 0, live: 0, graph: 0, restart: 0 };
-    for (const field of FIELD_VALUES) groups[kindOf(field)]++;
+    for (const field of FIELD_VALUES) groups[reloadModeOf(field)]++;
     try {
       const before = pids();
       const traffic = await startGuardedTraffic(session);
-      const live = FIELD_VALUES.filter((field) => kindOf(field) === "live");
-      const graph = FIELD_VALUES.filter((field) => kindOf(field) === "graph");
-      const restart = FIELD_VALUES.filter((field) => kindOf(field) === "restart");
-      const none = FIELD_VALUES.filter((field) => kindOf(field) === "none");
-      await change(world, [...live, ...none], "all live fields, and those without effect");
+      const live = FIELD_VALUES.filter((field) => reloadModeOf(field) === "live");
+      const graph = FIELD_VALUES.filter((field) => reloadModeOf(field) === "graph");
+      const restart = FIELD_VALUES.filter((field) => reloadModeOf(field) === "restart");
+      const none = FIELD_VALUES.filter((field) => reloadModeOf(field) === "none");
+      await changeAndRevert(fixture, [...live, ...none], "all live and ignored fields");
       progress(`${live.length} fields are live, ${none.length} have no effect here`);
-      await change(world, graph, "all fields of the graph");
-      progress(`${graph.length} fields are of the graph`);
-      await precedence(world);
-      if (!quick) await oneByOne(world, [...live, ...graph], progress);
+      await changeAndRevert(fixture, graph, "all fields that rebuild the calculation graph");
+      progress(`${graph.length} fields rebuild the calculation graph`);
+      await checkPrecedence(fixture);
+      if (!quick) await changeIndividually(fixture, [...live, ...graph], progress);
       await waitFor(() => traffic.report().every(({ sent }) => sent > 30), { timeoutMs: WAIT_MS });
       const { longestGapMs } = checkTraffic(traffic.report(), "While settings changed", MAX_GAP_MS);
       await traffic.stop();
-      if (pids() !== before) throw new Error("An agent was started again");
-      await restarted(world, restart);
-      progress(`${restart.length} fields ask for a restart`);
+      if (pids() !== before) throw new Error("An agent restarted unexpectedly");
+      await expectRestart(fixture, restart);
+      progress(`${restart.length} fields require a restart`);
       return {
         fields: FIELD_VALUES.length,
         ...groups,

@@ -20,7 +20,7 @@ test("--list names every scenario", () => {
 test("rejects an unknown scenario", () => {
   const { status, stderr } = run(["no-such"]);
   assert.equal(status, 2);
-  assert.match(stderr, /There is no scenario 'no-such'/);
+  assert.match(stderr, /Unknown scenario 'no-such'/);
 });
 
 test("reports a scenario that cannot run as skipped, not as passed", () => {

@@ -44,7 +44,7 @@ if (values.list || values.help) {
   process.stdout.write(values.list ? list() : HELP);
 } else if (scenario === undefined) {
   process.stderr.write(
-    `${positionals[0] === undefined ? "Name a scenario" : `There is no scenario '${positionals[0]}'`}:\n${list()}`,
+    `${positionals[0] === undefined ? "Missing scenario name" : `Unknown scenario '${positionals[0]}'`}. Available scenarios:\n${list()}`,
   );
   process.exitCode = 2;
 } else if (values.minutes !== undefined && !(Number(values.minutes) > 0)) {

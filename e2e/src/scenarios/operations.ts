@@ -2,152 +2,158 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
-import { ClusterWorld } from "../harness/cluster/cluster-fixture.ts";
+import { ClusterFixture } from "../harness/cluster/cluster-fixture.ts";
 import { fillFleet } from "../harness/cluster/full-fleet.ts";
 import { OperatorView } from "../harness/cluster/operator-view.ts";
 import { rotateCertificates } from "../harness/cluster/rotate-certificates.ts";
 import { verifyTraffic } from "../harness/cluster/verify-traffic.ts";
 import type { Traffic } from "../harness/lab/traffic.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
-import { checkTraffic, guardedWorld, nftGeneration, startGuardedTraffic } from "../harness/lab/guarded-fixture.ts";
+import { checkTraffic, guardedResources, nftGeneration, startGuardedTraffic } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
-/** Connection leveling is off, so that only the operation under test can end a stream. */
-const TYPHA_ENV = { TYPHA_CONNECTIONLEVELLING: "false" };
+/** Disables rebalancing below the connection limit, so that only the operation under test can end a stream. */
+const TYPHA_ENV = { TYPHA_CONNECTIONREBALANCEBELOWLIMIT: "false" };
 const DIRECTORY = "/run/operations";
-/** What the operator tunes the fleet to. */
-const LOWER = 4;
-const UPPER = 10;
-const HOLDS_MS = { quick: 1000, whole: 30_000 } as const;
+/** Bounds of the connection limit that the scenario configures. */
+const LOWER_LIMIT = 4;
+const UPPER_LIMIT = 10;
+const OBSERVE_MS = { quick: 1000, full: 30_000 } as const;
 
 /**
- * What an operator does to a cluster at work, by the documentation, while traffic flows:
- *
- * ```
- *   wait for a policy ─> certificates of both sides under a new CA ─> the limit: what-if, setting, roll of the Typhas
- *     (each of them drained) ─> does it hold? ─> agents replaced
- * ```
+ * Performs documented operator tasks while traffic flows: waiting for a policy, rotating certificates to a new CA,
+ * changing the connection limit with a rolling restart of Typha, and replacing the agents.
  */
 class Operator {
-  readonly #world: ClusterWorld;
+  readonly #fixture: ClusterFixture;
   readonly #view: OperatorView;
   readonly #options: ScenarioOptions;
   readonly #traffic: Traffic;
   readonly figures: Record<string, number> = {};
 
-  constructor(world: ClusterWorld, options: ScenarioOptions, traffic: Traffic) {
-    this.#world = world;
-    this.#view = new OperatorView(world);
+  constructor(fixture: ClusterFixture, options: ScenarioOptions, traffic: Traffic) {
+    this.#fixture = fixture;
+    this.#view = new OperatorView(fixture);
     this.#options = options;
     this.#traffic = traffic;
   }
 
-  /** `bulrushctl wait` does not come back before the policy is written, and when it does nothing new gets through. */
+  /**
+   * Checks that `bulrushctl wait` times out for a policy that does not exist, and succeeds only once it is enforced.
+   */
   async waitForPolicy(): Promise<void> {
-    const world = this.#world;
+    const fixture = this.#fixture;
     const file = join(DIRECTORY, "policy.json");
-    writeManifest(file, [NOBODY]);
+    writeManifest(file, [DENY_SERVER]);
     const early = await this.#view.ctl(["wait", "-f", file, "--timeout", "1"]);
-    if (early.code !== 1 || !early.err.includes("nobody"))
-      throw new Error(`wait for what nobody has written: ${early.code}\n${early.out}${early.err}`);
-    await world.write([...guardedWorld(), NOBODY]);
+    if (early.code !== 1 || !early.err.includes("deny-server"))
+      throw new Error(
+        `Expected bulrushctl wait to fail and name the missing policy; exit code ${early.code}\n${early.out}${early.err}`,
+      );
+    await fixture.write([...guardedResources(), DENY_SERVER]);
     const waited = await this.#view.ctl(["wait", "-f", file, "--nodes", NODES.join(",")]);
-    if (waited.code !== 0) throw new Error(`wait: ${waited.code}\n${waited.out}${waited.err}`);
+    if (waited.code !== 0)
+      throw new Error(`bulrushctl wait failed with exit code ${waited.code}\n${waited.out}${waited.err}`);
     checkTraffic(this.#traffic.report(), "Until the policy was applied", Number.POSITIVE_INFINITY);
-    // What was made before and not taken yet by the listeners is taken first.
-    await this.#tried();
+    // Let the listeners accept connections that were opened before the policy applied, then reset the counters.
+    await this.#waitForAttempts();
     this.#traffic.reset();
-    await this.#tried();
+    await this.#waitForAttempts();
     const open = this.#traffic.report().find(({ name, delivered }) => name.endsWith("connects") && delivered > 0);
-    if (open !== undefined) throw new Error(`wait came back, and ${open.name} is still possible`);
-    await world.sync(guardedWorld());
-    await world.until("friends get through again", () => {
+    if (open !== undefined) throw new Error(`bulrushctl wait succeeded, but flow '${open.name}' is not blocked`);
+    await fixture.sync(guardedResources());
+    await fixture.until("allowed traffic recovers", () => {
       const closed = this.#traffic.report().find(({ name, delivered }) => name.startsWith("friend") && delivered === 0);
-      return closed && `${closed.name} does not`;
+      return closed && `${closed.name} is still blocked`;
     });
     this.#traffic.reset();
-    this.#options.progress("a policy was waited for");
+    this.#options.progress("bulrushctl wait returned after the policy was enforced");
   }
 
   async rotateCertificates(): Promise<void> {
-    this.figures["streamsKept"] = await rotateCertificates(this.#world, this.#view, DIRECTORY);
-    await this.#check("While certificates were exchanged");
-    this.#options.progress("certificates under a new CA, every stream stayed");
+    this.figures["streamsKept"] = await rotateCertificates(this.#fixture, this.#view, DIRECTORY);
+    await this.#check("During certificate rotation");
+    this.#options.progress("rotated certificates to a new CA without dropping a stream");
   }
 
-  /** What-if, the setting, the Typhas rolled one by one; then more clients than the fleet takes. */
+  /** Forecasts a connection limit, applies it with a rolling restart, and checks that excess clients are rejected. */
   async tuneLimit(): Promise<void> {
-    const world = this.#world;
+    const fixture = this.#fixture;
     const limit = await this.#forecast();
-    await this.#writesNothing("Drained Typhas", async () => {
-      // A change under way that is nothing to a kernel, and could be lost.
-      await world.write([...guardedWorld(), IDLE]);
-      await world.rollTyphas({
+    await this.#expectNoRulesetChange("Draining Typha", async () => {
+      // Write a policy that selects no pods, to check that an update in flight survives the restart.
+      await fixture.write([...guardedResources(), UNUSED_POLICY]);
+      await fixture.rollTyphas({
         ...TYPHA_ENV,
-        TYPHA_MAXCONNECTIONSLOWERLIMIT: String(LOWER),
-        TYPHA_MAXCONNECTIONSUPPERLIMIT: String(UPPER),
+        TYPHA_MAXCONNECTIONSLOWERLIMIT: String(LOWER_LIMIT),
+        TYPHA_MAXCONNECTIONSUPPERLIMIT: String(UPPER_LIMIT),
       });
     });
-    this.#options.progress("Typhas drained one after the other, nothing lost, no kernel written");
-    await world.until("every Typha has the limit of the what-if", async () => {
-      const wrong = (await this.#view.statuses()).find(({ balance }) => balance?.limit !== limit);
-      return wrong && `${JSON.stringify(wrong.balance)}, not ${limit}`;
+    this.#options.progress("drained each Typha without losing updates or changing a ruleset");
+    await fixture.until("every Typha reports the forecast limit", async () => {
+      const mismatch = (await this.#view.statuses()).find(({ balance }) => balance?.limit !== limit);
+      return mismatch && `${JSON.stringify(mismatch.balance)}, expected limit ${limit}`;
     });
-    const holdsMs = this.#options.quick ? HOLDS_MS.quick : HOLDS_MS.whole;
-    this.figures["refused"] = await fillFleet(world, this.#view, { limit, tooMany: 4, holdsMs });
+    const observeMs = this.#options.quick ? OBSERVE_MS.quick : OBSERVE_MS.full;
+    this.figures["refused"] = await fillFleet(fixture, this.#view, { limit, excessClients: 4, durationMs: observeMs });
     this.figures["limit"] = limit;
-    this.#options.progress(`the limit is ${limit}, as the what-if says, and holds`);
+    this.#options.progress(`the connection limit is ${limit}, as forecast, and is enforced`);
   }
 
   async replaceAgents(): Promise<void> {
-    await this.#writesNothing("New agents", () => this.#world.rollAgents({ FELIX_LOGSEVERITYSCREEN: "DEBUG" }));
-    this.#options.progress("agents replaced, nothing written, no moment without policy");
+    await this.#expectNoRulesetChange("Replacing the agents", () =>
+      this.#fixture.rollAgents({ FELIX_LOGSEVERITYSCREEN: "DEBUG" }),
+    );
+    this.#options.progress("replaced the agents without a ruleset change or a gap in enforcement");
   }
 
-  /** The limit that `bulrushctl limits` says, for the Typhas that run with other settings, and the console with it. */
+  /**
+   * Returns the limit that `bulrushctl limits` forecasts for the new bounds, and checks that the console's API agrees.
+   */
   async #forecast(): Promise<number> {
-    const numbers = ["--lower", LOWER, "--upper", UPPER].map(String);
+    const flags = ["--lower", LOWER_LIMIT, "--upper", UPPER_LIMIT].map(String);
     let limit = 0;
-    // A Typha whose API server is slow to answer cannot count for a while, and says so.
-    await this.#world.until("every Typha has counted", async () => {
-      const { code, err, out } = await this.#view.ctl(["limits", ...numbers, "-o", "json"]);
+    // Retry, because the command fails until Typha has read the replica and node counts from the API server.
+    await this.#fixture.until("every Typha has discovered the replica and node counts", async () => {
+      const { code, err, out } = await this.#view.ctl(["limits", ...flags, "-o", "json"]);
       if (code === 0) ({ limit } = JSON.parse(out) as { readonly limit: number });
       return code === 0 ? undefined : err;
     });
-    const { typhas } = this.#world;
-    const question = `nodes=${NODES.length}&typhas=${typhas.length}&lower=${LOWER}&upper=${UPPER}`;
-    const answer = await this.#world.askTypha(must(typhas[0], "a Typha"), `/api/v1/forecast?${question}`);
-    const console = (answer as { readonly limit: number }).limit;
-    if (console !== limit) throw new Error(`The console forecasts ${console}, bulrushctl ${limit}`);
+    const { typhas } = this.#fixture;
+    const query = `nodes=${NODES.length}&typhas=${typhas.length}&lower=${LOWER_LIMIT}&upper=${UPPER_LIMIT}`;
+    const response = await this.#fixture.queryTypha(must(typhas[0], "a Typha"), `/api/v1/forecast?${query}`);
+    const consoleLimit = (response as { readonly limit: number }).limit;
+    if (consoleLimit !== limit)
+      throw new Error(`The console forecasts a limit of ${consoleLimit}, but bulrushctl forecasts ${limit}`);
     return limit;
   }
 
-  /** Nothing is lost on the way, nothing leaks, and no kernel is written. */
-  async #writesNothing(what: string, work: () => Promise<void>): Promise<void> {
-    const world = this.#world;
-    await world.settle();
-    const generations = (): string => NODES.map((host) => nftGeneration({ cluster: world }, host)).join();
+  /** Runs an operation and checks that it loses no updates, leaks no traffic and changes no nftables ruleset. */
+  async #expectNoRulesetChange(phase: string, work: () => Promise<void>): Promise<void> {
+    const fixture = this.#fixture;
+    await fixture.waitForSync();
+    const generations = (): string => NODES.map((host) => nftGeneration({ cluster: fixture }, host)).join();
     const before = generations();
     await work();
-    await world.settle();
+    await fixture.waitForSync();
     const after = generations();
-    if (after !== before) throw new Error(`${what} wrote to kernels: generations ${before}, then ${after}`);
-    await this.#check(what);
+    if (after !== before) throw new Error(`${phase} changed nftables rulesets: generations ${before} became ${after}`);
+    await this.#check(phase);
   }
 
-  /** Waits until every flow has sent a few more. */
-  async #tried(): Promise<void> {
+  /** Waits until each flow that opens new connections has made 20 more attempts. */
+  async #waitForAttempts(): Promise<void> {
     const before = new Map(this.#traffic.report().map(({ name, sent }) => [name, sent]));
-    await this.#world.until("every flow is tried", () => {
-      const tried = this.#traffic.report().filter(({ name }) => name.endsWith("connects"));
-      const late = tried.find(({ name, sent }) => sent < (before.get(name) ?? 0) + 20);
-      return late && `${late.name} is not`;
+    await this.#fixture.until("every flow makes more connection attempts", () => {
+      const flows = this.#traffic.report().filter(({ name }) => name.endsWith("connects"));
+      const pending = flows.find(({ name, sent }) => sent < (before.get(name) ?? 0) + 20);
+      return pending && `${pending.name} has made too few attempts`;
     });
   }
 
   async #check(phase: string): Promise<void> {
-    const gapMs = await verifyTraffic(this.#world, this.#traffic, phase);
+    const gapMs = await verifyTraffic(this.#fixture, this.#traffic, phase);
     this.figures["longestGapMs"] = Math.max(this.figures["longestGapMs"] ?? 0, gapMs);
   }
 }
@@ -167,25 +173,25 @@ function policy(name: string, role: string): Resource {
   };
 }
 
-/** Nobody reaches the server. */
-const NOBODY: Resource = policy("nobody", "server");
-/** It selects nobody. */
-const IDLE: Resource = policy("idle", "no-such-role");
+/** A policy that denies all ingress to the server pod. */
+const DENY_SERVER: Resource = policy("deny-server", "server");
+/** A policy that selects no pods. */
+const UNUSED_POLICY: Resource = policy("idle", "no-such-role");
 
 export const operations: Scenario = {
   name: "operations",
   summary:
-    "operator tasks under traffic: wait for a policy, rotate certificates, tune the connection limit, drain Typhas, replace agents",
+    "Operator tasks under traffic: wait for a policy, rotate certificates, tune the connection limit, drain Typhas, replace agents",
   needsKube: true,
   async run(options): Promise<ScenarioFigures> {
     mkdirSync(DIRECTORY, { recursive: true });
-    const world = await ClusterWorld.create(NODES);
+    const fixture = await ClusterFixture.create(NODES);
     let traffic: Traffic | undefined;
     try {
-      await world.start(2, TYPHA_ENV);
-      await world.sync(guardedWorld());
-      traffic = await startGuardedTraffic({ cluster: world });
-      const operator = new Operator(world, options, traffic);
+      await fixture.start(2, TYPHA_ENV);
+      await fixture.sync(guardedResources());
+      traffic = await startGuardedTraffic({ cluster: fixture });
+      const operator = new Operator(fixture, options, traffic);
       await operator.waitForPolicy();
       await operator.rotateCertificates();
       await operator.tuneLimit();
@@ -193,7 +199,7 @@ export const operations: Scenario = {
       return { ...operator.figures, leaked: 0 };
     } finally {
       await traffic?.stop();
-      await world.stop();
+      await fixture.stop();
     }
   },
 };

@@ -4,90 +4,93 @@ import { mismatches, probesFor } from "../harness/lab/cells.ts";
 import { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { cellsOf, loadOracleCases, type OracleCase } from "../harness/oracles/network-policy-cases.ts";
-import { OracleWorld } from "../harness/oracles/network-policy-fixture.ts";
+import { OracleFixture } from "../harness/oracles/network-policy-fixture.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const MANIFESTS: string = join(WORK_DIR, "manifests");
 const FILE: string = join(MANIFESTS, "world.json");
 
-/** How packets get from host to host, where the fabric does not know the pods. */
-export interface OracleWire {
-  /** The world as it is on this wire. */
+/** Configures an overlay network for runs in which the underlay does not route pod addresses. */
+export interface Overlay {
+  /** Returns the resources with the IP pools and addresses that the overlay needs. */
   readonly adapt: (resources: Resource[]) => Resource[];
-  /** The families that the oracle's answers hold for. */
-  readonly families: (world: readonly Resource[]) => readonly (4 | 6)[];
+  /** Returns the IP families for which the expected verdicts are valid. */
+  readonly families: (resources: readonly Resource[]) => readonly (4 | 6)[];
   readonly agentEnv: Readonly<Record<string, string>>;
-  /** Called once the hosts are there, and at the end; throws when packets went another way. */
+  /** Sets up the underlay. Called once the hosts exist. */
   readonly prepare: () => void;
+  /** Throws if traffic bypassed the overlay. Called after the last case. */
   readonly check: () => void;
 }
 
-/** The short form: every case of several steps, and cases until each tag has come twice where it can. */
-export function someCases(cases: readonly OracleCase[]): OracleCase[] {
-  const times = new Map<string, number>();
-  const count = (one: OracleCase): void => {
-    for (const tag of one.tags) times.set(tag, (times.get(tag) ?? 0) + 1);
+/**
+ * Selects cases for a quick run: all multi-step cases, two cases per tag where possible, and others up to 64 in total.
+ */
+export function selectQuickCases(cases: readonly OracleCase[]): OracleCase[] {
+  const tagCounts = new Map<string, number>();
+  const count = (testCase: OracleCase): void => {
+    for (const tag of testCase.tags) tagCounts.set(tag, (tagCounts.get(tag) ?? 0) + 1);
   };
-  const chosen = new Set(cases.filter((one) => one.steps.length > 1));
-  for (const one of chosen) count(one);
-  for (const one of cases) {
-    if (chosen.has(one) || one.tags.every((tag) => (times.get(tag) ?? 0) >= 2)) continue;
-    chosen.add(one);
-    count(one);
+  const chosen = new Set(cases.filter((testCase) => testCase.steps.length > 1));
+  for (const testCase of chosen) count(testCase);
+  for (const testCase of cases) {
+    if (chosen.has(testCase) || testCase.tags.every((tag) => (tagCounts.get(tag) ?? 0) >= 2)) continue;
+    chosen.add(testCase);
+    count(testCase);
   }
-  // The rest of the share evenly over the list, which is grouped by subject.
-  const rest = cases.filter((one) => !chosen.has(one));
-  const wanted = Math.max(0, 64 - chosen.size);
-  for (let i = 0; i < wanted; i++) {
-    const one = rest[Math.floor((i * rest.length) / wanted)];
-    if (one !== undefined) chosen.add(one);
+  // The list is grouped by topic, so pick the remaining cases at even intervals.
+  const rest = cases.filter((testCase) => !chosen.has(testCase));
+  const remaining = Math.max(0, 64 - chosen.size);
+  for (let i = 0; i < remaining; i++) {
+    const testCase = rest[Math.floor((i * rest.length) / remaining)];
+    if (testCase !== undefined) chosen.add(testCase);
   }
-  return cases.filter((one) => chosen.has(one));
+  return cases.filter((testCase) => chosen.has(testCase));
 }
 
-/** Without a wire, the fabric knows where every pod is. */
+/** Checks NetworkPolicy test cases with real packets. Without `overlay`, the underlay routes pod addresses directly. */
 export async function runOracleCases(
   cases: readonly OracleCase[],
   options: ScenarioOptions,
-  wire?: OracleWire,
+  overlay?: Overlay,
 ): Promise<ScenarioFigures> {
-  const write = (world: OracleWorld): void => {
-    const resources = world.resources();
-    writeManifest(FILE, wire === undefined ? resources : wire.adapt(resources));
+  const write = (fixture: OracleFixture): void => {
+    const resources = fixture.resources();
+    writeManifest(FILE, overlay === undefined ? resources : overlay.adapt(resources));
   };
-  write(new OracleWorld());
+  write(new OracleFixture());
   const session = await LabSession.start({
     workDir: WORK_DIR,
     manifestDir: MANIFESTS,
-    ...(wire === undefined ? {} : { agentEnv: wire.agentEnv }),
+    ...(overlay === undefined ? {} : { agentEnv: overlay.agentEnv }),
   });
   const totals = { cases: 0, steps: 0, cells: 0 };
   const failures: string[] = [];
   try {
     await session.refresh();
-    wire?.prepare();
-    for (const one of cases) {
-      const world = new OracleWorld();
-      for (const [i, step] of one.steps.entries()) {
-        for (const action of step.actions) world.apply(action);
-        write(world);
+    overlay?.prepare();
+    for (const testCase of cases) {
+      const fixture = new OracleFixture();
+      for (const [i, step] of testCase.steps.entries()) {
+        for (const action of step.actions) fixture.apply(action);
+        write(fixture);
         await session.refresh();
-        const probes = probesFor(session.cluster.network, cellsOf(step), wire?.families(world.resources()));
-        const wrong = await mismatches(session.cluster.prober, probes);
+        const probes = probesFor(session.cluster.network, cellsOf(step), overlay?.families(fixture.resources()));
+        const stepFailures = await mismatches(session.cluster.prober, probes);
         totals.steps++;
         totals.cells += probes.length;
-        for (const text of wrong) failures.push(`${one.description}, step ${i}: ${text}`);
+        for (const text of stepFailures) failures.push(`${testCase.description}, step ${i}: ${text}`);
       }
       totals.cases++;
       if (totals.cases % 10 === 0 || failures.length > 0)
-        options.progress(`${totals.cases} of ${cases.length} cases, ${totals.cells} cells, ${failures.length} wrong`);
+        options.progress(`${totals.cases} of ${cases.length} cases, ${totals.cells} probes, ${failures.length} failed`);
       if (failures.length > 0)
         throw new Error(
-          `${session.cluster.logs()}\nPackets disagree with the oracle:\n${failures.slice(0, 20).join("\n")}`,
+          `${session.cluster.logs()}\nObserved verdicts differ from the expected verdicts:\n${failures.slice(0, 20).join("\n")}`,
         );
     }
-    wire?.check();
+    overlay?.check();
   } finally {
     await session.stop();
   }
@@ -96,9 +99,9 @@ export async function runOracleCases(
 
 export const oracleKernel: Scenario = {
   name: "oracle-kernel",
-  summary: "the oracle's cases through real packets across two hosts, TCP, UDP and SCTP (--quick: 60 or more of them)",
+  summary: "NetworkPolicy test cases with real TCP, UDP and SCTP packets across two hosts",
   run: (options) => {
     const cases = loadOracleCases();
-    return runOracleCases(options.quick ? someCases(cases) : cases, options);
+    return runOracleCases(options.quick ? selectQuickCases(cases) : cases, options);
   },
 };

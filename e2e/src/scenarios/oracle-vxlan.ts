@@ -1,11 +1,11 @@
 import { execFileSync } from "node:child_process";
 import type { Resource } from "@bulrush/model";
 import { loadOracleCases } from "../harness/oracles/network-policy-cases.ts";
-import { type OracleWire, runOracleCases, someCases } from "./oracle-kernel.ts";
+import { type Overlay, runOracleCases, selectQuickCases } from "./oracle-kernel.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** Pods' addresses as they are drop dead on the fabric; what is in a tunnel is counted. */
-const FABRIC = `
+/** Underlay ruleset that drops unencapsulated pod traffic and counts VXLAN packets. */
+const UNDERLAY_RULESET = `
 table ip wire { chain c { type filter hook forward priority 0; ip saddr 10.65.0.0/16 drop; udp dport 4789 counter; }; }
 table ip6 wire { chain c { type filter hook forward priority 0; ip6 saddr fd65::/16 drop; udp dport 4789 counter; }; }`;
 
@@ -13,8 +13,8 @@ interface PodResource extends Resource {
   readonly status: { readonly podIPs: readonly { readonly ip: string }[] };
 }
 
-/** "10.65.1.40" and "fd65:0:0:1::40". */
-function secondAddress(ip: string): string {
+/** Derives a pod's IPv6 address from its IPv4 address: 10.65.1.40 becomes fd65:0:0:1::40. */
+function ipv6AddressFor(ip: string): string {
   const [, , third, fourth] = ip.split(".");
   return `fd65:0:0:${third}::${fourth}`;
 }
@@ -24,7 +24,7 @@ function adapt(resources: Resource[]): Resource[] {
   const adapted = resources.map((resource): Resource => {
     if (resource.kind === "Pod") {
       const { status } = resource as PodResource;
-      const ips = status.podIPs.flatMap(({ ip }) => [{ ip }, { ip: secondAddress(ip) }]);
+      const ips = status.podIPs.flatMap(({ ip }) => [{ ip }, { ip: ipv6AddressFor(ip) }]);
       return { ...resource, status: { ...status, podIPs: ips } } as Resource;
     }
     if (resource.kind !== "Node") return resource;
@@ -57,26 +57,26 @@ function nft(command: readonly string[], input = ""): string {
   return execFileSync("nft", command, { encoding: "utf8", input });
 }
 
-const VXLAN: OracleWire = {
+const VXLAN: Overlay = {
   adapt,
-  // A block of IPv4 addresses says nothing of a pod's other one.
-  families: (world) => (JSON.stringify(world).includes('"ipBlock"') ? [4] : [4, 6]),
-  // There are no blocks: each address is routed by itself.
+  // The cases' ipBlock peers are IPv4 CIDRs, so their expected verdicts do not apply to IPv6.
+  families: (resources) => (JSON.stringify(resources).includes('"ipBlock"') ? [4] : [4, 6]),
+  // The fixture has no IPAM blocks, so route each workload address individually.
   agentEnv: { FELIX_ROUTESOURCE: "WorkloadIPs" },
-  prepare: () => void nft(["-f", "-"], FABRIC),
+  prepare: () => void nft(["-f", "-"], UNDERLAY_RULESET),
   check() {
     for (const family of ["ip", "ip6"]) {
       const [, packets] = /counter packets (\d+)/.exec(nft(["list", "table", family, "wire"])) ?? [];
-      if (Number(packets ?? 0) === 0) throw new Error(`No packet went by the tunnel of ${family}`);
+      if (Number(packets ?? 0) === 0) throw new Error(`No VXLAN packets were counted for family ${family}`);
     }
   },
 };
 
 export const oracleVxlan: Scenario = {
   name: "oracle-vxlan",
-  summary: "the oracle's cases over two hosts with VXLAN between them, IPv4 and IPv6 (--quick: some of them)",
+  summary: "NetworkPolicy test cases over VXLAN between two hosts, with IPv4 and IPv6",
   run: (options) => {
     const cases = loadOracleCases();
-    return runOracleCases(options.quick ? someCases(cases).slice(0, 30) : cases, options, VXLAN);
+    return runOracleCases(options.quick ? selectQuickCases(cases).slice(0, 30) : cases, options, VXLAN);
   },
 };

@@ -3,29 +3,29 @@ import { convertResources } from "@bulrush/convert";
 import { formatAddress, formatCidr, cidrOf, parseAddress } from "@bulrush/ip";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
-import type { Expected } from "../harness/lab/cells.ts";
+import type { ExpectedProbe } from "../harness/lab/cells.ts";
 import { planLab } from "../harness/lab/plan.ts";
-import { LoneAgent } from "../harness/lab/standalone-agent.ts";
+import { StandaloneAgentLab } from "../harness/lab/standalone-agent.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** linux/rtnetlink.h and linux/neighbour.h. */
+/** Route protocol and neighbor state constants from linux/rtnetlink.h and linux/neighbour.h. */
 const RTPROT_KERNEL = 2;
 const NUD_PERMANENT = 0x80;
-/** How the interfaces of others begin: AWS' VPC CNI, and plugins that give their pairs the plain name. */
+/** Pod interface prefixes of other CNI plugins: `eni` for the AWS VPC CNI, and the generic `veth`. */
 const PREFIXES = ["eni", "veth"] as const;
 const PORT = 8080;
-const PODS = ["server", "friend", "stranger"] as const;
+const PODS = ["server", "client1", "client2"] as const;
 type Pod = (typeof PODS)[number];
-const ADDRESSES: Readonly<Record<Pod, string>> = { server: "10.9.0.10", friend: "10.9.0.11", stranger: "10.9.0.12" };
-const STEPS: readonly (Pod | undefined)[] = [undefined, "friend", "stranger", undefined];
-const QUICK_STEPS: readonly (Pod | undefined)[] = [undefined, "friend"];
-/** A route of the other plugin that no workload explains: it must stay. */
-const FOREIGN = "10.9.0.77/32";
-/** Often enough to be seen if it wrote something. */
+const ADDRESSES: Readonly<Record<Pod, string>> = { server: "10.9.0.10", client1: "10.9.0.11", client2: "10.9.0.12" };
+const STEPS: readonly (Pod | undefined)[] = [undefined, "client1", "client2", undefined];
+const QUICK_STEPS: readonly (Pod | undefined)[] = [undefined, "client1"];
+/** A route that the other CNI plugin owns and that matches no workload. The agent must not delete it. */
+const FOREIGN_ROUTE = "10.9.0.77/32";
+/** Refresh interval, short enough that an unwanted write by a periodic resync would occur during the test. */
 const REFRESH_SECONDS = "1";
 
-/** Pods of a cluster with an overlay, so that there would be a lot to route. */
-function world(host: string, allowed: Pod | undefined): Resource[] {
+/** Returns the test resources. They include a VXLAN pool and a remote node, which would normally produce routes. */
+function buildResources(host: string, allowed: Pod | undefined): Resource[] {
   const pods = PODS.map(
     (name): Resource => ({
       apiVersion: "v1",
@@ -35,7 +35,7 @@ function world(host: string, allowed: Pod | undefined): Resource[] {
       status: { phase: "Running", podIPs: [{ ip: ADDRESSES[name] }] },
     }),
   );
-  const far: Resource = {
+  const remotePod: Resource = {
     apiVersion: "v1",
     kind: "Pod",
     metadata: { name: "far", namespace: "world" },
@@ -72,11 +72,18 @@ function world(host: string, allowed: Pod | undefined): Resource[] {
     metadata: { name: "pool" },
     spec: { cidr: "10.9.0.0/16", vxlanMode: "Always", natOutgoing: false },
   };
-  return [...nodes, { apiVersion: "v1", kind: "Namespace", metadata: { name: "world" } }, ...pods, far, pool, policy];
+  return [
+    ...nodes,
+    { apiVersion: "v1", kind: "Namespace", metadata: { name: "world" } },
+    ...pods,
+    remotePod,
+    pool,
+    policy,
+  ];
 }
 
 class OtherCni {
-  readonly lab: LoneAgent;
+  readonly lab: StandaloneAgentLab;
   readonly #host: string;
   readonly #prefix: string;
 
@@ -84,7 +91,7 @@ class OtherCni {
     this.#prefix = prefix;
     this.#host = `host-${prefix}`;
     const address = must(parseAddress("192.0.2.1"), "an address");
-    this.lab = new LoneAgent([{ name: this.#host, addresses: [address] }], {
+    this.lab = new StandaloneAgentLab([{ name: this.#host, addresses: [address] }], {
       FELIX_INTERFACEPREFIX: prefix,
       FELIX_ROUTESYNCDISABLED: "true",
       FELIX_ROUTEREFRESHINTERVAL: REFRESH_SECONDS,
@@ -92,22 +99,23 @@ class OtherCni {
     });
   }
 
-  /** The pods with their interfaces and routes, as the other plugin makes them. */
-  plug(): void {
+  /** Creates the pods' interfaces and routes as another CNI plugin would. */
+  addPods(): void {
     const { network, prober } = this.lab;
-    const resources = world(this.#host, undefined);
+    const resources = buildResources(this.#host, undefined);
     const { updates } = convertResources(resources, { interfacePrefix: this.#prefix });
     const { pods } = planLab(resources, updates);
     const routes = this.#routes();
     for (const plan of pods.filter(({ host }) => host === this.#host)) {
-      if (!plan.interfaceName.startsWith(this.#prefix)) throw new Error(`A pod's interface is ${plan.interfaceName}`);
+      if (!plan.interfaceName.startsWith(this.#prefix))
+        throw new Error(`Pod interface ${plan.interfaceName} lacks the prefix ${this.#prefix}`);
       const { namespace } = network.addPod(plan);
       prober.serve(namespace, "TCP", PORT);
       const device = must(routes.link(plan.interfaceName), plan.interfaceName).index;
       for (const address of plan.addresses)
         routes.write({ kind: "replace-route", route: { destination: formatCidr(cidrOf(address)), device } });
       if (plan.name === "world/server")
-        routes.write({ kind: "replace-route", route: { destination: FOREIGN, device, protocol: 4 } });
+        routes.write({ kind: "replace-route", route: { destination: FOREIGN_ROUTE, device, protocol: 4 } });
     }
     routes.close();
   }
@@ -117,14 +125,14 @@ class OtherCni {
     return namespace.run(() => openRouteConnection());
   }
 
-  /** All that a router goes by: routes of every table, permanent neighbours, rules, tunnels. */
-  kernel(): string {
+  /** Returns the host's routes, permanent neighbors, routing rules and links as JSON, for comparison. */
+  routingState(): string {
     const routes = this.#routes();
     try {
       return JSON.stringify({
-        // The kernel's own come when an interface comes up.
+        // Ignore routes that the kernel adds by itself when an interface comes up.
         routes: routes.routes({ table: "all" }).filter(({ protocol }) => protocol !== RTPROT_KERNEL),
-        neighbours: routes.neighbours().filter(({ state }) => state === NUD_PERMANENT),
+        neighbors: routes.neighbors().filter(({ state }) => state === NUD_PERMANENT),
         rules: [routes.rules(4), routes.rules(6)],
         links: routes.links().map(({ name, kind }) => [name, kind]),
       });
@@ -133,42 +141,49 @@ class OtherCni {
     }
   }
 
-  async allows(allowed: Pod | undefined): Promise<void> {
-    this.lab.write(world(this.#host, allowed));
-    const expected = PODS.filter((pod) => pod !== "server").map((pod): Expected => {
+  async allowAndVerify(allowed: Pod | undefined): Promise<void> {
+    this.lab.write(buildResources(this.#host, allowed));
+    const expected = PODS.filter((pod) => pod !== "server").map((pod): ExpectedProbe => {
       const [from, to] = [pod, "server"].map((name) => must(this.lab.network.pod(`world/${name}`), name));
       const [source, target] = [must(from, pod), must(to, "server")];
       const address = must(target.plan.addresses[0], "an address");
-      const what = `${pod} -> server (${formatAddress(address)})`;
-      return { what, from: source.namespace, to: address, protocol: "TCP", port: PORT, connects: pod === allowed };
+      const description = `${pod} -> server (${formatAddress(address)})`;
+      return {
+        description,
+        from: source.namespace,
+        to: address,
+        protocol: "TCP",
+        port: PORT,
+        connects: pod === allowed,
+      };
     });
-    await this.lab.reaches(`${this.#prefix}: ${allowed ?? "nobody"} is allowed`, expected);
+    await this.lab.waitForVerdicts(`${this.#prefix}: ${allowed ?? "no client"} is allowed`, expected);
   }
 }
 
 export const policyOnly: Scenario = {
   name: "policy-only",
-  summary: "beside other CNI plugins (eni*, veth*): policy is enforced, no route, neighbour or tunnel is written",
+  summary: "With another CNI plugin, the agent enforces policy and writes no routes, neighbors or tunnels",
   async run({ quick, progress }) {
     let changes = 0;
     for (const prefix of PREFIXES) {
       const cni = new OtherCni(prefix);
       try {
-        cni.plug();
-        const before = cni.kernel();
+        cni.addPods();
+        const before = cni.routingState();
         cni.lab.write([]);
         cni.lab.start();
         for (let round = 1; round <= (quick ? 1 : 10); round++) {
           for (const allowed of quick ? QUICK_STEPS : STEPS) {
-            await cni.allows(allowed);
+            await cni.allowAndVerify(allowed);
             changes++;
-            if (cni.kernel() !== before)
+            if (cni.routingState() !== before)
               throw new Error(
-                `${prefix}: the host's routes are not those of the CNI plugin:\n${before}\n${cni.kernel()}`,
+                `${prefix}: the agent changed the host's routing state:\n${before}\n${cni.routingState()}`,
               );
           }
         }
-        progress(`${prefix}*: policy as it should be, routes as they were`);
+        progress(`${prefix}*: policy enforced, routes unchanged`);
       } finally {
         await cni.lab.stop();
       }

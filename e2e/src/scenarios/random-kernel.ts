@@ -4,14 +4,14 @@ import { convertResources } from "@bulrush/convert";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { Choices } from "@bulrush/testkit";
-import type { Judge } from "../harness/lab/verdicts.ts";
+import type { FlowEvaluator } from "../harness/lab/verdicts.ts";
 import type { Probe } from "../harness/lab/prober.ts";
 import { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
-import { explainRandomFlow, freshJudge } from "../harness/random/explain-flows.ts";
+import { explainRandomFlow, createEvaluator } from "../harness/random/explain-flows.ts";
 import { guardFailures, guardResources, startGuardTraffic } from "../harness/random/guard.ts";
 import { describeRandomFlow, FlowPicker, type RandomFlow } from "../harness/random/random-flows.ts";
-import { hostResources, RandomWorld } from "../harness/random/random-world.ts";
+import { hostResources, RandomCluster } from "../harness/random/random-cluster.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
@@ -19,43 +19,47 @@ const MANIFESTS: string = join(WORK_DIR, "manifests");
 const FILE: string = join(MANIFESTS, "world.json");
 const SEEDS = 100;
 const QUICK_SEEDS = 5;
-/** States of a world: the first one, and those that random changes lead to. */
+/** Number of cluster states checked per seed: the initial state and the states after random changes. */
 const STEPS = 4;
 const FLOWS = 250;
-/** How often, by the step, an agent is killed before the change and comes back after it. */
+/** Probability, per step, that an agent is killed before the change and restarted after it. */
 const KILL_CHANCE = 0.06;
 
-interface Wrong {
+interface Mismatch {
   readonly flow: RandomFlow;
   readonly connects: boolean;
 }
 
-/** One run on one lab: what the worlds of all seeds have in common. */
+/** Compares real packets with explained verdicts for random clusters, reusing one lab for all seeds. */
 class RandomRun {
   readonly #session: LabSession;
   readonly #picker = new FlowPicker();
-  /** Knows the present state and none before it, while the agents come to theirs step by step. */
-  #judge: Judge = freshJudge([]);
+  /**
+   * Computes expected verdicts. It is rebuilt for each state, so it cannot share the agents' incremental update bugs.
+   */
+  #evaluator: FlowEvaluator = createEvaluator([]);
   readonly totals = { seeds: 0, steps: 0, flows: 0, allowed: 0, agentKills: 0 };
 
   constructor(session: LabSession) {
     this.#session = session;
   }
 
-  /** Throws an Error that names the seed, the flow and the policies that it takes. */
+  /**
+   * Checks the cluster states of one seed. On a mismatch, throws an error with the seed, flow and minimized policies.
+   */
   async runSeed(seed: number): Promise<void> {
     const choices = new Choices(seededRandom(seed));
-    const world = new RandomWorld(choices);
+    const fixture = new RandomCluster(choices);
     for (let step = 0; step < STEPS; step++) {
-      if (step > 0) world.change();
+      if (step > 0) fixture.change();
       const guard = guardResources(choices);
-      await this.#bring([...hostResources(), ...guard, ...world.resources()], choices);
-      const flows = this.#picker.pick(choices, world.pods, FLOWS);
-      const wrong = await this.#wrongFlows(flows);
-      if (wrong[0] !== undefined) {
-        const what = `seed ${seed}, step ${step}: ${wrong.length} of ${flows.length} flows are not as explained`;
-        const list = wrong.slice(0, 10).map(describeWrong);
-        throw new Error([what, ...list, await this.#report(world, guard, wrong[0])].join("\n"));
+      await this.#apply([...hostResources(), ...guard, ...fixture.resources()], choices);
+      const flows = this.#picker.pick(choices, fixture.pods, FLOWS);
+      const mismatches = await this.#findMismatches(flows);
+      if (mismatches[0] !== undefined) {
+        const summary = `seed ${seed}, step ${step}: ${mismatches.length} of ${flows.length} flows differ from their explained verdicts`;
+        const list = mismatches.slice(0, 10).map(describeMismatch);
+        throw new Error([summary, ...list, await this.#report(fixture, guard, mismatches[0])].join("\n"));
       }
       this.totals.steps++;
       this.totals.flows += flows.length;
@@ -63,7 +67,7 @@ class RandomRun {
     this.totals.seeds++;
   }
 
-  async #bring(resources: readonly Resource[], choices: Choices): Promise<void> {
+  async #apply(resources: readonly Resource[], choices: Choices): Promise<void> {
     const { cluster } = this.#session;
     const victim = choices.maybe(KILL_CHANCE, () => choices.pick(["host-a", "host-b"]));
     if (victim !== undefined) {
@@ -77,23 +81,24 @@ class RandomRun {
 
   async #refresh(): Promise<void> {
     const { manifests, problems } = await this.#session.refresh();
-    const all = [...manifests.problems.map(({ message }) => message), ...problems];
-    if (all.length > 0) throw new Error(`The generator made what cannot be read:\n${all.join("\n")}`);
-    this.#judge = freshJudge(convertResources(manifests.resources.map(({ resource }) => resource)).updates);
+    const errors = [...manifests.problems.map(({ message }) => message), ...problems];
+    if (errors.length > 0) throw new Error(`The generator produced invalid resources:\n${errors.join("\n")}`);
+    this.#evaluator = createEvaluator(convertResources(manifests.resources.map(({ resource }) => resource)).updates);
   }
 
-  async #wrongFlows(flows: readonly RandomFlow[]): Promise<Wrong[]> {
-    const explained = flows.map((flow) => explainRandomFlow(this.#judge, flow).verdict === "allow");
+  async #findMismatches(flows: readonly RandomFlow[]): Promise<Mismatch[]> {
+    const explained = flows.map((flow) => explainRandomFlow(this.#evaluator, flow).verdict === "allow");
     this.totals.allowed += explained.filter((allowed) => allowed).length;
     const probes = flows.map((flow, i) => this.#probe(flow, explained[i] === true));
-    const answers = await this.#session.cluster.prober.run(probes);
-    return flows.flatMap((flow, i) => (answers[i] === explained[i] ? [] : [{ flow, connects: answers[i] === true }]));
+    const results = await this.#session.cluster.prober.run(probes);
+    return flows.flatMap((flow, i) => (results[i] === explained[i] ? [] : [{ flow, connects: results[i] === true }]));
   }
 
   #probe(flow: RandomFlow, expect: boolean): Probe {
     const from = this.#session.cluster.network.pod(flow.from);
     const to = parseAddress(flow.address);
-    if (from === undefined || to === undefined) throw new Error(`The lab lacks ${flow.from} or ${flow.address}`);
+    if (from === undefined || to === undefined)
+      throw new Error(`Unknown pod ${flow.from} or invalid address ${flow.address}`);
     const { protocol, port, sourcePort, payloadBytes } = flow;
     return {
       from: from.namespace,
@@ -106,36 +111,36 @@ class RandomRun {
     };
   }
 
-  /** What is wrong with one flow, after every policy that it is as wrong without has been taken out. */
-  async #report(world: RandomWorld, guard: readonly Resource[], { flow }: Wrong): Promise<string> {
-    const bring = async (): Promise<boolean> => {
-      writeManifest(FILE, [...hostResources(), ...guard, ...world.resources()]);
+  /** Removes every policy that is not needed to reproduce a mismatch, and returns a failure report. */
+  async #report(fixture: RandomCluster, guard: readonly Resource[], { flow }: Mismatch): Promise<string> {
+    const reproduces = async (): Promise<boolean> => {
+      writeManifest(FILE, [...hostResources(), ...guard, ...fixture.resources()]);
       await this.#refresh();
-      // From another port: the kernel knows the flow of the first try.
-      return (await this.#wrongFlows(this.#picker.again(flow))).length > 0;
+      // Use a new source port, because conntrack still has an entry for the previous attempt.
+      return (await this.#findMismatches(this.#picker.forRetry(flow))).length > 0;
     };
-    const isLasting = await bring();
-    if (isLasting) {
-      for (const policy of world.policies) {
-        const resource = world.get(policy);
-        world.remove(policy);
-        if (resource !== undefined && !(await bring())) world.restore(policy, resource);
+    const isReproducible = await reproduces();
+    if (isReproducible) {
+      for (const policy of fixture.policies) {
+        const resource = fixture.get(policy);
+        fixture.remove(policy);
+        if (resource !== undefined && !(await reproduces())) fixture.restore(policy, resource);
       }
-      await bring();
+      await reproduces();
     }
-    const { verdict, egress, ingress } = explainRandomFlow(this.#judge, flow);
-    const resources = world.resources().map((resource) => JSON.stringify(resource));
+    const { verdict, egress, ingress } = explainRandomFlow(this.#evaluator, flow);
+    const resources = fixture.resources().map((resource) => JSON.stringify(resource));
     return [
-      isLasting ? "The first of them, lastingly:" : "The first of them, at the first try only:",
+      isReproducible ? "The first mismatch is reproducible:" : "The first mismatch did not recur on retry:",
       `explained: ${verdict}\n  egress: ${JSON.stringify(egress)}\n  ingress: ${JSON.stringify(ingress)}`,
-      "of these resources:",
+      "resources:",
       ...resources,
-      ...(isLasting ? [] : [this.#session.cluster.logs()]),
+      ...(isReproducible ? [] : [this.#session.cluster.logs()]),
     ].join("\n");
   }
 }
 
-function describeWrong({ flow, connects }: Wrong): string {
+function describeMismatch({ flow, connects }: Mismatch): string {
   return `${describeRandomFlow(flow)} ${connects ? "connects" : "does not connect"}`;
 }
 
@@ -167,6 +172,6 @@ async function runRandomKernel({ progress, quick, seed }: ScenarioOptions): Prom
 export const randomKernel: Scenario = {
   name: "random-kernel",
   summary:
-    "random policies of all kinds: real packets do what is explained, and a guarded pod is never open or cut off",
+    "Real packets match the explained verdicts under random policies, and updates never leak or interrupt traffic",
   run: runRandomKernel,
 };

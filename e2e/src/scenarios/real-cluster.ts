@@ -61,7 +61,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   let paths = await checkPolicies(cluster, "iptables");
   await expectQuietLogs(cluster);
 
-  // Our networking must gate pods without being asked to.
+  // Bulrush's networking must enable the CNI gate by default, so set the value only for other plugins.
   const gate = network === "bulrush" ? "" : " --set cniGate.enabled=true";
   const upgradeConnections = await upgradeUnderTraffic(cluster, `--set monitoring.enabled=true${gate}`);
   await startPrometheus(cluster);
@@ -78,7 +78,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
 export const realCluster: Scenario = {
   name: "real-cluster",
   summary:
-    "the getting-started guide on a real Kubernetes cluster: install, enforce, upgrade, drain, reboot, uninstall",
+    "The getting-started guide on a real Kubernetes cluster: install, enforce, upgrade, drain, reboot, uninstall",
   outsideLab: true,
   skip: skipWithoutRoot,
   async run({ quick, network: selected = quick ? "bulrush" : undefined }) {

@@ -2,32 +2,32 @@ import { skipWithoutNamespaces } from "@bulrush/testkit";
 import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import type { Network } from "../harness/real-cluster/install.ts";
 
-/** What a scenario is told. */
+/** Options for one scenario run, from the command line. */
 export interface ScenarioOptions {
-  /** Decides every random choice. */
+  /** Seed for the scenario's random choices. */
   readonly seed: number;
-  /** The short form, for the tests. */
+  /** Whether to run the shortened scenario, as `npm run test:e2e` does. */
   readonly quick: boolean;
-  /** How long the random script of a scenario is, for the ones that have one. Default: its own length. */
+  /** Number of steps or rounds of a randomized scenario. Each scenario has its own default. */
   readonly steps?: number;
-  /** How long it goes on, where that can be said; not in the short form. Default: the scenario's own. */
+  /** Duration of a time-limited scenario, ignored in quick runs. Each scenario has its own default. */
   readonly minutes?: number;
   /** Limits a real-cluster scenario to one pod network. */
   readonly network?: Network;
-  /** Lines for people, on standard error. */
+  /** Prints a progress line to standard error. */
   readonly progress: (text: string) => void;
 }
 
-/** Figures of a run that passed; printed with the scenario's name as its last line. */
+/** Measurements from a successful run, included in the JSON result on the last line of output. */
 export type ScenarioFigures = Readonly<Record<string, number | string>>;
 
-/** One story on real parts: processes, namespaces, packets. It throws when something is not as it should be. */
+/** An end-to-end test with real processes, network namespaces and packets. `run()` rejects if a check fails. */
 export interface Scenario {
   readonly name: string;
   readonly summary: string;
-  /** It runs against a real kube-apiserver or etcd. */
+  /** Whether the scenario needs the kube-apiserver or etcd binary. */
   readonly needsKube?: boolean;
-  /** Runs in the caller's namespaces. The scenario then isolates itself, handles signals and cleans up. */
+  /** Whether the scenario runs in the caller's namespaces. It must then isolate itself, handle signals and clean up. */
   readonly outsideLab?: boolean;
   /** Returns the reason why this machine cannot run the scenario, or false if it can. */
   skip?(): string | false;

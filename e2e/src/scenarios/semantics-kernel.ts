@@ -9,44 +9,45 @@ import type { Scenario } from "./scenario.ts";
 
 const MANIFESTS: string = join(WORK_DIR, "manifests");
 
-/** The world stays; the case's own manifests take the place of those of the case before. */
-function showCase({ manifests }: SemanticsCase): void {
-  const [world, own] = manifests;
-  if (world === undefined || own === undefined) throw new Error("A case has a world and manifests of its own");
-  writeManifest(join(MANIFESTS, "world.yaml"), readFileSync(world, "utf8"));
-  writeManifest(join(MANIFESTS, "case.yaml"), readFileSync(own, "utf8"));
+/** Writes the shared base manifest and replaces the previous test case's manifest with this case's. */
+function writeCase({ manifests }: SemanticsCase): void {
+  const [baseFile, caseFile] = manifests;
+  if (baseFile === undefined || caseFile === undefined)
+    throw new Error("A semantics case needs a base manifest and a case manifest");
+  writeManifest(join(MANIFESTS, "base.yaml"), readFileSync(baseFile, "utf8"));
+  writeManifest(join(MANIFESTS, "case.yaml"), readFileSync(caseFile, "utf8"));
 }
 
-function wrongFlows({ cluster: { network, prober } }: LabSession, one: SemanticsCase): Promise<string[]> {
+function checkFlows({ cluster: { network, prober } }: LabSession, testCase: SemanticsCase): Promise<string[]> {
   const hasIPv4 = (pod: string) => network.pod(pod)?.plan.addresses.some(({ family }) => family === 4) === true;
-  const probes = one.flows.flatMap((flow) => {
+  const probes = testCase.flows.flatMap((flow) => {
     const family = flow.ipVersion ?? (hasIPv4(flow.from) && hasIPv4(flow.to) ? 4 : 6);
     const first = probesFor(network, [{ ...flow, connects: flow.verdict === "allow" }], [family]).slice(0, 1);
-    return first.map((probe) => ({ ...probe, what: `${one.flowFile}:${flow.line}: ${probe.what}` }));
+    return first.map((probe) => ({ ...probe, description: `${testCase.flowFile}:${flow.line}: ${probe.description}` }));
   });
   return mismatches(prober, probes);
 }
 
 export const semanticsKernel: Scenario = {
   name: "semantics-kernel",
-  summary: "the hand-written cases of Calico's semantics (tiers, sets, named ports, ...) through real packets",
+  summary: "Hand-written cases for Calico's policy semantics (tiers, network sets, named ports) with real packets",
   async run({ progress }) {
     const cases = loadSemanticsCases().filter(({ explainOnly }) => !explainOnly);
     const first = cases[0];
-    if (first === undefined) throw new Error("There are no cases");
-    showCase(first);
+    if (first === undefined) throw new Error("No semantics test cases were found");
+    writeCase(first);
     const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
     let flows = 0;
     try {
-      for (const one of cases) {
-        showCase(one);
+      for (const testCase of cases) {
+        writeCase(testCase);
         await session.refresh();
-        const wrong = await wrongFlows(session, one);
-        if (wrong.length > 0)
-          throw new Error(`${session.cluster.logs()}\n${one.name} (${one.title}):\n${wrong.join("\n")}`);
-        flows += one.flows.length;
+        const failures = await checkFlows(session, testCase);
+        if (failures.length > 0)
+          throw new Error(`${session.cluster.logs()}\n${testCase.name} (${testCase.title}):\n${failures.join("\n")}`);
+        flows += testCase.flows.length;
       }
-      progress(`${cases.length} cases, ${flows} flows, all as written`);
+      progress(`${cases.length} cases, ${flows} flows passed`);
     } finally {
       await session.stop();
     }

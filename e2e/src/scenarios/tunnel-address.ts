@@ -8,7 +8,7 @@ import { isObject, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
 import { waitFor } from "@bulrush/testkit";
 import type { HostPlan } from "../harness/lab/plan.ts";
-import { LoneAgent } from "../harness/lab/standalone-agent.ts";
+import { StandaloneAgentLab } from "../harness/lab/standalone-agent.ts";
 import { calico } from "../harness/resources.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -21,40 +21,40 @@ function plan(name: string, i: number): HostPlan {
   return { name, addresses: [must(parseAddress(address), address)] };
 }
 
-const pool = (name: string, cidr: string, more: object = {}): Resource =>
-  calico("IPPool", name, { cidr, blockSize: 29, vxlanMode: "Always", natOutgoing: false, ...more });
+const pool = (name: string, cidr: string, extraSpec: object = {}): Resource =>
+  calico("IPPool", name, { cidr, blockSize: 29, vxlanMode: "Always", natOutgoing: false, ...extraSpec });
 
-/** What the pools are, and of which hosts the address is where. */
+/** A set of IP pools and the tunnel addresses that the hosts must have under it. */
 interface Step {
   readonly name: string;
   readonly pools: readonly Resource[];
-  /** First part of the address, by host; "" for none. */
+  /** Expected prefix of each host's tunnel address, or "" if the host must have no address. */
   readonly addresses: readonly [a: string, b: string, c: string];
 }
 
-const EVERYWHERE = "10.7.";
+const POOL_PREFIX = "10.7.";
 const STEPS: readonly Step[] = [
   { name: "no pool", pools: [], addresses: ["", "", ""] },
-  { name: "a pool", pools: [pool("p", "10.7.0.0/24")], addresses: [EVERYWHERE, EVERYWHERE, EVERYWHERE] },
+  { name: "a pool", pools: [pool("p", "10.7.0.0/24")], addresses: [POOL_PREFIX, POOL_PREFIX, POOL_PREFIX] },
   {
     name: "a pool for some nodes",
     pools: [pool("p", "10.7.0.0/24", { nodeSelector: "zone == 'near'" })],
-    addresses: [EVERYWHERE, EVERYWHERE, ""],
+    addresses: [POOL_PREFIX, POOL_PREFIX, ""],
   },
   {
-    name: "another pool in its place",
+    name: "the pool is disabled and replaced",
     pools: [pool("p", "10.7.0.0/24", { disabled: true }), pool("q", "10.8.0.0/24")],
     addresses: ["10.8.", "10.8.", "10.8."],
   },
   {
-    name: "a pool that asks for no tunnel",
+    name: "a pool without encapsulation",
     pools: [pool("q", "10.8.0.0/24", { vxlanMode: "Never" })],
     addresses: ["", "", ""],
   },
 ];
 
-class Addresses {
-  readonly lab: LoneAgent = new LoneAgent([plan(HOSTS[0], 0), plan(HOSTS[1], 1), plan(HOSTS[2], 2)], {
+class TunnelFixture {
+  readonly lab: StandaloneAgentLab = new StandaloneAgentLab([plan(HOSTS[0], 0), plan(HOSTS[1], 1), plan(HOSTS[2], 2)], {
     FELIX_TUNNELADDRESSES: "Enabled",
   });
 
@@ -65,8 +65,8 @@ class Addresses {
     }
   }
 
-  /** What the Nodes say, in order of HOSTS; and how many addresses IPAM has given. */
-  async stored(): Promise<{ readonly addresses: readonly string[]; readonly handles: number }> {
+  /** Returns the tunnel address of each Node resource, in `HOSTS` order, and the number of IPAM handles. */
+  async readDatastore(): Promise<{ readonly addresses: readonly string[]; readonly handles: number }> {
     const { resources } = await loadManifests(this.lab.directory);
     const addresses = HOSTS.map((host) => {
       const node = resources.find(({ resource: { kind, metadata } }) => kind === "Node" && metadata.name === host);
@@ -76,8 +76,8 @@ class Addresses {
     return { addresses, handles: resources.filter(({ resource }) => resource.kind === "IPAMHandle").length };
   }
 
-  /** The addresses of the devices, in order of HOSTS; "" without a device or an address. */
-  devices(): readonly string[] {
+  /** Returns the address of each host's VXLAN device, in `HOSTS` order, or "" if the device or address is missing. */
+  deviceAddresses(): readonly string[] {
     return HOSTS.map((host) => {
       const { namespace } = must(this.lab.network.host(host), host);
       const routes = namespace.run(() => openRouteConnection());
@@ -91,55 +91,57 @@ class Addresses {
     });
   }
 
-  /** Waits until Nodes, IPAM and devices are as the step wants them. The addresses. */
-  async reaches(step: Step): Promise<readonly string[]> {
-    const reached = async (): Promise<readonly string[]> => {
-      const { addresses, handles } = await this.stored();
-      const devices = this.devices();
-      const given = addresses.filter((address) => address !== "");
-      const isRight =
+  /** Waits until the Node resources, IPAM handles and VXLAN devices match the step. Returns the tunnel addresses. */
+  async waitForStep(step: Step): Promise<readonly string[]> {
+    const check = async (): Promise<readonly string[]> => {
+      const { addresses, handles } = await this.readDatastore();
+      const devices = this.deviceAddresses();
+      const allocated = addresses.filter((address) => address !== "");
+      const matches =
         step.addresses.every((prefix, i) => (prefix === "" ? addresses[i] === "" : addresses[i]?.startsWith(prefix))) &&
-        new Set(given).size === given.length &&
-        handles === given.length &&
+        new Set(allocated).size === allocated.length &&
+        handles === allocated.length &&
         devices.join() === addresses.join();
-      assert.ok(isRight, `nodes ${addresses.join()}, devices ${devices.join()}, ${handles} handles`);
+      assert.ok(
+        matches,
+        `Unexpected tunnel addresses: nodes ${addresses.join()}, devices ${devices.join()}, ${handles} handles`,
+      );
       return addresses;
     };
     const onRetry = (): void => HOSTS.forEach((host) => this.lab.agentOf(host).assertRunning());
-    return waitFor(step.name, reached, { timeoutMs: WAIT_MS, onRetry });
+    return waitFor(step.name, check, { timeoutMs: WAIT_MS, onRetry });
   }
 }
 
 export const tunnelAddress: Scenario = {
   name: "tunnel-address",
-  summary:
-    "agents that give their hosts tunnel addresses: pools come, change, move and go; restarts keep what is there",
+  summary: "Agents allocate and release tunnel addresses as IP pools change, and keep them across restarts",
   async run({ quick, progress }) {
-    const world = new Addresses();
+    const fixture = new TunnelFixture();
     const rounds = quick ? 1 : 3;
     try {
-      for (const host of HOSTS) world.lab.start(host);
+      for (const host of HOSTS) fixture.lab.start(host);
       for (let round = 1; round <= rounds; round++) {
         for (const step of STEPS) {
-          world.lab.write(step.pools, "pools.json");
-          const addresses = await world.reaches(step);
+          fixture.lab.write(step.pools, "pools.json");
+          const addresses = await fixture.waitForStep(step);
           progress(`round ${round}: ${step.name}: ${addresses.map((address) => address || "none").join(", ")}`);
           if (step !== STEPS[1]) continue;
-          // Whoever starts again keeps its address, and others what they have.
-          await world.lab.agentOf(HOSTS[0]).stop("SIGKILL");
-          world.lab.start(HOSTS[0]);
-          const after = await world.reaches(step);
+          // Restarting an agent must not change any host's tunnel address.
+          await fixture.lab.agentOf(HOSTS[0]).stop("SIGKILL");
+          fixture.lab.start(HOSTS[0]);
+          const after = await fixture.waitForStep(step);
           if (after.join() !== addresses.join())
             throw new Error(`A restart changed ${addresses.join()} to ${after.join()}`);
         }
       }
-      rmSync(join(world.lab.directory, "pools.json"));
-      await world.reaches(must(STEPS[0], "a step"));
+      rmSync(join(fixture.lab.directory, "pools.json"));
+      await fixture.waitForStep(must(STEPS[0], "a step"));
     } catch (error) {
-      const logs = HOSTS.map((host) => `--- agent ${host}\n${world.lab.agentOf(host).logTail()}`);
+      const logs = HOSTS.map((host) => `--- agent ${host}\n${fixture.lab.agentOf(host).logTail()}`);
       throw new Error(`${logs.join("\n")}\n${(error as Error).message}`);
     } finally {
-      await world.lab.stop();
+      await fixture.lab.stop();
     }
     return { hosts: HOSTS.length, steps: STEPS.length * rounds + 1 };
   },

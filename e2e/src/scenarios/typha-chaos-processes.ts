@@ -7,24 +7,24 @@ import { EtcdSets, writeMany } from "../harness/fleet/etcd-sets.ts";
 import { SetModel } from "../harness/fleet/set-model.ts";
 import { TyphaProcesses } from "../harness/fleet/typha-processes.ts";
 import { LabNetwork } from "../harness/lab/network.ts";
-import { JudgedClient } from "../load/verifying-client.ts";
+import { VerifyingClient } from "../load/verifying-client.ts";
 import type { LoadPlan } from "../load/load-plan.ts";
 import { runLoad } from "../load/run-load.ts";
 import type { Scenario } from "./scenario.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 
 const TYPHAS = [0, 1, 2] as const;
-/** A busy machine takes its time. */
+/** Timeout for each wait, long enough for a heavily loaded machine. */
 const WAIT_MS = 1_800_000;
 const MAX_PEAK_MB = 700;
 const CHANGE_MS = 100;
 const FREEZE_MS = 2000;
-const CUT_MS = 3000;
-/** A kind that says nothing is asked after half a minute; an answer takes its time on a busy machine. */
+const PARTITION_MS = 3000;
+/** Typha's staleness threshold. It covers the 30 s before an idle watch is probed, plus a slow response. */
 const STALE_SECS = "50";
 const PATH_PREFIX = "/calico/v1/netset/";
 
-/** The load of other processes: some 300 clients that behave, and some that do not. */
+/** Returns the load generator's plan: about 300 well-behaved clients in a full run, plus misbehaving clients. */
 function loadPlan(quick: boolean, typhas: TyphaProcesses): LoadPlan {
   const size = (full: number, short: number): number => (quick ? short : full);
   const bad = size(10, 2);
@@ -34,7 +34,7 @@ function loadPlan(quick: boolean, typhas: TyphaProcesses): LoadPlan {
     syncer: "felix",
     namePrefix: "load",
     light: size(280, 20),
-    judged: size(12, 3),
+    verifying: size(12, 3),
     bad: { "slow-reader": bad, "black-hole": bad, garbage: 2 * bad, "half-open": 2 * bad, flood: size(4, 1) },
     storm: size(60, 5),
     stormEveryMs: 3000,
@@ -46,20 +46,21 @@ function loadPlan(quick: boolean, typhas: TyphaProcesses): LoadPlan {
 }
 
 /**
+ * Injects faults into Typha processes under load and checks that every client converges to the contents of etcd.
+ *
  * ```
- *   etcd <─FaultProxy─ 3 bulrush-typha processes <─mTLS─ bulrush-sync-load's processes: light, judged, bad, storms
- *           cut          ^  SIGKILL, SIGTERM, SIGSTOP         <─ here: a client pinned to each Typha, some that roam
+ *   etcd <─ FaultProxy ─ 3 bulrush-typha processes <─mTLS─┬─ bulrush-sync-load processes
+ *          (partition)   (SIGKILL, SIGTERM, SIGSTOP)      └─ local clients: one pinned to each Typha, others roaming
  * ```
- * Contents change all the time, and names come and go: in the short form only while nobody is disturbed. A name never
- * comes back, so a delete of one that is there is always wrong.
+ * Keys are created, updated and deleted during faults; a quick run creates and deletes them only between faults. Names
+ * are never reused, so a deletion of a key that exists in etcd is always spurious.
  */
 export const typhaChaosProcesses: Scenario = {
   name: "typha-chaos-processes",
-  summary:
-    "real Typha processes killed, stopped, frozen and cut off from etcd under a generated load: all end with what it has",
+  summary: "Clients converge while Typha processes under load are killed, stopped, paused and partitioned from etcd",
   needsKube: true,
   async run({ quick, seed, steps = quick ? 2 : 60, progress }) {
-    // A new namespace has no loopback device that is up.
+    // Creating the lab network brings up the loopback device, which is down in a new namespace.
     new LabNetwork();
     const workDir = tempDirectory();
     const random = seededRandom(seed);
@@ -87,7 +88,7 @@ export const typhaChaosProcesses: Scenario = {
     const change = (): Promise<void> => sets.set(pick(names), ++version);
     const remove = (): Promise<void> =>
       sets.delete(must(names.splice(Math.floor(random() * names.length), 1)[0], "a name"));
-    /** Changes until it is told to end; resolves with the last write. */
+    /** Writes random changes until the signal is aborted. Resolves after the last write completes. */
     const write = async (end: AbortSignal): Promise<void> => {
       while (!end.aborted) {
         await pick(quick ? [change] : [add, remove, change, change])();
@@ -95,62 +96,69 @@ export const typhaChaosProcesses: Scenario = {
       }
     };
     const tls = await must(tlsFromParameters(typhas.tls), "TLS")();
-    const client = (name: string, on: readonly number[]): FleetClient =>
+    const createClient = (name: string, replicas: readonly number[]): FleetClient =>
       new FleetClient({
         name,
-        servers: () => on.map((i) => typhas.address(i)),
+        servers: () => replicas.map((i) => typhas.address(i)),
         tls,
         clock,
         random: testRandom,
         exists: (path) => store.has(path.slice(PATH_PREFIX.length)),
       });
-    const pinned = TYPHAS.map((i) => client(`pinned-${i}`, [i]));
-    const roaming = Array.from({ length: quick ? 3 : 8 }, (_, i) => client(`roaming-${i}`, TYPHAS));
+    const pinned = TYPHAS.map((i) => createClient(`pinned-${i}`, [i]));
+    const roaming = Array.from({ length: quick ? 3 : 8 }, (_, i) => createClient(`roaming-${i}`, TYPHAS));
     const clients = [...pinned, ...roaming];
-    const isCalm = (): boolean => {
-      typhas.check();
-      return clients.every((one) => one.isInSync && one.client.state().phase === "streaming" && sets.isHeldBy(one));
+    const allConverged = (): boolean => {
+      typhas.assertRunning();
+      return clients.every(
+        (peer) => peer.isInSync && peer.client.state().phase === "streaming" && sets.matchesClient(peer),
+      );
     };
-    /** All are in sync and have what etcd has. @throws Error that says who is not. */
-    const calm = async (): Promise<void> => {
-      await waitFor(isCalm, { timeoutMs: WAIT_MS }).catch((error: unknown) => {
-        const late = clients.flatMap((one, i) => {
-          const { phase, status, lastError, serverName } = one.client.state();
-          const isGood = one.isInSync && phase === "streaming" && sets.isHeldBy(one);
-          return isGood
+    /**
+     * Waits until all local clients are in sync and match etcd. On timeout, throws an error that lists the lagging
+     * clients.
+     */
+    const waitForConvergence = async (): Promise<void> => {
+      await waitFor(allConverged, { timeoutMs: WAIT_MS }).catch((error: unknown) => {
+        const lagging = clients.flatMap((peer, i) => {
+          const { phase, status, lastError, serverName } = peer.client.state();
+          const hasConverged = peer.isInSync && phase === "streaming" && sets.matchesClient(peer);
+          return hasConverged
             ? []
-            : [`client ${i}: ${phase} of ${serverName ?? "none"}, ${status}, ${lastError?.code ?? "no error"}`];
+            : [`client ${i}: ${phase}, server ${serverName ?? "none"}, ${status}, ${lastError?.code ?? "no error"}`];
         });
-        throw new Error(`Not calm in ${WAIT_MS} ms: ${late.join("; ")}`, { cause: error });
+        throw new Error(`Clients did not converge within ${WAIT_MS} ms: ${lagging.join("; ")}`, { cause: error });
       });
     };
     const plan = loadPlan(quick, typhas);
-    const judge = new JudgedClient({ name: "judge", plan, tls, clock, random: testRandom });
-    const judgedState = (): string | undefined => Object.keys(judge.figures().states)[0];
+    const verifier = new VerifyingClient({ name: "verifier", plan, tls, clock, random: testRandom });
+    const verifierState = (): string | undefined => Object.keys(verifier.stats().states)[0];
     const abort = new AbortController();
     const counts: Record<string, number> = { SIGKILL: 0, SIGTERM: 0, freeze: 0, cut: 0, stale: 0 };
-    const wrongDeletes = (): number => clients.reduce((sum, one) => sum + one.wrongDeletes, 0);
-    /** What judged clients of the load were told is gone, and then told again, as of their last report. */
+    const wrongDeletes = (): number => clients.reduce((sum, peer) => sum + peer.wrongDeletes, 0);
+    /**
+     * Number of keys that the load generator's verifying clients saw deleted and re-created, as of their last report.
+     */
     let flaps = 0;
     let peakMB = 0;
-    const noteMemory = async (): Promise<void> => {
+    const sampleMemory = async (): Promise<void> => {
       peakMB = Math.max(peakMB, ...(await typhas.residentMB()));
     };
 
     const actions = ["SIGKILL", "cut", "SIGTERM", "SIGKILL", "freeze", "cut", "stale"] as const;
-    const disturb = async (step: number): Promise<void> => {
+    const injectFault = async (step: number): Promise<void> => {
       const index = pick(TYPHAS);
-      // Each in its turn, so that a short form kills and cuts; then at random.
+      // Run the faults in order first, so that a quick run covers a kill and a partition. Then pick them at random.
       const action = actions[step - 1] ?? pick(actions);
       counts[action] = (counts[action] ?? 0) + 1;
-      await noteMemory();
+      await sampleMemory();
       if (action === "cut" || action === "stale") {
         const proxy = must(proxies[index], "a proxy");
         await typhas.readiness(index, true);
         proxy.blackHole();
-        // Long enough to be noticed, or too short for it.
+        // A "stale" partition lasts until Typha reports not ready. A "cut" partition ends before Typha detects it.
         if (action === "stale") await typhas.readiness(index, false);
-        else await new Promise((resolve) => setTimeout(resolve, CUT_MS));
+        else await new Promise((resolve) => setTimeout(resolve, PARTITION_MS));
         proxy.restore();
         return;
       }
@@ -161,7 +169,7 @@ export const typhaChaosProcesses: Scenario = {
         return;
       }
       const code = await typhas.stop(index, action);
-      if (action === "SIGTERM" && code !== 0) throw new Error(`Typha ${index} ended with ${code} at SIGTERM`);
+      if (action === "SIGTERM" && code !== 0) throw new Error(`Typha ${index} exited with code ${code} after SIGTERM`);
       await waitFor(() => pinned[index]?.client.state().phase !== "streaming", { timeoutMs: WAIT_MS });
       typhas.start(index);
     };
@@ -175,62 +183,66 @@ export const typhaChaosProcesses: Scenario = {
         program: join(REPOSITORY, "e2e/src/load/main.ts"),
         seconds: 86_400,
         settleSeconds: WAIT_MS / 1000,
-        // Those of the other processes may have agreed on a state before they are told of the last change.
-        isSettled: ({ judged }) => judged.state === judgedState(),
+        // The load clients can agree with each other before the last change arrives, so compare them with the verifier.
+        isSettled: ({ verifying }) => verifying.state === verifierState(),
         signal: abort.signal,
-        onProgress: ({ judged }) => (flaps = judged.flaps),
+        onProgress: ({ verifying }) => (flaps = verifying.flaps),
       });
       let failure: Error | undefined;
       load.catch((error: unknown) => (failure = error as Error));
       for (let step = 1; step <= steps; step++) {
-        await calm();
+        await waitForConvergence();
         if (quick) {
           for (let i = 0; i < 5; i++) await pick([add, remove])();
-          await calm();
+          await waitForConvergence();
         }
         const end = new AbortController();
         const written = write(end.signal);
         written.catch((error: unknown) => (failure = error as Error));
         try {
-          await disturb(step);
-          await waitFor(() => pinned.every((one) => one.client.state().phase === "streaming"), { timeoutMs: WAIT_MS });
+          await injectFault(step);
+          await waitFor(() => pinned.every((peer) => peer.client.state().phase === "streaming"), {
+            timeoutMs: WAIT_MS,
+          });
         } finally {
           end.abort();
           await written.catch(() => {});
         }
         if (failure !== undefined) throw failure;
         progress(
-          `step ${step} of ${steps}: ${JSON.stringify(counts)}, ${wrongDeletes()} wrong deletes, ${flaps} flaps`,
+          `step ${step} of ${steps}: ${JSON.stringify(counts)}, ${wrongDeletes()} spurious deletions, ${flaps} flaps`,
         );
       }
-      await calm();
-      await noteMemory();
-      // One that begins only now can have no state but the last.
-      judge.start();
-      await waitFor(() => judge.figures().inSync === 1, { timeoutMs: WAIT_MS });
+      await waitForConvergence();
+      await sampleMemory();
+      // A client that starts after the last write can only receive the final state.
+      verifier.start();
+      await waitFor(() => verifier.stats().inSync === 1, { timeoutMs: WAIT_MS });
       abort.abort();
       const figures = await load;
       if (figures.problems.length > 0) throw new Error(figures.problems.join("\n"));
-      if (figures.judged.state !== judgedState()) throw new Error("The judged clients have another state than etcd");
-      if (wrongDeletes() > 0) throw new Error(`${wrongDeletes()} keys were deleted that are there`);
-      if (peakMB > MAX_PEAK_MB) throw new Error(`A Typha had ${peakMB} MB resident`);
-      const { latencyMs, dials, judged } = figures;
+      if (figures.verifying.state !== verifierState())
+        throw new Error("The verifying clients' state differs from etcd");
+      if (wrongDeletes() > 0) throw new Error(`Clients deleted ${wrongDeletes()} keys that still exist`);
+      if (peakMB > MAX_PEAK_MB)
+        throw new Error(`A Typha used ${peakMB} MB of resident memory; the limit is ${MAX_PEAK_MB} MB`);
+      const { latencyMs, dials, verifying } = figures;
       return {
-        clients: plan.light + plan.judged + clients.length,
+        clients: plan.light + plan.verifying + clients.length,
         keys: names.length,
         steps,
         wrongDeletes: wrongDeletes(),
         peakMB,
         dials,
-        snapshots: judged.snapshots,
-        resumes: judged.resumes + judged.bucketResumes,
+        snapshots: verifying.snapshots,
+        resumes: verifying.resumes + verifying.bucketResumes,
         p50Ms: latencyMs.p50 ?? "none",
         p99Ms: latencyMs.p99 ?? "none",
         ...counts,
       };
     } finally {
       abort.abort();
-      await Promise.all([judge.stop(), ...clients.map((one) => one.client.stop())]);
+      await Promise.all([verifier.stop(), ...clients.map((peer) => peer.client.stop())]);
       await typhas.stopAll();
       for (const proxy of proxies) proxy.close();
       await store.stop();

@@ -1,6 +1,6 @@
 import { seededRandom, systemClock } from "@bulrush/base";
 import { testRandom, waitFor } from "@bulrush/testkit";
-import { BAD_WAYS } from "../harness/fleet/bad-peer.ts";
+import { MISBEHAVIORS } from "../harness/fleet/bad-peer.ts";
 import { MemoryStore } from "../harness/fleet/memory-store.ts";
 import { SetModel } from "../harness/fleet/set-model.ts";
 import { TyphaFleet } from "../harness/fleet/typha-fleet.ts";
@@ -8,15 +8,15 @@ import { LabNetwork } from "../harness/lab/network.ts";
 import type { Scenario } from "./scenario.ts";
 
 const TYPHAS = [0, 1, 2] as const;
-/** A busy machine takes its time. */
+/** Timeout for each wait, long enough for a heavily loaded machine. */
 const WAIT_MS = 1_800_000;
 const MAX_HEAP_GROWTH = 512 * 1024 * 1024;
 
 export const typhaChaos: Scenario = {
   name: "typha-chaos",
-  summary: "Typhas killed, drained, cut off and burdened at random: every client ends with what the datastore has",
+  summary: "Clients converge while in-process Typhas are killed, drained, partitioned and sent bad input at random",
   async run({ quick, seed, steps = quick ? 12 : 300, progress }) {
-    // A new namespace has no loopback device that is up.
+    // Creating the lab network brings up the loopback device, which is down in a new namespace.
     new LabNetwork();
     const clients = quick ? 15 : 300;
     const random = seededRandom(seed);
@@ -25,29 +25,29 @@ export const typhaChaos: Scenario = {
     const clock = systemClock({ keepAlive: true });
     const store = new MemoryStore();
     const fleet = new TyphaFleet({ store, clock, random: testRandom, settings });
-    const beat = setInterval(() => store.beat(), 500);
+    const heartbeat = setInterval(() => store.sendBookmarks(), 500);
     const sets = new SetModel(store);
     let version = 0;
-    let names = 0;
-    // A name never comes back: a delete of one that is there is wrong, whenever it comes.
+    let nextId = 0;
+    // Names are never reused, so a deletion of a key that exists in the datastore is always spurious.
     const live: string[] = [];
     const add = (): void => {
-      const name = `set-${names++}`;
+      const name = `set-${nextId++}`;
       live.push(name);
       sets.set(name, ++version);
     };
     const counts: Record<string, number> = {};
-    const cut = new Set<number>();
+    const partitioned = new Set<number>();
     const restarts = new Map<number, Promise<void>>();
-    const restart = (how: "drain" | "kill"): void => {
+    const restart = (mode: "drain" | "kill"): void => {
       const i = pick(TYPHAS);
       if (restarts.has(i) || restarts.size === TYPHAS.length - 1) return;
       const done = fleet
-        .stopTypha(i, how)
+        .stopTypha(i, mode)
         .then(() => fleet.startTypha(i))
         .finally(() => restarts.delete(i));
       restarts.set(i, done);
-      cut.delete(i);
+      partitioned.delete(i);
     };
     const actions: Readonly<Record<string, () => void>> = {
       add: () => add(),
@@ -58,44 +58,44 @@ export const typhaChaos: Scenario = {
       cut: () => {
         const i = pick(TYPHAS);
         if (restarts.has(i)) return;
-        fleet.link(i).cut();
-        cut.add(i);
+        fleet.link(i).partition();
+        partitioned.add(i);
       },
-      mend: () => {
-        for (const i of cut) if (!restarts.has(i)) fleet.link(i).mend();
-        cut.clear();
+      restore: () => {
+        for (const i of partitioned) if (!restarts.has(i)) fleet.link(i).restore();
+        partitioned.clear();
       },
       blackHole: () => fleet.blackHole(pick(TYPHAS)),
-      badPeer: () => fleet.addBadPeer(pick(TYPHAS), pick(BAD_WAYS)),
+      badPeer: () => fleet.addBadPeer(pick(TYPHAS), pick(MISBEHAVIORS)),
     };
     try {
       for (let i = 0; i < 500; i++) add();
       for (const i of TYPHAS) await fleet.startTypha(i);
       await fleet.addClients(clients, WAIT_MS);
-      await waitFor(() => fleet.clients.every((client) => sets.isHeldBy(client)), { timeoutMs: WAIT_MS });
+      await waitFor(() => fleet.clients.every((client) => sets.matchesClient(client)), { timeoutMs: WAIT_MS });
       const startBytes = process.memoryUsage().heapUsed;
       for (let step = 0; step < steps; step++) {
-        // Whatever else happens, things change all the time.
+        // Change the datastore in every step, so that each fault overlaps with updates.
         for (let i = 0; i < 5; i++) actions[pick(["add", "change", "change", "remove"])]?.();
-        const action = pick(["kill", "drain", "cut", "mend", "blackHole", "badPeer", "badPeer"]);
+        const action = pick(["kill", "drain", "cut", "restore", "blackHole", "badPeer", "badPeer"]);
         counts[action] = (counts[action] ?? 0) + 1;
         actions[action]?.();
         await new Promise((resolve) => setTimeout(resolve, 200 + random() * 1000));
         if (step % 20 === 19) progress(`${step + 1} of ${steps} steps`);
       }
-      progress("all is mended");
+      progress("ending all faults and waiting for clients to converge");
       await Promise.all(restarts.values());
-      actions["mend"]?.();
-      await waitFor(() => fleet.clients.every((client) => client.isInSync && sets.isHeldBy(client)), {
+      actions["restore"]?.();
+      await waitFor(() => fleet.clients.every((client) => client.isInSync && sets.matchesClient(client)), {
         timeoutMs: WAIT_MS,
       });
       const wrongDeletes = fleet.clients.reduce((sum, client) => sum + client.wrongDeletes, 0);
-      if (wrongDeletes > 0) throw new Error(`${wrongDeletes} keys were deleted that are there`);
+      if (wrongDeletes > 0) throw new Error(`Clients deleted ${wrongDeletes} keys that still exist`);
       const growth = process.memoryUsage().heapUsed - startBytes;
       if (growth > MAX_HEAP_GROWTH) throw new Error(`The heap grew by ${growth} bytes`);
       return { clients, steps, keys: live.length, wrongDeletes, heapGrowth: growth, ...counts };
     } finally {
-      clearInterval(beat);
+      clearInterval(heartbeat);
       await fleet.stop();
     }
   },

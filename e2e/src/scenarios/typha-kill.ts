@@ -1,17 +1,24 @@
 import { waitFor } from "@bulrush/testkit";
-import { checkTraffic, nftGeneration, startGuardedTraffic, startGuardedWorld } from "../harness/lab/guarded-fixture.ts";
+import {
+  checkTraffic,
+  nftGeneration,
+  startGuardedTraffic,
+  startGuardedSession,
+} from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
 const HOSTS = ["host-a", "host-b"] as const;
-/** The traffic itself pauses where the machine does much else. */
+/**
+ * Longest tolerated pause in allowed traffic. It is generous because the traffic generator stalls on a loaded machine.
+ */
 const MAX_GAP_MS = 5000;
 
 export const typhaKill: Scenario = {
   name: "typha-kill",
-  summary: "Typha killed during traffic: agents keep enforcing, reconnect, and write nothing when nothing changed",
+  summary: "Agents keep enforcing policy while Typha is killed, and reconnect without rewriting the ruleset",
   async run({ quick, progress }) {
     const rounds = quick ? 2 : 10;
-    const session = await startGuardedWorld();
+    const session = await startGuardedSession();
     let longestGapMs = 0;
     try {
       const traffic = await startGuardedTraffic(session);
@@ -22,15 +29,15 @@ export const typhaKill: Scenario = {
         await waitFor(() => traffic.report().every(({ sent }) => sent > 30));
         for (const host of HOSTS)
           if (!session.cluster.agent(host).isRunning)
-            throw new Error(`${session.cluster.logs()}\nThe agent on ${host} ended with Typha`);
+            throw new Error(`${session.cluster.logs()}\nThe agent on ${host} exited when Typha was killed`);
         session.cluster.startTypha();
         await session.refresh();
-        const found = checkTraffic(traffic.report(), "While Typha was away and came back", MAX_GAP_MS);
-        longestGapMs = Math.max(longestGapMs, found.longestGapMs);
+        const result = checkTraffic(traffic.report(), "During the Typha outage and restart", MAX_GAP_MS);
+        longestGapMs = Math.max(longestGapMs, result.longestGapMs);
         const after = HOSTS.map((host) => nftGeneration(session, host));
         if (after.join() !== before.join())
           throw new Error(
-            `A reconnect wrote to nf_tables: generations ${before.join(", ")} became ${after.join(", ")}`,
+            `A reconnect changed the nftables ruleset: generations ${before.join(", ")} became ${after.join(", ")}`,
           );
         progress(`round ${round} of ${rounds}: agents reconnected, longest pause ${longestGapMs} ms`);
       }

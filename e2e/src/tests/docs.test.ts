@@ -1,7 +1,7 @@
-/** What the documentation names is there: files, headings, settings, metrics, codes, commands; what can be run is run. */
+/** Checks the links, names, limits and messages in the documentation against the code, and runs its offline commands. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, globSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { FELIX_TABLE } from "@bulrush/config";
@@ -11,31 +11,38 @@ import { REPOSITORY } from "../harness/paths.ts";
 import { SCENARIOS } from "../scenarios/registry.ts";
 
 const PAGES = [
-  ...globSync("docs/*.md", { cwd: REPOSITORY }),
+  ...globSync("docs/**/*.md", { cwd: REPOSITORY }),
   "deploy/README.md",
   "deploy/helm/bulrush/README.md",
   "README.md",
+  "DESIGN.md",
+  "CHANGELOG.md",
 ].sort();
-const textOf = (page: string): string => readFileSync(join(REPOSITORY, page), "utf8");
+const readText = (page: string): string => readFileSync(join(REPOSITORY, page), "utf8");
 
-/** Every match of a pattern's first group, with the page. */
-function found(pattern: RegExp): readonly (readonly [page: string, text: string])[] {
-  return PAGES.flatMap((page) => [...textOf(page).matchAll(pattern)].map(([, text = ""]) => [page, text] as const));
+/** Returns the first capture group of every match in the documentation, with the path of its page. */
+function findMatches(pattern: RegExp, pages = PAGES): readonly (readonly [page: string, text: string])[] {
+  return pages.flatMap((page) => [...readText(page).matchAll(pattern)].map(([, text = ""]) => [page, text] as const));
 }
 
-/** The lines of the fenced blocks of a language, continuation lines joined. */
-function blocks(...languages: readonly string[]): readonly (readonly [page: string, line: string])[] {
-  return found(new RegExp(`^ *\`\`\`(?:${languages.join("|")})\\n([^]*?)^ *\`\`\`$`, "gm")).flatMap(([page, block]) =>
-    block
-      .replaceAll("\\\n", " ")
-      .split("\n")
-      .map((line) => [page, line.replace(/#.*/, "").trim()] as const)
-      .filter(([, line]) => line !== ""),
+/** Splits a shell script into commands, joining continuation lines and removing comments. */
+function splitCommands(script: string): readonly string[] {
+  return script
+    .replaceAll("\\\n", " ")
+    .split("\n")
+    .map((line) => line.replace(/#.*/, "").trim())
+    .filter((line) => line !== "");
+}
+
+/** Returns a page's fenced code blocks. `needsCluster` marks the blocks that the real-cluster scenario runs. */
+function readCodeBlocks(page: string): readonly { language: string; body: string; needsCluster: boolean }[] {
+  return [...readText(page).matchAll(/(<!-- test: \S+ -->\n)?^ *```(\w*)\n([^]*?)^ *```$/gm)].map(
+    ([, marker, language = "", body = ""]) => ({ language, body, needsCluster: marker !== undefined }),
   );
 }
 
-/** As GitHub makes them of headings. */
-function anchorsOf(file: string): ReadonlySet<string> {
+/** Returns the link anchors that GitHub generates for a Markdown file's headings. */
+function readAnchors(file: string): ReadonlySet<string> {
   const headings = [...readFileSync(file, "utf8").matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) => heading);
   return new Set(
     headings.map((heading) =>
@@ -47,101 +54,135 @@ function anchorsOf(file: string): ReadonlySet<string> {
   );
 }
 
-test("every page that was asked for is there", () => {
-  for (const name of [
-    "getting-started",
-    "operations",
-    "from-calico",
-    "troubleshooting",
-    "configuration",
-    "protocol",
-    "architecture",
-    "limits",
-  ])
-    assert.ok(PAGES.includes(`docs/${name}.md`), name);
+test("the index links to every page", () => {
+  const index = readText("docs/README.md");
+  for (const page of globSync("**/*.md", { cwd: join(REPOSITORY, "docs") }))
+    assert.ok(page === "README.md" || index.includes(`](${page})`), page);
 });
 
-test("every link leads somewhere", () => {
-  const links = found(/\]\(([^)\s]+)\)/g).filter(([, link]) => !/^[a-z]+:/.test(link));
+test("each common search term appears in a heading", () => {
+  const headings = findMatches(/^#+ (.*)$/gm).filter(([page]) => page.startsWith("docs/"));
+  const text = headings.map(([, heading]) => heading).join("\n");
+  for (const term of [
+    "install",
+    "upgrade",
+    "roll back",
+    "uninstall",
+    "RBAC",
+    "certificate rotation",
+    "sizing",
+    "connection limit",
+    "rebalancing",
+    "backpressure",
+    "fail closed",
+    "troubleshooting",
+  ])
+    assert.match(text, new RegExp(`\\b${term}\\b`, "i"));
+});
+
+test("relative links resolve to existing files and headings", () => {
+  const otherPages = globSync(["CONTRIBUTING.md", "{e2e,proto,packages/*}/*.md"], { cwd: REPOSITORY });
+  const links = findMatches(/\]\(([^)\s]+)\)/g, [...PAGES, ...otherPages]).filter(([, link]) => !/^[a-z]+:/.test(link));
   assert.ok(links.length > 20);
   for (const [page, link] of links) {
     const [path = "", anchor] = link.split("#");
     const target = path === "" ? join(REPOSITORY, page) : join(REPOSITORY, dirname(page), path);
     assert.ok(existsSync(target), `${page}: ${link}`);
-    if (anchor !== undefined) assert.ok(anchorsOf(target).has(anchor), `${page}: ${link}`);
+    if (anchor !== undefined) assert.ok(readAnchors(target).has(anchor), `${page}: ${link}`);
   }
 });
 
-test("every path of this repository is there", () => {
-  const paths = found(/\b((?:deploy|e2e|packages|proto|scripts|docs)\/[\w./-]*[\w/])/g);
+test("documentation paths in alerts, manifests and source code resolve", () => {
+  const files = globSync(["deploy/**/*.{yaml,tpl,txt}", "packages/*/src/**/*.ts"], { cwd: REPOSITORY });
+  const references = findMatches(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g, files);
+  assert.ok(references.length > 20);
+  for (const [file, reference] of references) {
+    const [path = "", anchor] = reference.split("#");
+    assert.ok(existsSync(join(REPOSITORY, path)), `${file}: ${reference}`);
+    if (anchor !== undefined) assert.ok(readAnchors(join(REPOSITORY, path)).has(anchor), `${file}: ${reference}`);
+  }
+});
+
+test("documented repository paths exist", () => {
+  const paths = findMatches(/\b((?:deploy|e2e|packages|proto|scripts|docs)\/[\w./-]*[\w/])/g);
   for (const [page, path] of paths)
     assert.ok(existsSync(join(REPOSITORY, path)) || path.includes("/dist"), `${page}: ${path}`);
 });
 
-test("every setting is one", () => {
+test("documented settings exist in the settings tables", () => {
   const known = new Set([
     ...Object.keys(TYPHA_TABLE).map((name) => `TYPHA_${name.toUpperCase()}`),
     ...Object.keys(FELIX_TABLE).map((name) => `FELIX_${name.toUpperCase()}`),
   ]);
-  const settings = found(/\b((?:TYPHA|FELIX)_[A-Z0-9]+)\b(?![*_])/g);
+  const settings = findMatches(/\b((?:TYPHA|FELIX)_[A-Z0-9]+)\b(?![*_])/g);
   assert.ok(settings.length > 20);
   for (const [page, name] of settings) assert.ok(known.has(name), `${page}: ${name}`);
 });
 
-/** Metrics of others, of which a page says that we have none. */
-function absentMetrics(): readonly string[] {
-  const section = /^## Metrics that are not here\n([^]*?)^## /m.exec(textOf("docs/from-calico.md"))?.[1] ?? "";
+/** Returns the Calico metrics that the documentation lists as unsupported. */
+function readUnsupportedMetrics(): readonly string[] {
+  const section =
+    /^## Unsupported metrics\n([^]*?)^## /m.exec(readText("docs/reference/calico-compatibility.md"))?.[1] ?? "";
   const firstCells = section.split("\n").flatMap((line) => /^\| (`[^|]*) \|/.exec(line)?.[1] ?? []);
   return firstCells.flatMap((cell) => [...cell.matchAll(/`([a-z_]+)`/g)].map(([, name = ""]) => name));
 }
 
-/** The sources of what ships, without tests. */
-function sources(): string {
+/** Returns the concatenated source code of all packages, excluding test files. */
+function readSources(): string {
   const files = globSync("packages/*/{src,bin}/**/*.ts", { cwd: REPOSITORY }).filter(
     (file) => !file.includes(".test."),
   );
-  return files.map((file) => textOf(file)).join("\n");
+  return files.map((file) => readText(file)).join("\n");
 }
 
-test("every variable of ours, and every metric, stands in the code", () => {
-  const code = sources();
-  for (const [page, name] of found(/\b(BULRUSH_[A-Z_]+)\b/g)) assert.ok(code.includes(name), `${page}: ${name}`);
+test("messages in the troubleshooting tables occur in the source code", () => {
+  const code = readSources().replaceAll(/IPv\$\{\w+\}/g, "IPv4");
+  const messages = findMatches(/^\| Message \|.*\n((?:\|.*\n)+)/gm)
+    .flatMap(([, table]) => table.match(/^\|[^|]+/gm) ?? [])
+    .flatMap((cell) => [...cell.matchAll(/`([^`]+)`/g)].map(([, message = ""]) => message));
+  assert.ok(messages.length > 30);
+  for (const message of messages) assert.ok(code.includes(message), message);
+});
+
+test("documented environment variables and metrics occur in the source code", () => {
+  const code = readSources();
+  for (const [page, name] of findMatches(/\b(BULRUSH_[A-Z_]+)\b/g)) assert.ok(code.includes(name), `${page}: ${name}`);
   // prom-client defines the process_* and nodejs_* metrics; start-metrics.test.ts checks those.
-  const metrics = found(/`((?:typha|felix|bulrush)_[a-z_]+)`/g).filter(([, name]) => !name.endsWith("_"));
+  const metrics = findMatches(/`((?:typha|felix|bulrush)_[a-z_]+)`/g).filter(([, name]) => !name.endsWith("_"));
   assert.ok(metrics.length > 12);
-  const absent = absentMetrics();
+  const absent = readUnsupportedMetrics();
   assert.ok(absent.length > 10);
   for (const [page, name] of metrics)
     assert.equal(new RegExp(`\\b${name}\\b`).test(code), !absent.includes(name), `${page}: ${name}`);
 });
 
-/** "16 MiB" and "10,000" as numbers. */
-function boundOf(text: string): number {
+/** Parses a documented limit, such as "16 MiB" or "10,000", into bytes or a count. */
+function parseLimit(text: string): number {
   const [, number = "", unit = ""] = /([\d,]+)(?: ([KMG]iB))?/.exec(text) ?? [];
   const shift = { "": 0, KiB: 10, MiB: 20, GiB: 30 }[unit] ?? Number.NaN;
   return Number(number.replaceAll(",", "")) * 2 ** shift;
 }
 
-test("the bounds of limits.md are those of the code", () => {
-  const rows = [...textOf("docs/limits.md").matchAll(/^\| (.+?) \| (.+?) \| .* \| `(\S+)` `(\w+)` \|$/gm)];
+test("documented limits equal the constants in the source code", () => {
+  const rows = [...readText("docs/reference/limits.md").matchAll(/^\| (.+?) \| (.+?) \| .* \| `(\S+)` `(\w+)` \|$/gm)];
   assert.ok(rows.length > 35);
-  for (const [, what = "", bound = "", file = "", name = ""] of rows) {
-    // A constant, or a field of the first object that has it: digits, products and shifts.
-    const found = new RegExp(`\\b${name}(?:: number)?(?: =|:) ([\\d_]+(?: (?:\\*|<<) [\\d_]+)*)`).exec(textOf(file));
-    const [first = "", ...rest] = (found?.[1] ?? "").replaceAll("_", "").split(" ");
+  for (const [, description = "", bound = "", file = "", name = ""] of rows) {
+    // Matches the first constant or field with this name. Its value may use multiplication and left shifts.
+    const match = new RegExp(`\\b${name}(?:: number)?(?: =|:) ([\\d_]+(?: (?:\\*|<<) [\\d_]+)*)`).exec(readText(file));
+    const [first = "", ...rest] = (match?.[1] ?? "").replaceAll("_", "").split(" ");
     let value = Number(first);
     for (let i = 0; i < rest.length; i += 2)
       value = rest[i] === "*" ? value * Number(rest[i + 1]) : value * 2 ** Number(rest[i + 1]);
-    assert.equal(boundOf(bound), value, `${what}: ${bound}, in ${file} ${name} ${found?.[1] ?? "not there"}`);
+    assert.equal(parseLimit(bound), value, `${description}: ${bound}, in ${file} ${name} ${match?.[1] ?? "not found"}`);
   }
 });
 
-test("every code is one of those that programs give", () => {
-  const codes = found(/`(DATASTORE_[A-Z_]+)`/g).filter(([, code]) => !["DATASTORE_TYPE"].includes(code));
+test("documented error and disconnect codes exist", () => {
+  const codes = findMatches(/`(DATASTORE_[A-Z_]+)`/g).filter(([, code]) => !["DATASTORE_TYPE"].includes(code));
   assert.ok(codes.length > 2);
   for (const [page, code] of codes)
     assert.ok((DATASTORE_ERROR_CODES as readonly string[]).includes(code), `${page}: ${code}`);
-  const words = [
+  const disconnectCodes = [
     "fell-behind",
     "pong-timeout",
     "stale",
@@ -151,50 +192,63 @@ test("every code is one of those that programs give", () => {
     "too-many-connections",
     "unsupported-version",
   ];
-  const protocol = textOf("proto/README.md");
-  for (const word of words) {
-    assert.ok(textOf("docs/troubleshooting.md").includes(`\`${word}\``), word);
-    assert.ok(protocol.includes(word), word);
+  const protocol = readText("proto/README.md");
+  for (const code of disconnectCodes) {
+    assert.ok(readText("docs/how-to/troubleshooting.md").includes(`\`${code}\``), code);
+    assert.ok(protocol.includes(code), code);
   }
 });
 
-test("every subcommand, script and scenario is one", () => {
+test("documented subcommands, npm scripts and scenarios exist", () => {
   const help = execFileSync(join(REPOSITORY, "node_modules", ".bin", "bulrushctl"), ["--help"], { encoding: "utf8" });
-  for (const [page, command] of found(/\bbulrushctl ([a-z][a-z-]+)\b/g))
+  for (const [page, command] of findMatches(/\bbulrushctl ([a-z][a-z-]+)\b/g))
     assert.match(help, new RegExp(`^ +${command}\\b`, "m"), `${page}: bulrushctl ${command}`);
-  const { scripts } = JSON.parse(textOf("package.json")) as { scripts: Readonly<Record<string, string>> };
-  for (const [page, name] of found(/\bnpm run ([a-z][a-z0-9:]*)/g))
+  const { scripts } = JSON.parse(readText("package.json")) as { scripts: Readonly<Record<string, string>> };
+  for (const [page, name] of findMatches(/\bnpm run ([a-z][a-z0-9:]*)/g))
     assert.ok(name in scripts, `${page}: npm run ${name}`);
-  for (const [page, name] of found(/\bnpm run e2e -- ([a-z][a-z-]+)/g))
+  for (const [page, name] of findMatches(/\bnpm run e2e -- ([a-z][a-z-]+)/g))
     assert.ok(
       SCENARIOS.some((scenario) => scenario.name === name),
       `${page}: ${name}`,
     );
 });
 
-test("every kustomization and chart that commands name is one", () => {
-  for (const [page, line] of blocks("console", "sh")) {
-    const path = /(?:-k|helm install \S+) (deploy\/\S+)/.exec(line)?.[1];
-    if (path === undefined) continue;
-    const names = readdirSync(join(REPOSITORY, path));
-    assert.ok(names.includes("kustomization.yaml") || names.includes("Chart.yaml"), `${page}: ${path}`);
-  }
+test("documented Helm commands refer to an existing chart", () => {
+  const charts = findMatches(/\bhelm (?:install|upgrade|template) \S+ (deploy\/\S+)/g);
+  assert.ok(charts.length > 0);
+  for (const [page, path] of charts) assert.ok(existsSync(join(REPOSITORY, path, "Chart.yaml")), `${page}: ${path}`);
 });
 
-test("commands that need nothing but a clone work as they stand", () => {
-  const commands = blocks("sh").filter(([, line]) => line.startsWith("node_modules/.bin/bulrushctl "));
-  assert.ok(commands.length > 2);
-  for (const [page, line] of commands) {
-    const { status, stderr } = spawnSync("sh", ["-c", line], { cwd: REPOSITORY, encoding: "utf8" });
-    assert.equal(status, 0, `${page}: ${line}\n${stderr}`);
+test("offline commands succeed and print the documented output", () => {
+  let executed = 0;
+  for (const page of PAGES) {
+    const blocks = readCodeBlocks(page);
+    // The standalone host guide saves its manifest in /etc/bulrush. The test passes it on standard input instead.
+    const input = blocks.find(({ language }) => language === "yaml")?.body ?? "";
+    for (const [index, { language, body, needsCluster }] of blocks.entries()) {
+      if (language !== "sh" || needsCluster) continue;
+      const commands = splitCommands(body).filter((command) => !/^npm (?:start|test)\b/.test(command));
+      if (commands.length === 0) continue;
+      for (const command of commands) assert.match(command, /^node_modules\/\.bin\//, `${page}: ${command}`);
+      const script = commands.join("\n").replaceAll("-f /etc/bulrush", '-f - <<<"$MANIFEST"');
+      const { status, stdout, stderr } = spawnSync("bash", ["--norc", "-ec", script], {
+        cwd: REPOSITORY,
+        env: { ...process.env, MANIFEST: input },
+        encoding: "utf8",
+      });
+      assert.equal(status, 0, `${page}: ${script}\n${stderr}`);
+      const expected = blocks[index + 1];
+      assert.ok(expected?.language === "text", `${page}: no expected output follows ${script}`);
+      for (const line of expected.body.split("\n"))
+        assert.ok(stdout.includes(line.trim()), `${page}: expected "${line.trim()}" in:\n${stdout}`);
+      executed++;
+    }
   }
-  // The real-cluster scenario runs the guide's blocks. Any other `sh` block must work in a plain clone.
-  for (const [page, line] of blocks("sh").filter(([name]) => name !== "docs/getting-started.md"))
-    assert.match(line, /^(?:npm (?:start|test)\b|node_modules\/\.bin\/)/, `${page}: ${line}`);
+  assert.ok(executed > 5);
 });
 
-test("manifests of the pages are good, and give no warning", () => {
-  const manifests = found(/^```yaml\n([^]*?)^```$/gm).filter(([, text]) => text.includes("apiVersion:"));
+test("documented manifests validate without warnings", () => {
+  const manifests = findMatches(/^```yaml\n([^]*?)^```$/gm).filter(([, text]) => text.includes("apiVersion:"));
   assert.ok(manifests.length > 0);
   const program = join(REPOSITORY, "node_modules", ".bin", "bulrushctl");
   for (const [page, text] of manifests) {
@@ -203,8 +257,8 @@ test("manifests of the pages are good, and give no warning", () => {
   }
 });
 
-test("the ports are those of the settings", () => {
-  const table = textOf("docs/configuration.md");
+test("documented ports equal the default settings", () => {
+  const table = readText("docs/reference/configuration.md");
   const ports = {
     TYPHA_SERVERPORT: 5473,
     TYPHA_HEALTHPORT: TYPHA_TABLE.HealthPort.default,

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { skipWithoutNamespaces } from "@bulrush/testkit";
-import { checkSample, demo, lastFlows } from "../demo/testing.ts";
+import { checkSample, runDemo, lastFlows } from "../demo/testing.ts";
 
 test("Typha and two agents enforce the sample policies on real packets", { skip: skipWithoutNamespaces() }, () => {
-  const { status, stdout, stderr } = demo("--once", "-o", "json");
+  const { status, stdout, stderr } = runDemo("--once", "-o", "json");
   assert.equal(status, 0, stderr);
   checkSample(lastFlows(stdout));
 });

@@ -1,5 +1,5 @@
-# Resources with most of the fields that are read, of the kinds that the semantics cases do not have: what the tests of
-# mutated manifests start from.
+# Seed resources for the manifest mutation tests. They cover the kinds that the semantics cases lack, and set most of
+# the fields that Bulrush reads.
 apiVersion: v1
 kind: Service
 metadata: {name: s, namespace: shop}

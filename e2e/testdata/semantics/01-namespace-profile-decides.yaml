@@ -1,6 +1,6 @@
-# Without a policy the namespace's profile decides: it allows all, and where no such namespace is known nothing passes
+# Without a policy, the namespace's profile allows all traffic, and a missing profile denies it
 #
-# Both pods of "ghost" name the profile kns.ghost, which no Namespace object provides.
+# Both pods in "ghost" reference the profile kns.ghost, which is missing because the Namespace does not exist.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -1,4 +1,4 @@
-# Profiles are asked in the order of the endpoint's list after all policy; the end of the list denies; a missing one denies
+# Profiles are evaluated in order after all policies; a missing profile or the end of the list denies
 apiVersion: projectcalico.org/v3
 kind: WorkloadEndpoint
 metadata: {name: host--a-bare-lamp-eth0, namespace: x}

@@ -1,4 +1,4 @@
-# A policy of type Ingress isolates what enters its pods and leaves alone what they send
+# An Ingress policy isolates its pods for ingress and does not affect their egress
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: only-from-b, namespace: x}

@@ -1,4 +1,4 @@
-# A Calico policy without types: only egress rules mean Egress, both kinds mean both, no rule at all means Ingress
+# A Calico policy without types infers them from its rules, and defaults to Ingress if it has no rules
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: send-to-b, namespace: x}

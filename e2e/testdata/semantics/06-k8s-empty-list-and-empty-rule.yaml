@@ -1,4 +1,4 @@
-# Kubernetes: an empty rule list allows nothing, a list with one empty rule allows everything, and what policyTypes default to
+# Kubernetes: an empty rule list allows nothing, an empty rule allows everything, and policyTypes is inferred if unset
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: closed, namespace: "y"}

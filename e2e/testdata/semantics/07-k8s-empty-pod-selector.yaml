@@ -1,4 +1,4 @@
-# Kubernetes: an empty podSelector picks every pod of the policy's namespace, as target and as peer
+# Kubernetes: an empty podSelector selects every pod in the policy's namespace, as target and as peer
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: default-deny, namespace: x}

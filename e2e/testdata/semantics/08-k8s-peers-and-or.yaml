@@ -1,4 +1,4 @@
-# Kubernetes: selectors in one peer are ANDed, peers of a list are ORed; matchExpressions
+# Kubernetes: selectors and matchExpressions within a peer are ANDed, and peers are ORed
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: both-in-one-peer, namespace: x}

@@ -1,4 +1,4 @@
-# Kubernetes: ipBlock with except; the hole of one policy is no obstacle to another policy; families do not mix
+# Kubernetes: an ipBlock matches only its IP family, and its except list does not affect other policies
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: all-but-y, namespace: x}

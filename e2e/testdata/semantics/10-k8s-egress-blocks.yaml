@@ -1,4 +1,4 @@
-# Kubernetes: several egress blocks add up: a narrow one with ports beside a wide one with a hole, hosts inside the hole, peers of mixed kind
+# Kubernetes: egress peers are additive, so one peer can allow addresses in another peer's except list
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: hole-on-one-port, namespace: x}

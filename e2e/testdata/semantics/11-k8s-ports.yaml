@@ -1,4 +1,4 @@
-# Kubernetes: ports by number (TCP by default), by range, by protocol alone and by name
+# Kubernetes: ports match by number (TCP by default), range, protocol or name
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: numbers, namespace: "y"}

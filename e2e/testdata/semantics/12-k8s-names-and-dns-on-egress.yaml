@@ -1,4 +1,4 @@
-# Kubernetes: deny all egress but DNS and one named port, which is another number on each target
+# Kubernetes: egress is limited to DNS and a named port that resolves differently on each destination
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: dns-only, namespace: x}

@@ -1,6 +1,6 @@
-# Tiers are asked in ascending order; allow or deny in one settles the flow, Pass goes on to the next, no match ends it
+# Tiers are evaluated in ascending order; Allow and Deny are final, Pass continues, and no match denies
 #
-# The resources stand in the file in the opposite order.
+# The resources are listed in reverse evaluation order.
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: allow-all, namespace: x}

@@ -1,4 +1,4 @@
-# The end of a tier acts by its defaultAction: Pass goes on to the next tier or the profiles, Deny drops
+# A tier's defaultAction applies when no rule matches: Pass continues to the next tier or the profiles, and Deny drops
 apiVersion: projectcalico.org/v3
 kind: Tier
 metadata: {name: gate}

@@ -1,4 +1,4 @@
-# Pass leaves the tier at once: later rules and policies of the tier are not asked
+# Pass skips the remaining rules and policies of the tier
 apiVersion: projectcalico.org/v3
 kind: Tier
 metadata: {name: first}

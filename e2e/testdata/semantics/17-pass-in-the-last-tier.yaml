@@ -1,4 +1,4 @@
-# Pass in the last tier goes to the profiles, past every other policy of the tier
+# Pass in the last tier skips its remaining policies and continues with the profiles
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: web-by-profile}

@@ -1,4 +1,4 @@
-# A tier that policies name and no Tier object describes still works: it comes last, and its end denies
+# A tier without a Tier resource is evaluated last and denies by default
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: web-may}

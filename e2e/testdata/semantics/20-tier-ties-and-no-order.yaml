@@ -1,4 +1,4 @@
-# Tiers of equal order are asked by name; a tier with no order comes after the default tier here
+# Tiers of equal order are sorted by name, and a tier without an order follows the default tier
 apiVersion: projectcalico.org/v3
 kind: Tier
 metadata: {name: zeta}

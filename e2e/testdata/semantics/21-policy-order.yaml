@@ -1,4 +1,4 @@
-# Inside a tier the lower order is asked first, whatever the kind: deny 20 beats allow 40, and allow 10 beats both
+# Policies in a tier are evaluated in ascending order, regardless of their kind
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: a-allow-all, namespace: x}

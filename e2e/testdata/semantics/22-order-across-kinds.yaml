@@ -1,4 +1,4 @@
-# A Kubernetes policy stands at order 1000 of the default tier, between Calico policies of 999 and 1001
+# A Kubernetes policy has order 1000 in the default tier, between Calico policies of order 999 and 1001
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: late}

@@ -1,4 +1,4 @@
-# A policy without an order comes after every number, also after Kubernetes policies; among its like the name decides
+# Policies without an order are evaluated last, after Kubernetes policies, and sorted by name
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: aaa-no-udp, namespace: x}

@@ -1,4 +1,4 @@
-# Policies of equal order are sorted by the bytes of name/namespace/kind, and "/" (2f) stands between "." (2e) and "0" (30)
+# Policies of equal order are sorted bytewise by name/namespace/kind, so "/" (2f) sorts between "." (2e) and "0" (30)
 #
 # x/a: "gate-open/x/.." before "gate/x/..", as "-" (2d) is less than "/".
 apiVersion: projectcalico.org/v3

@@ -1,4 +1,4 @@
-# One global Deny at order 999 makes every pod isolated: what no policy allows or passes ends with the default tier
+# A global policy with only a Deny rule isolates every pod, so traffic that is not allowed or passed is denied
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: no-udp-81}

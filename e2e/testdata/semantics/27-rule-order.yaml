@@ -1,4 +1,4 @@
-# The first rule that decides is the last one asked: Deny before Allow, Allow before Deny
+# The first matching Allow or Deny rule determines the verdict
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: deny-first, namespace: "y"}

@@ -1,4 +1,4 @@
-# Staged policies are never enforced, neither what they deny nor what they allow; staging a delete deletes nothing
+# Staged policies and staged deletions are never enforced
 apiVersion: projectcalico.org/v3
 kind: StagedGlobalNetworkPolicy
 metadata: {name: deny-everything}

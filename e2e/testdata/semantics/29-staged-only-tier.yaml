@@ -1,4 +1,4 @@
-# A tier in which an endpoint has only staged policies does not end its flows; one enforced policy beside them does
+# A tier's default action does not apply to an endpoint that only staged policies select
 apiVersion: projectcalico.org/v3
 kind: Tier
 metadata: {name: trial}

@@ -1,4 +1,4 @@
-# GlobalNetworkSets count in the selectors of global policies, and in those of a namespace only by way of global()
+# Selectors in global policies match GlobalNetworkSets, while namespaced policies need global()
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata:

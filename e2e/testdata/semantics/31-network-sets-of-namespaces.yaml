@@ -1,4 +1,4 @@
-# A NetworkSet lives in its namespace: selectors without namespaceSelector count those of the policy's namespace, namespace selectors the others'
+# A rule matches NetworkSets in the policy's namespace, or in the namespaces that its namespaceSelector selects
 apiVersion: projectcalico.org/v3
 kind: NetworkSet
 metadata:

@@ -1,4 +1,4 @@
-# Nets of a set may overlap one another, repeat, and cover pods that are members too: an address in any of them counts
+# CIDRs in a network set may overlap, repeat or contain selected pods
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata:

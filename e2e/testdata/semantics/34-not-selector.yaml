@@ -1,4 +1,4 @@
-# selector and notSelector of one side pick endpoints and sets by label; a notSelector alone rules out addresses
+# notSelector combined with selector filters by label, while notSelector alone excludes addresses
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata:

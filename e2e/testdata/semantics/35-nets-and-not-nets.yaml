@@ -1,4 +1,4 @@
-# notNets cut holes into nets; a net list without an entry of the flow's family takes the whole rule out, Deny rules too
+# notNets excludes CIDRs from nets, and a rule is skipped for an IP family that its CIDR list does not include
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: with-holes, namespace: x}

@@ -1,4 +1,4 @@
-# All fields of a rule must fit: net and selector, source and destination; entries of one list are alternatives
+# The fields of a rule are ANDed, and the entries of a list are ORed
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: net-and-selector, namespace: x}

@@ -1,4 +1,4 @@
-# notPorts: a port that is both listed and ruled out is out; alone they leave the rest of the protocol; names work too
+# notPorts overrides ports, accepts port names, and on its own matches all other ports of the protocol
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: range-without-one, namespace: x}

@@ -1,4 +1,4 @@
-# notProtocol: every protocol but one, by name or number
+# notProtocol excludes a protocol by name or number
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: no-udp, namespace: x}

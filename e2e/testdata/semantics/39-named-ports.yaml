@@ -1,4 +1,4 @@
-# A port name means, on each target, the number that the target gives it for the rule's protocol
+# A named port resolves to the number that each destination declares for the rule's protocol
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: http-only}

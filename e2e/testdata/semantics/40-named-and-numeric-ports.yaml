@@ -1,4 +1,4 @@
-# Names and numbers in one list are alternatives; a name that a pod lacks opens nothing there
+# Named and numeric ports in a list are ORed, and a name that the pod does not declare matches nothing
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: http-or-81, namespace: "y"}

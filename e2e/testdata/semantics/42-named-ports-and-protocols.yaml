@@ -1,4 +1,4 @@
-# Without a protocol a port name matches by what each target declares; with one, other protocols' ports of that name do not count
+# A named port matches any declared protocol unless the rule specifies a protocol
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: dns-any, namespace: z}

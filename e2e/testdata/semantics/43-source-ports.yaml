@@ -1,4 +1,4 @@
-# Ports on the source side: numbers, ranges, negated, and names, which mean what the sender declares
+# Source ports match by number, range, negation or a name that the source pod declares
 #
 # "x/a:4000" in the flows is a connection that starts from port 4000 of x/a.
 apiVersion: projectcalico.org/v3

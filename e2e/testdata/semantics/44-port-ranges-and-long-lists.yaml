@@ -1,4 +1,4 @@
-# Port ranges with both ends, and a list too long for one match of the kernel's
+# Port ranges are inclusive, and a port list may be longer than a single kernel match allows
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: range, namespace: "y"}

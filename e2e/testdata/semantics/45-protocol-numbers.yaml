@@ -1,4 +1,4 @@
-# Protocols by number: 6 is TCP, 17 is UDP, 132 is SCTP
+# Protocols match by number: 6 is TCP, 17 is UDP and 132 is SCTP
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: six, namespace: x}

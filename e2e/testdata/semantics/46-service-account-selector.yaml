@@ -1,4 +1,4 @@
-# serviceAccountSelector of a policy picks pods by the labels of their service accounts, and ANDs with the selector
+# A policy's serviceAccountSelector selects pods by service account labels and is ANDed with its selector
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: backends, namespace: x}

@@ -1,4 +1,4 @@
-# serviceAccounts of a rule: by name, by label, both; in a namespaced policy they mean its own namespace unless a namespaceSelector says otherwise
+# A rule's serviceAccounts match by name and label, within the policy's namespace unless namespaceSelector is set
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: by-name, namespace: x}

@@ -1,4 +1,4 @@
-# namespaceSelector of a global policy picks pods by the labels of their namespaces, and ANDs with the selector
+# A global policy's namespaceSelector selects pods by namespace labels and is ANDed with its selector
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: databases-of-production}

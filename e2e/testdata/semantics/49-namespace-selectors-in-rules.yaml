@@ -1,4 +1,4 @@
-# namespaceSelector in rules: by set, with a selector, by the name of the namespace, by what is missing
+# A rule's namespaceSelector matches by label set, namespace name or missing label, and combines with selector
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: blue-or-green, namespace: x}

@@ -1,7 +1,7 @@
-# Negative namespace and service-account selectors also hold for global network sets, which have no such labels; a namespaced set has its namespace's
+# Negated namespace and service account selectors match GlobalNetworkSets; a NetworkSet inherits its namespace's labels
 #
-# 10.65.2.10 is y/a: as a pod it is of team blue and runs as a frontend, as "outsider" it is neither.
-# 10.65.2.12 is y/c, which "insider" names once more inside y.
+# 10.65.2.10 is pod y/a (team=blue, role=frontend). It is also in the global set "outsider", which has neither label.
+# 10.65.2.12 is pod y/c. It is also in the NetworkSet "insider" in namespace y.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata: {name: outsider}

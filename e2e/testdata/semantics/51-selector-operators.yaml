@@ -1,4 +1,4 @@
-# Each operator of the selector language as a rule's source; a missing label holds for "!=", "not in" and "!has" alone
+# Every selector operator works in a rule's source, and only "!=", "not in" and "!has" match a missing label
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: contains}

@@ -1,4 +1,4 @@
-# Selectors put together: parentheses, "&&" before "||", "!" binding one operand, double negation, glued words, both quotes
+# Selectors support parentheses, operator precedence, double negation, omitted spaces and both quote styles
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: parentheses}

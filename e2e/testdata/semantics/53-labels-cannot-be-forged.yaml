@@ -1,4 +1,4 @@
-# A pod cannot claim its namespace, its service account or their labels by labels of its own
+# A pod cannot use its own labels to spoof its namespace, its service account or their labels
 apiVersion: v1
 kind: Pod
 metadata:

@@ -1,4 +1,4 @@
-# ipVersion limits a rule to one family, for Allow and for Deny
+# ipVersion limits an Allow or Deny rule to one IP family
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: four-only, namespace: x}

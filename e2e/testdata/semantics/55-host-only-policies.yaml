@@ -1,4 +1,4 @@
-# doNotTrack and preDNAT policies concern host endpoints: a pod they select does not notice, while applyOnForward alone changes nothing for a pod
+# doNotTrack and preDNAT policies do not apply to pods, while an applyOnForward policy applies normally
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: {name: untracked}

@@ -1,4 +1,4 @@
-# services as destination: address, protocol and port of the service's EndpointSlices, ready or not; a protocol beside them must fit too
+# A destination service matches the addresses, protocols and ports in its EndpointSlices, regardless of readiness
 apiVersion: v1
 kind: Service
 metadata: {name: shop, namespace: "y"}

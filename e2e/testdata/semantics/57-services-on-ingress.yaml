@@ -1,4 +1,4 @@
-# services as source: the addresses of the service's EndpointSlices, on whatever port
+# A source service matches the addresses in its EndpointSlices on any port
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata:

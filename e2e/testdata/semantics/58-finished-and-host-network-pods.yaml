@@ -1,6 +1,6 @@
-# Pods that are finished, on the host's network or not scheduled lend their labels to no address
+# Selectors do not match finished, host-network or unscheduled pods
 #
-# x/done is finished; its address went to z/b, which runs.
+# x/done has finished, and the running pod z/b reuses its address.
 apiVersion: v1
 kind: Pod
 metadata:

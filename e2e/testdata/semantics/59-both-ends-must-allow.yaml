@@ -1,4 +1,4 @@
-# A connection needs the sender's egress and the receiver's ingress; each is judged on its own
+# A connection must be allowed by both the source's egress policy and the destination's ingress policy
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: tcp-to-y, namespace: x}

@@ -1,4 +1,4 @@
-# Labels, names and namespaces hold for both addresses of a dual-stack pod; nets hold for the family they are of
+# Selectors and named ports match both addresses of a dual-stack pod, while CIDRs match only their own IP family
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: web-of-y, namespace: x}

@@ -1,4 +1,4 @@
-# ClusterNetworkPolicy: Admin before every other tier, Baseline after the default one, equal priorities by name, peers are pods, named ports of any protocol
+# ClusterNetworkPolicy: Admin precedes and Baseline follows the default tier, ties sort by name, peers match only pods, and named ports match any protocol
 apiVersion: policy.networking.k8s.io/v1alpha2
 kind: ClusterNetworkPolicy
 metadata: {name: b-nothing-from-blue}

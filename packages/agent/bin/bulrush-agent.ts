@@ -7,8 +7,8 @@ import { runDaemon } from "../src/daemon.ts";
 
 const HELP = `Usage: bulrush-agent [cleanup] [--config-file PATH]
 
-Enforces network policy on this host. Reads policy from a Typha (FELIX_TYPHAADDR), or from a datastore
-(DATASTORE_TYPE=file|kubernetes|etcdv3), and programs the kernel. Stopping it leaves the kernel as it is.
+Enforces network policy on this host. Reads policy from Typha (FELIX_TYPHAADDR), or from a datastore
+(DATASTORE_TYPE=file|kubernetes|etcdv3), and programs the kernel. The rules remain in place when the agent stops.
 
 Settings come from FELIX_<NAME> variables and from a file of "Name = value" lines.
 
@@ -17,14 +17,14 @@ Commands:
            Stop the agent first and use the same settings. Policy is no longer enforced afterward.
 
 Options:
-  -c, --config-file PATH  The file. Default: ${DEFAULT_CONFIG_FILE}, which may be missing.
+  -c, --config-file PATH  Read settings from this file, if it exists. Default: ${DEFAULT_CONFIG_FILE}.
   -h, --help              Show this help.
 
 Exit codes:
   0    stopped by a signal
-  1    the dataplane ended, or the datastore is not ready any more
-  2    the command line is wrong
-  129  settings in the datastore have changed that only a start takes up: start again
+  1    the dataplane failed, or the datastore is no longer ready
+  2    the command line is invalid
+  129  a configuration change requires a restart
 
 Exit codes of cleanup:
   0    the node is clean

@@ -4,7 +4,7 @@ import type { Update } from "@bulrush/model";
 import { type AgentRig, agentRig, readyFlag, update } from "./testing/agent-rig.ts";
 import { FakeKernel } from "./testing/fake-kernel.ts";
 
-/** A database pod on this host that only web pods may reach, and a web pod elsewhere. */
+/** Returns a local database pod, a remote web pod, and a policy that admits only web pods to the database. */
 function contents(webAddress = "10.0.0.2"): Update[] {
   const pod = (hostname: string, name: string, address: string): Update =>
     update(
@@ -32,12 +32,12 @@ function contents(webAddress = "10.0.0.2"): Update[] {
   return [readyFlag(), pod("h", "db", "10.0.0.1"), pod("other", "web", webAddress), policy];
 }
 
-/** Moves time in small steps, so that the dataplane's loop runs at each. */
+/** Advances the clock in 50 ms steps, so that the dataplane loop runs after each step. */
 async function run(rig: AgentRig, spanMs: number): Promise<void> {
-  for (let left = spanMs; left > 0; left -= 50) await rig.clock.advance(50);
+  for (let remainingMs = spanMs; remainingMs > 0; remainingMs -= 50) await rig.clock.advance(50);
 }
 
-test("policy goes from the source into the kernel, and the ack comes back once it is there", async () => {
+test("programs policy into the kernel, then acknowledges the sequence number", async () => {
   const kernel = new FakeKernel();
   const rig = agentRig({}, kernel.start);
   await rig.source.onUpdates(contents());
@@ -58,7 +58,7 @@ test("policy goes from the source into the kernel, and the ack comes back once i
   await rig.agent.stop();
 });
 
-test("stopping leaves the kernel as it is, and a start on the same contents writes nothing", async () => {
+test("leaves the rules in place on stop, and writes nothing after a restart with unchanged policy", async () => {
   const kernel = new FakeKernel();
   const first = agentRig({}, kernel.start);
   await first.sync(contents());
@@ -76,7 +76,7 @@ test("stopping leaves the kernel as it is, and a start on the same contents writ
   await second.agent.stop();
 });
 
-test("nothing is written before in-sync, nor while the source is lost", async () => {
+test("does not write to the kernel before in-sync or while the source is disconnected", async () => {
   const kernel = new FakeKernel();
   const rig = agentRig({}, kernel.start);
   await rig.source.onStatusUpdated("resync");
@@ -87,7 +87,7 @@ test("nothing is written before in-sync, nor while the source is lost", async ()
   await run(rig, 1000);
   const written = kernel.nft.transactions.length;
   assert.ok(written > 0);
-  rig.report = { connected: false, detail: "no Typha, trying again" };
+  rig.report = { connected: false, detail: "not connected to Typha, retrying" };
   await run(rig, 5000);
   await rig.source.onStatusUpdated("resync");
   await rig.source.onStatusUpdated("in-sync");

@@ -40,7 +40,7 @@ const row = (rig: AgentRig, name: string): string =>
     .text.split("\n")
     .find((line) => line.startsWith(name)) ?? "";
 
-test("the agent starts its dataplane with the settings of all sources, then sends what its host needs", async () => {
+test("starts the dataplane with the merged settings, then sends the local policy in dependency order", async () => {
   const rig = agentRig({ FELIX_LOGPREFIX: "env" });
   await rig.source.onStatusUpdated("resync");
   await rig.source.onUpdates([pod("h", "db", "10.0.0.1")]);
@@ -65,7 +65,7 @@ test("the agent starts its dataplane with the settings of all sources, then send
   assert.deepEqual(rig.requests, []);
 });
 
-test("a later change reaches the dataplane, and its ack the source", async () => {
+test("sends an update to the dataplane and acknowledges it to the source", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1"), policy("app == 'db'")]);
   await rig.source.onSequence(4);
@@ -73,7 +73,7 @@ test("a later change reaches the dataplane, and its ack the source", async () =>
   rig.dataplane.sent.length = 0;
   await rig.source.onUpdates([pod("other", "web", "10.0.0.2")]);
   await rig.source.onSequence(5);
-  // The mark follows what was sent.
+  // Let the queued send finish, because the sequence mark is delivered after it.
   await rig.clock.advance(0);
   assert.deepEqual(names(rig.dataplane.sent), ["IPSetDeltaUpdate"]);
   assert.deepEqual(rig.dataplane.marks, [4, 5]);
@@ -81,7 +81,7 @@ test("a later change reaches the dataplane, and its ack the source", async () =>
   assert.deepEqual(rig.acks, [5]);
 });
 
-test("an invalid update is named, holds the last good one, and changes nothing", async () => {
+test("logs an invalid update and keeps the last good value", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1"), policy("app == 'db'")]);
   await rig.clock.advance(100);
@@ -97,10 +97,10 @@ test("an invalid update is named, holds the last good one, and changes nothing",
   assert.match(await rig.metrics.text(), /^bulrush_agent_invalid_updates 1$/m);
 });
 
-test("a setting of the process is taken up at once, one without effect by nobody", async () => {
-  const told: string[] = [];
+test("reloads process settings in place and ignores settings that have no effect", async () => {
+  const severities: string[] = [];
   const rig = agentRig({ FELIX_LOGPREFIX: "env" }, undefined, {
-    listeners: [{ onSettings: (values) => void told.push(values.LogSeverityScreen) }],
+    listeners: [{ onSettings: (values) => void severities.push(values.LogSeverityScreen) }],
   });
   await rig.sync([readyFlag(), setting("VXLANPort", "1")]);
   for (const change of [
@@ -114,12 +114,12 @@ test("a setting of the process is taken up at once, one without effect by nobody
     await rig.clock.advance(100);
   }
   assert.deepEqual([rig.requests, rig.dataplane.starts.length], [[], 1]);
-  assert.deepEqual(told, ["INFO", "INFO", "DEBUG"]);
+  assert.deepEqual(severities, ["INFO", "INFO", "DEBUG"]);
   assert.match(row(rig, "CalculationGraph"), / 60s /);
   assert.match(row(rig, "InternalDataplaneMainLoop"), / 121s /);
 });
 
-test("a setting of the dataplane brings another dataplane, which is told everything", async () => {
+test("replaces the dataplane and replays its state when a dataplane setting changes", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), setting("VXLANPort", "1"), pod("h", "db", "10.0.0.1"), policy("app == 'db'")]);
   await rig.source.onSequence(7);
@@ -138,7 +138,7 @@ test("a setting of the dataplane brings another dataplane, which is told everyth
   assert.deepEqual([rig.dataplane.marks, rig.requests], [[7], []]);
 });
 
-test("a setting of the graph ends the agent with 129 where nothing is saved", async () => {
+test("exits with 129 when a graph setting changes and there is no saved state", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag()]);
   await rig.source.onUpdates([setting("RouteSource", "WorkloadIPs")]);
@@ -146,7 +146,7 @@ test("a setting of the graph ends the agent with 129 where nothing is saved", as
   assert.deepEqual(rig.requests, [{ reason: "config changed", exitCode: EXIT_RESTART }]);
 });
 
-test("a setting that cannot be read any more is named once, and changes nothing", async () => {
+test("logs each invalid setting value once and keeps running", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), setting("VXLANPort", "4789")]);
   for (const text of ["many", "many", "lots"]) {
@@ -154,16 +154,16 @@ test("a setting that cannot be read any more is named once, and changes nothing"
     await rig.clock.advance(100);
   }
   assert.deepEqual(rig.requests, []);
-  const named = rig.logger.records.filter(
+  const warnings = rig.logger.records.filter(
     ({ message, fields }) => message === "Ignoring setting" && fields["name"] === "VXLANPort",
   );
   assert.deepEqual(
-    named.map(({ fields }) => /"(\w+)"/.exec(String(fields["message"]))?.[1]),
+    warnings.map(({ fields }) => /"(\w+)"/.exec(String(fields["message"]))?.[1]),
     ["many", "lots"],
   );
 });
 
-test("a pool that brings another encapsulation ends the agent with 129", async () => {
+test("exits with 129 when an IP pool changes the encapsulation and there is no saved state", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag()]);
   const cidr = "10.0.0.0/16";
@@ -184,7 +184,7 @@ test("a pool that brings another encapsulation ends the agent with 129", async (
   assert.deepEqual(rig.requests, [{ reason: "encapsulation changed", exitCode: EXIT_RESTART }]);
 });
 
-test("a datastore that is not ready is waited for at the start, and ends a running agent with 1", async () => {
+test("waits for an unready datastore at startup, and exits with 1 if it becomes unready later", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(false)]);
   assert.equal(rig.dataplane.starts.length, 0);
@@ -197,37 +197,37 @@ test("a datastore that is not ready is waited for at the start, and ends a runni
   assert.deepEqual(rig.requests, [{ reason: "datastore not ready", exitCode: 1 }]);
 });
 
-test("readiness says in words what is waited for", async () => {
+test("explains in the readiness report why the agent is not ready", async () => {
   const rig = agentRig();
-  rig.report = { connected: false, detail: "no Typha, trying again: connection refused" };
+  rig.report = { connected: false, detail: "not connected to Typha, retrying: connection refused" };
   await rig.clock.advance(10_000);
   assert.match(
     row(rig, "CalculationGraph"),
-    /live +NOT READY +waiting for the datastore to be in sync, 0 keys so far, no Typha, trying again: connection refused/,
+    /live +NOT READY +waiting for the datastore to be in sync, 0 keys so far, not connected to Typha, retrying: connection refused/,
   );
   assert.match(row(rig, "InternalDataplaneMainLoop"), /live +NOT READY +not started: waiting for the datastore/);
-  rig.report = { connected: true, detail: "following typha-1" };
+  rig.report = { connected: true, detail: "connected to typha-1" };
   await rig.sync([readyFlag()]);
   rig.dataplane.status("programming", "writing 3 chains");
   assert.match(row(rig, "InternalDataplaneMainLoop"), /NOT READY +writing 3 chains/);
   rig.dataplane.status("in-sync", "all applied");
   assert.equal(rig.health.summary().ready, true);
-  assert.match(row(rig, "CalculationGraph"), /ready +in-sync, following typha-1/);
+  assert.match(row(rig, "CalculationGraph"), /ready +in-sync, connected to typha-1/);
 });
 
-test("the loss of the source leaves the agent ready and the dataplane alone", async () => {
+test("stays ready and leaves the dataplane unchanged when the source disconnects", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1")]);
   rig.dataplane.status("in-sync", "all applied");
   rig.dataplane.sent.length = 0;
-  rig.report = { connected: false, detail: "no Typha, trying again" };
+  rig.report = { connected: false, detail: "not connected to Typha, retrying" };
   await rig.clock.advance(3600_000);
   assert.deepEqual([rig.health.summary().live, rig.health.summary().ready], [true, true]);
   assert.deepEqual([rig.dataplane.sent, rig.requests], [[], []]);
   assert.match(await rig.metrics.text(), /^bulrush_source_connected 0$/m);
 });
 
-test("a dataplane that hangs turns the agent not live at its watchdog time", async () => {
+test("fails liveness when the dataplane hangs for longer than the watchdog timeout", async () => {
   const rig = agentRig({ FELIX_DATAPLANEWATCHDOGTIMEOUT: "30" });
   await rig.sync([readyFlag()]);
   rig.dataplane.status("in-sync", "all applied");
@@ -240,7 +240,7 @@ test("a dataplane that hangs turns the agent not live at its watchdog time", asy
   assert.equal(rig.health.summary().live, false);
 });
 
-test("a dataplane that cannot start is tried again", async () => {
+test("retries when the dataplane fails to start", async () => {
   const rig = agentRig();
   rig.dataplane.startError = new Error("Open netlink socket: EPERM");
   const syncing = rig.sync([readyFlag()]);
@@ -253,11 +253,11 @@ test("a dataplane that cannot start is tried again", async () => {
   assert.ok(names(rig.dataplane.sent).includes("InSync"));
 });
 
-test("a dataplane that ends by itself ends the agent with 1", async () => {
+test("exits with 1 on a fatal dataplane error", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag()]);
   rig.dataplane.events?.onFatal?.(new Error("bug"));
-  assert.deepEqual(rig.requests, [{ reason: "dataplane ended", exitCode: 1 }]);
+  assert.deepEqual(rig.requests, [{ reason: "dataplane failed", exitCode: 1 }]);
 });
 
 test("stop() stops the source and the dataplane and sends nothing", async () => {
@@ -269,13 +269,13 @@ test("stop() stops the source and the dataplane and sends nothing", async () => 
   assert.equal(rig.health.summary().text, "");
 });
 
-test("the metrics page has upstream's names", async () => {
+test("exports metrics under Calico's names", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1"), policy("all()")]);
   rig.dataplane.status("in-sync", "ok", {
     nftTransactions: 2,
     chains: { ip: 5, ip6: 6 },
-    drift: { chain: 1, set: 0, map: 0, route: 0, neighbour: 0, device: 0, sysctl: 0 },
+    drift: { chain: 1, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
   });
   const page = await rig.metrics.text();
   for (const line of [

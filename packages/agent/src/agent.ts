@@ -10,32 +10,35 @@ import { type ConfigUpdate, type Encapsulation, protectionReport } from "@bulrus
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";
-import { CalcDriver, type CalcDriverEvents, type RunParts } from "./pipeline/calc-driver.ts";
+import { CalcDriver, type CalcDriverEvents, type GraphSetup } from "./pipeline/calc-driver.ts";
 import { type HostExplanation, LiveDataplane, type StartDataplane } from "./pipeline/live-dataplane.ts";
-import { StartCollector } from "./pipeline/start-collector.ts";
+import { SnapshotBuffer } from "./pipeline/snapshot-buffer.ts";
 import { AgentHealth } from "./report/agent-health.ts";
 import { type AgentMetrics, registerAgentMetrics } from "./report/agent-metrics.ts";
 import { ProtectionLog } from "./report/protection-log.ts";
 import { SerialQueue } from "./serial-queue.ts";
-import type { Held, Source, SourceFactory } from "./source/source.ts";
+import type { RestoredState, Source, SourceFactory } from "./source/source.ts";
 import type { StateStore } from "./state/state-store.ts";
 
 /** Calico's exit code for a configuration change that needs a new process. */
 export const EXIT_RESTART = 129;
 /** How long to wait for the source before using the saved state, if the kernel already has rules. */
-const HELD_GRACE_MS = 10_000;
+const SAVED_STATE_GRACE_MS = 10_000;
 
-/** The agent stops the source and dataplanes that it creates, and closes `state`. The caller owns the rest. */
+/**
+ * Dependencies of the agent. It stops the source and dataplanes that it creates and closes `state`; the caller owns the
+ * other dependencies.
+ */
 export interface AgentOptions {
   readonly settings: EffectiveSettings;
   readonly source: SourceFactory;
-  /** Called once the datastore's settings are known, and again when they change. Failures are retried. */
+  /** Starts a dataplane once the datastore's settings are known, and again when they change. Failures are retried. */
   readonly startDataplane: StartDataplane;
   readonly clock: Clock;
   /** Returns numbers in [0, 1), for jitter. */
   readonly random: () => number;
   readonly logger: Logger;
-  /** Counters of the log, for metrics. */
+  /** Counts of dropped log lines and logged errors, exported as metrics. */
   readonly log?: Pick<LiveLog, "dropped" | "errors">;
   readonly health: HealthAggregator;
   readonly metrics: Metrics;
@@ -48,11 +51,13 @@ export interface AgentOptions {
   readonly listeners?: readonly AgentListener[];
 }
 
-/** A component that follows the pipeline. Callbacks are synchronous and must not throw. */
+/**
+ * A component that observes the agent's updates, settings and dataplane. Callbacks are synchronous and must not throw.
+ */
 export interface AgentListener {
   /** Receives the source's updates, beginning with the full contents each time a graph is built. */
   onUpdates?(updates: readonly Update[]): void;
-  /** Called after the full contents were delivered. */
+  /** Called after the listener has received the full contents of the datastore. */
   onInSync?(): void;
   /** Receives the effective settings before the first update and after each change. */
   onSettings?(values: FelixConfig): void;
@@ -91,7 +96,7 @@ export class Agent {
   readonly #protectionLog: ProtectionLog;
   readonly #reloads = new SerialQueue();
   #state: AgentState = { phase: "waiting", reason: "waiting for the datastore to be in sync" };
-  /** Set from the restoration of the saved state until the source is in sync. */
+  /** Time at which the restored state was saved. Cleared once the source is in sync. */
   #restored: { readonly savedAt: Date; readonly cancelGrace?: () => void } | undefined;
 
   constructor(options: AgentOptions) {
@@ -122,12 +127,12 @@ export class Agent {
     this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
   }
 
-  /** Undefined while the agent is waiting. */
+  /** The running dataplane, or undefined until it has started. */
   get dataplane(): LiveDataplane | undefined {
     return this.#state.phase === "running" ? this.#state.dataplane : undefined;
   }
 
-  /** Evaluates a flow against this host's policy. Returns undefined while the agent is waiting. */
+  /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */
   explain(flow: FlowText): HostExplanation | undefined {
     return this.dataplane?.explain(flow, (id) => this.#driver.describeIpSet(id));
   }
@@ -137,7 +142,7 @@ export class Agent {
     void this.#source.start(await this.#restore());
   }
 
-  /** Leaves the kernel's rules in place. */
+  /** Stops the source and the dataplane, leaving the kernel's rules in place. */
   async stop(): Promise<void> {
     this.#restored?.cancelGrace?.();
     this.#driver.stop();
@@ -149,25 +154,28 @@ export class Agent {
     this.#health.stop();
   }
 
-  async #restore(): Promise<Held | undefined> {
+  async #restore(): Promise<RestoredState | undefined> {
     const { clock, hasRules, logger, state } = this.#options;
-    const collector = new StartCollector();
-    const found = await state?.restore((updates) => collector.add(updates));
-    if (found === undefined) return undefined;
-    const updates = [...collector.values()];
-    this.#driver.hold(updates);
-    const savedAt = new Date(found.atMs);
+    const buffer = new SnapshotBuffer();
+    const saved = await state?.restore((updates) => buffer.add(updates));
+    if (saved === undefined) return undefined;
+    const updates = [...buffer.values()];
+    this.#driver.restore(updates);
+    const savedAt = new Date(saved.atMs);
     const isCold = hasRules?.() === false;
-    logger.info("Restored saved state", { savedAt, keys: updates.length, isCold });
-    this.#restored = { savedAt, ...(!isCold && { cancelGrace: clock.after(HELD_GRACE_MS, this.#useSavedState) }) };
+    logger.info("Restored saved state", { savedAt, keys: updates.length, coldStart: isCold });
+    this.#restored = {
+      savedAt,
+      ...(!isCold && { cancelGrace: clock.after(SAVED_STATE_GRACE_MS, this.#useSavedState) }),
+    };
     if (isCold) this.#useSavedState();
-    return { updates, atMs: found.atMs };
+    return { updates, atMs: saved.atMs };
   }
 
-  readonly #useSavedState = (): void => void this.#driver.beginFromHeld();
+  readonly #useSavedState = (): void => void this.#driver.beginFromSavedState();
 
   /** Prepares the settings and the dataplane for a new graph. Returns undefined if the graph cannot start yet. */
-  async #begin(updates: Iterable<Update>): Promise<RunParts | undefined> {
+  async #begin(updates: Iterable<Update>): Promise<GraphSetup | undefined> {
     const { logger, settings, startDataplane } = this.#options;
     const probe = probeSettings(updates, settings.current.values.FelixHostname);
     if (!probe.isReady) {
@@ -185,7 +193,7 @@ export class Agent {
     this.#wait("starting the dataplane");
     const config = dataplaneConfig(values);
     const dataplane = await this.#retryDataplane(async () => {
-      await this.dataplane?.renew(config);
+      await this.dataplane?.prepareReplacement(config);
       return this.dataplane ?? LiveDataplane.start(startDataplane, config, this.#dataplaneEvents());
     });
     if (dataplane === undefined) return undefined;
@@ -228,7 +236,7 @@ export class Agent {
   /** Replaces the graph and the dataplane from the saved state, or restarts the process if there is none. */
   async #rebuild(reason: string, fields: LogFields): Promise<void> {
     const { logger, shutdown, state } = this.#options;
-    const isRebuilt = state?.report().saving && (await this.#driver.rebuild((take) => state.readAgain(take)));
+    const isRebuilt = state?.report().saving && (await this.#driver.rebuild((onUpdates) => state.reread(onUpdates)));
     if (shutdown.signal.aborted) return;
     if (isRebuilt) logger.info("Rebuilt the calculation graph", { reason, ...fields });
     else this.#restart(reason, fields);
@@ -244,7 +252,7 @@ export class Agent {
     this.#health.onGraphChange();
   }
 
-  /** Retries with backoff. Returns undefined on shutdown. */
+  /** Retries a dataplane start with backoff until it succeeds. Returns undefined on shutdown. */
   async #retryDataplane<T>(start: () => Promise<T>): Promise<T | undefined> {
     const { clock, logger, random, shutdown } = this.#options;
     const backoff = new Backoff({ initialMs: 1000, maxMs: 30_000 }, random);
@@ -288,8 +296,8 @@ export class Agent {
   #graphEvents(): CalcDriverEvents {
     const { logger, shutdown } = this.#options;
     return {
-      onProcessed: (updates, tookMs) => {
-        this.#metrics.onProcessed(updates, tookMs);
+      onProcessed: (updates, durationMs) => {
+        this.#metrics.onProcessed(updates, durationMs);
         for (const listener of this.#listeners) listener.onUpdates?.(updates);
       },
       onFlushed: (messages) => this.#metrics.onFlushed(messages),
@@ -299,7 +307,7 @@ export class Agent {
           this.#restored?.cancelGrace?.();
           this.#restored = undefined;
         }
-        logger.info("Datastore status", { status });
+        logger.info("Datastore sync status changed", { status });
         this.#health.onGraphChange();
       },
       onRunning: () => {
@@ -320,8 +328,9 @@ export class Agent {
     return {
       onStatus: (status) => {
         const { phase, reason, protection } = status;
-        if (phase !== this.#health.dataplaneStatus?.phase) logger.info("Dataplane", { phase, reason });
-        // Sources have no disconnect event. The dataplane sends a status twice a second while it depends on this.
+        if (phase !== this.#health.dataplaneStatus?.phase) logger.info("Dataplane phase changed", { phase, reason });
+        // Sources have no disconnect event, so poll the connection here. The dataplane sends a status twice a second
+        // while it needs to know whether its input is stale.
         this.dataplane?.setInputStale(!this.#source.report().connected || this.#driver.status !== "in-sync");
         this.#health.onDataplaneStatus(status);
         this.#protectionLog.update(protection.problems);
@@ -330,12 +339,12 @@ export class Agent {
       onApplied: (sequence) => this.#source.ack(sequence),
       onMessage: (message) => {
         for (const listener of this.#listeners) listener.onDataplane?.(message);
-        if (message.msg === "DataplaneInSync") logger.info("The kernel has the whole policy");
+        if (message.msg === "DataplaneInSync") logger.info("Initial policy programming complete");
       },
       onLog: (level, message, fields) => logger[level](message, fields),
       onFatal: (error) => {
         logger.fatal("The dataplane failed", { error });
-        this.#options.shutdown.request({ reason: "dataplane ended", exitCode: 1 });
+        this.#options.shutdown.request({ reason: "dataplane failed", exitCode: 1 });
       },
     };
   }

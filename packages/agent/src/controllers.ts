@@ -8,15 +8,15 @@ import type { ProcessOptions } from "./config/local-settings.ts";
 import { CniController } from "./network/cni-controller.ts";
 import { datastoreOf, withDatastoreWriter } from "./source/datastore-writer.ts";
 import { StatusReporter } from "./status/status-reporter.ts";
-import { MachineArrivals } from "./tunnel/machine-arrivals.ts";
+import { LiveMigrationController } from "./tunnel/live-migration.ts";
 import { TunnelAddresses } from "./tunnel/tunnel-addresses.ts";
 import { WireguardKeys } from "./tunnel/wireguard-keys.ts";
 
 const WRITE_TIMEOUT_MS = 30_000;
-/** Includes the time spent waiting for other writers of the same IPAM records. */
+/** Timeout for reconciling tunnel addresses, including waits for other writers of the same IPAM records. */
 const RECONCILE_TIMEOUT_MS = 120_000;
 
-/** A listener that writes somewhere other than the kernel. */
+/** An agent listener that writes to the datastore or to CNI files. */
 interface Controller extends AgentListener {
   stop(): void | Promise<void>;
 }
@@ -37,8 +37,8 @@ export function createControllers(context: ControllerContext): Record<string, Co
   const { clock, config, env, logger } = context;
   const node = config.FelixHostname;
   const datastore = () => datastoreOf(config, env);
-  const write = async <T>(limitMs: number, work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>) =>
-    withDatastoreWriter(datastore(), { clock, limitMs }, work);
+  const write = async <T>(timeoutMs: number, work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>) =>
+    withDatastoreWriter(datastore(), { clock, timeoutMs }, work);
 
   const controllers: Record<string, Controller> = {
     "status reports": new StatusReporter({
@@ -52,7 +52,7 @@ export function createControllers(context: ControllerContext): Record<string, Co
       publish: (family, publicKey) =>
         write(WRITE_TIMEOUT_MS, (writer, signal) => publishWireguardKey(writer, { node, family, publicKey, signal })),
     }),
-    "live migrations": new MachineArrivals({
+    "live migrations": new LiveMigrationController({
       ...context,
       // Addresses from a Node's pod CIDR have no IPAM records.
       takeOver: async (address, pod) =>

@@ -38,7 +38,7 @@ class Daemon {
       });
   }
 
-  /** The first line with this message; waits for it. */
+  /** Waits for the first log line with the given message and returns it. */
   async line(message: string): Promise<Line> {
     for (;;) {
       const found = this.#lines.find(({ msg }) => msg === message);
@@ -59,7 +59,7 @@ async function get(port: unknown, path: string): Promise<[number, string]> {
   return [response.status, await response.text()];
 }
 
-test("the daemon says in words why it is not ready, does not end without a Typha, and ends with 0 on SIGTERM", {
+test("stays live but unready while Typha is unreachable, and exits with 0 on SIGTERM", {
   timeout: 300_000,
 }, async () => {
   const daemon = new Daemon({
@@ -71,7 +71,7 @@ test("the daemon says in words why it is not ready, does not end without a Typha
     FELIX_HEALTH_PROT: "1",
   });
   const { port } = await daemon.line("Listening");
-  await daemon.line("Cannot follow sync server");
+  await daemon.line("Failed to connect to sync server");
   const [live] = await get(port, "/liveness");
   const [ready, table] = await get(port, "/readiness");
   assert.deepEqual([live, ready], [200, 503]);
@@ -82,7 +82,7 @@ test("the daemon says in words why it is not ready, does not end without a Typha
   assert.equal(await daemon.exit, 0);
 });
 
-test("the daemon with bad settings says so in its readiness and starts once they are mended", {
+test("reports invalid settings in readiness and starts once they are corrected", {
   timeout: 300_000,
 }, async () => {
   const configFile = join(directory, "felix.cfg");
@@ -90,18 +90,18 @@ test("the daemon with bad settings says so in its readiness and starts once they
   writeFileSync(configFile, `${settings}TyphaCN = typha\n`);
   const daemon = new Daemon({}, ["--config-file", configFile]);
   const { port } = await daemon.line("Listening");
-  await daemon.line("Bad settings, reading them again every second");
+  await daemon.line("Invalid settings; rereading them every second");
   const [status, table] = await get(port, "/readiness");
   assert.equal(status, 503);
-  assert.match(table, /FelixStartup .* NOT READY +bad settings: TLS needs all of its settings/);
+  assert.match(table, /FelixStartup .* NOT READY +invalid settings: TLS needs all of its settings/);
   daemon.kill("SIGUSR1");
-  await daemon.line("SIGUSR1: there is no heap profile to write");
+  await daemon.line("Ignoring SIGUSR1: the agent does not support heap profiles");
   writeFileSync(configFile, settings);
   await daemon.line("Starting");
   daemon.kill("SIGINT");
   assert.equal(await daemon.exit, 0);
 });
 
-test("a wrong command line is exit 2", { timeout: 300_000 }, async () => {
+test("exits with 2 on an invalid command line", { timeout: 300_000 }, async () => {
   assert.equal(await new Daemon({}, ["--nonsense"]).exit, 2);
 });

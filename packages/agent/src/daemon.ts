@@ -18,10 +18,10 @@ import {
   type Logger,
   openLog,
   serveHealth,
-  settle,
+  waitForValidSettings,
   startMetrics,
   switchableLogger,
-  waitForSlowAddresses,
+  extendConnectTimeout,
 } from "@bulrush/service";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { FlowRing } from "./admin/flow-ring.ts";
@@ -39,7 +39,10 @@ import { StateStore } from "./state/state-store.ts";
 const PROGRAM = "bulrush-agent";
 const STOP_TIMEOUT_MS = 10_000;
 
-/** With 250,000 endpoints a start takes 90 MB less at its highest, for a twelfth more CPU; at rest it costs nothing. */
+/**
+ * Limits V8 heap growth between collections. At 250,000 endpoints, this saves 90 MB of peak memory during startup for
+ * about 8% more CPU, and costs nothing when idle.
+ */
 const HEAP_GROWTH_PERCENT = 40;
 
 /**
@@ -57,11 +60,11 @@ const HEAP_GROWTH_PERCENT = 40;
  */
 export async function runDaemon(options: ProcessOptions): Promise<number> {
   growHeapBy(HEAP_GROWTH_PERCENT);
-  waitForSlowAddresses();
+  extendConnectTimeout();
   const clock = systemClock({ keepAlive: true });
   const logger = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
-  // Left alone, the runtime would open its debugger's port, to every process of the host.
-  process.on("SIGUSR1", () => logger.warn("SIGUSR1: there is no heap profile to write"));
+  // Without a SIGUSR1 handler, Node.js would open its debugger port to every process on the host.
+  process.on("SIGUSR1", () => logger.warn("Ignoring SIGUSR1: the agent does not support heap profiles"));
   markAgentRunning(logger);
   const shutdown = createShutdown({ logger, clock, timeoutMs: STOP_TIMEOUT_MS });
   const health = new HealthAggregator(clock);
@@ -72,39 +75,39 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     HealthEnabled ? serveHealth({ health, host, port, clock, logger }) : undefined,
   );
   shutdown.onStop("health server", () => healthServer.close());
-  const settled = await settle({
+  const initial = await waitForValidSettings({
     clock,
     logger,
     signal: shutdown.signal,
     read: () => readLocalSettings(options),
-    // The log last: nothing closes it when something after it fails.
-    make: ({ loaded }) => ({
+    // Open the log last, because a later failure would leak its file descriptor.
+    create: ({ loaded }) => ({
       source: chooseSource({ config: loaded.values, env: options.env, clock, random: Math.random, logger }),
       logger: openLog(PROGRAM, loaded, logger),
     }),
-    onTry({ loaded }, problems) {
-      // What the datastore says of it is not known yet: one that is switched off here may come later.
+    onAttempt({ loaded }, problems) {
+      // Only local settings are known here. A FelixConfiguration may still enable the health server later.
       if (loaded.values.HealthEnabled) healthServer.update(healthSettings(loaded.values));
-      if (problems !== "") startup.report({ live: true, ready: false, detail: `bad settings: ${problems}` });
+      if (problems !== "") startup.report({ live: true, ready: false, detail: `invalid settings: ${problems}` });
     },
   });
-  if (settled === undefined) return shutdown.done;
+  if (initial === undefined) return shutdown.done;
 
-  const { loaded } = settled.settings;
-  const { source } = settled.made;
+  const { loaded } = initial.settings;
+  const { source } = initial.resources;
   const config = loaded.values;
-  const log = liveLog(PROGRAM, logger, { log: settled.made.logger, loaded });
-  // Also where the process ends in another way than it should.
+  const log = liveLog(PROGRAM, logger, { log: initial.resources.logger, loaded });
+  // Flush the log on abnormal exits too.
   process.once("exit", () => log.flush());
-  const settings = new EffectiveSettings(settled.settings, logger);
+  const settings = new EffectiveSettings(initial.settings, logger);
   const explicit = Object.fromEntries(
     [...loaded.origins].map(([name, { source: from, text }]) => [name, `${text} (${from})`]),
   );
   logger.info("Starting", { hostname: config.FelixHostname, settings: explicit });
 
   const metrics = createMetrics();
-  const started = startMetrics(config, { metrics, clock, logger });
-  shutdown.onStop("metrics server", () => started.close());
+  const metricsServer = startMetrics(config, { metrics, clock, logger });
+  shutdown.onStop("metrics server", () => metricsServer.close());
   shutdown.onStop("rule counters", registerRuleMetrics(metrics, logger));
   registerWireguardMetrics({
     metrics,
@@ -119,7 +122,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   const servers: AgentListener = {
     onSettings(values) {
       log.update(settings.current);
-      started.update(values);
+      metricsServer.update(values);
       healthServer.update(healthSettings(values));
     },
   };
@@ -164,7 +167,10 @@ function healthSettings({ HealthEnabled, HealthHost, HealthPort }: FelixConfig):
   return { HealthEnabled, HealthHost, HealthPort };
 }
 
-/** Where it cannot be seen, as if there were some: then the sources are waited for. */
+/**
+ * Returns whether the agent's nftables table exists. Assumes true on error, so that the agent waits for its source
+ * before it uses the saved state.
+ */
 function kernelHasRules(logger: Logger): boolean {
   try {
     const nft = openNftConnection();
@@ -174,7 +180,7 @@ function kernelHasRules(logger: Logger): boolean {
       nft.close();
     }
   } catch (error) {
-    logger.warn("Look for rules in the kernel", { error });
+    logger.warn("Failed to check for existing nftables rules", { error });
     return true;
   }
 }

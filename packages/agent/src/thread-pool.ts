@@ -1,6 +1,6 @@
 /**
- * To be imported first: the size is read when the pool is first used. Each monitor of the kernel (routes, nf_tables,
- * packet log) holds one thread of it for as long as it listens, and the usual four are needed for files, names and TLS.
+ * Size of the libuv thread pool. Import this module first, because libuv reads the size on first use. Each kernel
+ * monitor (routes, nftables, packet log) occupies a thread, and the default four are needed for files, DNS and TLS.
  */
 const THREADS = "8";
 

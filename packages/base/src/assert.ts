@@ -1,20 +1,20 @@
-/** Thrown only on a bug in Bulrush itself. The process ends; the kernel state stays as it is. */
+/** Signals a bug in Bulrush itself. The process exits and leaves the kernel state unchanged. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
 }
 
-/** Throws an {@link AssertionError} when `condition` is false. The message is built only then. */
+/** Throws an {@link AssertionError} if `condition` is falsy. A `message` function is only called on failure. */
 export function assert(condition: unknown, message: string | (() => string)): asserts condition {
   if (!condition) throw new AssertionError(typeof message === "string" ? message : message());
 }
 
 /** Returns `value`, or throws an {@link AssertionError} when it is `undefined` or `null`. */
-export function must<T>(value: T | undefined | null, what: string): T {
-  if (value === undefined || value === null) throw new AssertionError(`Expected ${what} to be there`);
+export function must<T>(value: T | undefined | null, description: string): T {
+  if (value === undefined || value === null) throw new AssertionError(`Expected ${description} to be defined`);
   return value;
 }
 
-/** Marks the end of an exhaustive switch: a type error while a case is missing, a throw at run time. */
+/** Asserts that a switch is exhaustive. A missing case fails type checking, and throws at run time. */
 export function unreachable(value: never): never {
   throw new AssertionError(`Unreachable case: ${JSON.stringify(value)}`);
 }

@@ -1,10 +1,8 @@
 import { assert } from "./assert.ts";
 
 /**
- * A first-in, first-out queue with a bound. The producer asks `isFull` (or awaits `whenSpace`) before it pushes:
- * back-pressure, never loss.
- *
- * Invariant: `size <= capacity`; waiters exist only while the queue is full (space) or empty (items).
+ * A FIFO queue with a fixed capacity. It never drops items: producers apply backpressure by checking `isFull` or
+ * awaiting `whenSpace()` before they push.
  */
 export class BoundedQueue<T> {
   readonly capacity: number;
@@ -14,11 +12,11 @@ export class BoundedQueue<T> {
   #itemWaiters: (() => void)[] = [];
 
   constructor(capacity: number) {
-    assert(capacity > 0, "A queue needs a capacity");
+    assert(capacity > 0, "Queue capacity must be positive");
     this.capacity = capacity;
   }
 
-  /** Items that wait. */
+  /** The number of queued items. */
   get size(): number {
     return this.#items.length - this.#head;
   }
@@ -27,14 +25,14 @@ export class BoundedQueue<T> {
     return this.size >= this.capacity;
   }
 
-  /** Appends an item. Pushing to a full queue is a bug. */
+  /** Appends an item. Throws an AssertionError if the queue is full. */
   push(item: T): void {
-    assert(!this.isFull, () => `Queue over its bound of ${this.capacity}`);
+    assert(!this.isFull, () => `Queue exceeded its capacity of ${this.capacity}`);
     this.#items.push(item);
     wake(this.#itemWaiters);
   }
 
-  /** Takes the oldest item, or `undefined` when there is none. */
+  /** Removes and returns the oldest item, or returns undefined if the queue is empty. */
   shift(): T | undefined {
     if (this.size === 0) return undefined;
     const item = this.#items[this.#head];
@@ -48,13 +46,13 @@ export class BoundedQueue<T> {
     return item;
   }
 
-  /** Resolves when there is room for one more item. With several producers, check again after it. */
+  /** Resolves when the queue is not full. With multiple producers, recheck `isFull` afterward. */
   whenSpace(): Promise<void> {
     if (!this.isFull) return Promise.resolve();
     return new Promise((resolve) => this.#spaceWaiters.push(resolve));
   }
 
-  /** Resolves when there is an item. With several consumers, check again after it. */
+  /** Resolves when the queue is not empty. With multiple consumers, recheck `size` afterward. */
   whenItem(): Promise<void> {
     if (this.size > 0) return Promise.resolve();
     return new Promise((resolve) => this.#itemWaiters.push(resolve));

@@ -2,34 +2,34 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { systemClock } from "./clock.ts";
 
-const LONGEST_MS = 2 ** 31 - 1;
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** What the runtime was asked to wait, in milliseconds, and who waits. */
-function waits(t: TestContext): { delayMs: number; callback: () => void }[] {
-  const all: { delayMs: number; callback: () => void }[] = [];
+/** Mocks `setTimeout` and returns a list that records the delay and callback of each call. */
+function mockTimers(t: TestContext): { delayMs: number; callback: () => void }[] {
+  const timers: { delayMs: number; callback: () => void }[] = [];
   t.mock.method(globalThis, "setTimeout", (callback: () => void, delayMs: number) => {
-    all.push({ delayMs, callback });
+    timers.push({ delayMs, callback });
     return { unref: () => {} };
   });
-  return all;
+  return timers;
 }
 
-test("after() waits in parts for what is longer than the runtime can wait", (t) => {
-  const all = waits(t);
+test("after() chains timers for a delay above the setTimeout limit", (t) => {
+  const timers = mockTimers(t);
   let fired = 0;
-  systemClock().after(2 * LONGEST_MS + 5, () => fired++);
-  all[0]?.callback();
-  all[1]?.callback();
-  assert.deepEqual([all.map(({ delayMs }) => delayMs), fired], [[LONGEST_MS, LONGEST_MS, 5], 0]);
-  all[2]?.callback();
-  assert.deepEqual([all.length, fired], [3, 1]);
+  systemClock().after(2 * MAX_TIMER_MS + 5, () => fired++);
+  timers[0]?.callback();
+  timers[1]?.callback();
+  assert.deepEqual([timers.map(({ delayMs }) => delayMs), fired], [[MAX_TIMER_MS, MAX_TIMER_MS, 5], 0]);
+  timers[2]?.callback();
+  assert.deepEqual([timers.length, fired], [3, 1]);
 });
 
-test("after() is cancelled in its later parts too", (t) => {
-  const all = waits(t);
+test("after() can be canceled during a later timer of a chain", (t) => {
+  const timers = mockTimers(t);
   const { mock } = t.mock.method(globalThis, "clearTimeout", () => {});
   const cancel = systemClock().after(Number.POSITIVE_INFINITY, () => assert.fail("fired"));
-  for (let n = 0; n < 3; n++) all[n]?.callback();
+  for (let n = 0; n < 3; n++) timers[n]?.callback();
   cancel();
-  assert.deepEqual([all.length, mock.callCount()], [4, 1]);
+  assert.deepEqual([timers.length, mock.callCount()], [4, 1]);
 });

@@ -1,23 +1,22 @@
 /** Cancels a timer. Calling it twice, or after the timer fired, does nothing. */
 export type CancelTimer = () => void;
 
-/**
- * Time as an argument. Everything that waits or measures takes a Clock, so that tests move time by hand.
- * `nowMs` is the wall clock (Unix milliseconds); `monotonicMs` never goes backwards and has no fixed origin.
- */
+/** An injectable time source. Code that waits or measures time takes a Clock, so that tests can control time. */
 export interface Clock {
-  /** May jump, back too: for what people read. */
+  /**
+   * Returns the wall-clock time in Unix milliseconds. It can jump in either direction, so use it only for timestamps.
+   */
   nowMs(): number;
-  /** For ages and time-outs. */
+  /** Returns monotonic milliseconds from an arbitrary origin. Use it for durations and timeouts. */
   monotonicMs(): number;
   /** Calls `callback` once, `delayMs` from now. Never synchronously. */
   after(delayMs: number, callback: () => void): CancelTimer;
 }
 
-/** The longest that the runtime waits, some 25 days: what is longer it takes for 1 ms. */
+/** The longest delay that `setTimeout` supports, about 25 days. Node.js treats a longer delay as 1 ms. */
 const MAX_TIMER_MS: number = 2 ** 31 - 1;
 
-/** The real clock. Its timers do not keep a process alive unless `keepAlive` is set. */
+/** Returns the system clock. Its timers do not keep the process alive unless `keepAlive` is set. */
 export function systemClock(options: { keepAlive?: boolean } = {}): Clock {
   const after: Clock["after"] = (delayMs, callback) => {
     if (delayMs > MAX_TIMER_MS) {

@@ -1,24 +1,24 @@
-/** What an operational error carries beside its message. */
+/** The structured details of an operational error. */
 export interface CodedErrorOptions {
-  /** Stable identifier, upper case with underscores. Callers match on it, never on the message. */
+  /** A stable error code in UPPER_SNAKE_CASE. Callers match on the code, never on the message. */
   readonly code: string;
-  /** What was being attempted: "Read manifest", "Bind netlink socket". */
+  /** The operation that failed, such as "Bind netlink socket". */
   readonly op?: string;
   readonly cause?: unknown;
-  /** Facts for the log line: file, field, peer, errno, limit. */
+  /** Structured log fields, such as the file, peer or errno. */
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
 /**
- * An operational error: something outside the program is wrong and the program goes on.
- * Every package derives its own class, with all of its codes in its `errors.ts`.
+ * An operational error: a failure with an external cause, as opposed to a bug. Packages define a subclass and list its
+ * codes in their `errors.ts`.
  */
 export class CodedError extends Error {
   override readonly name: string = "CodedError";
-  /** Callers match on it, never on the message. */
+  /** A stable error code. Callers match on the code, never on the message. */
   readonly code: string;
   readonly op: string | undefined;
-  /** Facts for the log line; empty where there are none. */
+  /** Structured log fields that describe the error. May be empty. */
   readonly data: Readonly<Record<string, unknown>>;
 
   constructor(message: string, options: CodedErrorOptions) {
@@ -29,12 +29,12 @@ export class CodedError extends Error {
   }
 }
 
-/** True when `error` is a {@link CodedError} (or any error with a `code` property) of this code. */
+/** Returns whether `error` is an Error with this `code`, such as a {@link CodedError} or a Node.js system error. */
 export function hasCode(error: unknown, code: string): boolean {
   return error instanceof Error && "code" in error && error.code === code;
 }
 
-/** The message of anything that was thrown. */
+/** Returns the message of an Error, or the string form of any other thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,4 +1,4 @@
-/** Orders strings by their UTF-16 code units: the same everywhere, whatever the locale. */
+/** Compares strings by UTF-16 code units, so that the sort order does not depend on the locale. */
 export function compareStrings(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDurationNs } from "./duration.ts";
 
-test("parseDurationNs() reads what Go's time.ParseDuration reads", () => {
+test("parseDurationNs() parses the syntax of Go's time.ParseDuration", () => {
   const rows: readonly [text: string, ns: number | undefined][] = [
     ["0", 0],
     ["0s", 0],

@@ -12,7 +12,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 const DURATION =
   /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h)(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))*$/;
 
-/** A Go duration (`1m30s`, `54.321ms`, `0`) in nanoseconds, or undefined if it is none. */
+/** Parses a Go duration (`1m30s`, `54.321ms`, `0`) to nanoseconds. Returns undefined if the text is invalid. */
 export function parseDurationNs(text: string): number | undefined {
   if (text === "0") return 0;
   if (!DURATION.test(text)) return undefined;

@@ -4,7 +4,7 @@ import { sha224 as nobleSha224 } from "@noble/hashes/sha2.js";
 import { base64urlnopad } from "@scure/base";
 
 const encoder = new TextEncoder();
-/** Undefined in a browser. Hashing is a large part of a rule update, and the native implementation is faster. */
+/** Node's crypto module, or undefined in a browser. Native hashing is faster, which matters for rule updates. */
 const nodeCrypto = globalThis.process?.getBuiltinModule?.("node:crypto");
 
 /** Returns the 20-byte SHA-1 digest of UTF-8 text. */

@@ -4,7 +4,7 @@ import { nearestName } from "./nearest-name.ts";
 
 const NAMES = ["HealthPort", "HealthHost", "ServerPort", "MaxConnectionsUpperLimit", "CAFile"];
 
-test("nearestName() finds what was meant", () => {
+test("nearestName() suggests the closest candidate for a misspelled name", () => {
   const rows: readonly [written: string, want: string | undefined][] = [
     ["HEALTH_PORT", "HealthPort"],
     ["healthprot", "HealthPort"],
@@ -15,5 +15,5 @@ test("nearestName() finds what was meant", () => {
     ["DEBUGGING", undefined],
     ["x", undefined],
   ];
-  for (const [written, want] of rows) assert.equal(nearestName(written, NAMES), want, written);
+  for (const [input, want] of rows) assert.equal(nearestName(input, NAMES), want, input);
 });

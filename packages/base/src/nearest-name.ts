@@ -1,12 +1,14 @@
 import leven from "leven";
 
-/** The candidate that a mistyped name most likely means, or undefined when none is near. Case and `_ - .` do not count. */
+/**
+ * Returns the candidate closest to a misspelled name, or undefined if none is close. Ignores case, `_`, `-` and `.`.
+ */
 export function nearestName(name: string, candidates: Iterable<string>): string | undefined {
-  const wanted = fold(name);
+  const folded = fold(name);
   let best: string | undefined;
-  let bestDistance = Math.max(2, Math.floor(wanted.length / 4)) + 1;
+  let bestDistance = Math.max(2, Math.floor(folded.length / 4)) + 1;
   for (const candidate of candidates) {
-    const distance = leven(wanted, fold(candidate), { maxDistance: bestDistance });
+    const distance = leven(folded, fold(candidate), { maxDistance: bestDistance });
     if (distance < bestDistance) {
       best = candidate;
       bestDistance = distance;

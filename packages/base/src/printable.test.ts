@@ -12,6 +12,6 @@ const ROWS: readonly (readonly [text: string, shown: string])[] = [
   ["x\u202eyes\u2066", String.raw`x\u202eyes\u2066`],
 ];
 
-for (const [text, shown] of ROWS) {
-  test(`printable() shows ${JSON.stringify(text)} on one line`, () => assert.equal(printable(text), shown));
+for (const [text, escaped] of ROWS) {
+  test(`printable() shows ${JSON.stringify(text)} on one line`, () => assert.equal(printable(text), escaped));
 }

@@ -1,7 +1,7 @@
-/** Control characters, what ends a line, and what turns the direction of writing. */
+/** Matches control characters, line and paragraph separators, and bidirectional text controls. */
 const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu;
 
-/** `text` with what would act on a terminal or break its line written as `\u001b`. For text that comes from outside. */
+/** Escapes control characters as `\uXXXX`, so that untrusted text is safe to print on one terminal or log line. */
 export function printable(text: string): string {
   return text.replace(UNPRINTABLE, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

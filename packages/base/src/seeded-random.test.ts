@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "./seeded-random.ts";
 
-test("seededRandom() repeats its sequence, and another seed has another", () => {
+test("seededRandom() produces the same sequence only for the same seed", () => {
   const take = (seed: number): number[] => {
     const random = seededRandom(seed);
     return Array.from({ length: 8 }, () => random());
@@ -11,7 +11,7 @@ test("seededRandom() repeats its sequence, and another seed has another", () => 
   assert.notDeepEqual(take(7), take(8));
 });
 
-test("seededRandom() spreads evenly over [0, 1)", () => {
+test("seededRandom() is uniformly distributed over [0, 1)", () => {
   const random = seededRandom(1);
   const tenths = Array.from({ length: 10 }, () => 0);
   for (let i = 0; i < 10_000; i++) {

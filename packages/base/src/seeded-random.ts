@@ -1,9 +1,9 @@
-/** Gives the next number in [0, 1), as `Math.random` does. */
+/** Returns a random number in [0, 1), like `Math.random`. */
 export type Random = () => number;
 
 /**
- * A small generator of random numbers (mulberry32): the same seed, the same sequence. For jitter that can be repeated
- * and for tests; never for secrets. Of `seed` the low 32 bits count.
+ * Creates a deterministic random number generator (mulberry32) for jitter and tests. It is not cryptographically
+ * secure. Only the low 32 bits of `seed` are used.
  */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;

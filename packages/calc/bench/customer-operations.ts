@@ -1,17 +1,17 @@
 import type { Update, WorkloadEndpoint } from "@bulrush/model";
 import type { CustomerCluster } from "./customer-cluster.ts";
 import type { Operation } from "./steady-state.ts";
-import { fresh } from "./workload.ts";
+import { copyString } from "./workload.ts";
 
 const OTHER_PORT = 9090;
 
-function gone(update: Update): Update {
+function asDeletion(update: Update): Update {
   return { ...update, value: undefined, type: "deleted" };
 }
 
-/** The changes of the reference's steady state, on a cluster of customers. */
+/** Returns the steady-state operations for a customer cluster. Calico was measured with the same operations. */
 export function customerOperations(cluster: CustomerCluster): Operation[] {
-  const remote = cluster.remotePodsOfActive();
+  const remote = cluster.remotePodsInActiveNamespaces();
   const local = cluster.localPods();
   const remotePod = (target: number): Update => cluster.pod(remote[target] as number);
   const localPod = (target: number): Update => cluster.pod(local[target] as number);
@@ -20,11 +20,14 @@ export function customerOperations(cluster: CustomerCluster): Operation[] {
     const update = remotePod(target);
     const value = update.value as WorkloadEndpoint;
     const enabled = value.labels?.get("enabled") === "1" ? "0" : "1";
-    return { ...update, value: { ...value, labels: new Map(value.labels).set(fresh("enabled"), fresh(enabled)) } };
+    return {
+      ...update,
+      value: { ...value, labels: new Map(value.labels).set(copyString("enabled"), copyString(enabled)) },
+    };
   };
   const label = { targets: remote.length, set: flipped, revert: remotePod };
-  const pod = { targets: remote.length, set: (target: number) => gone(remotePod(target)), revert: remotePod };
-  // Every pod is in its namespace's set, and 5 of the 9 in the set of the enabled ones too.
+  const pod = { targets: remote.length, set: (target: number) => asDeletion(remotePod(target)), revert: remotePod };
+  // Every pod is in its namespace's IP set, and 5 of 9 remote pods are also in the IP set of enabled pods.
   return [
     { ...label, name: "i-label", rounds: 2, repeats: 5, expected: { deltas: 1, deltaMembers: 1 } },
     { ...pod, name: "ii-pod", rounds: 2, repeats: 5, expected: { deltas: 1.556, deltaMembers: 1.556 } },
@@ -45,7 +48,7 @@ export function customerOperations(cluster: CustomerCluster): Operation[] {
       rounds: 5,
       repeats: 5,
       phases: "revert",
-      set: (target) => gone(localPod(target)),
+      set: (target) => asDeletion(localPod(target)),
       revert: localPod,
       expected: { endpoints: 1, policies: 1, profiles: 1, ipSets: 2, members: 15 },
     },

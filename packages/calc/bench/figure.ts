@@ -1,35 +1,35 @@
-/** One thing that a case measured. */
+/** A measurement from one run of a benchmark case. */
 export interface Figure {
-  /** What was measured; figures of one name, of several runs, are taken together. */
+  /** Metric name. Measurements with the same name are aggregated across runs. */
   readonly metric: string;
   readonly value: number;
   readonly unit: "ms" | "us" | "ns" | "MB";
-  /** The reference system's, on the machine of its figures; times are to be scaled. */
+  /** Calico's result on the baseline machine. Times must be scaled to this machine before comparison. */
   readonly reference?: number;
-  /** Bounds value / reference, or the value where there is no reference. */
+  /** Upper bound on `value / reference`, or on `value` if there is no Calico result. */
   readonly limit?: number;
 }
 
-/** A case of the bench: to be run in a process of its own, for a true heap and nobody beside it. */
+/** A benchmark case. Run each case in a separate process so that other cases do not affect its heap or CPU time. */
 export interface CalcCase {
   readonly name: string;
   readonly size: Readonly<Record<string, number>>;
-  /** Part of the short form. */
+  /** Whether `--quick` includes this case. */
   readonly quick: boolean;
-  /** Runs whose medians count; 1 where a run takes medians itself. */
+  /** Number of runs to take the median of; 1 if the case computes its own medians. */
   readonly runs: number;
-  /** Throws when what came out is not what the reference gives. */
+  /** Runs the case once. Throws if the output counts differ from the expected counts. */
   run(): readonly Figure[];
 }
 
-/** What the reference figures and limits say of one metric. */
+/** Calico's result and the limit for one metric. */
 export interface ReferenceFigure {
   readonly reference?: number;
   readonly limit?: number;
 }
 
-/** Throws unless the two are equal, or no further apart than `tolerance` of what is expected. */
-export function checkOutput(what: string, actual: number, expected: number, tolerance = 0): void {
+/** Throws if `actual` differs from `expected` by more than `tolerance`, a fraction of `expected`. */
+export function checkOutput(name: string, actual: number, expected: number, tolerance = 0): void {
   if (Math.abs(actual - expected) <= tolerance * expected) return;
-  throw new Error(`${what} is ${actual}, the reference gives ${expected}`);
+  throw new Error(`${name} is ${actual}, expected ${expected}`);
 }

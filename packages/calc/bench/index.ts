@@ -5,18 +5,18 @@ import type { CalcCase, Figure } from "./figure.ts";
 import { isolatedCustomersUpdates } from "./isolated-customers.ts";
 import { kubernetesUpdates } from "./kubernetes-cluster.ts";
 import { countingGraph, type LoadResult, measureLoad, measureStream } from "./measure.ts";
-import { checkOutputs, noOutputs, type Outputs } from "./outputs.ts";
+import { checkOutputs, emptyOutputs, type Outputs } from "./outputs.ts";
 import { type CalcReference, calcReference, type LoadFigures } from "./reference.ts";
 import { measureEvaluate, measureParse } from "./selector.ts";
 import { snapshotUpdates } from "./snapshot.ts";
-import { type Loaded, measureOperation, type Operation } from "./steady-state.ts";
+import { type LoadedGraph, measureOperation, type Operation } from "./steady-state.ts";
 import { TagCluster } from "./tag-cluster.ts";
 import { tagOperations } from "./tag-operations.ts";
 
 export type { CalcCase, Figure } from "./figure.ts";
 export { calcReference } from "./reference.ts";
 
-/** What 10,000 customers with 200 local pods give, however many pods they have. */
+/** Expected output counts for 10,000 customers with 200 local pods, independent of the total pod count. */
 const CUSTOMER_OUTPUTS: Partial<Outputs> = {
   ipSets: 400,
   policies: 200,
@@ -28,10 +28,10 @@ const CUSTOMER_OUTPUTS: Partial<Outputs> = {
   namespaces: 10_000,
 };
 
-/** Loads of one cluster whose median counts. */
+/** Number of runs per load benchmark; the median is reported. */
 const LOADS = 3;
 
-/** All cases, smallest first in each family. */
+/** Returns all benchmark cases of the calculation graph. */
 export function calcCases(): CalcCase[] {
   const reference = calcReference();
   return [
@@ -46,8 +46,8 @@ export function calcCases(): CalcCase[] {
 
 function loadFigures(name: string, result: LoadResult, reference: LoadFigures, expected: Partial<Outputs>): Figure[] {
   checkOutputs(name, result.outputs, expected);
-  // The graph was alive when the heap was measured: it is used after that.
-  if (result.graph.stats.policies < 0) throw new Error("A graph with fewer than no policies");
+  // Use the graph after the heap measurement so that it cannot be garbage collected earlier.
+  if (result.graph.stats.policies < 0) throw new Error("Graph reports a negative policy count");
   return [
     { metric: "cpu", value: result.cpuMs, unit: "ms", ...reference.cpu },
     { metric: "live-heap", value: result.heapMB, unit: "MB", ...reference.heap },
@@ -101,7 +101,7 @@ function isolatedCases(reference: CalcReference): CalcCase[] {
   });
 }
 
-/** Every pod is on this host, as it were: all policies are in use at once. */
+/** Returns a case that treats every pod as local, so that all policies are active at once. */
 function kubernetesCase({ kubernetes }: CalcReference): CalcCase {
   const namespaces = 25_000;
   const name = "kubernetes-25k-namespaces";
@@ -187,7 +187,7 @@ function steadyStateCases(reference: CalcReference): CalcCase[] {
 }
 
 function steadyStateFigures(
-  loaded: Loaded,
+  loaded: LoadedGraph,
   operations: readonly Operation[],
   figures: CalcReference["tagSteadyState"],
 ): Figure[] {
@@ -199,8 +199,8 @@ function steadyStateFigures(
   }));
 }
 
-function loadInSync(updates: Iterable<Update>): Loaded {
-  const outputs = noOutputs();
+function loadInSync(updates: Iterable<Update>): LoadedGraph {
+  const outputs = emptyOutputs();
   const graph = countingGraph(outputs);
   for (const update of updates) graph.onUpdates([update]);
   graph.onStatusUpdated("in-sync");

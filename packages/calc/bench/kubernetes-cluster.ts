@@ -1,13 +1,13 @@
 import type { Policy, Rule, Update, WorkloadEndpoint } from "@bulrush/model";
-import { fresh, ipv4Address, newUpdate } from "./workload.ts";
+import { copyString, ipv4Address, newUpdate } from "./workload.ts";
 
 const PODS = "projectcalico.org/orchestrator == 'k8s'";
-/** Two pods of each application in every namespace, which may talk to each other only. */
+/** Application number of each pod in a namespace: two applications with two pods each. */
 const APPLICATIONS = [1, 1, 2, 2] as const;
 const NODES = 1000;
 
 function profile(namespace: string): Update[] {
-  const name = fresh(`kns.${namespace}`);
+  const name = copyString(`kns.${namespace}`);
   const labelsToApply = {
     "pcns.app": namespace,
     "pcns.kubernetes.io/metadata.name": namespace,
@@ -21,26 +21,26 @@ function profile(namespace: string): Update[] {
   ];
 }
 
-/** A NetworkPolicy as the syncer translates it. */
+/** Returns a Kubernetes NetworkPolicy in the form that the syncer emits. */
 function policy(namespace: string, name: string, pods: string, inbound: readonly Rule[]): Update {
   const value: Policy = {
     namespace,
     tier: "default",
     order: 1000,
-    selector: fresh(`(${pods}) && projectcalico.org/namespace == '${namespace}'`),
+    selector: copyString(`(${pods}) && projectcalico.org/namespace == '${namespace}'`),
     types: ["ingress", "egress"],
     inbound_rules: inbound,
     outbound_rules: [],
   };
-  return newUpdate({ type: "Policy", kind: "KubernetesNetworkPolicy", namespace, name: fresh(name) }, value);
+  return newUpdate({ type: "Policy", kind: "KubernetesNetworkPolicy", namespace, name: copyString(name) }, value);
 }
 
 function applicationPolicy(namespace: string, application: number): Update {
   const pods = `${PODS} && app-${application} == 'scale-${application}'`;
   const rule: Rule = {
     action: "allow",
-    src_selector: fresh(`(projectcalico.org/namespace == '${namespace}') && (${pods})`),
-    orig_src_selector: fresh(pods),
+    src_selector: copyString(`(projectcalico.org/namespace == '${namespace}') && (${pods})`),
+    orig_src_selector: copyString(pods),
   };
   return policy(namespace, `np-${application}`, pods, [rule]);
 }
@@ -48,24 +48,24 @@ function applicationPolicy(namespace: string, application: number): Update {
 function pod(namespace: string, i: number, application: number): Update {
   const value: WorkloadEndpoint = {
     state: "active",
-    name: fresh(`cali${i}`),
-    profile_ids: [fresh(`kns.${namespace}`)],
-    ipv4_nets: [fresh(`${ipv4Address(i + 1)}/32`)],
+    name: copyString(`cali${i}`),
+    profile_ids: [copyString(`kns.${namespace}`)],
+    ipv4_nets: [copyString(`${ipv4Address(i + 1)}/32`)],
     ipv6_nets: [],
     labels: new Map([
-      [fresh(`app-${application}`), fresh(`scale-${application}`)],
-      [fresh("projectcalico.org/namespace"), fresh(namespace)],
-      [fresh("projectcalico.org/orchestrator"), fresh("k8s")],
+      [copyString(`app-${application}`), copyString(`scale-${application}`)],
+      [copyString("projectcalico.org/namespace"), copyString(namespace)],
+      [copyString("projectcalico.org/orchestrator"), copyString("k8s")],
     ]),
   };
-  const hostname = fresh(`node-${i % NODES}`);
-  const workload = fresh(`${namespace}/pod-${i}`);
+  const hostname = copyString(`node-${i % NODES}`);
+  const workload = copyString(`${namespace}/pod-${i}`);
   return newUpdate({ type: "WorkloadEndpoint", hostname, orchestrator: "k8s", workload, endpoint: "eth0" }, value);
 }
 
-/** Many small namespaces: each denies everything and lets the two pods of each of its applications talk. */
+/** Yields many small namespaces, each with a default-deny policy and one ingress policy per application. */
 export function* kubernetesUpdates(namespaces: number): Generator<Update> {
-  const name = (n: number): string => fresh(`namespace-${n}`);
+  const name = (n: number): string => copyString(`namespace-${n}`);
   for (let n = 0; n < namespaces; n++) yield* profile(name(n));
   for (let n = 0; n < namespaces; n++) {
     yield policy(name(n), "default-deny", PODS, []);
@@ -73,6 +73,6 @@ export function* kubernetesUpdates(namespaces: number): Generator<Update> {
     yield applicationPolicy(name(n), 2);
   }
   for (let n = 0; n < namespaces; n++)
-    for (const [at, application] of APPLICATIONS.entries())
-      yield pod(name(n), n * APPLICATIONS.length + at, application);
+    for (const [index, application] of APPLICATIONS.entries())
+      yield pod(name(n), n * APPLICATIONS.length + index, application);
 }

@@ -1,10 +1,12 @@
 import { calcCases } from "./index.ts";
 
-/** Runs one case by name (or lists them) and prints its figures as one JSON line: for a process of its own. */
+/**
+ * Runs the named benchmark case and prints its measurements as one JSON line. Lists the cases if the name is unknown.
+ */
 const [name] = process.argv.slice(2);
 const cases = calcCases();
-const one = cases.find((each) => each.name === name);
-if (one === undefined) {
-  console.error(`One of: ${cases.map((each) => each.name).join(" ")}`);
+const selected = cases.find((candidate) => candidate.name === name);
+if (selected === undefined) {
+  console.error(`Specify a benchmark case: ${cases.map((candidate) => candidate.name).join(" ")}`);
   process.exitCode = 2;
-} else console.log(JSON.stringify(one.run()));
+} else console.log(JSON.stringify(selected.run()));

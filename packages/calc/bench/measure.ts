@@ -3,26 +3,26 @@ import { runInNewContext } from "node:vm";
 import type { Update } from "@bulrush/model";
 import { cpuMs } from "@bulrush/testkit/bench";
 import { CalcGraph } from "../src/graph/calc-graph.ts";
-import { countMessage, noOutputs, type Outputs } from "./outputs.ts";
+import { countMessage, emptyOutputs, type Outputs } from "./outputs.ts";
 
 export interface LoadResult {
   readonly outputs: Outputs;
-  /** CPU of handing over the updates, in-sync and flush; not of making the updates. */
+  /** CPU time to process the updates, the in-sync status and the flush. Excludes generating the updates. */
   readonly cpuMs: number;
-  /** Live heap of the process after a collection, with the graph alive and the inputs gone. */
+  /** Heap size after garbage collection, with the graph retained and the input updates released. */
   readonly heapMB: number;
-  /** Resident set at the end of the load. */
+  /** Resident set size after loading the graph. */
   readonly residentMB: number;
   readonly graph: CalcGraph;
 }
 
 const MB = 2 ** 20;
-/** Updates handed over at once in a stream. */
-const BATCH = 1000;
+/** Number of updates per batch in `measureStream`. */
+const BATCH_SIZE = 1000;
 
 let collect: (() => void) | undefined;
 
-/** Collects garbage, twice: what finalisers let go of goes too. */
+/** Runs garbage collection twice, so that objects released by finalizers are also collected. */
 export function collectGarbage(): void {
   if (collect === undefined) {
     setFlagsFromString("--expose-gc");
@@ -32,7 +32,7 @@ export function collectGarbage(): void {
   collect();
 }
 
-/** A graph whose messages are counted in `outputs`. */
+/** Returns a graph whose messages are counted in `outputs`. */
 export function countingGraph(outputs: Outputs, hostname = "localhost"): CalcGraph {
   return new CalcGraph({ hostname, sink: (message) => countMessage(outputs, message) });
 }
@@ -43,17 +43,14 @@ function liveHeapMB(): number {
   return (heapUsed + external) / MB;
 }
 
-/**
- * Loads a graph with the updates that `makeUpdates` gives, in-sync and one flush. The updates are made before the time
- * starts and dropped after it.
- */
+/** Measures loading a graph with one batch of updates, the in-sync status and one flush. `makeUpdates` is not timed. */
 export function measureLoad(makeUpdates: () => Update[]): LoadResult {
-  const outputs = noOutputs();
+  const outputs = emptyOutputs();
   const graph = countingGraph(outputs);
   const updates = makeUpdates();
   const time = load(graph, updates);
   const residentMB = process.memoryUsage.rss() / MB;
-  // What still refers to the list must not hold the inputs.
+  // Empty the array so that a remaining reference to it cannot keep the updates alive.
   updates.length = 0;
   return { outputs, cpuMs: time, heapMB: liveHeapMB(), residentMB, graph };
 }
@@ -67,15 +64,12 @@ function load(graph: CalcGraph, updates: Update[]): number {
   return cpuMs(start);
 }
 
-/**
- * Loads a graph in batches that are made just before they are handed over and dropped after it, as a client of a
- * stream does. Only the graph's part of the time counts.
- */
+/** Measures loading a graph in short-lived batches, as a sync client does. Only time spent in the graph is counted. */
 export function measureStream(updates: Iterable<Update>, hostname = "localhost"): LoadResult {
-  const outputs = noOutputs();
+  const outputs = emptyOutputs();
   const graph = countingGraph(outputs, hostname);
   let time = 0;
-  const hand = (batch: readonly Update[]): void => {
+  const sendBatch = (batch: readonly Update[]): void => {
     const start = process.cpuUsage();
     graph.onUpdates(batch);
     time += cpuMs(start);
@@ -83,11 +77,11 @@ export function measureStream(updates: Iterable<Update>, hostname = "localhost")
   let batch: Update[] = [];
   for (const update of updates) {
     batch.push(update);
-    if (batch.length < BATCH) continue;
-    hand(batch);
+    if (batch.length < BATCH_SIZE) continue;
+    sendBatch(batch);
     batch = [];
   }
-  hand(batch);
+  sendBatch(batch);
   batch = [];
   const start = process.cpuUsage();
   graph.onStatusUpdated("in-sync");

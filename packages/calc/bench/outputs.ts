@@ -1,6 +1,6 @@
 import type { CalcMessage } from "../src/graph/message.ts";
 
-/** What came out, counted from the messages: to be compared with the reference before a time is believed. */
+/** Counts of the graph's output. They are compared with Calico's counts to confirm that both did the same work. */
 export interface Outputs {
   ipSets: number;
   members: number;
@@ -12,7 +12,7 @@ export interface Outputs {
   profiles: number;
   namespaces: number;
   deltas: number;
-  /** Members added or removed by deltas. */
+  /** Number of IP set members added or removed by delta updates. */
   deltaMembers: number;
   ipSetRemoves: number;
   policyRemoves: number;
@@ -20,7 +20,7 @@ export interface Outputs {
   endpointRemoves: number;
 }
 
-export function noOutputs(): Outputs {
+export function emptyOutputs(): Outputs {
   return {
     ipSets: 0,
     members: 0,
@@ -83,10 +83,10 @@ export function countMessage(outputs: Outputs, message: CalcMessage): void {
   }
 }
 
-/** Throws when an output that is expected is not what came out; what is not named is not looked at. */
-export function checkOutputs(what: string, outputs: Outputs, expected: Partial<Outputs>): void {
+/** Throws if an output count differs from `expected`. Counts that `expected` omits are not checked. */
+export function checkOutputs(caseName: string, outputs: Outputs, expected: Partial<Outputs>): void {
   for (const [field, value] of Object.entries(expected)) {
     const actual = outputs[field as keyof Outputs];
-    if (actual !== value) throw new Error(`${what}: ${field} is ${actual}, the reference gives ${value}`);
+    if (actual !== value) throw new Error(`${caseName}: ${field} is ${actual}, expected ${value}`);
   }
 }

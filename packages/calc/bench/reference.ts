@@ -8,10 +8,10 @@ export interface LoadFigures {
   readonly heap: ReferenceFigure;
 }
 
-/** Figures of the reference system, with where they come from. */
+/** Calico's benchmark results and their provenance. */
 export interface CalcReference {
   readonly provenance: string;
-  /** CPU of the calibration task `objects` on the machine of the figures. */
+  /** CPU time of the `objects` calibration task on the machine where Calico was measured. */
   readonly calibrationObjectsMs: number;
   readonly snapshots: readonly (LoadFigures & {
     readonly name: string;
@@ -21,13 +21,13 @@ export interface CalcReference {
   readonly isolatedCustomers: readonly (LoadFigures & { readonly customers: number })[];
   readonly kubernetes: LoadFigures & { readonly provenance: string };
   readonly resident: ReferenceFigure;
-  /** Microseconds an update, by name of the operation. */
+  /** Microseconds per update, keyed by operation name. */
   readonly tagSteadyState: Readonly<Record<string, ReferenceFigure>>;
   readonly customerSteadyState: Readonly<Record<string, ReferenceFigure>>;
   readonly selector: { readonly parse: ReferenceFigure; readonly evaluate: ReferenceFigure };
 }
 
-/** Reads reference.json beside this file, each time anew. */
+/** Reads Calico's results from reference.json on every call. */
 export function calcReference(): CalcReference {
   return JSON.parse(readFileSync(new URL("reference.json", import.meta.url), "utf8")) as CalcReference;
 }

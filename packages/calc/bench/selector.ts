@@ -4,28 +4,28 @@ import { LabelKeys } from "../src/labels/label-set.ts";
 import { compileSelector, matches } from "../src/labels/match-node.ts";
 import { checkOutput } from "./figure.ts";
 
-const S1 = "has(a) && b == 'c' && d in {'x','y'}";
+const SELECTOR = "has(a) && b == 'c' && d in {'x','y'}";
 const SAMPLES = 7;
 const PARSES = 200_000;
 const EVALUATIONS = 5_000_000;
 
-/** Microseconds for reading a selector of three terms. */
+/** Returns the median time in microseconds to parse a three-term selector. */
 export function measureParse(): number {
   const sample = (): number => {
     const start = process.cpuUsage();
     let operators = 0;
-    for (let i = 0; i < PARSES; i++) operators += parseSelector(S1).root.op;
+    for (let i = 0; i < PARSES; i++) operators += parseSelector(SELECTOR).root.op;
     const time = cpuMs(start);
-    checkOutput("operators of the parsed selectors", operators, PARSES * parseSelector(S1).root.op);
+    checkOutput("operators of the parsed selectors", operators, PARSES * parseSelector(SELECTOR).root.op);
     return (time * 1000) / PARSES;
   };
   return median(Array.from({ length: SAMPLES }, sample));
 }
 
-/** Nanoseconds for evaluating it on eight labels that it matches, all as numbers. */
+/** Returns the median time in nanoseconds to evaluate a compiled three-term selector against eight labels. */
 export function measureEvaluate(): number {
   const keys = new LabelKeys();
-  const node = compileSelector(parseSelector(S1).root, keys);
+  const node = compileSelector(parseSelector(SELECTOR).root, keys);
   const labels = new Map([
     ["a", "1"],
     ["b", "c"],

@@ -1,5 +1,5 @@
 import type { Policy, Update, WorkloadEndpoint } from "@bulrush/model";
-import { fresh, newUpdate, nthAddress, profileUpdates } from "./workload.ts";
+import { copyString, newUpdate, nthAddress, profileUpdates } from "./workload.ts";
 
 export interface SnapshotSize {
   readonly remoteEndpoints: number;
@@ -16,7 +16,7 @@ function markerFamily(prefix: string): string[] {
   return [`${prefix}FOO_BAR`, `${prefix}BIFF_BOP`, ...NAMES.map((name) => `${prefix}calico/${name}`)];
 }
 
-/** 31 places, 29 names: the first stands twice, and so does the last. */
+/** Marker label names: 31 entries and 29 distinct names, because the first and last names appear twice. */
 const MARKERS: readonly string[] = [
   "FOO_BAR",
   ...markerFamily(""),
@@ -27,26 +27,26 @@ const MARKERS: readonly string[] = [
   "yxMyMarkerLabel",
 ];
 
-/** Circular: any place of the list. */
-export function markerAt(place: number): string {
-  return MARKERS[place % MARKERS.length] as string;
+/** Returns the marker label at `index`, wrapping around at the end of the list. */
+export function markerAt(index: number): string {
+  return MARKERS[index % MARKERS.length] as string;
 }
 
 export function snapshotEndpoint(index: number, seed: number, hostname: string, address: string): Update {
   const labels = new Map<string, string>();
-  for (const n of [10, 11, 20, 30, 40]) labels.set(fresh(`one-in-${n}`), fresh(`value-${seed % n}`));
-  labels.set(fresh(markerAt(seed)), fresh("true"));
+  for (const n of [10, 11, 20, 30, 40]) labels.set(copyString(`one-in-${n}`), copyString(`value-${seed % n}`));
+  labels.set(copyString(markerAt(seed)), copyString("true"));
   const isIPv6 = address.includes(":");
-  const nets = [fresh(`${address}/${isIPv6 ? 128 : 32}`)];
+  const nets = [copyString(`${address}/${isIPv6 ? 128 : 32}`)];
   const value: WorkloadEndpoint = {
     state: "active",
-    name: fresh(`cali${index}`),
-    profile_ids: [fresh(`kns.namespace-${index % NAMESPACES}`)],
+    name: copyString(`cali${index}`),
+    profile_ids: [copyString(`kns.namespace-${index % NAMESPACES}`)],
     ipv4_nets: isIPv6 ? [] : nets,
     ipv6_nets: isIPv6 ? nets : [],
     labels,
   };
-  const workload = fresh(`wep-${index}`);
+  const workload = copyString(`wep-${index}`);
   return newUpdate({ type: "WorkloadEndpoint", hostname, orchestrator: "k8s", workload, endpoint: "eth0" }, value);
 }
 
@@ -56,11 +56,11 @@ export function tagPolicy(i: number, selector: string = `has(${markerAt(i)})`): 
 }
 
 function globalPolicy(name: string, selector: string, inbound: Policy["inbound_rules"]): Update {
-  const value: Policy = { tier: "default", selector: fresh(selector), inbound_rules: inbound, outbound_rules: [] };
-  return newUpdate({ type: "Policy", kind: "GlobalNetworkPolicy", namespace: "", name: fresh(name) }, value);
+  const value: Policy = { tier: "default", selector: copyString(selector), inbound_rules: inbound, outbound_rules: [] };
+  return newUpdate({ type: "Policy", kind: "GlobalNetworkPolicy", namespace: "", name: copyString(name) }, value);
 }
 
-/** The cluster of the reference's snapshot benchmarks, in their order. */
+/** Returns the updates of Calico's snapshot benchmarks, in the same order. */
 export function snapshotUpdates(size: SnapshotSize): Update[] {
   const out: Update[] = [];
   let addresses = 0;
@@ -74,7 +74,7 @@ export function snapshotUpdates(size: SnapshotSize): Update[] {
     const name = `network-set-${i}`;
     const nets: string[] = [];
     const count = NET_SET_SIZES[i % NET_SET_SIZES.length] as number;
-    for (let n = 0; n < count; n++) nets.push(fresh(`${nextAddress()}/128`));
+    for (let n = 0; n < count; n++) nets.push(copyString(`${nextAddress()}/128`));
     out.push(newUpdate({ type: "NetworkSet", name }, { nets, labels: new Map([["network-set-name", name]]) }));
     const selector = `network-set-name == '${name}'`;
     out.push(globalPolicy(`policy-${name}`, "all()", [{ action: "allow", src_selector: selector }]));

@@ -3,93 +3,96 @@ import { cpuMs } from "@bulrush/testkit/bench";
 import type { CalcGraph } from "../src/graph/calc-graph.ts";
 import { checkOutput } from "./figure.ts";
 import { collectGarbage } from "./measure.ts";
-import { noOutputs, type Outputs } from "./outputs.ts";
+import { emptyOutputs, type Outputs } from "./outputs.ts";
 
-/** A kind of change, made to many targets one after the other and taken back again. */
+/** A benchmark operation: a change that is applied to many targets and then reverted. */
 export interface Operation {
   readonly name: string;
   readonly targets: number;
-  /** How often a repeat goes over the targets. */
+  /** Number of passes over all targets in each repeat. */
   readonly rounds: number;
   readonly repeats: number;
-  /** Each change is taken back before the next is made. Default: all are made, then all are taken back. */
+  /**
+   * Whether to revert each change before applying the next. By default, all changes are applied and then all are
+   * reverted.
+   */
   readonly interleaved?: boolean;
-  /** Updates that share a flush. Default 1. */
+  /** Number of updates per flush. Defaults to 1. */
   readonly perFlush?: number;
-  /** The phases whose mean counts. Default both. */
+  /** Set to "revert" to measure only the revert phase. By default, both the apply and revert phases are measured. */
   readonly phases?: "revert";
   set(target: number): Update;
   revert(target: number): Update;
-  /** Messages an update in the phases that count, as the reference gives them. */
+  /** Calico's output counts per update in the measured phases. */
   readonly expected: Readonly<Partial<Record<keyof Outputs, number>>>;
 }
 
-/** A loaded graph with its counted messages: the counts start again with every phase. */
-export interface Loaded {
+/** A loaded graph and its output counters, which are reset before each measurement. */
+export interface LoadedGraph {
   readonly graph: CalcGraph;
   readonly outputs: Outputs;
 }
 
-/** Expected figures are given with three digits. */
+/** Relative tolerance for output counts, because the expected counts are rounded. */
 const TOLERANCE = 0.02;
 
-/** CPU an update, in microseconds: the median of the repeats. Throws when the messages are not the reference's. */
-export function measureOperation(loaded: Loaded, operation: Operation): number {
-  const made: Update[] = [];
-  const undone: Update[] = [];
+/** Returns the median CPU time per update in microseconds. Throws if the output counts differ from Calico's. */
+export function measureOperation(loaded: LoadedGraph, operation: Operation): number {
+  const changes: Update[] = [];
+  const reverts: Update[] = [];
   for (let target = 0; target < operation.targets; target++) {
-    made.push(operation.set(target));
-    undone.push(operation.revert(target));
+    changes.push(operation.set(target));
+    reverts.push(operation.revert(target));
   }
   const times: number[] = [];
   for (let repeat = 0; repeat < operation.repeats; repeat++) {
     collectGarbage();
     let time = 0;
-    for (let round = 0; round < operation.rounds; round++) time += measureRound(loaded, operation, made, undone);
+    for (let round = 0; round < operation.rounds; round++) time += measureRound(loaded, operation, changes, reverts);
     times.push(time / operation.rounds);
   }
   return times.toSorted((a, b) => a - b)[times.length >> 1] ?? Number.NaN;
 }
 
-/** All targets changed and changed back: microseconds an update of the phases that count. */
+/** Changes and reverts every target once. Returns the microseconds per update in the measured phases. */
 function measureRound(
-  loaded: Loaded,
+  loaded: LoadedGraph,
   operation: Operation,
-  made: readonly Update[],
-  undone: readonly Update[],
+  changes: readonly Update[],
+  reverts: readonly Update[],
 ): number {
   const { name, targets, interleaved, perFlush = 1, phases, expected } = operation;
   const { graph, outputs } = loaded;
   reset(outputs);
   let start = process.cpuUsage();
   if (interleaved === true)
-    hand(
+    applyUpdates(
       graph,
-      made.flatMap((update, at) => [update, undone[at] as Update]),
+      changes.flatMap((update, index) => [update, reverts[index] as Update]),
       perFlush,
     );
   else {
-    hand(graph, made, perFlush);
+    applyUpdates(graph, changes, perFlush);
     if (phases === "revert") {
       reset(outputs);
       start = process.cpuUsage();
     }
-    hand(graph, undone, perFlush);
+    applyUpdates(graph, reverts, perFlush);
   }
   const time = cpuMs(start);
   const updates = phases === "revert" ? targets : 2 * targets;
-  for (const [field, each] of Object.entries(expected))
-    checkOutput(`${name}: ${field} an update`, outputs[field as keyof Outputs] / updates, each, TOLERANCE);
+  for (const [field, count] of Object.entries(expected))
+    checkOutput(`${name}: ${field} per update`, outputs[field as keyof Outputs] / updates, count, TOLERANCE);
   return (time * 1000) / updates;
 }
 
 function reset(outputs: Outputs): void {
-  Object.assign(outputs, noOutputs());
+  Object.assign(outputs, emptyOutputs());
 }
 
-function hand(graph: CalcGraph, updates: readonly Update[], perFlush: number): void {
-  for (let at = 0; at < updates.length; at += perFlush) {
-    graph.onUpdates(updates.slice(at, at + perFlush));
+function applyUpdates(graph: CalcGraph, updates: readonly Update[], perFlush: number): void {
+  for (let index = 0; index < updates.length; index += perFlush) {
+    graph.onUpdates(updates.slice(index, index + perFlush));
     graph.flush();
   }
 }

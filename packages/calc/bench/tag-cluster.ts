@@ -5,7 +5,7 @@ import { ipv4Address, profileUpdates } from "./workload.ts";
 const LOCAL_ENDPOINTS = 200;
 const NAMESPACES = 100;
 
-/** A cluster of the snapshot family with IPv4 addresses: policies by marker label, all in use on this host. */
+/** An IPv4 variant of the snapshot cluster. Its policies select marker labels and are all active on the local host. */
 export class TagCluster {
   readonly remote: number;
   readonly policies: number;
@@ -15,7 +15,7 @@ export class TagCluster {
     this.policies = policies;
   }
 
-  /** Endpoint `i`: the local ones come after the remote ones. */
+  /** Returns the update for endpoint `i`. Local endpoints are numbered after remote endpoints. */
   endpoint(i: number): Update {
     return snapshotEndpoint(i, i + 1, i < this.remote ? "remotehost" : "localhost", ipv4Address(i + 1));
   }
@@ -27,7 +27,6 @@ export class TagCluster {
     for (let i = 0; i < this.remote + LOCAL_ENDPOINTS; i++) yield this.endpoint(i);
   }
 
-  /** Of the endpoints on this host. */
   localIndices(): number[] {
     return Array.from({ length: LOCAL_ENDPOINTS }, (_, i) => this.remote + i);
   }

@@ -2,16 +2,16 @@ import type { Policy, Update, WorkloadEndpoint } from "@bulrush/model";
 import { markerAt, tagPolicy } from "./snapshot.ts";
 import type { Operation } from "./steady-state.ts";
 import type { TagCluster } from "./tag-cluster.ts";
-import { fresh } from "./workload.ts";
+import { copyString } from "./workload.ts";
 
-/** How far the other marker is from an endpoint's or a policy's own. */
-const OTHER_MARKER = 5;
+/** Offset in the marker list from an endpoint's or policy's original marker label to its new marker label. */
+const MARKER_OFFSET = 5;
 
-function gone(update: Update): Update {
+function asDeletion(update: Update): Update {
   return { ...update, value: undefined, type: "deleted" };
 }
 
-/** The changes of the reference's steady state, on a cluster of tag policies. */
+/** Returns the steady-state operations for a tag-policy cluster. Calico was measured with the same operations. */
 export function tagOperations(cluster: TagCluster): Operation[] {
   const remote = (target: number): number => target * Math.floor(cluster.remote / 2000);
   const local = cluster.localIndices();
@@ -19,7 +19,7 @@ export function tagOperations(cluster: TagCluster): Operation[] {
     const i = remote(target);
     const update = cluster.endpoint(i);
     const value = update.value as WorkloadEndpoint;
-    const labels = new Map(value.labels).set(fresh(markerAt(i + 1 + OTHER_MARKER)), fresh("true"));
+    const labels = new Map(value.labels).set(copyString(markerAt(i + 1 + MARKER_OFFSET)), copyString("true"));
     return { ...update, value: { ...value, labels } };
   };
   const withPort = (target: number): Update => {
@@ -38,7 +38,7 @@ export function tagOperations(cluster: TagCluster): Operation[] {
   };
   const pod = {
     targets: 2000,
-    set: (target: number) => gone(cluster.endpoint(remote(target))),
+    set: (target: number) => asDeletion(cluster.endpoint(remote(target))),
     revert: (target: number) => cluster.endpoint(remote(target)),
   };
   const single = { deltas: 1, deltaMembers: 1 };
@@ -62,7 +62,7 @@ export function tagOperations(cluster: TagCluster): Operation[] {
       targets: 31,
       rounds: 1,
       repeats: 5,
-      set: (target) => tagPolicy(target, `has(${markerAt(target + OTHER_MARKER)})`),
+      set: (target) => tagPolicy(target, `has(${markerAt(target + MARKER_OFFSET)})`),
       revert: (target) => tagPolicy(target),
       expected: { policies: 1, endpoints: 14.6, ingressEntries: 14.6 * 400, egressEntries: 14.6 * 400 },
     },
@@ -82,7 +82,7 @@ export function tagOperations(cluster: TagCluster): Operation[] {
       rounds: 1,
       repeats: 5,
       phases: "revert",
-      set: (target) => gone(cluster.endpoint(local[target] as number)),
+      set: (target) => asDeletion(cluster.endpoint(local[target] as number)),
       revert: (target) => cluster.endpoint(local[target] as number),
       expected: { endpoints: 1, policies: 50, ipSets: 0.145 },
     },

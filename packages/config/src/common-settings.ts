@@ -44,7 +44,7 @@ const METRICS_ACCESS = settings(
   },
 );
 
-/** Returns the settings that Typha and the agent share, with the defaults of one of them. */
+/** Returns the settings that Typha and the agent share, with the calling program's defaults. */
 export function commonSettings(defaults: { logFile: string; healthPort: number; metricsPort: number }) {
   const LogFilePath = {
     type: text("path"),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDscp } from "./dscp.ts";
 
-/** The 22 names of code points (RFC 2474, 2597, 3246). */
+/** The 22 standard DSCP names (RFC 2474, 2597, 3246). */
 const NAMES = {
   DF: 0,
   CS0: 0,
@@ -28,7 +28,7 @@ const NAMES = {
   CS7: 56,
 } as const;
 
-test("P35: parseDscp() knows all 22 names, in any case", () => {
+test("parseDscp() accepts all 22 names, ignoring case", () => {
   assert.equal(Object.keys(NAMES).length, 22);
   for (const [name, value] of Object.entries(NAMES)) {
     assert.equal(parseDscp(name), value, name);
@@ -36,7 +36,7 @@ test("P35: parseDscp() knows all 22 names, in any case", () => {
   }
 });
 
-test("parseDscp() takes numbers from 0 to 63 and their texts, and nothing else", () => {
+test("parseDscp() accepts 0 to 63 as a number or a string, and rejects invalid values", () => {
   for (const number of [0, 23, 63]) {
     assert.equal(parseDscp(number), number);
     assert.equal(parseDscp(String(number)), number);

@@ -1,9 +1,9 @@
-/** RFC 2474, 3246: the names of single code points. */
+/** The DSCP values of Default Forwarding (RFC 2474) and Expedited Forwarding (RFC 3246). */
 const NAMED: Readonly<Record<string, number>> = { DF: 0, EF: 46 };
 
 /**
- * A DSCP: a number from 0 to 63 or its text, or a name in any case: DF, EF, AF11 to AF43 (RFC 2597), CS0 to CS7.
- * Undefined for anything else.
+ * Parses a DSCP: 0 to 63 as a number or a string, or one of the case-insensitive names DF, EF, AF11 to AF43 (RFC 2597)
+ * and CS0 to CS7. Returns undefined for any other value.
  */
 export function parseDscp(value: unknown): number | undefined {
   const text = Number.isInteger(value) ? String(value) : typeof value === "string" ? value : "";

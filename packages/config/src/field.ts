@@ -7,7 +7,10 @@ export type FieldSchema = Readonly<Record<string, unknown>>;
 /** The JSON form of a setting. Calico's sync protocol carries settings as text, so every field converts to text. */
 export interface FieldCodec {
   readonly schema: FieldSchema;
-  /** Returns "" for an unset value. Throws `InvalidValue` if the value does not match the schema. */
+  /**
+   * Converts a field value to setting text, or "" if it is unset. Throws `InvalidValue` if it does not match the
+   * schema.
+   */
   readonly toText: (value: unknown) => string;
 }
 
@@ -47,7 +50,7 @@ export function integerOrStringField(minimum: number, maximum: number, pattern: 
   };
 }
 
-/** A Go duration such as `1m30s`. Its text is a number of units of `unitNs` nanoseconds. */
+/** Returns the codec of a Go duration field such as `1m30s`, which converts to a count of `unitNs` nanosecond units. */
 export function durationField(unitNs: number): FieldCodec {
   return {
     schema: { type: "string", pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$" },
@@ -59,7 +62,7 @@ export function durationField(unitNs: number): FieldCodec {
   };
 }
 
-/** A list whose text is comma-separated. */
+/** Returns the codec of a list field, which converts to comma-separated text. */
 export function arrayField(item: FieldCodec, maxItems?: number): FieldCodec {
   return {
     schema: { type: "array", items: item.schema, ...(maxItems !== undefined && { maxItems }) },
@@ -71,7 +74,10 @@ export function arrayField(item: FieldCodec, maxItems?: number): FieldCodec {
   };
 }
 
-/** An object without unknown properties. `join` receives the text of each property, or "" if it is absent. */
+/**
+ * Returns the codec of an object field that rejects unknown properties. `join` receives the text of each property, or
+ * "" if it is absent.
+ */
 export function objectField<Name extends string>(
   properties: Readonly<Record<Name, FieldCodec>>,
   required: readonly string[],
@@ -88,11 +94,12 @@ export function objectField<Name extends string>(
       ...(required.length > 0 && { required }),
     },
     toText(value) {
-      const given = new Map(entriesOf(value));
-      for (const name of given.keys()) if (!Object.hasOwn(properties, name)) invalid(`has the unknown field "${name}"`);
+      const values = new Map(entriesOf(value));
+      for (const name of values.keys())
+        if (!Object.hasOwn(properties, name)) invalid(`has the unknown field "${name}"`);
       const texts = codecs.map(([name, codec]) => [
         name,
-        given.has(name) || required.includes(name) ? nestedText(name, codec, given.get(name)) : "",
+        values.has(name) || required.includes(name) ? nestedText(name, codec, values.get(name)) : "",
       ]);
       return join(Object.fromEntries(texts) as Record<Name, string>);
     },
@@ -109,7 +116,7 @@ export const mapField: FieldCodec = {
       .join(""),
 };
 
-/** Adds a CEL rule, with which the API server checks what the setting's parser also checks. */
+/** Adds a CEL validation rule, so that the API server rejects the same values as the setting's parser. */
 export function withRule(codec: FieldCodec, rule: string, message: string): FieldCodec {
   return { ...codec, schema: { ...codec.schema, "x-kubernetes-validations": [{ rule, message }] } };
 }

@@ -14,5 +14,5 @@ export { loadConfig, type LoadedConfig, requestsUnsupported } from "./load.ts";
 export type { ReloadClass, SettingsTable, ValuesOf } from "./setting.ts";
 export type { ConfigLayer, ConfigOrigin, ConfigSources } from "./sources.ts";
 export { bool, existingFile, host, int, oneOf, port, seconds, text } from "./types.ts";
-/** @public The inferred type of another package's settings table refers to these. */
+/** @public Exported because the inferred types of other packages' settings tables refer to these types. */
 export type { Setting, SettingType } from "./setting.ts";

@@ -12,7 +12,7 @@ test("parseIni() merges sections and skips comments and blanks", () => {
   );
 });
 
-test("parseIni() reads values", () => {
+test("parseIni() handles quotes, separators and trailing comments in values", () => {
   const rows: readonly [text: string, value: string][] = [
     ["A = v # comment", "v"],
     ["A = v ; comment", "v"],
@@ -27,7 +27,7 @@ test("parseIni() reads values", () => {
   for (const [text, value] of rows) assert.deepEqual(parseIni(text).entries, [{ name: "A", value, line: 1 }], text);
 });
 
-test("parseIni() names the line, when it is malformed", () => {
+test("parseIni() reports the number of each malformed line", () => {
   assert.deepEqual(
     parseIni("A=1\nwords\n[open\n= 2\nB=3").problems.map(({ line }) => line),
     [2, 3, 4],

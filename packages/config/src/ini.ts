@@ -1,22 +1,22 @@
-/** One `name = value` of the file, in the order of the file. */
+/** A `name = value` line of an INI file. */
 export interface IniEntry {
   readonly name: string;
   readonly value: string;
-  /** From 1. */
+  /** Line number, starting at 1. */
   readonly line: number;
 }
 
-/** A bad line is a problem of its own: all others count. */
+/** A parsed INI file. Malformed lines are reported and do not affect the other entries. */
 export interface IniResult {
   readonly entries: readonly IniEntry[];
-  /** Lines that are no entry, section, comment or blank, from 1, with what is wrong. */
+  /** The line number (starting at 1) and error message of each malformed line. */
   readonly problems: readonly { readonly line: number; readonly message: string }[];
 }
 
 /**
- * Reads an INI text: `name = value` or `name: value`; `#` and `;` start a comment at the start of a line or after
- * white space; one pair of quotes around a value is taken off and protects what is inside. Sections are only syntax:
- * their entries are all alike.
+ * Parses INI text with `name = value` or `name: value` lines. `#` and `;` begin a comment at the start of a line or
+ * after whitespace, except within a quoted value. Enclosing quotes are removed. Section headers are accepted and
+ * ignored.
  */
 export function parseIni(text: string): IniResult {
   const entries: IniEntry[] = [];
@@ -36,7 +36,7 @@ export function parseIni(text: string): IniResult {
     const separator = content.search(/[=:]/);
     const name = separator < 0 ? "" : content.slice(0, separator).trim();
     if (name === "") {
-      problems.push({ line, message: "Not a name = value" });
+      problems.push({ line, message: "Expected name = value" });
       continue;
     }
     entries.push({ name, value: unquote(content.slice(separator + 1).trim()), line });

@@ -1,6 +1,6 @@
 /** Thrown by parsers and field codecs; never leaves this package. The message is a predicate: "is not a number". */
 export class InvalidValue extends Error {
-  /** The location within a structured field. */
+  /** Path of the invalid value within a structured field. */
   readonly path: (string | number)[] = [];
 }
 

@@ -28,9 +28,10 @@ function load(options: Options): LoadedConfig<Sample> {
   return loadConfig(TABLE, { prefix: "TYPHA_", env: {}, fileExists: (path) => path === "/exists", ...options });
 }
 
-const messages = (problems: readonly { readonly message: string }[]): string[] => problems.map((one) => one.message);
+const messages = (problems: readonly { readonly message: string }[]): string[] =>
+  problems.map((problem) => problem.message);
 
-test("loadConfig() gives the defaults, when nothing is set", () => {
+test("loadConfig() returns the defaults when nothing is set", () => {
   const { values, origins, warnings, errors } = load({});
   assert.equal(values.HealthPort, 9098);
   assert.deepEqual(values.InterfacePrefix, ["cali"]);
@@ -38,30 +39,42 @@ test("loadConfig() gives the defaults, when nothing is set", () => {
   assert.deepEqual([origins.size, warnings, errors], [0, [], []]);
 });
 
-const accepted: readonly [title: string, options: Options, want: Partial<Sample>][] = [
-  ["upper case", { env: { TYPHA_HEALTHENABLED: "true" } }, { HealthEnabled: true }],
-  ["any case of prefix and name", { env: { TyPhA_hEaLtHeNaBlEd: "yes" } }, { HealthEnabled: true }],
-  ["a value with an equals sign", { env: { TyPHA_CLIENTCN: "a=b" } }, { ClientCN: "a=b" }],
-  ["an empty value, which is ignored", { env: { TYPHA_HEALTHPORT: "" } }, { HealthPort: 9098 }],
-  ["an empty variable over a file", { env: { TYPHA_HEALTHPORT: " " }, fileText: "HealthPort=1" }, { HealthPort: 1 }],
-  ["none as zero, not as default", { env: { TYPHA_HEALTHPORT: "None" } }, { HealthPort: 0 }],
-  ["none for a text", { env: { TYPHA_LOGFILEPATH: "none" } }, { LogFilePath: "" }],
-  ["none for a list", { env: { TYPHA_INTERFACEPREFIX: "NONE" } }, { InterfacePrefix: [] }],
-  ["none below the range", { env: { TYPHA_MAXCONNECTIONSUPPERLIMIT: "none" } }, { MaxConnectionsUpperLimit: 0 }],
+const accepted: readonly [title: string, options: Options, expected: Partial<Sample>][] = [
+  ["accepts an uppercase variable", { env: { TYPHA_HEALTHENABLED: "true" } }, { HealthEnabled: true }],
+  ["ignores the case of the prefix and name", { env: { TyPhA_hEaLtHeNaBlEd: "yes" } }, { HealthEnabled: true }],
+  ["accepts a value that contains an equals sign", { env: { TyPHA_CLIENTCN: "a=b" } }, { ClientCN: "a=b" }],
+  ["ignores an empty value", { env: { TYPHA_HEALTHPORT: "" } }, { HealthPort: 9098 }],
   [
-    "none where it is a word",
+    "uses the file when the variable is blank",
+    { env: { TYPHA_HEALTHPORT: " " }, fileText: "HealthPort=1" },
+    { HealthPort: 1 },
+  ],
+  ["parses none as zero, not as the default", { env: { TYPHA_HEALTHPORT: "None" } }, { HealthPort: 0 }],
+  ["parses none as an empty string", { env: { TYPHA_LOGFILEPATH: "none" } }, { LogFilePath: "" }],
+  ["parses none as an empty list", { env: { TYPHA_INTERFACEPREFIX: "NONE" } }, { InterfacePrefix: [] }],
+  [
+    "parses none as zero even if zero is out of range",
+    { env: { TYPHA_MAXCONNECTIONSUPPERLIMIT: "none" } },
+    { MaxConnectionsUpperLimit: 0 },
+  ],
+  [
+    "parses none as an enum value if the enum has it",
     { env: { TYPHA_CONNECTIONREBALANCINGMODE: "NONE" } },
     { ConnectionRebalancingMode: "none" },
   ],
-  ["environment over file", { env: { TYPHA_HEALTHPORT: "1" }, fileText: "HealthPort=2" }, { HealthPort: 1 }],
   [
-    "environment over file whatever the file's spelling",
+    "prefers the environment to the file",
+    { env: { TYPHA_HEALTHPORT: "1" }, fileText: "HealthPort=2" },
+    { HealthPort: 1 },
+  ],
+  [
+    "prefers the environment to a file entry in a different case",
     { env: { TYPHA_HEALTHPORT: "1" }, fileText: "healthport=2" },
     { HealthPort: 1 },
   ],
-  ["the last duplicate of a file", { fileText: "HealthPort=1\n[x]\nhealthPORT=2" }, { HealthPort: 2 }],
+  ["uses the last duplicate in a file", { fileText: "HealthPort=1\n[x]\nhealthPORT=2" }, { HealthPort: 2 }],
   [
-    "file over datastore, strongest layer first",
+    "prefers the file to the datastore, and earlier layers to later layers",
     {
       fileText: "HealthPort = 7",
       layers: [
@@ -79,22 +92,22 @@ const accepted: readonly [title: string, options: Options, want: Partial<Sample>
     { HealthPort: 7, ClientCN: "host", HealthEnabled: true },
   ],
   [
-    "nothing from the datastore for a local setting",
+    "ignores a datastore value of a local-only setting",
     { layers: [{ name: "global", values: new Map([["LogFilePath", "/x"]]) }] },
     { LogFilePath: "/var/log/calico/typha.log" },
   ],
-  ["a file that exists", { env: { TYPHA_CAFILE: "/exists" } }, { CAFile: "/exists" }],
-  ["an optional value", { env: { TYPHA_VXLANENABLED: "false" } }, { VXLANEnabled: false }],
+  ["accepts the path of an existing file", { env: { TYPHA_CAFILE: "/exists" } }, { CAFile: "/exists" }],
+  ["parses an optional value", { env: { TYPHA_VXLANENABLED: "false" } }, { VXLANEnabled: false }],
 ];
-for (const [title, options, want] of accepted) {
-  test(`loadConfig() takes ${title}`, () => {
+for (const [title, options, expected] of accepted) {
+  test(`loadConfig() ${title}`, () => {
     const { values, errors } = load(options);
-    for (const [name, value] of Object.entries(want)) assert.deepEqual(values[name as keyof Sample], value, name);
+    for (const [name, value] of Object.entries(expected)) assert.deepEqual(values[name as keyof Sample], value, name);
     assert.deepEqual(errors, []);
   });
 }
 
-test("loadConfig() warns and uses the default, when a value is bad", () => {
+test("loadConfig() warns and uses the default when a value is invalid", () => {
   const { values, rejected, warnings, errors } = load({
     env: { TYPHA_HEALTHPORT: "65536", TYPHA_CAFILE: "/missing" },
     fileText: "\nMaxConnectionsUpperLimit = many",
@@ -110,12 +123,12 @@ test("loadConfig() warns and uses the default, when a value is bad", () => {
   assert.deepEqual(errors, []);
 });
 
-test("loadConfig() gives an error, when a value that may not be bad is", () => {
+test("loadConfig() returns an error when a critical setting is invalid", () => {
   assert.match(messages(load({ env: { TYPHA_DATASTORETYPE: "redis" } }).errors)[0] ?? "", /"redis" is not one of/);
   assert.match(messages(load({ env: { TYPHA_DATASTORETYPE: "none" } }).errors)[0] ?? "", /needs a value/);
 });
 
-test("loadConfig() names the nearest setting, when a name is unknown", () => {
+test("loadConfig() suggests the closest setting for an unknown name", () => {
   const { warnings } = load({ env: { TYPHA_HEALTH_PROT: "1", TYPHA_SOMETHINGELSEENTIRELY: "1", OTHER: "x" } });
   assert.deepEqual(messages(warnings), [
     "TYPHA_HEALTH_PROT: unknown setting, ignored; did you mean HealthPort?",
@@ -123,7 +136,7 @@ test("loadConfig() names the nearest setting, when a name is unknown", () => {
   ]);
 });
 
-test("loadConfig() is silent, when Kubernetes injected the variable for a Service", () => {
+test("loadConfig() ignores the variables that Kubernetes injects for a Service", () => {
   const env = {
     TYPHA_SERVICE_HOST: "10.96.0.7",
     TYPHA_SERVICE_PORT: "5473",
@@ -140,31 +153,31 @@ test("loadConfig() is silent, when Kubernetes injected the variable for a Servic
   assert.equal(load({ env: { TYPHA_SERVER_PORT: "5473" } }).warnings.length, 1);
 });
 
-test("loadConfig() warns of the earlier line, when a name stands twice in the file", () => {
+test("loadConfig() warns about a duplicate name in the file", () => {
   const { warnings } = load({ fileText: "HealthPort=1\nhealthport=2", fileName: "f" });
   assert.deepEqual(messages(warnings), ["healthport in line 2 of f overrides HealthPort in line 1 of f"]);
 });
 
-test("loadConfig() gives an error with the line, when the file is malformed", () => {
+test("loadConfig() returns an error with the line number when the file is malformed", () => {
   const { errors, values } = load({ fileText: "HealthPort=1\njust words\n", fileName: "f" });
-  assert.deepEqual(messages(errors), ["Line 2 of f: Not a name = value"]);
+  assert.deepEqual(messages(errors), ["Line 2 of f: Expected name = value"]);
   assert.equal(values.HealthPort, 1);
 });
 
-test("loadConfig() says so, when a setting has no effect", () => {
+test("loadConfig() warns when a setting has no effect", () => {
   const { warnings } = load({ env: { TYPHA_USAGEREPORTINGENABLED: "true" } });
   assert.deepEqual(messages(warnings), [
     "TYPHA_USAGEREPORTINGENABLED: accepted, no effect, because nothing is ever reported",
   ]);
 });
 
-test("loadConfig() runs the rules on the values, when no single one is in error", () => {
+test("loadConfig() checks cross-setting rules when each value is valid", () => {
   const rules = (values: Sample): string[] => (values.CAFile === "" ? ["CAFile is needed"] : []);
   assert.deepEqual(load({ rules }).errors, [{ name: "", source: "rules", message: "CAFile is needed" }]);
   assert.deepEqual(load({ rules, env: { TYPHA_CAFILE: "/exists" } }).errors, []);
 });
 
-test("loadConfig() picks the same one every time, when the environment has two spellings", () => {
+test("loadConfig() chooses deterministically between variables that differ only in case", () => {
   for (const env of [
     { TYPHA_CLIENTCN: "upper", typha_clientcn: "lower" },
     { typha_clientcn: "lower", TYPHA_CLIENTCN: "upper" },

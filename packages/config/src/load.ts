@@ -10,21 +10,23 @@ import {
 } from "./sources.ts";
 
 interface LoadOptions<Values> extends ConfigSources {
-  /** Prefix of the environment variables, in upper case. It is matched in any case. */
+  /** Uppercase prefix of the environment variables. Matching is case-insensitive. */
   readonly prefix: string;
   /** Checks that span several settings. Each returned message is an error. */
   readonly rules?: (values: Values) => readonly string[];
 }
 
 export interface LoadedConfig<Values> {
-  /** Always complete, so that a process with `errors` can still log and serve its health endpoints. */
+  /**
+   * A value for every setting, even with `errors`, so that the process can still log and serve its health endpoints.
+   */
   readonly values: Values;
   /** The explicitly set values, by canonical name. */
   readonly origins: ReadonlyMap<string, ConfigOrigin>;
   /** Canonical names of the settings whose highest-priority value is invalid. */
   readonly rejected: ReadonlySet<string>;
   readonly warnings: readonly ConfigProblem[];
-  /** If there are any, the process must not start its work. */
+  /** Configuration errors that must block startup. */
   readonly errors: readonly ConfigProblem[];
 }
 
@@ -49,7 +51,9 @@ export function loadConfig<Table extends SettingsTable>(
     byName.delete(name.toLowerCase());
     const fallback = options.defaults?.[name] ?? setting.default;
     parsed[name] = fallback === undefined ? setting.type.zero : setting.type.parse(String(fallback), {});
-    const chosen = candidates.find((one) => one.text !== "" && (!one.fromDatastore || readsDatastore(setting)));
+    const chosen = candidates.find(
+      (candidate) => candidate.text !== "" && (!candidate.fromDatastore || readsDatastore(setting)),
+    );
     if (chosen === undefined) continue;
 
     const use = ({ source, text }: ConfigOrigin): InvalidValue | undefined => {
@@ -70,8 +74,8 @@ export function loadConfig<Table extends SettingsTable>(
     rejected.add(name);
     const cause = `"${chosen.text}" ${failure.message}`;
     const previous = options.lastGood?.get(name);
-    // A default that was in effect is a good value against a datastore edit, which reaches every node at once. It is not
-    // against a local edit: a mistyped path in new TLS settings must not leave TLS off.
+    // A datastore edit reaches every node at once, so a default that was in effect counts as the last good value. Local
+    // edits are stricter: a mistyped path in new TLS settings must not leave TLS off.
     const keepsDefault = options.lastGood !== undefined && chosen.fromDatastore === true;
     if (previous === undefined ? keepsDefault : use(previous) === undefined)
       warnings.push(problem(`${cause}; keeping the last good value ${previous?.text ?? defaultText(setting)}`));
@@ -95,7 +99,10 @@ export function parseSetting<T>({ type, nonZero }: Setting<T>, text: string, con
   });
 }
 
-/** Unsupported settings are read too, so that they cause a warning. */
+/**
+ * Returns whether a setting is read from the datastore. Unsupported settings are read too, so that they cause a
+ * warning.
+ */
 export function readsDatastore({ reload, noEffect }: Setting): boolean {
   return reload !== undefined || noEffect !== undefined;
 }

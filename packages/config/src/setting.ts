@@ -1,16 +1,16 @@
 import type { FieldCodec } from "./field.ts";
 
-/** The environment that a type may consult while parsing. */
+/** Access to the host environment for setting parsers. */
 export interface ParseContext {
-  /** When absent, every file is assumed to exist. */
+  /** Checks whether a file named by a setting exists. When absent, every file is assumed to exist. */
   readonly fileExists?: (path: string) => boolean;
 }
 
 /** The syntax of a setting, both as text and as a resource field. */
 export interface SettingType<T> {
-  /** Shown in the reference: "integer, 0 to 65535". */
+  /** Description of the type in SETTINGS.md, such as "integer, 0 to 65535". */
   readonly label: string;
-  /** The value of the text `none`. A type without this property rejects `none`. */
+  /** The parsed value of a setting that is set to `none`. A type without this property rejects `none`. */
   readonly zero?: T;
   readonly field: FieldCodec;
   /** Parses trimmed, non-empty text. Throws `InvalidValue`. */
@@ -26,19 +26,19 @@ export type ReloadClass = "process" | "dataplane" | "graph" | "restart";
 /** One row of a settings table. Its key in the table is the canonical name, such as `HealthPort`. */
 export interface Setting<T = unknown> {
   readonly type: SettingType<T>;
-  /** Written as a user would write it. When absent, the default is the type's zero value. */
+  /** The default value, as a user would write it. When absent, the default is the type's zero value. */
   readonly default?: string | number | boolean;
-  /** Markdown for the reference. */
+  /** Markdown description of the setting in SETTINGS.md. */
   readonly doc: string;
-  /** Relevant to security or to the node's connectivity: an invalid value never falls back to the default. */
+  /** Marks a setting that affects security or connectivity. An invalid value never falls back to the default. */
   readonly critical?: boolean;
-  /** Rejects `none` although the type has a zero value. */
+  /** If true, the setting cannot be set to `none`, even if its type allows that. */
   readonly nonZero?: boolean;
-  /** When absent, the setting is read once, from the environment or the file. */
+  /** How a change is applied at run time. When absent, the setting is read once, from the environment or the file. */
   readonly reload?: ReloadClass;
   /** The FelixConfiguration field, if it does not follow from the name; `false` if there is none. */
   readonly field?: string | false;
-  /** Marks a Calico setting that is only accepted. Completes "no effect, because ...". */
+  /** The reason why a Calico setting is accepted but ignored. Completes the sentence "no effect, because ...". */
   readonly noEffect?: string;
   /** The value that Calico's client writes to the FelixConfiguration named `default`. */
   readonly resourceDefault?: string;

@@ -3,9 +3,9 @@ import type { ParseContext } from "./setting.ts";
 
 /** Settings from the datastore. */
 export interface ConfigLayer {
-  /** Names the source in messages. */
+  /** Name of the configuration source, for warnings and errors. */
   readonly name: string;
-  /** Text by setting name, in any case. */
+  /** Unparsed values by case-insensitive setting name. */
   readonly values: ReadonlyMap<string, string>;
 }
 
@@ -34,7 +34,9 @@ export interface ConfigSources extends ParseContext {
 export interface ConfigProblem {
   /** The setting's name, or "" if the problem concerns a whole source or several settings. */
   readonly name: string;
-  /** "environment", the name of the file or layer, or "rules". */
+  /**
+   * Where the problem was found: "environment", a file or datastore layer name, or "rules" for cross-setting checks.
+   */
   readonly source: string;
   readonly message: string;
 }
@@ -42,7 +44,7 @@ export interface ConfigProblem {
 /** One unparsed `name = text` pair. */
 export interface Assignment extends ConfigOrigin {
   readonly name: string;
-  /** For messages: "TYPHA_HEALTHPORT", or "HealthPort in line 7 of /etc/calico/typha.cfg". */
+  /** Where the value was set, for messages: "TYPHA_HEALTHPORT", or "HealthPort in line 7 of /etc/calico/typha.cfg". */
   readonly location: string;
   readonly fromDatastore?: true;
 }
@@ -64,7 +66,9 @@ export function readAssignments(prefix: string, sources: ConfigSources) {
   return { ...file, assignments: [...readEnvironment(prefix, sources), ...file.assignments, ...layers] };
 }
 
-/** Sorted, so that the same one of two spellings (`TYPHA_X`, `typha_x`) always wins. */
+/**
+ * Yields the prefixed environment variables in sorted order, so that `TYPHA_X` always takes precedence over `typha_x`.
+ */
 function* readEnvironment(prefix: string, { env = {} }: ConfigSources): Iterable<Assignment> {
   for (const variable of Object.keys(env).sort()) {
     const name = variable.slice(prefix.length);
@@ -85,7 +89,7 @@ function isServiceLink(name: string, value: string): boolean {
   return /(^|_)PORT$/.test(name) && /^(tcp|udp|sctp):\/\//i.test(value);
 }
 
-/** A malformed line is an error because it may have been meant to set a critical setting. */
+/** Parses the configuration file. A malformed line is an error because it may be a mistyped critical setting. */
 function readFile({ fileText = "", fileName: source = "configuration file", fileError }: ConfigSources) {
   const { entries, problems } = parseIni(fileText);
   const messages = problems.map(({ line, message }) => `Line ${line} of ${source}: ${message}`).concat(fileError ?? []);

@@ -18,7 +18,7 @@ import {
 } from "./types.ts";
 
 const BAD = Symbol("bad");
-type Row = readonly [text: string, want: unknown];
+type Row = readonly [text: string, expected: unknown];
 
 const tables: readonly [name: string, type: SettingType<unknown>, rows: readonly Row[]][] = [
   [
@@ -174,10 +174,10 @@ const tables: readonly [name: string, type: SettingType<unknown>, rows: readonly
   ],
 ];
 for (const [name, type, rows] of tables) {
-  for (const [input, want] of rows) {
-    test(`${name} ${want === BAD ? "refuses" : "reads"} "${input.slice(0, 30)}"`, () => {
+  for (const [input, expected] of rows) {
+    test(`${name} ${expected === BAD ? "rejects" : "parses"} "${input.slice(0, 30)}"`, () => {
       const result = attempt(() => type.parse(input, { fileExists: (path) => path === "/exists" }));
-      assert.deepEqual(result instanceof InvalidValue ? BAD : result, want);
+      assert.deepEqual(result instanceof InvalidValue ? BAD : result, expected);
     });
   }
 }

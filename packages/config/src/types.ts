@@ -4,12 +4,12 @@ import type { SettingType } from "./setting.ts";
 
 const INT32_MAX = 2 ** 31 - 1;
 
-/** A type whose resource field is a string. It has no zero value. */
+/** Returns a setting type whose resource field is a string. The type rejects the text `none`. */
 export function stringType<T>(label: string, parse: SettingType<T>["parse"]): SettingType<T> {
   return { label, field: stringField(), parse };
 }
 
-/** Gives `none` the value `zero`. */
+/** Extends a setting type to parse the text `none` as `zero`. */
 export function orNone<T, const Zero>(type: SettingType<T>, zero: Zero): SettingType<T | Zero> {
   return { ...type, zero };
 }
@@ -30,7 +30,9 @@ export function refine<T>(type: SettingType<T>, isValid: (value: T) => boolean, 
   };
 }
 
-/** Comma-separated items; blank ones are skipped. One invalid item invalidates the list. */
+/**
+ * Returns the setting type of a comma-separated list. Blank items are skipped; an invalid item invalidates the list.
+ */
 export function listOf<T>(item: SettingType<T>, field = stringField()): SettingType<readonly T[]> {
   return {
     label: `list of ${item.label}`,
@@ -99,25 +101,27 @@ export function seconds(): SettingType<number> {
   };
 }
 
-/** One of `words` in any case. The value has the spelling given here. */
-export function oneOf<const Word extends string>(words: readonly Word[]): SettingType<Word> {
-  const label = `one of ${words.join(", ")}`;
-  const find = (input: string) => words.find((word) => word.toLowerCase() === input.toLowerCase());
+/** Returns a case-insensitive enum setting type. Parsed values use the spelling in `choices`. */
+export function oneOf<const Word extends string>(choices: readonly Word[]): SettingType<Word> {
+  const label = `one of ${choices.join(", ")}`;
+  const find = (input: string) => choices.find((choice) => choice.toLowerCase() === input.toLowerCase());
   const zero = find("none");
   return { ...stringType(label, (input) => find(input) ?? invalid(`is not ${label}`)), ...(zero && { zero }) };
 }
 
-/** `host:port`. With `ipv6`, the host may be an IPv6 address in brackets, which Calico does not accept. */
+/** Returns the setting type `host:port`. `ipv6` also allows a bracketed IPv6 address, which Calico does not accept. */
 export function authority({ ipv6 = false } = {}): SettingType<string> {
   return matching("host:port", ipv6 ? /^([^:/[\]]+|\[[0-9a-f:.]+\]):\d+$/i : /^[^:/]+:\d+$/);
 }
 
-/** An address to listen on. The zero value means all addresses. */
+/** Returns the setting type of a listen address. An empty value means all addresses. */
 export function host(): SettingType<string> {
   return matching("host name or address", /^[a-zA-Z0-9:._+-]{1,64}$/);
 }
 
-/** URLs of one scheme that have only a host and a port. Each value ends in `/`. */
+/**
+ * Returns the setting type of a list of `scheme://host:port` URLs with a common scheme. Each parsed URL ends in `/`.
+ */
 export function endpointList(): SettingType<readonly string[]> {
   const url = stringType("scheme://host:port", (input) => {
     const [, scheme, name, number] =
@@ -125,7 +129,11 @@ export function endpointList(): SettingType<readonly string[]> {
     if (scheme === undefined || Number(number) > 65_535) invalid("is not scheme://host:port");
     return `${scheme.toLowerCase()}://${name}:${number}/`;
   });
-  return refine(listOf(url), (urls) => new Set(urls.map((one) => one.split(":")[0])).size <= 1, "mixes schemes");
+  return refine(
+    listOf(url),
+    (urls) => new Set(urls.map((endpoint) => endpoint.split(":")[0])).size <= 1,
+    "mixes schemes",
+  );
 }
 
 export function existingFile(): SettingType<string> {

@@ -4,33 +4,31 @@ import { build, type Plugin } from "esbuild";
 
 const ROOT = join(import.meta.dirname, "..");
 
-/** Names that the protocol takes from Node for what a browser never does: compressing, and hashes of values. */
-const UNUSED: Readonly<Record<string, readonly string[]>> = {
+/** Node exports that the protocol package imports for compression and hashing, which the console never uses. */
+const STUBBED_EXPORTS: Readonly<Record<string, readonly string[]>> = {
   "node:zlib": ["constants", "zstdCompressSync", "zstdDecompressSync"],
   "node:crypto": ["createHash", "hash"],
 };
 
-/** Modules of Node, as ones whose functions say that they are missing. */
-const withoutNode: Plugin = {
+/** An esbuild plugin that replaces Node's built-in modules with stubs that throw when called. */
+const stubNodeModules: Plugin = {
   name: "without-node",
   setup(hooks) {
     hooks.onResolve({ filter: /^node:/ }, ({ path }) => ({ path, namespace: "missing" }));
     hooks.onLoad({ filter: /.*/, namespace: "missing" }, ({ path }) => {
-      const names = UNUSED[path];
-      if (names === undefined) return { errors: [{ text: `${path} is not there in a browser` }] };
-      const missing = `() => { throw new Error(${JSON.stringify(`${path} is not there in a browser`)}); }`;
-      const contents = names
-        .map((name) => `export const ${name} = ${name === "constants" ? "{}" : missing};`)
-        .join("\n");
+      const names = STUBBED_EXPORTS[path];
+      if (names === undefined) return { errors: [{ text: `${path} is not available in a browser` }] };
+      const stub = `() => { throw new Error(${JSON.stringify(`${path} is not available in a browser`)}); }`;
+      const contents = names.map((name) => `export const ${name} = ${name === "constants" ? "{}" : stub};`).join("\n");
       return { contents };
     });
   },
 };
 
 /**
- * Writes the console into a directory: index.html, console.css, console.js, graph-worker.js. They are all of it.
+ * Builds the console into `directory`: index.html, console.css, console.js and graph-worker.js.
  *
- * @throws what esbuild throws for sources that do not build.
+ * @throws The esbuild error if the sources fail to build.
  */
 export async function buildConsole(directory: string): Promise<void> {
   mkdirSync(directory, { recursive: true });
@@ -47,7 +45,7 @@ export async function buildConsole(directory: string): Promise<void> {
     jsx: "automatic",
     jsxImportSource: "preact",
     legalComments: "none",
-    plugins: [withoutNode],
+    plugins: [stubNodeModules],
   });
   for (const name of ["index.html", "console.css"]) copyFileSync(join(ROOT, "static", name), join(directory, name));
 }

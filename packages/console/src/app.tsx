@@ -9,7 +9,7 @@ import { ExplainPage } from "./pages/explain-page.tsx";
 import { LimitPage } from "./pages/limit-page.tsx";
 import { PoliciesPage } from "./pages/policies-page.tsx";
 import { StreamsPage } from "./pages/streams-page.tsx";
-import { ServerHeader } from "./parts/server-header.tsx";
+import { ServerHeader } from "./components/server-header.tsx";
 
 const TITLES: Readonly<Record<Page, string>> = {
   clients: "Clients",
@@ -20,12 +20,12 @@ const TITLES: Readonly<Record<Page, string>> = {
 };
 
 /**
- * The page of one Typha.
+ * Renders the web console for one Typha instance.
  *
  * ```
  *   admin API --status, clients, caches (polled)--> pages
  *       |
- *       +--snapshot--> graph-worker (all hosts' graph) --tiers, verdicts--> policies, explain
+ *       +--snapshot--> graph-worker (cluster-wide graph) --tiers, verdicts--> policies, explain
  * ```
  */
 export function App(): JSX.Element {
@@ -33,19 +33,19 @@ export function App(): JSX.Element {
   const status = usePolled<StatusView>("/api/v1/status");
   const graph = useGraph(page === "policies" || page === "explain");
   const main = useRef<HTMLElement>(null);
-  useKeys();
+  useKeyboardShortcuts();
   useEffect(() => {
     document.title = `${TITLES[page]} · ${status.value?.name ?? "Bulrush"}`;
   }, [page, status.value?.name]);
   return (
     <>
       <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), main.current?.focus())}>
-        Skip to the contents
+        Skip to main content
       </a>
       <ServerHeader status={status} />
       <nav aria-label="Pages">
         {PAGES.map((name, i) => (
-          <a key={name} href={routeHash(name)} aria-current={name === page ? "page" : undefined} title={`Key ${i + 1}`}>
+          <a key={name} href={routeHash(name)} aria-current={name === page ? "page" : undefined} title={`Shortcut: ${i + 1}`}>
             {TITLES[name]}
           </a>
         ))}
@@ -62,10 +62,10 @@ export function App(): JSX.Element {
   );
 }
 
-/** 1 to 5 go to the pages, / to the first field. */
-function useKeys(): void {
+/** Installs keyboard shortcuts: 1 to 5 switch pages, and "/" focuses the first input field. */
+function useKeyboardShortcuts(): void {
   useEffect(() => {
-    const pressed = (event: KeyboardEvent): void => {
+    const onKeyDown = (event: KeyboardEvent): void => {
       if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
       const page = PAGES[Number(event.key) - 1];
       if (page !== undefined) location.hash = routeHash(page);
@@ -76,8 +76,8 @@ function useKeys(): void {
         field.focus();
       }
     };
-    window.addEventListener("keydown", pressed);
-    return () => window.removeEventListener("keydown", pressed);
+    window.addEventListener("keydown", onKeyDown);
+    return () => window.removeEventListener("keydown", onKeyDown);
   }, []);
 }
 

@@ -10,7 +10,7 @@ export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName } from "./kubernetes/profile.ts";
 export { parseWorkloadName } from "./kubernetes/workload-name.ts";
 export { builtInResources } from "./store/built-in.ts";
-export { type PlacedItem, storeItems } from "./store/items.ts";
+export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";
 export { mergeManifests } from "./store/merge.ts";
 export { type Converter, passThrough } from "./v1/converter.ts";

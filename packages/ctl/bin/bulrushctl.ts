@@ -1,10 +1,10 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
 import { main } from "../src/index.ts";
-import { streamOutput, wantsColours } from "../src/cli/stream-output.ts";
+import { streamOutput, shouldUseColor } from "../src/cli/stream-output.ts";
 
 const output = (stream: NodeJS.WriteStream): ReturnType<typeof streamOutput> => {
   const terminal = stream.isTTY === true;
-  return streamOutput(stream, { terminal, colours: wantsColours(terminal, process.env) });
+  return streamOutput(stream, { terminal, colors: shouldUseColor(terminal, process.env) });
 };
 
 process.exitCode = await main(process.argv.slice(2), {

@@ -1,20 +1,19 @@
 import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
-/** Every code that this package throws. The README has the same list. */
+/** Every error code that this package throws. The README has the same list. */
 export const CTL_ERROR_CODES = [
-  /** The command line is wrong: exit code 2. */
+  /** The command line is invalid. Exit code 2. */
   "CTL_USAGE",
-  /** What was named does not exist or cannot be read as what it should be: exit code 1. */
+  /** A requested file, resource or server is missing or invalid. Exit code 1, or 2 for `diff` and `test`. */
   "CTL_INPUT",
-  /** Whoever reads our output went away: exit code 0, silently. */
+  /** The reader closed the output pipe. The command exits silently with code 0. */
   "CTL_OUTPUT_CLOSED",
-  /** The output cannot be written (a full disk): exit code 1. */
+  /** Writing the output failed, for example because the disk is full. Exit code 1, or 2 for `diff` and `test`. */
   "CTL_OUTPUT_FAILED",
 ] as const;
-/** The exit code that each ends a command with stands at {@link CTL_ERROR_CODES}. */
 export type CtlErrorCode = (typeof CTL_ERROR_CODES)[number];
 
-/** Ends a command; the message is for the user, who sees nothing else of it. */
+/** An expected failure that ends a command. The user sees only the message, without a stack trace. */
 export class CtlError extends CodedError {
   override readonly name = "CtlError";
   declare readonly code: CtlErrorCode;
@@ -24,12 +23,12 @@ export class CtlError extends CodedError {
   }
 }
 
-/** The command line is wrong. */
+/** Creates a CTL_USAGE error for an invalid command line. */
 export function usageError(message: string): CtlError {
   return new CtlError(message, { code: "CTL_USAGE" });
 }
 
-/** The input is wrong. */
+/** Creates a CTL_INPUT error for missing or invalid input. */
 export function inputError(message: string, cause?: unknown): CtlError {
   return new CtlError(message, { code: "CTL_INPUT", cause });
 }

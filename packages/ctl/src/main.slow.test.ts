@@ -4,13 +4,13 @@ import { test } from "node:test";
 import { COMMANDS } from "./commands/table.ts";
 import { BIN, runCli, spawnCli } from "./testing/run-cli.ts";
 
-test("the program in bin/ lists its commands, when it is called alone", async () => {
+test("the executable lists its commands when run without arguments", async () => {
   const { code, out } = await spawnCli([]);
   assert.equal(code, 0);
   for (const { name } of COMMANDS) assert.match(out, new RegExp(`^ {2}${name} `, "m"));
 });
 
-test("every command has help with usage, options and examples, also in a line that is wrong", async () => {
+test("every command has help with examples, and --help overrides invalid options", async () => {
   for (const entry of COMMANDS) {
     const command = await entry.load();
     assert.equal((await runCli([entry.name, "--help"])).code, 0);
@@ -23,13 +23,13 @@ test("every command has help with usage, options and examples, also in a line th
   assert.equal((await runCli(["help", "explain"])).out, out);
 });
 
-test("a wrong command line is exit 2 with a hint", async () => {
+test("an invalid command line exits with 2 and prints a hint", async () => {
   assert.equal((await spawnCli(["validate"])).code, 2);
   const rows: readonly [argv: string[], err: RegExp][] = [
     [["explian"], /error: unknown command 'explian'\n\(Did you mean explain\?\)\nTry bulrushctl --help/],
     [["validate"], /error: required option '-f, --file <PATH>' not specified\nTry bulrushctl validate --help/],
-    [["convert", "-f", "x", "-o", "xml"], /error: Unknown output format "xml"; this command knows ndjson, json, yaml/],
-    [["calc", "--hostname", "h"], /error: -f PATH or --stream is needed/],
+    [["convert", "-f", "x", "-o", "xml"], /error: Unknown output format "xml"; supported formats: ndjson, json, yaml/],
+    [["calc", "--hostname", "h"], /error: -f PATH or --stream is required/],
   ];
   for (const [argv, err] of rows) {
     const result = await runCli(argv);
@@ -38,7 +38,7 @@ test("a wrong command line is exit 2 with a hint", async () => {
   }
 });
 
-test("a reader that goes away ends the program quietly", async () => {
+test("the executable exits silently when the output pipe is closed", async () => {
   const child = spawn(process.execPath, ["--conditions=bulrush-source", BIN, "help", "explain"], {
     stdio: ["ignore", "pipe", "pipe"],
   });

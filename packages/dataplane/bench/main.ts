@@ -2,13 +2,13 @@ import { parseArgs } from "node:util";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { churn } from "./churn.ts";
 import { largeHost } from "./large-host.ts";
-import type { BenchOptions } from "./row.ts";
+import type { BenchOptions } from "./timing.ts";
 import { routes } from "./routes.ts";
-import { changes, firstProgram, oneChange, rendering } from "./ruleset.ts";
+import { changes, initialProgramming, oneChange, rendering } from "./ruleset.ts";
 
-/** Runs the benches of one name in the network namespace it is started in, and prints each figure as a JSON line. */
+/** Benchmarks by command-line name. They run in the current network namespace and print one JSON line per result. */
 const BENCHES: Readonly<Record<string, readonly ((options: BenchOptions) => Promise<void>)[]>> = {
-  dataplane: [firstProgram, rendering, changes, oneChange],
+  dataplane: [initialProgramming, rendering, changes, oneChange],
   routes: [routes],
   churn: [churn],
   "large-host": [largeHost],
@@ -20,7 +20,7 @@ const { values, positionals } = parseArgs({
 });
 const benches = BENCHES[positionals[0] ?? ""];
 if (benches === undefined) {
-  console.error(`One of: ${Object.keys(BENCHES).join(" ")}`);
+  console.error(`Unknown benchmark. Choose one of: ${Object.keys(BENCHES).join(" ")}`);
   process.exitCode = 2;
 } else {
   const print = (row: BenchRow): void => console.log(JSON.stringify(row));

@@ -7,7 +7,7 @@ import type { RouteTarget } from "../src/features/routes/route-class.ts";
 import { RouteTable } from "../src/features/routes/route-table.ts";
 import { Interfaces } from "../src/kernel/interfaces.ts";
 import { runApply } from "../src/testing/apply.ts";
-import { type BenchOptions, spent } from "./row.ts";
+import { type BenchOptions, measureTime } from "./timing.ts";
 import { runTool } from "./tool.ts";
 
 const LIMIT = 0.7;
@@ -19,19 +19,19 @@ function addressOf(number: number): string {
 }
 
 /**
- * Routes of one workload interface added, compared and deleted, against `ip -batch`. It cannot compare: to be sure of
- * routes that may be there it has to replace them all.
+ * Measures adding, resyncing and deleting the routes of one workload interface, relative to `ip -batch`. The `ip`
+ * command cannot diff routes, so its resync baseline replaces them all.
  */
 export async function routes({ print, quick }: BenchOptions): Promise<void> {
   const count = quick ? 1000 : 10_000;
   const kernel = openRouteConnection();
-  const device = makeDevice(kernel);
+  const device = createDevice(kernel);
   const targets = Array.from(
     { length: count },
     (_, i): RouteTarget => ({ destination: addressOf(i), protocol: 3, metric: 1024, type: "unicast", scope: "link" }),
   );
-  const own = { added: [] as number[], compared: [] as number[], deleted: [] as number[] };
-  const tool = { added: [] as number[], compared: [] as number[], deleted: [] as number[] };
+  const samples = { added: [] as number[], compared: [] as number[], deleted: [] as number[] };
+  const baseline = { added: [] as number[], compared: [] as number[], deleted: [] as number[] };
   const folder = tempDirectory();
   const lines = (verb: string): string =>
     targets
@@ -57,15 +57,16 @@ export async function routes({ print, quick }: BenchOptions): Promise<void> {
       };
       apply();
       table.setRoutes("local-workload", DEVICE, targets);
-      own.added.push((await spent(apply)).cpuMs);
+      samples.added.push((await measureTime(apply)).cpuMs);
       table.queueResync();
-      own.compared.push((await spent(apply)).cpuMs);
-      if (kernel.routes({ family: 4, device }).length !== count) throw new Error("Not all routes are there");
+      samples.compared.push((await measureTime(apply)).cpuMs);
+      if (kernel.routes({ family: 4, device }).length !== count)
+        throw new Error("The kernel has an unexpected number of routes");
       table.setRoutes("local-workload", DEVICE, []);
-      own.deleted.push((await spent(apply)).cpuMs);
-      tool.added.push(runTool(`ip -batch ${join(folder, "add")}`).cpuMs);
-      tool.compared.push(runTool(`ip -batch ${join(folder, "add")}`).cpuMs);
-      tool.deleted.push(runTool(`ip -batch ${join(folder, "delete")}`).cpuMs);
+      samples.deleted.push((await measureTime(apply)).cpuMs);
+      baseline.added.push(runTool(`ip -batch ${join(folder, "add")}`).cpuMs);
+      baseline.compared.push(runTool(`ip -batch ${join(folder, "add")}`).cpuMs);
+      baseline.deleted.push(runTool(`ip -batch ${join(folder, "delete")}`).cpuMs);
     }
   } finally {
     rmSync(folder, { recursive: true });
@@ -73,8 +74,8 @@ export async function routes({ print, quick }: BenchOptions): Promise<void> {
     kernel.close();
   }
   for (const metric of ["added", "compared", "deleted"] as const) {
-    // The first round compiles the code.
-    const [value, floor] = [median(own[metric].slice(1)), median(tool[metric].slice(1))];
+    // Discard the first round, which includes JIT compilation.
+    const [value, floor] = [median(samples[metric].slice(1)), median(baseline[metric].slice(1))];
     print({
       bench: "routes",
       case: { routes: count },
@@ -88,10 +89,10 @@ export async function routes({ print, quick }: BenchOptions): Promise<void> {
   }
 }
 
-function makeDevice(kernel: RouteConnection): number {
+function createDevice(kernel: RouteConnection): number {
   kernel.write({ kind: "add-veth", veth: { name: DEVICE, up: true, peer: { name: `${DEVICE}p` } } });
   kernel.write({ kind: "change-link", link: `${DEVICE}p`, change: { up: true } });
   const link = kernel.link(DEVICE);
-  if (link === undefined) throw new Error(`No device ${DEVICE}`);
+  if (link === undefined) throw new Error(`Device ${DEVICE} not found`);
   return link.index;
 }

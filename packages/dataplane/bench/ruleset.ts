@@ -23,33 +23,32 @@ import { Interfaces } from "../src/kernel/interfaces.ts";
 import { RulesetProgrammer } from "../src/kernel/nftables/ruleset-programmer.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
 import { testConfig } from "../src/testing/config.ts";
-import { type BenchOptions, percentile, type Spent, spent } from "./row.ts";
+import { type BenchOptions, percentile, type Timing, measureTime } from "./timing.ts";
 import { runTool } from "./tool.ts";
-import { endpoint, member, policy, RULES_PER_POLICY, type Sizes, world } from "./world.ts";
+import { endpoint, member, policy, RULES_PER_POLICY, type Sizes, createFixture } from "./fixture.ts";
 
 const BENCH = "dataplane";
 const IPV4_ONLY = testConfig({ Ipv6Support: "false" });
 
 /**
- * Wall milliseconds of the reference system, which drives the nft program, on its machine. Ours are of CPU, the kernel's
- * share included: all work is done in calls that wait for nobody, so that both are the same on an idle machine.
+ * Calico baselines in wall-clock milliseconds; Felix invokes the nft binary. Bulrush is measured in user plus system
+ * CPU time, which equals wall-clock time on an idle machine because its netlink calls never block.
  */
-const REFERENCE = { member: 10, chain: 16.2, readBack: { 100: 446, 500: 2289, 2000: 12_550 } } as const;
+const CALICO_BASELINE_MS = { member: 10, chain: 16.2, readBack: { 100: 446, 500: 2289, 2000: 12_550 } } as const;
 const LIMIT = { member: 0.03, chain: 0.1, readBack: 0.1, first: 0.5, render: 1, changeP99Ms: 20 } as const;
 
-/** What an agent does every 90 s, and the reference's figures of long runs, are measured when the code is compiled. */
+/** Warm-up iterations. They exclude JIT compilation, as in a long-running agent. */
 const READ_WARM_UP = 5;
 const RENDER_WARM_UP = 3000;
 const FIRST_WARM_UP = 3;
 
-/** As the product asks for. */
+/** Same netlink send buffer size as in production. */
 const SEND_BUFFER_BYTES = 64 * 1024 * 1024;
 
-/** Policies of one endpoint, where there are many endpoints. */
-const POLICIES_EACH = 10;
+const POLICIES_PER_ENDPOINT = 10;
 
-/** The managers and the programmer of the loop on the kernel of this namespace, without the loop around them. */
-export class Rig {
+/** Runs the ruleset managers and the nftables programmer on the real kernel, without the apply loop. */
+export class RulesetHarness {
   readonly nft: NftConnection = openNftConnection();
   readonly #endpoints = new WorkloadEndpoints();
   readonly #counters = zeroCounters();
@@ -82,14 +81,14 @@ export class Rig {
     do {
       this.#managers.completeDeferredWork();
       await this.#programmer.apply();
-    } while (this.#managers.hasLeftovers);
+    } while (this.#managers.hasDeferredRemovals);
   }
 
   async readBack(): Promise<void> {
     const before = this.#counters.nftTransactions;
     this.#programmer.queueRefresh();
     await this.#programmer.apply();
-    if (this.#counters.nftTransactions !== before) fail("a read-back without a change wrote something");
+    if (this.#counters.nftTransactions !== before) fail("The refresh wrote to nftables although nothing changed");
   }
 
   close(): void {
@@ -98,7 +97,7 @@ export class Rig {
   }
 }
 
-/** Changes of one member and of one chain, and read-backs, in tables of the reference's sizes. */
+/** Measures a set member change, a chain replacement and a refresh at the table sizes of the Calico baselines. */
 export async function changes({ print, quick, scale }: BenchOptions): Promise<void> {
   const tables: readonly Sizes[] = [
     { sets: 100, members: 20, policies: 100 },
@@ -106,36 +105,36 @@ export async function changes({ print, quick, scale }: BenchOptions): Promise<vo
     ...(quick ? [] : [{ sets: 2000, members: 100, policies: 2000 }]),
   ];
   for (const sizes of tables) {
-    const rig = new Rig();
-    await rig.program(...world(sizes));
+    const harness = new RulesetHarness();
+    await harness.program(...createFixture(sizes));
     const size = { sets: sizes.sets, members: sizes.members, chains: sizes.policies, rules: RULES_PER_POLICY };
     const rounds = quick ? 50 : 200;
     const memberMs: number[] = [];
     const chainMs: number[] = [];
     for (let i = 0; i < rounds; i++) {
       const change = { msg: "IPSetDeltaUpdate", id: "s:0" } as const;
-      const one = [member(0, 200)];
+      const members = [member(0, 200)];
       const added = i % 2 === 0;
-      const delta = { ...change, added_members: added ? one : [], removed_members: added ? [] : one };
-      memberMs.push((await spent(() => rig.program(delta))).cpuMs);
-      chainMs.push((await spent(() => rig.program(policy(0, sizes.sets, 1 + (i % 2))))).cpuMs);
+      const delta = { ...change, added_members: added ? members : [], removed_members: added ? [] : members };
+      memberMs.push((await measureTime(() => harness.program(delta))).cpuMs);
+      chainMs.push((await measureTime(() => harness.program(policy(0, sizes.sets, 1 + (i % 2))))).cpuMs);
     }
     const readMs: number[] = [];
-    for (let i = 0; i < READ_WARM_UP; i++) await rig.readBack();
-    for (let i = 0; i < (quick ? 3 : 5); i++) readMs.push((await spent(() => rig.readBack())).cpuMs);
-    rig.close();
+    for (let i = 0; i < READ_WARM_UP; i++) await harness.readBack();
+    for (let i = 0; i < (quick ? 3 : 5); i++) readMs.push((await measureTime(() => harness.readBack())).cpuMs);
+    harness.close();
     const rows = [
-      ["member added or removed", median(memberMs), REFERENCE.member, LIMIT.member],
-      ["chain replaced", median(chainMs), REFERENCE.chain, sizes.sets > 500 ? undefined : LIMIT.chain],
+      ["member added or removed", median(memberMs), CALICO_BASELINE_MS.member, LIMIT.member],
+      ["chain replaced", median(chainMs), CALICO_BASELINE_MS.chain, sizes.sets > 500 ? undefined : LIMIT.chain],
       [
         "read back, no change",
         median(readMs),
-        REFERENCE.readBack[sizes.sets as keyof typeof REFERENCE.readBack],
+        CALICO_BASELINE_MS.readBack[sizes.sets as keyof typeof CALICO_BASELINE_MS.readBack],
         LIMIT.readBack,
       ],
     ] as const;
-    for (const [metric, value, known, limit] of rows) {
-      const reference = known * scale;
+    for (const [metric, value, baseline, limit] of rows) {
+      const reference = baseline * scale;
       const ratio = digits(value / reference);
       print({
         bench: BENCH,
@@ -145,24 +144,28 @@ export async function changes({ print, quick, scale }: BenchOptions): Promise<vo
         unit: "ms CPU",
         reference: digits(reference),
         ratio,
-        // The reference has no figure for more chains; there, most of ours is the kernel's check of all jumps.
+        // Chain replacement has no limit above 500 chains: there is no Calico baseline, and kernel jump validation
+        // dominates.
         ...(limit === undefined ? {} : { limit }),
       });
     }
   }
 }
 
-/** A whole ruleset into an empty kernel, against `nft -f` of the same text. To be run ahead of all else: see the last row. */
-export async function firstProgram({ print, quick }: BenchOptions): Promise<void> {
+/**
+ * Measures programming a full ruleset into an empty namespace, relative to `nft -f`. Must be the first benchmark in the
+ * process, because it also reports the time before JIT warm-up.
+ */
+export async function initialProgramming({ print, quick }: BenchOptions): Promise<void> {
   const sizes: Sizes = quick
     ? { sets: 100, members: 100, policies: 100 }
     : { sets: 1000, members: 100, policies: 1000 };
-  const messages = world(sizes);
-  const own: number[] = [];
+  const messages = createFixture(sizes);
+  const samplesMs: number[] = [];
   for (let i = 0; i < FIRST_WARM_UP + 3; i++) {
-    const rig = new Rig();
-    own.push((await spent(() => rig.program(...messages))).cpuMs);
-    rig.close();
+    const harness = new RulesetHarness();
+    samplesMs.push((await measureTime(() => harness.program(...messages))).cpuMs);
+    harness.close();
   }
   const tables = renderRuleset(messages, IPV4_ONLY);
   const text = tables.map((table) => formatRuleset(table)).join("\n");
@@ -170,11 +173,11 @@ export async function firstProgram({ print, quick }: BenchOptions): Promise<void
   const file = join(folder, "ruleset.nft");
   writeFileSync(file, text);
   const floors: number[] = [];
-  const kernels: number[] = [];
+  const kernelMs: number[] = [];
   for (let i = 0; i < 3; i++) {
     floors.push(runTool(`nft -f ${file}`).cpuMs);
     for (const { family, name } of tables) runTool(`nft delete table ${family} ${name}`);
-    kernels.push(await kernelPart(tables));
+    kernelMs.push(await measureKernelTime(tables));
   }
   const floor = median(floors);
   const row = (metric: string, list: readonly number[]): BenchRow => ({
@@ -186,13 +189,13 @@ export async function firstProgram({ print, quick }: BenchOptions): Promise<void
     floor: digits(floor),
     ratio: digits(median(list) / floor),
   });
-  print({ ...row("first program", own.slice(FIRST_WARM_UP)), limit: LIMIT.first });
-  print(row("first program, code not yet compiled", own.slice(0, 1)));
-  print(row("first program, the kernel's part of it", kernels));
+  print({ ...row("initial programming", samplesMs.slice(FIRST_WARM_UP)), limit: LIMIT.first });
+  print(row("initial programming, before JIT warm-up", samplesMs.slice(0, 1)));
+  print(row("initial programming, kernel only", kernelMs));
 }
 
-/** CPU of the kernel for the bytes of a first program alone. Takes the tables away again. */
-async function kernelPart(tables: readonly TableState[]): Promise<number> {
+/** Returns the CPU milliseconds that the kernel needs to create the pre-encoded tables, then deletes them. */
+async function measureKernelTime(tables: readonly TableState[]): Promise<number> {
   const transaction = new Transaction();
   const cleanUp = new Transaction();
   for (const table of tables) {
@@ -201,11 +204,11 @@ async function kernelPart(tables: readonly TableState[]): Promise<number> {
   }
   const socket = NetlinkSocket.open(NETLINK_NETFILTER, { sendBufferBytes: SEND_BUFFER_BYTES });
   const writer = new MessageWriter();
-  const send = (batch: Transaction): Promise<Spent> => {
+  const send = (batch: Transaction): Promise<Timing> => {
     const { lastSeq } = encodeTransaction(batch, writer, () => socket.nextSeq(), undefined);
-    return spent(() => {
-      const { refusals } = socket.exchange("Send a batch", writer.bytes, lastSeq, () => true);
-      if (refusals.length > 0) fail("the kernel refuses the batch");
+    return measureTime(() => {
+      const { rejections } = socket.exchange("Send a batch", writer.bytes, lastSeq, () => true);
+      if (rejections.length > 0) fail("The kernel rejected the nftables batch");
     });
   };
   const { cpuMs } = await send(transaction);
@@ -214,7 +217,7 @@ async function kernelPart(tables: readonly TableState[]): Promise<number> {
   return cpuMs;
 }
 
-/** From the message to the commit, through the loop, with many rules there. */
+/** Measures the latency from one message to its nftables commit, with 10,000 rules installed. */
 export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
   const sizes: Sizes = { sets: 1000, members: 100, policies: 1000 };
   const kernel = openHostKernel();
@@ -235,16 +238,16 @@ export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
     await applied;
     return performance.now() - startMs;
   };
-  await apply(...world(sizes, POLICIES_EACH), { msg: "InSync" });
-  const tookMs: number[] = [];
+  await apply(...createFixture(sizes, POLICIES_PER_ENDPOINT), { msg: "InSync" });
+  const latenciesMs: number[] = [];
   for (let i = 0; i < (quick ? 30 : 200); i++) {
-    // Ten changes a second are let through; more would measure how they wait for each other.
+    // Stay below the throttle of ten applies per second, so that queueing delay is not measured.
     await new Promise((resolve) => setTimeout(resolve, 110));
-    tookMs.push(
+    latenciesMs.push(
       await apply(
         i % 2 === 0
           ? policy(i % sizes.policies, sizes.sets, 1 + i)
-          : endpoint(POLICIES_EACH, i % 4 === 1 ? "Pass" : "Deny", i - (i % POLICIES_EACH)),
+          : endpoint(POLICIES_PER_ENDPOINT, i % 4 === 1 ? "Pass" : "Deny", i - (i % POLICIES_PER_ENDPOINT)),
       ),
     );
   }
@@ -252,11 +255,11 @@ export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
   kernel.nft.run(new Transaction().deleteTable({ family: "ip", name: "calico" }));
   kernel.close();
   const base = { bench: BENCH, case: { rules: sizes.policies * RULES_PER_POLICY }, unit: "ms" } as const;
-  print({ ...base, metric: "one change, median", value: digits(median(tookMs)) });
-  print({ ...base, metric: "one change, p99", value: digits(percentile(tookMs, 0.99)), limit: LIMIT.changeP99Ms });
+  print({ ...base, metric: "one change, median", value: digits(median(latenciesMs)) });
+  print({ ...base, metric: "one change, p99", value: digits(percentile(latenciesMs, 0.99)), limit: LIMIT.changeP99Ms });
 }
 
-/** From messages to netlink bytes, with neither a kernel nor a comparison. */
+/** Measures the conversion of messages to netlink bytes, without kernel access. */
 export async function rendering({ print, quick, scale }: BenchOptions): Promise<void> {
   const rounds = quick ? 1000 : 3000;
   const writer = new MessageWriter();
@@ -264,7 +267,7 @@ export async function rendering({ print, quick, scale }: BenchOptions): Promise<
     { length: 10 },
     (_, i): ToDataplane => ({ msg: "IPSetUpdate", id: `s:${i}`, type: "NET", members: [] }),
   );
-  /** Microseconds for the chains whose names begin so, when `change` is sent again and again. */
+  /** Returns the mean CPU microseconds needed to render and encode one `change` message. */
   const measure = async (before: readonly ToDataplane[], change: (round: number) => ToDataplane): Promise<number> => {
     const config = IPV4_ONLY;
     const endpoints = new WorkloadEndpoints();
@@ -276,22 +279,22 @@ export async function rendering({ print, quick, scale }: BenchOptions): Promise<
     for (const message of before) feed(message);
     managers.completeDeferredWork();
     const [table] = managers.tables.values();
-    if (table === undefined) return fail("no table");
-    table.acknowledge();
-    const once = (round: number): void => {
+    if (table === undefined) return fail("No table was rendered");
+    table.markApplied();
+    const runRound = (round: number): void => {
       feed(change(round));
       managers.completeDeferredWork();
       const difference = table.difference();
-      if (difference === undefined) return fail("nothing to write");
+      if (difference === undefined) return fail("The change did not affect the ruleset");
       const transaction = new Transaction();
       planTable(difference.desired, difference.current, transaction);
       let seq = 0;
       encodeTransaction(transaction, writer, () => ++seq, undefined);
-      table.acknowledge();
+      table.markApplied();
     };
-    for (let i = 0; i < RENDER_WARM_UP; i++) once(i);
-    const { cpuMs } = await spent(() => {
-      for (let i = 0; i < rounds; i++) once(i);
+    for (let i = 0; i < RENDER_WARM_UP; i++) runRound(i);
+    const { cpuMs } = await measureTime(() => {
+      for (let i = 0; i < rounds; i++) runRound(i);
     });
     return (cpuMs / rounds) * 1000;
   };
@@ -308,8 +311,8 @@ export async function rendering({ print, quick, scale }: BenchOptions): Promise<
       await measure([...sets, ...policies], (round) => endpoint(10, round % 2 === 0 ? "Pass" : "Deny")),
     ],
   ] as const;
-  for (const [metric, known, value] of rows) {
-    const reference = known * scale;
+  for (const [metric, baseline, value] of rows) {
+    const reference = baseline * scale;
     print({
       bench: BENCH,
       case: { to: "netlink bytes" },

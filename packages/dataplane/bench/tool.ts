@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
-import type { Spent } from "./row.ts";
+import type { Timing } from "./timing.ts";
 
-/** Runs one of the system's own tools on a file, and says what it took, its part of the kernel included. */
-export function runTool(command: string): Spent {
+/** Runs a shell command and returns its wall-clock and CPU time. Throws if the command fails. */
+export function runTool(command: string): Timing {
   const { status, stderr } = spawnSync("bash", ["--norc", "-c", `TIMEFORMAT='%R %U %S'; time ${command}`], {
     encoding: "utf8",
     maxBuffer: 64 * 2 ** 20,

@@ -1,14 +1,14 @@
 import { networkPolicy } from "./network-policy.ts";
-import { namespace, NAMESPACES, type Place, placeOf } from "./place.ts";
+import { namespace, NAMESPACES, type Placement, placementOf } from "./placement.ts";
 import { pod } from "./pod.ts";
 
-/** How many of each there are. */
+/** Object counts of the synthetic cluster. */
 export interface ClusterSize {
   readonly pods: number;
   readonly policies: number;
 }
 
-/** One list of the API server. Every object is made anew when it is asked for. */
+/** A resource collection of the fake API server. Objects are generated on each request. */
 export interface Collection {
   readonly path: string;
   readonly apiVersion: string;
@@ -17,28 +17,31 @@ export interface Collection {
   readonly make: (n: number) => object;
 }
 
-/** The revision that every list of the cluster has. */
+/** The resourceVersion of every list response. */
 const LIST_REVISION = "9000000";
 
-/** The lists of the cluster that are not empty. */
+/** Returns the non-empty collections of the synthetic cluster. */
 export function collectionsOf({ pods, policies }: ClusterSize): readonly Collection[] {
-  const placed = (count: number, make: (n: number, place: Place) => object): Pick<Collection, "count" | "make"> => ({
+  const withPlacement = (
+    count: number,
+    make: (n: number, placement: Placement) => object,
+  ): Pick<Collection, "count" | "make"> => ({
     count,
-    make: (n) => make(n, placeOf(n, count)),
+    make: (n) => make(n, placementOf(n, count)),
   });
   return [
-    { path: "/api/v1/pods", apiVersion: "v1", kind: "Pod", ...placed(pods, pod) },
+    { path: "/api/v1/pods", apiVersion: "v1", kind: "Pod", ...withPlacement(pods, pod) },
     { path: "/api/v1/namespaces", apiVersion: "v1", kind: "Namespace", count: NAMESPACES, make: namespace },
     {
       path: "/apis/networking.k8s.io/v1/networkpolicies",
       apiVersion: "networking.k8s.io/v1",
       kind: "NetworkPolicy",
-      ...placed(policies, networkPolicy),
+      ...withPlacement(policies, networkPolicy),
     },
   ];
 }
 
-/** The objects from `start` on as JSON, at most `limit`, with a comma between. */
+/** Returns up to `limit` objects from index `start` as comma-separated JSON. */
 export function itemsText({ make, count }: Collection, start: number, limit: number): string {
   const end = Math.min(count, start + limit);
   let text = "";
@@ -46,7 +49,7 @@ export function itemsText({ make, count }: Collection, start: number, limit: num
   return text;
 }
 
-/** A page of a list as the API server answers, all of it where `limit` is not below the count. */
+/** Returns the JSON body of a list response, with a continue token if more objects remain. */
 export function pageText(collection: Collection, start: number, limit: number): string {
   const { apiVersion, kind, count } = collection;
   const next = start + limit;
@@ -56,7 +59,7 @@ export function pageText(collection: Collection, start: number, limit: number): 
   return `{"kind":"${kind}List","apiVersion":"${apiVersion}","metadata":${metadata},"items":[${items}]}\n`;
 }
 
-/** The objects from `start` on as the events of a streamed list, at most `limit`. */
+/** Returns up to `limit` objects from index `start` as the ADDED events of a streamed list. */
 export function eventsText({ apiVersion, kind, make, count }: Collection, start: number, limit: number): string {
   const end = Math.min(count, start + limit);
   let text = "";
@@ -65,7 +68,7 @@ export function eventsText({ apiVersion, kind, make, count }: Collection, start:
   return text;
 }
 
-/** The event that ends a streamed list. */
+/** Returns the BOOKMARK event that ends a streamed list. */
 export function endOfListText({ apiVersion, kind }: Pick<Collection, "apiVersion" | "kind">): string {
   const metadata = { resourceVersion: LIST_REVISION, annotations: { "k8s.io/initial-events-end": "true" } };
   return `${JSON.stringify({ type: "BOOKMARK", object: { kind, apiVersion, metadata } })}\n`;

@@ -3,19 +3,21 @@ import type { Value } from "@bulrush/model";
 import { cpuMs } from "@bulrush/testkit/bench";
 import { createSyncer, openDatastore } from "../src/index.ts";
 
-/*
- * node list-load.ts PORT paged|streamed: the felix syncer on the Kubernetes driver, from start to in-sync. Keeps every
- * value, as a server of snapshots does. Prints {"cpuMs","wallMs","peakMB","values"}.
+/**
+ * Usage: node list-load.ts PORT paged|streamed
+ *
+ * Measures the Felix syncer on the Kubernetes driver from startup until it is in sync. Retains every value, as Typha
+ * does. Prints {"cpuMs","wallMs","peakMB","values"}.
  */
 
-const [port = "", lists = ""] = process.argv.slice(2);
+const [port = "", listMode = ""] = process.argv.slice(2);
 const clock = systemClock();
 const driver = await openDatastore(
   {
     type: "kubernetes",
     server: `https://127.0.0.1:${port}`,
     insecureSkipTlsVerify: true,
-    listMode: lists === "paged" ? "paged" : "auto",
+    listMode: listMode === "paged" ? "paged" : "auto",
   },
   { clock },
 );
@@ -37,12 +39,12 @@ await new Promise<void>((resolve) => {
   });
   syncer.start();
 });
-const figures = {
+const results = {
   cpuMs: cpuMs() - before,
   wallMs: performance.now() - startedMs,
-  // The kernel's own figure, in KiB.
+  // The kernel reports maxRSS in KiB.
   peakMB: process.resourceUsage().maxRSS / 1024,
   values: values.size,
 };
-console.log(JSON.stringify(figures));
+console.log(JSON.stringify(results));
 process.exit(0);

@@ -1,11 +1,11 @@
-import { namespaceName, type Place, stamp, uid } from "./place.ts";
+import { namespaceName, type Placement, timestamp, uid } from "./placement.ts";
 
 /**
- * A NetworkPolicy as an API server lists it: the pods of one app let in two peers and let out DNS and a network. About
- * 1,600 bytes of JSON, a quarter of them managed fields.
+ * Returns a NetworkPolicy as an API server lists it. It allows ingress from two peers and egress to DNS and one CIDR.
+ * The JSON is about 1,600 bytes, a quarter of which is managedFields.
  */
-export function networkPolicy(n: number, place: Place): object {
-  const { namespace, app, revision } = place;
+export function networkPolicy(n: number, placement: Placement): object {
+  const { namespace, app, revision } = placement;
   const peer = namespaceName(n * 31);
   return {
     metadata: {
@@ -14,7 +14,7 @@ export function networkPolicy(n: number, place: Place): object {
       uid: uid(n + 2e6),
       resourceVersion: String(revision),
       generation: 1,
-      creationTimestamp: stamp(n),
+      creationTimestamp: timestamp(n),
       labels: { "app.kubernetes.io/managed-by": "Helm", "app.kubernetes.io/part-of": namespace },
       annotations: { "meta.helm.sh/release-name": app, "meta.helm.sh/release-namespace": namespace },
       managedFields: [
@@ -22,7 +22,7 @@ export function networkPolicy(n: number, place: Place): object {
           manager: "helm",
           operation: "Update",
           apiVersion: "networking.k8s.io/v1",
-          time: stamp(n),
+          time: timestamp(n),
           fieldsType: "FieldsV1",
           fieldsV1: {
             "f:metadata": {

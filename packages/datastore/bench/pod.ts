@@ -1,6 +1,6 @@
-import { type Place, stamp, uid } from "./place.ts";
+import { type Placement, timestamp, uid } from "./placement.ts";
 
-/** Octets of the `n`th pod address. */
+/** Returns the IPv4 address of pod `n`. */
 function address(n: number): string {
   return `10.${64 + (n >> 16)}.${(n >> 8) & 255}.${n & 255}`;
 }
@@ -13,16 +13,16 @@ function hex(n: number, length: number): string {
 }
 
 /**
- * A running pod of a Deployment as an API server lists it: two containers, the projected token volume, the annotations
- * of the CNI plugin, the fields that each manager owns. About 7,000 bytes of JSON, a third of them managed fields.
+ * Returns a running Deployment pod as an API server lists it, with two containers, a projected token volume and CNI
+ * annotations. The JSON is about 7,000 bytes, a third of which is managedFields.
  */
-export function pod(n: number, place: Place): object {
-  const { namespace, app, appNumber, node, revision } = place;
+export function pod(n: number, placement: Placement): object {
+  const { namespace, app, appNumber, node, revision } = placement;
   const template = hex(appNumber, 10);
   const name = `${app}-${template}-${hex(n, 5)}`;
   const ip = address(n);
-  const hostIP = `192.168.${place.nodeNumber >> 8}.${place.nodeNumber & 255}`;
-  const time = stamp(n);
+  const hostIP = `192.168.${placement.nodeNumber >> 8}.${placement.nodeNumber & 255}`;
+  const time = timestamp(n);
   const volume = `kube-api-access-${hex(n + 7, 5)}`;
   return {
     metadata: {
@@ -168,7 +168,7 @@ function containerStatus(name: string, image: string, n: number, time: string): 
   };
 }
 
-/** What the controller manager, the CNI plugin and the kubelet say that they own. */
+/** Returns the managedFields entries of the controller manager, the CNI plugin and the kubelet. */
 function managedFields(owner: string, ip: string, time: string): object[] {
   const condition = (type: string): object => ({
     [`k:{"type":"${type}"}`]: {

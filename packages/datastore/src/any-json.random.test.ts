@@ -1,6 +1,6 @@
 /**
- * Objects of every kind with anything in any place, through everything that reads them: nothing throws, and whatever
- * goes out is valid.
+ * Fuzzes every resource reader with objects whose fields are replaced by arbitrary JSON. No reader may throw, and all
+ * output must be valid.
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
@@ -18,15 +18,15 @@ import { readObject } from "./drivers/kubernetes/driver/read-object.ts";
 import { sourcesOf } from "./drivers/kubernetes/driver/source.ts";
 import { parseManifest } from "./manifest/parse.ts";
 
-/** The long form tries other things each time; the short one always the same. */
+/** Long test runs use a random seed; the default run uses a fixed seed. */
 const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 30_000 } : { numRuns: 400, seed: 1 };
 
 const OBJECTS = JSON.parse(
   readFileSync(join(import.meta.dirname, "..", "testdata", "every-field.json"), "utf8"),
 ) as readonly Resource[];
 
-/** Text, as a store has it: what JSON.parse makes of `__proto__` is a field like any other. */
-const ODD = [
+/** Edge-case values. They are parsed from JSON, as stored data is, so that `__proto__` becomes an own property. */
+const EDGE_VALUES = [
   "null",
   '""',
   '"\\u0000\'\\"\\n"',
@@ -50,33 +50,39 @@ const ODD = [
   `${"[".repeat(40)}${"]".repeat(40)}`,
 ].map((text) => JSON.parse(text) as unknown);
 
-type Place = readonly (string | number)[];
+type FieldPath = readonly (string | number)[];
 
-function placesIn(value: unknown, path: Place = []): Place[] {
+function fieldPaths(value: unknown, path: FieldPath = []): FieldPath[] {
   if (typeof value !== "object" || value === null) return [path];
-  const below = Object.entries(value).flatMap(([name, part]) =>
-    placesIn(part, [...path, Array.isArray(value) ? Number(name) : name]),
+  const nested = Object.entries(value).flatMap(([name, part]) =>
+    fieldPaths(part, [...path, Array.isArray(value) ? Number(name) : name]),
   );
-  return [path, ...below];
+  return [path, ...nested];
 }
 
-function changed(value: unknown, [first, ...rest]: Place, part: unknown): unknown {
+function replaceAt(value: unknown, [first, ...rest]: FieldPath, part: unknown): unknown {
   if (first === undefined) return part;
   if (typeof value !== "object" || value === null) return value;
-  const below = changed((value as Record<string | number, unknown>)[first], rest, part);
-  if (Array.isArray(value)) return value.map((item: unknown, i) => (i === first ? below : item));
-  return { ...value, [first]: below };
+  const nested = replaceAt((value as Record<string | number, unknown>)[first], rest, part);
+  if (Array.isArray(value)) return value.map((item: unknown, i) => (i === first ? nested : item));
+  return { ...value, [first]: nested };
 }
 
-const object: fc.Arbitrary<Resource> = fc.constantFrom(...OBJECTS).chain((right) => {
-  const places = placesIn(right).slice(1);
+const mutatedResource: fc.Arbitrary<Resource> = fc.constantFrom(...OBJECTS).chain((valid) => {
+  const paths = fieldPaths(valid).slice(1);
   const part = fc.oneof(
-    { weight: 4, arbitrary: fc.constantFrom(...ODD) },
+    { weight: 4, arbitrary: fc.constantFrom(...EDGE_VALUES) },
     { weight: 1, arbitrary: fc.jsonValue({ maxDepth: 3 }) },
   );
   return fc
-    .array(fc.tuple(fc.constantFrom(...places), part), { minLength: 1, maxLength: 3 })
-    .map((changes) => changes.reduce<unknown>((made, [place, odd]) => changed(made, place, odd), right) as Resource);
+    .array(fc.tuple(fc.constantFrom(...paths), part), { minLength: 1, maxLength: 3 })
+    .map(
+      (changes) =>
+        changes.reduce<unknown>(
+          (mutated, [path, replacement]) => replaceAt(mutated, path, replacement),
+          valid,
+        ) as Resource,
+    );
 });
 
 const OPTIONS = { usePodCIDR: true };
@@ -89,11 +95,11 @@ function assertConverts(item: ConvertedItem): void {
   assert.equal(tracker.delete(item, "2").length, updates.length);
 }
 
-test("an object of a manifest with anything in it", () => {
+test("arbitrary JSON in a manifest never causes an exception or invalid output", () => {
   fc.assert(
-    fc.property(object, (made) => {
-      validateResource(made);
-      const { resources } = parseManifest(JSON.stringify(made), "f.json");
+    fc.property(mutatedResource, (mutated) => {
+      validateResource(mutated);
+      const { resources } = parseManifest(JSON.stringify(mutated), "f.json");
       for (const { key, value } of convertResources(resources, OPTIONS).updates)
         if (value !== undefined) assert.deepEqual(validateV1(key, value), []);
       for (const { resource } of resources) {
@@ -113,33 +119,36 @@ const SOURCES = DATASTORE_KINDS.flatMap((kind) =>
   (["projectcalico.org/v3", "crd.projectcalico.org/v1"] as const).flatMap((group) => sourcesOf(kind, group)),
 );
 
-test("an object of an API server with anything in it", () => {
+test("arbitrary JSON from the API server never causes an exception or invalid output", () => {
   fc.assert(
-    fc.property(object, fc.constantFrom(...SOURCES), fc.boolean(), (made, other, isOther) => {
-      const own = SOURCES.find(({ apiVersion, kind }) => apiVersion === made.apiVersion && kind === made.kind);
-      const raw: unknown = JSON.parse(JSON.stringify(made));
-      const read = readObject(raw, isOther ? other : (own ?? other), OPTIONS);
+    fc.property(mutatedResource, fc.constantFrom(...SOURCES), fc.boolean(), (mutated, other, isOther) => {
+      const matching = SOURCES.find(
+        ({ apiVersion, kind }) => apiVersion === mutated.apiVersion && kind === mutated.kind,
+      );
+      const raw: unknown = JSON.parse(JSON.stringify(mutated));
+      const read = readObject(raw, isOther ? other : (matching ?? other), OPTIONS);
       if (read.type === "item") assertConverts(read.item);
     }),
     PARAMETERS,
   );
 });
 
-test("an entry of etcd with anything in it", () => {
+test("arbitrary JSON in an etcd entry never causes an exception or invalid output", () => {
   const kinds = fc.constantFrom(...DATASTORE_KINDS);
   const name = fc.constantFrom("a", "default", "n-k8s-p-eth0", "10-0-0-0-26", "node.n", "knp.default.a");
   fc.assert(
-    fc.property(object, kinds, name, fc.boolean(), (made, other, named, isOther) => {
-      const own = DATASTORE_KINDS.find((kind) => kind === made.kind);
-      const kind = isOther || own === undefined ? other : own;
+    fc.property(mutatedResource, kinds, name, fc.boolean(), (mutated, other, resourceName, isOther) => {
+      const matching = DATASTORE_KINDS.find((kind) => kind === mutated.kind);
+      const kind = isOther || matching === undefined ? other : matching;
       const spec = { node: "n", cidr: "10.0.0.0/26" };
       const key =
-        keyOf(kind, { namespace: "ns", name: named }, spec) ?? keyOf(kind, { namespace: "", name: named }, spec);
+        keyOf(kind, { namespace: "ns", name: resourceName }, spec) ??
+        keyOf(kind, { namespace: "", name: resourceName }, spec);
       if (key === undefined) return;
       const stored = [
-        JSON.stringify(made),
-        JSON.stringify(made.spec ?? null),
-        writeValue(kind, { ...made, metadata: { name: named } }).toString(),
+        JSON.stringify(mutated),
+        JSON.stringify(mutated.spec ?? null),
+        writeValue(kind, { ...mutated, metadata: { name: resourceName } }).toString(),
       ];
       for (const text of stored) {
         const entry = { key: Buffer.from(key), value: Buffer.from(text), create_revision: 1, mod_revision: 1 };

@@ -15,16 +15,16 @@ function yaml(spec: string): string {
   return `apiVersion: projectcalico.org/v3\nkind: CalicoAPIConfig\nmetadata:\nspec:\n${lines.join("")}`;
 }
 
-function refused(work: () => unknown, words: RegExp): void {
+function assertBadConfig(work: () => unknown, pattern: RegExp): void {
   assert.throws(work, (error: unknown) => {
     assert.ok(error instanceof DatastoreError);
     assert.equal(error.code, "DATASTORE_BAD_CONFIG");
-    assert.match(error.message, words);
+    assert.match(error.message, pattern);
     return true;
   });
 }
 
-test("readApiConfig() reads every field about a Kubernetes API, and nothing of it from variables", () => {
+test("readApiConfig() reads every Kubernetes field and ignores the equivalent environment variables", () => {
   const spec = `datastoreType: kubernetes
 kubeconfig: /a:/b
 kubeconfigInline: "{}"
@@ -58,7 +58,7 @@ calicoAPIGroup: projectcalico.org/v3`;
   });
 });
 
-test("readApiConfig() reads every field about etcd, in JSON too", () => {
+test("readApiConfig() reads every etcd field from JSON", () => {
   const common = { etcdUsername: "u", etcdPassword: "p", usePodCIDR: false, k8sAPIEndpoint: null, kubeconfig: "" };
   const files = { etcdKeyFile: "/k", etcdCertFile: "/c", etcdCACertFile: "/ca" };
   const json = (spec: object): string =>
@@ -76,9 +76,9 @@ test("readApiConfig() reads every field about etcd, in JSON too", () => {
       usePodCIDR: false,
     },
   );
-  const texts = { etcdKey: "KEY", etcdCert: "CERT", etcdCACert: "CA" };
+  const inlinePems = { etcdKey: "KEY", etcdCert: "CERT", etcdCACert: "CA" };
   assert.deepEqual(
-    readApiConfig(json({ datastoreType: "etcdv3", etcdDiscoverySrv: "lab.example", ...texts }), FILE, {}),
+    readApiConfig(json({ datastoreType: "etcdv3", etcdDiscoverySrv: "lab.example", ...inlinePems }), FILE, {}),
     {
       type: "etcdv3",
       discoverySrv: "lab.example",
@@ -90,74 +90,85 @@ test("readApiConfig() reads every field about etcd, in JSON too", () => {
   );
 });
 
-test("readApiConfig() of a file that says nothing is the pod's own account, which only the process knows", () => {
+test("readApiConfig() defaults to the in-cluster configuration when the file has no spec", () => {
   const env = {
     HOME: "/h",
     KUBERNETES_SERVICE_HOST: "10.96.0.1",
     FELIX_INTERFACEPREFIX: "eni",
     ETCD_ENDPOINTS: "http://e:1",
   };
-  const wanted = {
+  const expected = {
     type: "kubernetes",
     home: "/h",
     inCluster: { host: "10.96.0.1", port: "443" },
     interfacePrefix: "eni",
     usePodCIDR: false,
   };
-  assert.deepEqual(readApiConfig("apiVersion: projectcalico.org/v3\nkind: CalicoAPIConfig\n", FILE, env), wanted);
+  assert.deepEqual(readApiConfig("apiVersion: projectcalico.org/v3\nkind: CalicoAPIConfig\n", FILE, env), expected);
 });
 
-const REFUSED: readonly (readonly [what: string, contents: string, words: RegExp])[] = [
+const INVALID_CONFIGS: readonly (readonly [title: string, contents: string, pattern: RegExp])[] = [
   ["another kind", "apiVersion: v1\nkind: Config\n", /calicoctl\.cfg: apiVersion and kind are "v1" "Config", expected/],
-  ["no object", "- a\n", /has no CalicoAPIConfig in it/],
-  ["nothing", "", /has no CalicoAPIConfig in it/],
-  ["no YAML", "a: [", /is no YAML or JSON/],
-  ["a name twice", yaml("etcdUsername: a\netcdUsername: b"), /is no YAML or JSON: .*\(line 6\)$/],
+  ["a document that is not an object", "- a\n", /does not contain a CalicoAPIConfig/],
+  ["an empty file", "", /does not contain a CalicoAPIConfig/],
+  ["invalid YAML", "a: [", /invalid YAML or JSON/],
+  ["a duplicate key", yaml("etcdUsername: a\netcdUsername: b"), /invalid YAML or JSON: .*\(line 6\)$/],
   [
     "an unknown field",
     yaml("etcdEndpoint: http://a:1"),
-    /spec\.etcdEndpoint: there is no such field; is it etcdEndpoints\?/,
+    /spec\.etcdEndpoint: unknown field; did you mean etcdEndpoints\?/,
   ],
-  ["a field that objects have", yaml("constructor: a"), /spec\.constructor: there is no such field/],
-  ["an unknown field beside the spec", `${yaml("etcdUsername: a")}status: {}\n`, /: status: there is no such field/],
+  ["a field named after an Object.prototype member", yaml("constructor: a"), /spec\.constructor: unknown field/],
+  ["an unknown top-level field", `${yaml("etcdUsername: a")}status: {}\n`, /: status: unknown field/],
   [
-    "a spec that is none",
+    "a spec that is not an object",
     "apiVersion: projectcalico.org/v3\nkind: CalicoAPIConfig\nspec: 5\n",
     /spec: expected an object/,
   ],
-  ["a number for a text", yaml("etcdPassword: 1234567"), /spec\.etcdPassword: expected a text \(put it in quotes\)$/],
-  ["a text for a truth", yaml('usePodCIDR: "yes"'), /spec\.usePodCIDR: expected true or false/],
-  ["a text for a number", yaml('k8sClientQPS: "5"'), /spec\.k8sClientQPS: expected a number/],
-  ["a negative number", yaml("k8sClientQPS: -5"), /spec\.k8sClientQPS is "-5", expected a number that is not negative/],
-  ["another type", yaml("datastoreType: mysql"), /spec\.datastoreType is "mysql", expected "kubernetes" or "etcdv3"/],
-  ["no URL", yaml("k8sAPIEndpoint: here"), /spec\.k8sAPIEndpoint is "here", expected a URL/],
-  ["another group", yaml("calicoAPIGroup: x/v1"), /spec\.calicoAPIGroup is "x\/v1", expected/],
-  // Acceptance row F5, as far as only a file can say it.
   [
-    "endpoints and SRV",
+    "a number in a string field",
+    yaml("etcdPassword: 1234567"),
+    /spec\.etcdPassword: expected a string \(put it in quotes\)$/,
+  ],
+  ["a string in a boolean field", yaml('usePodCIDR: "yes"'), /spec\.usePodCIDR: expected true or false/],
+  ["a string in a number field", yaml('k8sClientQPS: "5"'), /spec\.k8sClientQPS: expected a number/],
+  ["a negative number", yaml("k8sClientQPS: -5"), /spec\.k8sClientQPS is "-5", expected a non-negative number/],
+  [
+    "an unknown datastore type",
+    yaml("datastoreType: mysql"),
+    /spec\.datastoreType is "mysql", expected "kubernetes" or "etcdv3"/,
+  ],
+  ["an invalid URL", yaml("k8sAPIEndpoint: here"), /spec\.k8sAPIEndpoint is "here", expected a URL/],
+  ["an unknown API group", yaml("calicoAPIGroup: x/v1"), /spec\.calicoAPIGroup is "x\/v1", expected/],
+  [
+    "endpoints combined with SRV discovery",
     yaml("datastoreType: etcdv3\netcdEndpoints: http://a:1\netcdDiscoverySrv: b"),
     /spec\.etcdEndpoints and spec\.etcdDiscoverySrv are both set/,
   ],
-  ["neither", yaml("datastoreType: etcdv3"), /Neither spec\.etcdEndpoints nor spec\.etcdDiscoverySrv says/],
   [
-    "inline and files",
+    "etcd without endpoints or SRV discovery",
+    yaml("datastoreType: etcdv3"),
+    /Neither spec\.etcdEndpoints nor spec\.etcdDiscoverySrv is set/,
+  ],
+  [
+    "a mix of inline and file certificates",
     yaml("etcdEndpoints: https://a:1\netcdKey: k\netcdCert: c\netcdCACertFile: /ca"),
-    /both as text \(etcdKey, etcdCert, etcdCACert\) and as files/,
+    /both inline \(etcdKey, etcdCert, etcdCACert\) and as files/,
   ],
   [
     "an inline certificate without a key",
     yaml("etcdEndpoints: https://a:1\netcdCert: c"),
-    /etcdKey and etcdCert are needed both/,
+    /etcdKey and etcdCert are both required/,
   ],
 ];
 
-for (const [what, contents, words] of REFUSED) {
-  test(`readApiConfig() refuses ${what}`, () => {
-    refused(() => readApiConfig(contents, FILE, {}), words);
+for (const [title, contents, pattern] of INVALID_CONFIGS) {
+  test(`readApiConfig() rejects ${title}`, () => {
+    assertBadConfig(() => readApiConfig(contents, FILE, {}), pattern);
   });
 }
 
-test("readApiConfig() tells no secret", () => {
+test("readApiConfig() does not include secrets in errors", () => {
   for (const field of ["etcdPassword", "etcdKey", "k8sAPIToken", "kubeconfigInline"]) {
     assert.throws(
       () => readApiConfig(yaml(`${field}: 98765`), FILE, {}),
@@ -166,7 +177,7 @@ test("readApiConfig() tells no secret", () => {
   }
 });
 
-test("datastoreConfigFromEnvironment() takes all of it from the file that BULRUSH_DATASTORE_CONFIG names", () => {
+test("datastoreConfigFromEnvironment() reads all settings from the BULRUSH_DATASTORE_CONFIG file", () => {
   const file = join(directory, "calicoctl.cfg");
   writeFileSync(file, yaml("datastoreType: etcdv3\netcdEndpoints: http://a:2379"));
   const env = {
@@ -175,25 +186,25 @@ test("datastoreConfigFromEnvironment() takes all of it from the file that BULRUS
     ETCD_USERNAME: "u",
     ETCD_PASSWORD: "p",
   };
-  const wanted = { type: "etcdv3", endpoints: ["http://a:2379"], usePodCIDR: false };
-  assert.deepEqual(datastoreConfigFromEnvironment(env, "TYPHA_"), wanted);
-  assert.deepEqual(datastoreConfigFromEnvironment({ ...env, FELIX_DATASTORETYPE: "etcdv3" }, "FELIX_"), wanted);
-  refused(
+  const expected = { type: "etcdv3", endpoints: ["http://a:2379"], usePodCIDR: false };
+  assert.deepEqual(datastoreConfigFromEnvironment(env, "TYPHA_"), expected);
+  assert.deepEqual(datastoreConfigFromEnvironment({ ...env, FELIX_DATASTORETYPE: "etcdv3" }, "FELIX_"), expected);
+  assertBadConfig(
     () => datastoreConfigFromEnvironment({ ...env, TYPHA_DATASTORETYPE: "kubernetes" }, "TYPHA_"),
-    /TYPHA_DATASTORETYPE is "kubernetes", but BULRUSH_DATASTORE_CONFIG names .*, which is about "etcdv3"/,
+    /TYPHA_DATASTORETYPE is "kubernetes", but BULRUSH_DATASTORE_CONFIG names .*, which specifies "etcdv3"/,
   );
-  refused(
+  assertBadConfig(
     () => datastoreConfigFromEnvironment({ ...env, BULRUSH_DATASTORE_DIR: "/d" }),
     /BULRUSH_DATASTORE_CONFIG and BULRUSH_DATASTORE_DIR are both set/,
   );
 });
 
-test("datastoreConfigFromEnvironment() names a file of settings that is not there, is none, or is too long", () => {
+test("datastoreConfigFromEnvironment() rejects a config file that is missing, a directory or too large", () => {
   const config = (file: string): unknown => datastoreConfigFromEnvironment({ BULRUSH_DATASTORE_CONFIG: file });
-  refused(() => config(join(directory, "none")), /none: cannot be read: ENOENT/);
+  assertBadConfig(() => config(join(directory, "none")), /none: cannot be read: ENOENT/);
   mkdirSync(join(directory, "folder"));
-  refused(() => config(join(directory, "folder")), /folder: cannot be read: it is no file/);
+  assertBadConfig(() => config(join(directory, "folder")), /folder: cannot be read: not a regular file/);
   const long = join(directory, "long");
   writeFileSync(long, " ".repeat((1 << 20) + 1));
-  refused(() => config(long), /long: cannot be read: it has 1048577 bytes/);
+  assertBadConfig(() => config(long), /long: cannot be read: file size is 1048577 bytes/);
 });

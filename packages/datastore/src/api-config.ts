@@ -4,7 +4,7 @@ import { messageOf, nearestName } from "@bulrush/base";
 import type * as Yaml from "@bulrush/kube/yaml";
 import { CALICO_V3, isObject, type JsonObject } from "@bulrush/model";
 import { DatastoreError } from "./api/errors.ts";
-import { checkedEtcdConfig, type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
+import { validateEtcdConfig, type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
 import {
   type KubernetesDatastoreConfig,
   kubernetesConfigFromEnvironment,
@@ -13,59 +13,59 @@ import {
 type Env = Readonly<Record<string, string | undefined>>;
 
 interface Field {
-  readonly type: "text" | "boolean" | "number";
-  /** The variable that says the same. Without one the field is for files only, where nobody sees it by accident. */
+  readonly type: "string" | "boolean" | "number";
+  /** The equivalent environment variable. Absent for inline secrets, which may only be set in the file. */
   readonly variable?: string;
 }
 
-const text = (variable?: string): Field => ({ type: "text", ...(variable !== undefined && { variable }) });
+const stringField = (variable?: string): Field => ({ type: "string", ...(variable !== undefined && { variable }) });
 
-/** `spec` of a CalicoAPIConfig. */
+/** The fields of a CalicoAPIConfig `spec`. */
 const FIELDS: Readonly<Record<string, Field>> = {
-  datastoreType: text("DATASTORE_TYPE"),
-  etcdEndpoints: text("ETCD_ENDPOINTS"),
-  etcdDiscoverySrv: text("ETCD_DISCOVERY_SRV"),
-  etcdUsername: text("ETCD_USERNAME"),
-  etcdPassword: text("ETCD_PASSWORD"),
-  etcdKeyFile: text("ETCD_KEY_FILE"),
-  etcdCertFile: text("ETCD_CERT_FILE"),
-  etcdCACertFile: text("ETCD_CA_CERT_FILE"),
-  etcdKey: text(),
-  etcdCert: text(),
-  etcdCACert: text(),
-  kubeconfig: text("KUBECONFIG"),
-  kubeconfigInline: text(),
-  k8sAPIEndpoint: text("K8S_API_ENDPOINT"),
-  k8sKeyFile: text("K8S_KEY_FILE"),
-  k8sCertFile: text("K8S_CERT_FILE"),
-  k8sCAFile: text("K8S_CA_FILE"),
-  k8sAPIToken: text(),
+  datastoreType: stringField("DATASTORE_TYPE"),
+  etcdEndpoints: stringField("ETCD_ENDPOINTS"),
+  etcdDiscoverySrv: stringField("ETCD_DISCOVERY_SRV"),
+  etcdUsername: stringField("ETCD_USERNAME"),
+  etcdPassword: stringField("ETCD_PASSWORD"),
+  etcdKeyFile: stringField("ETCD_KEY_FILE"),
+  etcdCertFile: stringField("ETCD_CERT_FILE"),
+  etcdCACertFile: stringField("ETCD_CA_CERT_FILE"),
+  etcdKey: stringField(),
+  etcdCert: stringField(),
+  etcdCACert: stringField(),
+  kubeconfig: stringField("KUBECONFIG"),
+  kubeconfigInline: stringField(),
+  k8sAPIEndpoint: stringField("K8S_API_ENDPOINT"),
+  k8sKeyFile: stringField("K8S_KEY_FILE"),
+  k8sCertFile: stringField("K8S_CERT_FILE"),
+  k8sCAFile: stringField("K8S_CA_FILE"),
+  k8sAPIToken: stringField(),
   k8sInsecureSkipTLSVerify: { type: "boolean", variable: "K8S_INSECURE_SKIP_TLS_VERIFY" },
-  k8sCurrentContext: text("K8S_CURRENT_CONTEXT"),
+  k8sCurrentContext: stringField("K8S_CURRENT_CONTEXT"),
   k8sClientQPS: { type: "number", variable: "K8S_CLIENT_QPS" },
   k8sClientBurst: { type: "number", variable: "K8S_CLIENT_BURST" },
   usePodCIDR: { type: "boolean", variable: "USE_POD_CIDR" },
-  calicoAPIGroup: text("CALICO_API_GROUP"),
+  calicoAPIGroup: stringField("CALICO_API_GROUP"),
 };
 
-/** What is no setting of the datastore, but of the place where we run. */
-const OF_THE_PROCESS = ["HOME", "KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "FELIX_INTERFACEPREFIX"] as const;
+/** Environment variables that describe the host or pod, and therefore apply even with a config file. */
+const HOST_VARIABLES = ["HOME", "KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "FELIX_INTERFACEPREFIX"] as const;
 
 const KIND = "CalicoAPIConfig";
 const MAX_BYTES = 1 << 20;
 
 /**
- * The datastore that a file of kind CalicoAPIConfig names: all of it stands there, no variable changes any of it. A
- * field that is empty or null is not set.
+ * Reads the datastore configuration from a CalicoAPIConfig file. Environment variables do not override its fields.
+ * Empty and null fields are treated as unset.
  *
- * @param env For the place where we run: the home directory, the pod's own account.
- * @throws DatastoreError DATASTORE_BAD_CONFIG, naming file and field, and never the value of a secret.
+ * @param env Supplies only the home directory, the in-cluster API server address and the interface prefix.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG. The message names the file and field, and never includes a secret.
  */
 export function readApiConfigFile(file: string, env: Env): KubernetesDatastoreConfig | EtcdDatastoreConfig {
   return readApiConfig(readText(file), file, env);
 }
 
-/** {@link readApiConfigFile} of these contents. */
+/** Parses the contents of a CalicoAPIConfig file. See {@link readApiConfigFile}. */
 export function readApiConfig(
   contents: string,
   file: string,
@@ -73,7 +73,7 @@ export function readApiConfig(
 ): KubernetesDatastoreConfig | EtcdDatastoreConfig {
   const values = valuesOf(specOf(contents, file), file);
   const settings: Record<string, string | undefined> = {};
-  for (const name of OF_THE_PROCESS) settings[name] = env[name];
+  for (const name of HOST_VARIABLES) settings[name] = env[name];
   for (const [name, { variable }] of Object.entries(FIELDS)) {
     if (variable !== undefined) settings[variable] = values.get(name);
   }
@@ -82,7 +82,7 @@ export function readApiConfig(
     if (type === "kubernetes") return kubernetesConfig(settings, values);
     if (type === "etcdv3") return etcdConfig(settings, values);
   } catch (error) {
-    throw badConfig(file, inWordsOfTheFile(messageOf(error)), error);
+    throw badConfig(file, replaceVariableNames(messageOf(error)), error);
   }
   throw badConfig(file, `spec.datastoreType is "${type}", expected "kubernetes" or "etcdv3"`);
 }
@@ -98,7 +98,7 @@ function kubernetesConfig(settings: Env, values: ReadonlyMap<string, string>): K
 
 function etcdConfig(settings: Env, values: ReadonlyMap<string, string>): EtcdDatastoreConfig {
   const [keyPem, certPem, caPem] = [values.get("etcdKey"), values.get("etcdCert"), values.get("etcdCACert")];
-  return checkedEtcdConfig({
+  return validateEtcdConfig({
     ...etcdConfigFromEnvironment(settings),
     ...(keyPem !== undefined && { keyPem }),
     ...(certPem !== undefined && { certPem }),
@@ -106,15 +106,15 @@ function etcdConfig(settings: Env, values: ReadonlyMap<string, string>): EtcdDat
   });
 }
 
-/** A regular file only: whoever reads settings must not wait for somebody to write them. */
+/** Reads a regular file. Other file types are rejected because reading a FIFO could block startup. */
 function readText(file: string): string {
   let fd: number | undefined;
   try {
     fd = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
     const stat = fstatSync(fd);
     const { size } = stat;
-    if (!stat.isFile()) throw new Error("it is no file");
-    if (size > MAX_BYTES) throw new Error(`it has ${size} bytes, more than ${MAX_BYTES}`);
+    if (!stat.isFile()) throw new Error("not a regular file");
+    if (size > MAX_BYTES) throw new Error(`file size is ${size} bytes, limit is ${MAX_BYTES}`);
     return readFileSync(fd, "utf8");
   } catch (error) {
     throw badConfig(file, `cannot be read: ${messageOf(error)}`, error);
@@ -127,37 +127,39 @@ function specOf(contents: string, file: string): JsonObject {
   // Loaded on demand: an agent behind Typha imports this module but normally has no such file.
   const { readYamlDocument } = createRequire(import.meta.url)("@bulrush/kube/yaml") as typeof Yaml;
   const document = readYamlDocument(contents);
-  if ("problem" in document) throw badConfig(file, `is no YAML or JSON: ${document.problem} (line ${document.line})`);
+  if ("problem" in document) throw badConfig(file, `invalid YAML or JSON: ${document.problem} (line ${document.line})`);
   const root = document.value;
-  if (!isObject(root)) throw badConfig(file, `has no ${KIND} in it`);
+  if (!isObject(root)) throw badConfig(file, `does not contain a ${KIND}`);
   const { apiVersion, kind, metadata = {}, spec = {}, ...rest } = root;
   if (apiVersion !== CALICO_V3 || kind !== KIND) {
     const found = `${JSON.stringify(apiVersion) ?? "none"} ${JSON.stringify(kind) ?? "none"}`;
     throw badConfig(file, `apiVersion and kind are ${found.slice(0, 100)}, expected "${CALICO_V3}" "${KIND}"`);
   }
   const [unknown] = Object.keys(rest);
-  if (unknown !== undefined) throw badConfig(file, `${unknown}: there is no such field`);
+  if (unknown !== undefined) throw badConfig(file, `${unknown}: unknown field`);
   if (metadata !== null && !isObject(metadata)) throw badConfig(file, "metadata: expected an object");
   if (spec === null) return {};
   if (!isObject(spec)) throw badConfig(file, "spec: expected an object");
   return spec;
 }
 
-/** Each field that is set, as text. */
+/** Type-checks the spec fields and returns the non-empty values as strings, by field name. */
 function valuesOf(spec: JsonObject, file: string): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
   for (const [name, value] of Object.entries(spec)) {
     const field = Object.hasOwn(FIELDS, name) ? FIELDS[name] : undefined;
     if (field === undefined) {
-      const near = nearestName(name, Object.keys(FIELDS));
-      throw badConfig(file, `spec.${name}: there is no such field${near === undefined ? "" : `; is it ${near}?`}`);
+      const suggestion = nearestName(name, Object.keys(FIELDS));
+      throw badConfig(
+        file,
+        `spec.${name}: unknown field${suggestion === undefined ? "" : `; did you mean ${suggestion}?`}`,
+      );
     }
     if (value === null || value === "") continue;
     const isScalar = typeof value === "string" || typeof value === "number" || typeof value === "boolean";
-    const wanted = field.type === "text" ? "string" : field.type;
-    if (!isScalar || typeof value !== wanted) {
-      const hint = isScalar && wanted === "string" ? " (put it in quotes)" : "";
-      const expected = wanted === "boolean" ? "true or false" : `a ${field.type}`;
+    if (!isScalar || typeof value !== field.type) {
+      const hint = isScalar && field.type === "string" ? " (put it in quotes)" : "";
+      const expected = field.type === "boolean" ? "true or false" : `a ${field.type}`;
       throw badConfig(file, `spec.${name}: expected ${expected}${hint}`);
     }
     values.set(name, String(value));
@@ -165,8 +167,8 @@ function valuesOf(spec: JsonObject, file: string): ReadonlyMap<string, string> {
   return values;
 }
 
-/** Whoever reads variables names them; here they are fields. */
-function inWordsOfTheFile(message: string): string {
+/** Replaces environment variable names in an error message with the equivalent `spec` field paths. */
+function replaceVariableNames(message: string): string {
   return message.replaceAll(/\b[A-Z][A-Z0-9_]+\b/g, (word) => {
     const entry = Object.entries(FIELDS).find(([, { variable }]) => variable === word);
     return entry === undefined ? word : `spec.${entry[0]}`;

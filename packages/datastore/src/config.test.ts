@@ -20,12 +20,12 @@ const ROWS: readonly (readonly [
 ];
 
 for (const [env, prefix, want] of ROWS) {
-  test(`datastoreConfigFromEnvironment() takes ${JSON.stringify(env)} with "${prefix}" as ${want}`, () => {
+  test(`datastoreConfigFromEnvironment() selects ${want} for ${JSON.stringify(env)} with prefix "${prefix}"`, () => {
     assert.equal(datastoreConfigFromEnvironment(env, prefix).type, want);
   });
 }
 
-test("datastoreConfigFromEnvironment() reads what conversions need", () => {
+test("datastoreConfigFromEnvironment() reads the conversion options", () => {
   const env = { BULRUSH_DATASTORE_DIR: "/d", FELIX_INTERFACEPREFIX: "eni,cali", USE_POD_CIDR: "true" };
   assert.deepEqual(datastoreConfigFromEnvironment(env), {
     type: "file",
@@ -37,10 +37,10 @@ test("datastoreConfigFromEnvironment() reads what conversions need", () => {
 
 for (const [env, variable] of [
   [{ DATASTORE_TYPE: "file" }, /DATASTORE_TYPE is "file" but BULRUSH_DATASTORE_DIR is not set/],
-  [{ DATASTORE_TYPE: "etcdv3" }, /Neither ETCD_ENDPOINTS nor ETCD_DISCOVERY_SRV says where etcd is/],
+  [{ DATASTORE_TYPE: "etcdv3" }, /Neither ETCD_ENDPOINTS nor ETCD_DISCOVERY_SRV is set/],
   [{ TYPHA_DATASTORETYPE: "mysql" }, /TYPHA_DATASTORETYPE is "mysql", expected/],
 ] as const) {
-  test(`datastoreConfigFromEnvironment() refuses ${JSON.stringify(env)}`, () => {
+  test(`datastoreConfigFromEnvironment() rejects ${JSON.stringify(env)}`, () => {
     assert.throws(
       () => datastoreConfigFromEnvironment(env, "TYPHA_"),
       (error: unknown) => {

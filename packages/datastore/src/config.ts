@@ -8,18 +8,20 @@ import {
   kubernetesConfigFromEnvironment,
 } from "./drivers/kubernetes/kubernetes-config.ts";
 
-/** Which datastore, and how it is read; see {@link openDatastore}. */
+/** The datastore type and its connection settings. See {@link openDatastore}. */
 export type DatastoreConfig = FileDatastoreConfig | KubernetesDatastoreConfig | EtcdDatastoreConfig;
 
 /**
- * The datastore that the environment asks for. `<prefix>DATASTORETYPE` beats `DATASTORE_TYPE`; unset: `file` if
- * BULRUSH_DATASTORE_DIR is set, `etcdv3` if ETCD_ENDPOINTS is, else `kubernetes`. The variables of upstream may have the
- * prefix `CALICO_`, which wins.
+ * Reads the datastore configuration from environment variables.
  *
- * BULRUSH_DATASTORE_CONFIG names a file of kind CalicoAPIConfig that says it all instead; it is read here. A type that
- * the variables ask for must be the file's own.
+ * `<prefix>DATASTORETYPE` overrides `DATASTORE_TYPE`. If neither is set, the type is `file` when BULRUSH_DATASTORE_DIR
+ * is set, `etcdv3` when ETCD_ENDPOINTS is set, and otherwise `kubernetes`. Calico's variables also accept a `CALICO_`
+ * prefix, which takes precedence.
  *
- * @param prefix "TYPHA_" or "FELIX_"; "" for the tools.
+ * If BULRUSH_DATASTORE_CONFIG is set, the settings come from that CalicoAPIConfig file instead. A datastore type set in
+ * the environment must match the type in the file.
+ *
+ * @param prefix "TYPHA_", "FELIX_", or "" for command-line tools.
  * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variable.
  */
 export function datastoreConfigFromEnvironment(
@@ -32,9 +34,9 @@ export function datastoreConfigFromEnvironment(
   const [invalid] = prefixes === "" ? [] : loadFelixConfig({ env: { FELIX_INTERFACEPREFIX: prefixes } }).errors;
   if (invalid !== undefined) throw new DatastoreError(invalid.message, { code: "DATASTORE_BAD_CONFIG" });
   const directory = env["BULRUSH_DATASTORE_DIR"] ?? "";
-  const own = prefix === "" ? "" : (env[`${prefix}DATASTORETYPE`] ?? "");
-  const variable = own === "" ? "DATASTORE_TYPE" : `${prefix}DATASTORETYPE`;
-  const chosen = own === "" ? read("DATASTORE_TYPE") : own;
+  const componentType = prefix === "" ? "" : (env[`${prefix}DATASTORETYPE`] ?? "");
+  const variable = componentType === "" ? "DATASTORE_TYPE" : `${prefix}DATASTORETYPE`;
+  const chosen = componentType === "" ? read("DATASTORE_TYPE") : componentType;
   const file = env["BULRUSH_DATASTORE_CONFIG"] ?? "";
   if (file !== "") return fromFile(file, env, { chosen, variable, directory });
   const type =
@@ -66,19 +68,18 @@ export function datastoreConfigFromEnvironment(
 function fromFile(
   file: string,
   env: Readonly<Record<string, string | undefined>>,
-  beside: { readonly chosen: string; readonly variable: string; readonly directory: string },
+  envSettings: { readonly chosen: string; readonly variable: string; readonly directory: string },
 ): DatastoreConfig {
-  const { chosen, variable, directory } = beside;
+  const { chosen, variable, directory } = envSettings;
   if (chosen === "" && directory !== "") {
-    throw new DatastoreError(
-      "BULRUSH_DATASTORE_CONFIG and BULRUSH_DATASTORE_DIR are both set; one of them says where the data is",
-      { code: "DATASTORE_BAD_CONFIG" },
-    );
+    throw new DatastoreError("BULRUSH_DATASTORE_CONFIG and BULRUSH_DATASTORE_DIR are both set; set only one of them", {
+      code: "DATASTORE_BAD_CONFIG",
+    });
   }
   const config = readApiConfigFile(file, env);
   if (chosen === "" || chosen === config.type) return config;
   throw new DatastoreError(
-    `${variable} is "${chosen}", but BULRUSH_DATASTORE_CONFIG names ${file}, which is about "${config.type}"`,
+    `${variable} is "${chosen}", but BULRUSH_DATASTORE_CONFIG names ${file}, which specifies "${config.type}"`,
     { code: "DATASTORE_BAD_CONFIG" },
   );
 }

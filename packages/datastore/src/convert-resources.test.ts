@@ -24,7 +24,7 @@ function textOf(updates: Iterable<Update>): string[] {
   return [...updates].map(({ path, value }) => `${path} ${value === undefined ? "" : formatValue(value)}`).sort();
 }
 
-test("convertResources() makes the keys of every kind, sorted by path", async () => {
+test("convertResources() produces the keys of every kind, sorted by path", async () => {
   const { updates } = await convertFixture();
   assert.deepEqual(
     updates.map(({ path }) => path),
@@ -71,7 +71,7 @@ test("convertResources() makes the keys of every kind, sorted by path", async ()
   );
 });
 
-test("convertResources() names what could not be read, and where", async () => {
+test("convertResources() reports an invalid field with its position", async () => {
   const { updates, problems } = await convertFixture();
   assert.deepEqual(problems.map(formatProblem), [
     "all-kinds.yaml:62 (document 6): NetworkPolicy shop/broken: spec.ingress[0].source.nets[0]: " +
@@ -81,7 +81,7 @@ test("convertResources() names what could not be read, and where", async () => {
   assert.deepEqual(broken?.inbound_rules, [{ action: "deny" }]);
 });
 
-test("convertResources() gives what the felix syncer gives on the same directory", async () => {
+test("convertResources() matches the output of the Felix syncer for the same directory", async () => {
   const directory = tempDirectory();
   copyFileSync(FIXTURE, join(directory, "all-kinds.yaml"));
   const clock = systemClock({ keepAlive: true });
@@ -115,7 +115,7 @@ test("convertResources() does not depend on the order of the resources", async (
   );
 });
 
-test("convertResources() of nothing gives what every datastore has", () => {
+test("convertResources() returns the built-in resources for empty input", () => {
   assert.deepEqual(
     convertResources([]).updates.map(({ path }) => path),
     [
@@ -129,7 +129,7 @@ test("convertResources() of nothing gives what every datastore has", () => {
   );
 });
 
-test("convertResources() lets the first of two definitions count", () => {
+test("convertResources() uses the first of two duplicate definitions", () => {
   const tier = (order: number): Resource => ({
     apiVersion: "projectcalico.org/v3",
     kind: "Tier",
@@ -144,7 +144,7 @@ test("convertResources() lets the first of two definitions count", () => {
   assert.equal(problems.length, 1);
 });
 
-test("convertResources() and the file driver keep the first of two items with one key, and name the other", async (t) => {
+test("convertResources() and the file driver keep the first of two items with one key, and report the duplicate", async (t) => {
   const node = (apiVersion: string): Resource => ({ apiVersion, kind: "Node", metadata: { name: "n" } });
   const { updates, problems } = convertResources([node("v1"), node("projectcalico.org/v3")]);
   assert.deepEqual(problems.map(formatProblem), ["Node n: Already defined by Node n; ignored"]);
@@ -161,7 +161,7 @@ test("convertResources() and the file driver keep the first of two items with on
   ]);
 });
 
-test("convertResources() takes a profile written by hand for the namespace that every datastore has", () => {
+test("convertResources() accepts a user-defined profile for the implicit default namespace", () => {
   const { problems } = convertResources([
     { apiVersion: "projectcalico.org/v3", kind: "Profile", metadata: { name: "kns.default" }, spec: {} },
     { apiVersion: "projectcalico.org/v3", kind: "NetworkPolicy", metadata: { name: "p", namespace: "default" } },

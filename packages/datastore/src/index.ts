@@ -1,5 +1,5 @@
 export { type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
-export { applyResource, saysTheSame } from "./api/apply.ts";
+export { applyResource, isEquivalent } from "./api/apply.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredListRequest, StoredResource } from "./api/writer.ts";
 export { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "./api/errors.ts";

@@ -7,9 +7,9 @@ import type { DatastoreDriver } from "./api/driver.ts";
 // Drivers load on demand, so a process pays only for the libraries (YAML, gRPC, client-node) that it uses.
 
 /**
- * Opens the datastore of `config`. It belongs to the caller, who closes it after the syncers on it have stopped.
+ * Opens a driver for lists and watches. The caller must close it after stopping all syncers that use it.
  *
- * @throws DatastoreError DATASTORE_BAD_CONFIG for settings that make no sense together.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG if the configuration is invalid.
  */
 export async function openDatastore(config: DatastoreConfig, context: DatastoreContext): Promise<DatastoreDriver> {
   if (config.type === "file") {
@@ -27,10 +27,9 @@ export async function openDatastore(config: DatastoreConfig, context: DatastoreC
 }
 
 /**
- * Opens the datastore of `config` for reading and writing single resources. It belongs to the caller, who closes it.
- * Nothing is listed or watched for it.
+ * Opens a client for reading and writing individual resources. It starts no watches. The caller must close it.
  *
- * @throws DatastoreError DATASTORE_BAD_CONFIG for settings that make no sense together.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG if the configuration is invalid.
  */
 export async function openDatastoreWriter(
   config: DatastoreConfig,
@@ -49,10 +48,10 @@ export async function openDatastoreWriter(
 }
 
 /**
- * Opens the statuses of a datastore; undefined for one that has no place for them (Kubernetes, a directory). It belongs to
- * the caller, who closes it.
+ * Opens the store for agent status reports, or returns undefined if the datastore is not etcd. The caller must close
+ * the store.
  *
- * @throws DatastoreError DATASTORE_BAD_CONFIG.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG if the configuration is invalid.
  */
 export async function openStatusStore(
   config: DatastoreConfig,

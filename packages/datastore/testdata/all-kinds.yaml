@@ -1,4 +1,4 @@
-# One of each kind that the felix syncer reads, good ones and a few that cannot be read in full.
+# Resources of every kind that the Felix syncer reads, including deliberately invalid input.
 apiVersion: v1
 kind: List
 items:

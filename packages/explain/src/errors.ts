@@ -6,7 +6,7 @@ type FlowErrorCode =
   /** The flow names a workload, node or host endpoint that does not exist. */
   | "FLOW_ENDPOINT_UNKNOWN";
 
-/** A flow cannot be evaluated. */
+/** Thrown when a flow is malformed or names an unknown endpoint. */
 export class FlowError extends CodedError {
   override readonly name = "FlowError";
 

@@ -2,15 +2,17 @@
 export type Family = 4 | 6;
 
 /**
- * An address. `words` are unsigned 32-bit numbers in network order: one for IPv4, four for IPv6.
- * Values are immutable; compare with {@link compareAddresses}, not with `===`.
+ * An immutable IP address. `words` holds unsigned 32-bit integers, most significant first: one for IPv4 and four for
+ * IPv6. Compare addresses with {@link compareAddresses}, not with `===`.
  */
 export interface Address {
   readonly family: Family;
   readonly words: readonly number[];
 }
 
-/** The number of a dotted quad; `undefined` for anything else. What it takes is canonical text: no leading zeros. */
+/**
+ * Parses a dotted-decimal IPv4 address to an unsigned integer. Returns undefined if it is invalid or has leading zeros.
+ */
 export function parseIPv4(text: string): number | undefined {
   let value = 0;
   let octet = -1;
@@ -24,7 +26,7 @@ export function parseIPv4(text: string): number | undefined {
       octet = -1;
       digits = 0;
     } else if (code >= 48 && code <= 57) {
-      // A leading zero is refused: readers disagree whether it means octal.
+      // Reject leading zeros, because some parsers interpret them as octal.
       if (digits > 0 && octet === 0) return undefined;
       octet = octet < 0 ? code - 48 : octet * 10 + code - 48;
       if (++digits > 3 || octet > 255) return undefined;
@@ -34,7 +36,7 @@ export function parseIPv4(text: string): number | undefined {
   return value * 256 + octet;
 }
 
-/** Groups of the address being read. */
+/** A reusable buffer for the 16-bit groups of the IPv6 address being parsed. */
 const groups = new Uint16Array(8);
 
 function hexDigit(code: number): number {
@@ -43,7 +45,7 @@ function hexDigit(code: number): number {
   return code >= 65 && code <= 70 ? code - 55 : -1;
 }
 
-/** One pass: this is read for every address of a cluster. */
+/** Parses an IPv6 address to four 32-bit words in a single pass. Returns undefined if it is invalid. */
 function parseIPv6(text: string): number[] | undefined {
   const end = text.length;
   let count = 0;
@@ -59,7 +61,7 @@ function parseIPv6(text: string): number[] | undefined {
     for (let digit = 0; i < end && (digit = hexDigit(text.charCodeAt(i))) >= 0; i++) value = value * 16 + digit;
     const digits = i - start;
     if (i < end && text.charCodeAt(i) === 46) {
-      // The last two groups may be written as an IPv4 address.
+      // The last two groups of an IPv6 address may be written as an IPv4 address.
       const v4 = count <= 6 ? parseIPv4(text.slice(start)) : undefined;
       if (v4 === undefined) return undefined;
       groups[count++] = v4 >>> 16;
@@ -76,19 +78,19 @@ function parseIPv6(text: string): number[] | undefined {
     gap = count;
     i++;
   }
-  // A gap stands for one group at least.
+  // "::" must replace at least one group.
   if (gap < 0 ? count !== 8 : count > 7) return undefined;
   const shift = 8 - count;
-  const at = (n: number): number => {
+  const groupAt = (n: number): number => {
     if (gap < 0 || n < gap) return groups[n] ?? 0;
     return n < gap + shift ? 0 : (groups[n - shift] ?? 0);
   };
   const words: number[] = [];
-  for (let n = 0; n < 8; n += 2) words.push(((at(n) << 16) | at(n + 1)) >>> 0);
+  for (let n = 0; n < 8; n += 2) words.push(((groupAt(n) << 16) | groupAt(n + 1)) >>> 0);
   return words;
 }
 
-/** Reads an address in any usual text form. `undefined` when it is none. IPv4-mapped IPv6 becomes IPv4, as in Go. */
+/** Parses an IPv4 or IPv6 (RFC 4291) address, or returns undefined. An IPv4-mapped address becomes IPv4, as in Go. */
 export function parseAddress(text: string): Address | undefined {
   if (!text.includes(":")) {
     const word = parseIPv4(text);
@@ -100,7 +102,7 @@ export function parseAddress(text: string): Address | undefined {
   return { family: 6, words };
 }
 
-/** Canonical text: dotted quad, or RFC 5952. */
+/** Formats an address canonically: dotted decimal for IPv4, RFC 5952 for IPv6. */
 export function formatAddress(address: Address): string {
   if (address.family === 4) {
     const word = address.words[0] ?? 0;
@@ -129,7 +131,7 @@ export function formatAddress(address: Address): string {
   return text;
 }
 
-/** IPv4 before IPv6, then by number. */
+/** Compares addresses numerically, with IPv4 before IPv6. */
 export function compareAddresses(a: Address, b: Address): number {
   if (a.family !== b.family) return a.family - b.family;
   for (let i = 0; i < a.words.length; i++) {
@@ -139,21 +141,21 @@ export function compareAddresses(a: Address, b: Address): number {
   return 0;
 }
 
-/** The 4 or 16 bytes in network order. */
+/** Encodes an address as 4 or 16 bytes in network byte order. */
 export function addressBytes(address: Address): Uint8Array {
   const { words } = address;
   const bytes = new Uint8Array(words.length * 4);
-  for (let i = 0, at = 0; i < words.length; i++, at += 4) {
+  for (let i = 0, offset = 0; i < words.length; i++, offset += 4) {
     const word = words[i] ?? 0;
-    bytes[at] = word >>> 24;
-    bytes[at + 1] = word >>> 16;
-    bytes[at + 2] = word >>> 8;
-    bytes[at + 3] = word;
+    bytes[offset] = word >>> 24;
+    bytes[offset + 1] = word >>> 16;
+    bytes[offset + 2] = word >>> 8;
+    bytes[offset + 3] = word;
   }
   return bytes;
 }
 
-/** The inverse of {@link addressBytes}: 4 bytes make IPv4, 16 make IPv6 (never mapped back). */
+/** Decodes 4 bytes as an IPv4 address or 16 bytes as an IPv6 address. An IPv4-mapped address remains IPv6. */
 export function addressFromBytes(bytes: Uint8Array): Address {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const words: number[] = [];

@@ -23,10 +23,8 @@ function commonPrefixLength(a: Cidr, b: Cidr): number {
 }
 
 /**
- * A path-compressed binary trie of networks of one family, with a value each.
- *
- * Invariant: a node's children lie inside its network; a node without a value has two children (the root aside).
- * Keys are masked on the way in.
+ * A path-compressed binary trie that maps CIDRs of one IP family to values. Host bits in keys are ignored.
+ * Invariant: a node's CIDR contains the CIDRs of its children, and a node without a value has two children.
  */
 export class CidrTrie<V> {
   #root: Node<V> | undefined;
@@ -36,7 +34,7 @@ export class CidrTrie<V> {
     return this.#size;
   }
 
-  /** Sets the value of a network, replacing an old one. */
+  /** Adds or replaces the value for a CIDR. */
   set(key: Cidr, value: V): void {
     const cidr = maskCidr(key);
     this.#root = this.#insert(this.#root, cidr, value);
@@ -78,7 +76,7 @@ export class CidrTrie<V> {
     return parent;
   }
 
-  /** Removes a network. True when it was there. */
+  /** Removes a CIDR and returns whether it was present. */
   delete(key: Cidr): boolean {
     const before = this.#size;
     this.#root = this.#remove(this.#root, maskCidr(key));
@@ -98,7 +96,7 @@ export class CidrTrie<V> {
     return node.zero ?? node.one;
   }
 
-  /** The value of exactly this network. */
+  /** Returns the value for exactly this CIDR, or undefined if it is absent. */
   get(key: Cidr): V | undefined {
     const cidr = maskCidr(key);
     let node = this.#root;
@@ -109,7 +107,7 @@ export class CidrTrie<V> {
     return undefined;
   }
 
-  /** Networks that contain `key` (itself too when present), widest first. */
+  /** Yields the entries whose CIDR contains or equals `key`, shortest prefix first. */
   *ancestors(key: Cidr): Generator<readonly [Cidr, V]> {
     const cidr = maskCidr(key);
     let node = this.#root;
@@ -120,14 +118,14 @@ export class CidrTrie<V> {
     }
   }
 
-  /** The most specific network that contains the address. */
+  /** Returns the longest-prefix match for an address, or undefined if no CIDR contains it. */
   lookup(address: Address): readonly [Cidr, V] | undefined {
     let best: readonly [Cidr, V] | undefined;
     for (const entry of this.ancestors(cidrOf(address))) best = entry;
     return best;
   }
 
-  /** Networks inside `key` (itself too when present), each before those inside it, in order of address. */
+  /** Yields the entries whose CIDR is within or equal to `key`, sorted by address and then by prefix length. */
   *descendants(key: Cidr): Generator<readonly [Cidr, V]> {
     const cidr = maskCidr(key);
     let node = this.#root;
@@ -138,7 +136,7 @@ export class CidrTrie<V> {
     yield* walk(node);
   }
 
-  /** The outermost networks strictly inside `key`: none of them contains another. */
+  /** Yields the outermost entries strictly within `key`, skipping the CIDRs nested inside them. */
   *topmostDescendants(key: Cidr): Generator<readonly [Cidr, V]> {
     let last: Cidr | undefined;
     for (const entry of this.descendants(key)) {

@@ -1,14 +1,14 @@
 import { type Address, compareAddresses, type Family, formatAddress, parseAddress } from "./address.ts";
 
-/** A network. `words` are masked unless the text that it came from was not and the caller kept it so. */
+/** An IP address with a prefix length. Host bits may be set; {@link maskCidr} clears them. */
 export interface Cidr {
   readonly family: Family;
   readonly words: readonly number[];
-  /** 0 to 32, or 128. */
+  /** The prefix length in bits: 0 to 32 for IPv4, 0 to 128 for IPv6. */
   readonly prefixLength: number;
 }
 
-/** 32 or 128. */
+/** Returns the address size in bits: 32 for IPv4, 128 for IPv6. */
 export function maxPrefixLength(family: Family): number {
   return family === 4 ? 32 : 128;
 }
@@ -19,14 +19,14 @@ function wordMask(prefixLength: number, index: number): number {
 }
 
 /**
- * Reads `address/length`, or a bare address as a network of one. Host bits are kept: see {@link maskCidr} and
- * {@link isMasked}. `undefined` when it is neither. The length must be plain decimal.
+ * Parses `address/length`, or a bare address as a /32 or /128. Returns undefined if the text is invalid. Host bits are
+ * preserved; see {@link maskCidr} and {@link isMasked}.
  */
 export function parseCidr(text: string): Cidr | undefined {
   const slash = text.indexOf("/");
   const address = parseAddress(slash < 0 ? text : text.slice(0, slash));
   if (address === undefined) return undefined;
-  // "::ffff:10.0.0.0/104" would become an IPv4 address with a length that is not one: refused.
+  // Reject CIDRs such as "::ffff:10.0.0.0/104", which would combine an IPv4 address with an IPv6 prefix length.
   if (slash >= 0 && address.family === 4 && text.includes(":")) return undefined;
   if (slash < 0) return { family: address.family, words: address.words, prefixLength: maxPrefixLength(address.family) };
   const prefixLength = parseLength(text, slash + 1);
@@ -34,7 +34,7 @@ export function parseCidr(text: string): Cidr | undefined {
   return { family: address.family, words: address.words, prefixLength };
 }
 
-/** Up to three digits, without a leading zero. */
+/** Parses a prefix length of up to three decimal digits without a leading zero. */
 function parseLength(text: string, start: number): number | undefined {
   const digits = text.length - start;
   if (digits < 1 || digits > 3 || (digits > 1 && text.charCodeAt(start) === 48)) return undefined;
@@ -47,53 +47,53 @@ function parseLength(text: string, start: number): number | undefined {
   return value;
 }
 
-/** The network with its host bits cleared. */
+/** Returns the CIDR with its host bits cleared. */
 export function maskCidr(cidr: Cidr): Cidr {
   return { ...cidr, words: cidr.words.map((word, i) => (word & wordMask(cidr.prefixLength, i)) >>> 0) };
 }
 
-/** True when no host bit is set. */
+/** Returns whether all host bits of a CIDR are zero. */
 export function isMasked(cidr: Cidr): boolean {
   return cidr.words.every((word, i) => (word & wordMask(cidr.prefixLength, i)) >>> 0 === word);
 }
 
-/** Always with a length. Host bits are printed as they are. */
+/** Formats a CIDR as `address/length` without clearing its host bits. */
 export function formatCidr(cidr: Cidr): string {
   return `${formatAddress(cidr)}/${cidr.prefixLength}`;
 }
 
-/** The network of this address alone: /32 or /128. */
+/** Returns the /32 or /128 CIDR of an address. */
 export function cidrOf(address: Address): Cidr {
   return { family: address.family, words: address.words, prefixLength: maxPrefixLength(address.family) };
 }
 
-/** True for a network of one address. */
+/** Returns whether a CIDR covers exactly one address. */
 export function isHostCidr(cidr: Cidr): boolean {
   return cidr.prefixLength === maxPrefixLength(cidr.family);
 }
 
-/** False for an address of the other family. */
+/** Returns whether a CIDR contains an address. Returns false if their IP families differ. */
 export function containsAddress(cidr: Cidr, address: Address): boolean {
   if (cidr.family !== address.family) return false;
   return cidr.words.every((word, i) => ((word ^ (address.words[i] ?? 0)) & wordMask(cidr.prefixLength, i)) === 0);
 }
 
-/** True when `inner` lies wholly in `outer` (equal counts). */
+/** Returns whether the CIDR `outer` contains or equals `inner`. */
 export function containsCidr(outer: Cidr, inner: Cidr): boolean {
   return outer.prefixLength <= inner.prefixLength && containsAddress(outer, inner);
 }
 
-/** The last address of the network. */
+/** Returns the highest address in a CIDR. */
 export function lastAddress(cidr: Cidr): Address {
   return { family: cidr.family, words: cidr.words.map((word, i) => (word | ~wordMask(cidr.prefixLength, i)) >>> 0) };
 }
 
-/** By address, then shorter prefixes first. */
+/** Compares CIDRs by address and then by prefix length, shortest first. */
 export function compareCidrs(a: Cidr, b: Cidr): number {
   return compareAddresses(a, b) || a.prefixLength - b.prefixLength;
 }
 
-/** `parse`, mask and print in one step: the canonical text of a network, or `undefined`. */
+/** Returns the canonical text of a CIDR with its host bits cleared, or undefined if the text is invalid. */
 export function canonicalCidr(text: string): string | undefined {
   const cidr = parseCidr(text);
   return cidr === undefined ? undefined : formatCidr(maskCidr(cidr));

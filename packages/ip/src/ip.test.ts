@@ -50,7 +50,7 @@ const ADDRESSES: readonly (readonly [string, string | undefined])[] = [
 ];
 
 for (const [text, want] of ADDRESSES) {
-  test(`parseAddress() reads ${JSON.stringify(text)} as ${want ?? "nothing"}`, () => {
+  test(`parseAddress() returns ${want} for ${JSON.stringify(text)}`, () => {
     const address = parseAddress(text);
     assert.equal(address === undefined ? undefined : formatAddress(address), want);
   });
@@ -72,12 +72,12 @@ const CIDRS: readonly (readonly [string, string | undefined])[] = [
 ];
 
 for (const [text, want] of CIDRS) {
-  test(`canonicalCidr() makes ${want ?? "nothing"} of ${JSON.stringify(text)}`, () => {
+  test(`canonicalCidr() returns ${want} for ${JSON.stringify(text)}`, () => {
     assert.equal(canonicalCidr(text), want);
   });
 }
 
-test("lastAddress() is the end of the range", () => {
+test("lastAddress() returns the highest address in a CIDR", () => {
   assert.equal(formatAddress(lastAddress(parseCidr("10.0.0.0/23") as Cidr)), "10.0.1.255");
   assert.equal(formatAddress(lastAddress(parseCidr("fd00::/64") as Cidr)), "fd00::ffff:ffff:ffff:ffff");
 });
@@ -100,7 +100,7 @@ const anyCidr = fc
       maskCidr({ family, words: low.map((n) => (n * 0x11111111) >>> 0), prefixLength }),
   );
 
-test("formatAddress() and parseAddress() are inverse, and so are the bytes", () => {
+test("IPv6 addresses round-trip through text and bytes", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(0xffffffff), { minLength: 4, maxLength: 4 }), (words) => {
       fc.pre(!(words[0] === 0 && words[1] === 0 && words[2] === 0xffff));

@@ -9,29 +9,29 @@ import {
   getBlock,
   type IpamContext,
   listAll,
-  retried,
+  retryOnConflict,
   tryCreate,
 } from "./ipam-records.ts";
 
-/** The networks of which a host has claimed the block, or begun to, sorted; not those that it is giving up. */
-export async function affineNetworks(context: IpamContext, node: string): Promise<readonly string[]> {
-  const all = await listAll(context, "BlockAffinity");
-  const networks = all.flatMap(({ resource }) => {
+/** Returns the sorted CIDRs of a node's pending and confirmed block affinities, excluding any being deleted. */
+export async function listAffineCidrs(context: IpamContext, node: string): Promise<readonly string[]> {
+  const affinities = await listAll(context, "BlockAffinity");
+  const networks = affinities.flatMap(({ resource }) => {
     const { cidr, node: host, type = "host", state } = specOf(resource);
     const parsed = typeof cidr === "string" ? parseCidr(cidr) : undefined;
-    const isOurs = host === node && (type === "host" || type === "") && !isLeaving(resource);
-    return parsed !== undefined && isOurs && state !== "pendingDeletion" ? [formatCidr(parsed)] : [];
+    const isOwned = host === node && (type === "host" || type === "") && !isDeleted(resource);
+    return parsed !== undefined && isOwned && state !== "pendingDeletion" ? [formatCidr(parsed)] : [];
   });
   return networks.sort();
 }
 
 /**
- * Makes the block of a network the host's own. False if it is another's.
+ * Claims the block at `cidr` for a node. Returns false if the block exists without affinity to that node.
  *
- *     (no affinity) ── create ──> pending ── block created, or ours already ──> confirmed
- *                                    └────── block is another's ──> affinity deleted
+ *     (no affinity) ── create ──> pending ── block created or already owned ──> confirmed
+ *                                    └────── block not owned ──> affinity deleted
  *
- * Whatever ends in between is taken up again: a pending affinity is the host's own.
+ * An interrupted claim leaves a pending affinity, which the next assignment resumes.
  */
 export async function claimBlock(context: IpamContext, node: string, cidr: string): Promise<boolean> {
   const name = affinityName(node, cidr);
@@ -41,18 +41,18 @@ export async function claimBlock(context: IpamContext, node: string, cidr: strin
     "projectcalico.org/ip-version": cidr.includes(":") ? "6" : "4",
   };
   await tryCreate(context, "BlockAffinity", name, { state: "pending", node, type: "host", cidr }, labels);
-  const isMade = await createBlock(context, emptyBlock(cidr, node, context.now()));
-  const isOurs = isMade || (await getBlock(context, cidr))?.block.affinity === hostAffinity(node);
-  return retried(`BlockAffinity ${name}`, async () => {
+  const isCreated = await createBlock(context, emptyBlock(cidr, node, context.now()));
+  const isOwned = isCreated || (await getBlock(context, cidr))?.block.affinity === hostAffinity(node);
+  return retryOnConflict(`BlockAffinity ${name}`, async () => {
     const { writer, signal } = context;
     const id = calicoId("BlockAffinity", name);
-    const known = await writer.get(id, signal);
-    if (known === undefined) return isOurs;
-    const spec = specOf(known.resource);
-    if (!isOurs) await writer.delete(id, known.revision, signal);
+    const stored = await writer.get(id, signal);
+    if (stored === undefined) return isOwned;
+    const spec = specOf(stored.resource);
+    if (!isOwned) await writer.delete(id, stored.revision, signal);
     else if (spec["state"] !== "confirmed")
-      await writer.update({ ...known.resource, spec: { ...spec, state: "confirmed" } }, known.revision, signal);
-    return isOurs;
+      await writer.update({ ...stored.resource, spec: { ...spec, state: "confirmed" } }, stored.revision, signal);
+    return isOwned;
   });
 }
 
@@ -60,7 +60,7 @@ function specOf({ spec }: Resource): Readonly<Record<string, unknown>> {
   return isObject(spec) ? spec : {};
 }
 
-function isLeaving(resource: Resource): boolean {
+function isDeleted(resource: Resource): boolean {
   const { deleted } = specOf(resource);
   return deleted === true || deleted === "true";
 }

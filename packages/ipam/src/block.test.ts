@@ -6,16 +6,16 @@ import {
   emptyBlock,
   nextSequence,
   ordinalOf,
-  readBlock,
+  parseBlock,
   withOwner,
   withoutOwner,
-  withRested,
+  expireCooldowns,
 } from "./block.ts";
 
 const NOW_MS = Date.parse("2026-01-01T00:00:00Z");
-const A = { handle: "a", attributes: { node: "n1" } };
+const OWNER = { handle: "a", attributes: { node: "n1" } };
 
-test("a new block is free, and counts from the time in nanoseconds", () => {
+test("a new block has no allocations and starts its sequence number at the time in nanoseconds", () => {
   assert.deepEqual(emptyBlock("10.0.0.0/30", "n1", 5), {
     cidr: "10.0.0.0/30",
     affinity: "host:n1",
@@ -28,9 +28,9 @@ test("a new block is free, and counts from the time in nanoseconds", () => {
   });
 });
 
-test("an assignment notes its sequence number, and its end takes it away and puts the place last", () => {
-  const taken = withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, A);
-  assert.deepEqual(taken, {
+test("assigning records a sequence number; releasing removes it and appends the ordinal to the free list", () => {
+  const assigned = withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, OWNER);
+  assert.deepEqual(assigned, {
     ...emptyBlock("10.0.0.0/30", "n1", 0),
     allocations: [0, null, null, null],
     unallocated: [1, 2, 3],
@@ -38,16 +38,16 @@ test("an assignment notes its sequence number, and its end takes it away and put
     sequenceNumber: 1,
     sequenceNumberForAllocation: { "0": 1 },
   });
-  assert.deepEqual(withoutOwner(taken, [0], 0, 0), {
+  assert.deepEqual(withoutOwner(assigned, [0], 0, 0), {
     ...emptyBlock("10.0.0.0/30", "n1", 0),
     unallocated: [1, 2, 3, 0],
     sequenceNumber: 2,
   });
 });
 
-test("a new owner in a place leaves the attributes of others with theirs", () => {
-  const two = withOwner(withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, A), 1, { ...A, handle: "b" });
-  const { allocations, attributes } = withOwner(two, 0, { ...A, handle: "c" });
+test("reassigning an address preserves the attributes of other addresses", () => {
+  const block = withOwner(withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, OWNER), 1, { ...OWNER, handle: "b" });
+  const { allocations, attributes } = withOwner(block, 0, { ...OWNER, handle: "c" });
   assert.deepEqual(
     allocations.map((index) => (index === null ? null : attributes[index]?.handle_id)),
     ["c", "b", null, null],
@@ -55,27 +55,27 @@ test("a new owner in a place leaves the attributes of others with theirs", () =>
   assert.equal(attributes.length, 2);
 });
 
-test("a released address rests as long as it is told to", () => {
-  const resting = withoutOwner(withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, A), [0], 60, NOW_MS);
-  assert.deepEqual(resting.attributes, [{ releasedAt: "2026-01-01T00:00:00.000Z" }]);
-  assert.deepEqual(resting.unallocated, [1, 2, 3]);
-  assert.equal(withRested(resting, 60, NOW_MS + 59_999), resting);
-  const rested = withRested(resting, 60, NOW_MS + 60_000);
-  assert.deepEqual([rested.allocations[0], rested.unallocated, rested.attributes], [null, [1, 2, 3, 0], []]);
+test("a released address stays unavailable until its cooldown expires", () => {
+  const coolingDown = withoutOwner(withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, OWNER), [0], 60, NOW_MS);
+  assert.deepEqual(coolingDown.attributes, [{ releasedAt: "2026-01-01T00:00:00.000Z" }]);
+  assert.deepEqual(coolingDown.unallocated, [1, 2, 3]);
+  assert.equal(expireCooldowns(coolingDown, 60, NOW_MS + 59_999), coolingDown);
+  const expired = expireCooldowns(coolingDown, 60, NOW_MS + 60_000);
+  assert.deepEqual([expired.allocations[0], expired.unallocated, expired.attributes], [null, [1, 2, 3, 0], []]);
 });
 
-test("nextSequence() can be told apart from every number that reads the same", () => {
+test("nextSequence() exceeds every integer that rounds to its argument", () => {
   assert.equal(nextSequence(7), 8);
-  // 2^60 < the nanoseconds of this time < 2^61: numbers are 256 apart.
+  // This timestamp is between 2^60 and 2^61, where doubles are 256 apart.
   const now = 1_767_225_600_000_000_000;
   assert.equal(nextSequence(now) - now, 256);
   assert.ok(BigInt(nextSequence(Number(1_767_225_600_000_000_127n))) > 1_767_225_600_000_000_127n);
 });
 
-test("readBlock() takes no block that contradicts itself", () => {
-  const block = withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, A);
-  assert.notEqual(readBlock(block), undefined);
-  for (const bad of [
+test("parseBlock() rejects deleted, malformed and inconsistent blocks", () => {
+  const block = withOwner(emptyBlock("10.0.0.0/30", "n1", 0), 0, OWNER);
+  assert.notEqual(parseBlock(block), undefined);
+  for (const invalid of [
     undefined,
     { ...block, deleted: true },
     { ...block, cidr: "x" },
@@ -84,7 +84,7 @@ test("readBlock() takes no block that contradicts itself", () => {
     { ...block, unallocated: [0, 1, 2, 3] },
     { ...block, attributes: null },
   ])
-    assert.equal(readBlock(bad), undefined);
+    assert.equal(parseBlock(invalid), undefined);
 });
 
 for (const [cidr, address, ordinal] of [
@@ -92,11 +92,11 @@ for (const [cidr, address, ordinal] of [
   ["fd00::ff:ffc0/122", "fd00::ff:ffff", 63],
   ["255.255.255.0/24", "255.255.255.255", 255],
 ] as const) {
-  test(`${address} is number ${ordinal} of ${cidr}`, () => {
-    const read = readBlock(emptyBlock(cidr, "n1", 0));
+  test(`${address} is ordinal ${ordinal} of ${cidr}`, () => {
+    const block = parseBlock(emptyBlock(cidr, "n1", 0));
     const parsed = parseAddress(address);
-    assert.ok(read && parsed);
-    assert.equal(ordinalOf(read, parsed), ordinal);
-    assert.equal(formatAddress(addressAt(read, ordinal)), address);
+    assert.ok(block && parsed);
+    assert.equal(ordinalOf(block, parsed), ordinal);
+    assert.equal(formatAddress(addressAt(block, ordinal)), address);
   });
 }

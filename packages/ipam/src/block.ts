@@ -10,26 +10,27 @@ import {
 } from "@bulrush/ip";
 import { type Block, type BlockAttribute, isObject } from "@bulrush/model";
 
-/** What IPAM knows of an assigned address. */
+/** The handle and attributes that IPAM stores for an assigned address. */
 export interface Assignment {
-  /** "" for none. */
+  /** The IPAM handle ID, or "" if the address has no handle. */
   readonly handle: string;
   readonly attributes: ReadonlyMap<string, string>;
 }
 
-/** Whom an address is assigned to. */
+/** The handle and attributes to store when assigning an address. */
 export interface Owner {
   readonly handle: string;
   readonly attributes: Readonly<Record<string, string>>;
 }
 
-/** A block that can be read. One that is being deleted is none, nor one whose lists contradict each other. */
-export interface ReadBlock {
+/** A validated IPAM block and its parsed CIDR. */
+export interface ParsedBlock {
   readonly block: Block;
   readonly cidr: Cidr;
 }
 
-export function readBlock(spec: unknown): ReadBlock | undefined {
+/** Validates an IPAMBlock spec. Returns undefined if the block is malformed, inconsistent or being deleted. */
+export function parseBlock(spec: unknown): ParsedBlock | undefined {
   if (!isObject(spec) || spec["deleted"] === true) return undefined;
   const block = spec as unknown as Block;
   const cidr = typeof block.cidr === "string" ? parseCidr(block.cidr) : undefined;
@@ -37,16 +38,16 @@ export function readBlock(spec: unknown): ReadBlock | undefined {
     return undefined;
   const { allocations, unallocated, attributes } = block;
   if (allocations.length !== 2 ** (maxPrefixLength(cidr.family) - cidr.prefixLength)) return undefined;
-  const isSound =
+  const isConsistent =
     allocations.every((index) => index === null || isObject(attributes[index])) &&
     unallocated.every((ordinal) => allocations[ordinal] === null);
-  return isSound ? { block, cidr } : undefined;
+  return isConsistent ? { block, cidr } : undefined;
 }
 
-/** A new block whose addresses are all free. `nowMs`: Unix time. */
+/** Returns a new block with affinity to `node` and no allocations. `nowMs` is Unix time in milliseconds. */
 export function emptyBlock(cidr: string, node: string, nowMs: number): Block {
   const parsed = parseCidr(cidr);
-  assert(parsed !== undefined, "A block has a network");
+  assert(parsed !== undefined, "The block's CIDR must be valid");
   const size = 2 ** (maxPrefixLength(parsed.family) - parsed.prefixLength);
   return {
     cidr,
@@ -64,123 +65,125 @@ export function hostAffinity(node: string): string {
   return `host:${node}`;
 }
 
-/** Where an address stands in the lists of a block that contains it. */
-export function ordinalOf({ cidr }: ReadBlock, address: Address): number | undefined {
+/** Returns the offset (ordinal) of an address in a block, or undefined if the address is outside the block. */
+export function ordinalOf({ cidr }: ParsedBlock, address: Address): number | undefined {
   if (!containsAddress(cidr, address)) return undefined;
-  return Number(numberOf(address) - numberOf(cidr));
+  return Number(toBigInt(address) - toBigInt(cidr));
 }
 
-export function addressAt({ cidr }: ReadBlock, ordinal: number): Address {
-  return addressAfter(cidr, BigInt(ordinal));
+export function addressAt({ cidr }: ParsedBlock, ordinal: number): Address {
+  return addressAtOffset(cidr, BigInt(ordinal));
 }
 
-/** The address `distance` behind the first one of a network. */
-export function addressAfter(cidr: Cidr, distance: bigint): Address {
+/** Returns the address at `offset` from the start of a CIDR. */
+export function addressAtOffset(cidr: Cidr, offset: bigint): Address {
   const length = cidr.family === 4 ? 4 : 16;
-  const hex = (numberOf(cidr) + distance).toString(16).padStart(length * 2, "0");
+  const hex = (toBigInt(cidr) + offset).toString(16).padStart(length * 2, "0");
   return addressFromBytes(Buffer.from(hex, "hex"));
 }
 
-function numberOf(address: Address): bigint {
+function toBigInt(address: Address): bigint {
   return BigInt(`0x${Buffer.from(addressBytes(address)).toString("hex")}`);
 }
 
-/** Undefined for an address that is free, or was released and rests. */
-export function assignmentAt({ block }: ReadBlock, ordinal: number): Assignment | undefined {
+/**
+ * Returns the assignment of the address at `ordinal`, or undefined if the address is free or in its release cooldown.
+ */
+export function assignmentAt({ block }: ParsedBlock, ordinal: number): Assignment | undefined {
   const index = block.allocations[ordinal];
   const attribute = typeof index === "number" ? block.attributes[index] : undefined;
-  return attribute === undefined || isResting(attribute) ? undefined : assignmentOf(attribute);
+  return attribute === undefined || isCoolingDown(attribute) ? undefined : assignmentOf(attribute);
 }
 
 function assignmentOf({ handle_id, secondary }: BlockAttribute): Assignment {
   return { handle: handle_id ?? "", attributes: new Map(Object.entries(secondary ?? {})) };
 }
 
-function isResting({ releasedAt }: BlockAttribute): boolean {
+function isCoolingDown({ releasedAt }: BlockAttribute): boolean {
   return releasedAt !== undefined && releasedAt !== null && releasedAt !== "";
 }
 
-/** Frees what was released more than `cooldownSeconds` ago. */
-export function withRested(block: Block, cooldownSeconds: number, nowMs: number): Block {
-  const rested = block.allocations.flatMap((index, ordinal) => {
+/** Returns the block with all addresses freed that were released at least `cooldownSeconds` ago. */
+export function expireCooldowns(block: Block, cooldownSeconds: number, nowMs: number): Block {
+  const expired = block.allocations.flatMap((index, ordinal) => {
     const attribute = typeof index === "number" ? block.attributes[index] : undefined;
-    if (attribute === undefined || !isResting(attribute)) return [];
-    const sinceMs = Date.parse(attribute.releasedAt ?? "");
-    return nowMs - sinceMs >= cooldownSeconds * 1000 ? [ordinal] : [];
+    if (attribute === undefined || !isCoolingDown(attribute)) return [];
+    const releasedAtMs = Date.parse(attribute.releasedAt ?? "");
+    return nowMs - releasedAtMs >= cooldownSeconds * 1000 ? [ordinal] : [];
   });
-  return rested.length === 0 ? block : freed(block, rested);
+  return expired.length === 0 ? block : freeOrdinals(block, expired);
 }
 
-/** The block with the owner at this place, whatever was there. */
+/** Returns a copy of the block with the address at `ordinal` assigned to `owner`, replacing any previous owner. */
 export function withOwner(block: Block, ordinal: number, owner: Owner): Block {
   const attribute: BlockAttribute = { handle_id: owner.handle, secondary: owner.attributes };
   const sequenceNumber = nextSequence(block.sequenceNumber ?? 0);
   return compact({
     ...block,
     allocations: block.allocations.with(ordinal, block.attributes.length),
-    unallocated: block.unallocated.filter((one) => one !== ordinal),
+    unallocated: block.unallocated.filter((free) => free !== ordinal),
     attributes: [...block.attributes, attribute],
     sequenceNumber,
     sequenceNumberForAllocation: { ...block.sequenceNumberForAllocation, [ordinal]: sequenceNumber },
   });
 }
 
-/** The block with these places given up: free at once, or resting where there is a time for that. */
+/** Returns a copy of the block with the given addresses released. They are free immediately if there is no cooldown. */
 export function withoutOwner(block: Block, ordinals: readonly number[], cooldownSeconds: number, nowMs: number): Block {
-  if (cooldownSeconds === 0) return freed(block, ordinals);
-  const resting: BlockAttribute = { releasedAt: new Date(nowMs).toISOString() };
-  const given = new Set(ordinals);
+  if (cooldownSeconds === 0) return freeOrdinals(block, ordinals);
+  const releaseMarker: BlockAttribute = { releasedAt: new Date(nowMs).toISOString() };
+  const released = new Set(ordinals);
   const index = block.attributes.length;
   return compact({
     ...block,
-    allocations: block.allocations.map((one, ordinal) => (given.has(ordinal) ? index : one)),
-    attributes: [...block.attributes, resting],
+    allocations: block.allocations.map((allocation, ordinal) => (released.has(ordinal) ? index : allocation)),
+    attributes: [...block.attributes, releaseMarker],
     sequenceNumber: nextSequence(block.sequenceNumber ?? 0),
-    sequenceNumberForAllocation: without(block.sequenceNumberForAllocation, given),
+    sequenceNumberForAllocation: omitOrdinals(block.sequenceNumberForAllocation, released),
   });
 }
 
-/** The ordinals that are under a handle. */
-export function ordinalsOf(read: ReadBlock, handle: string): readonly number[] {
-  return read.block.allocations.flatMap((_, ordinal) =>
-    assignmentAt(read, ordinal)?.handle === handle ? [ordinal] : [],
+/** Returns the ordinals of the addresses assigned to a handle. */
+export function ordinalsOf(parsed: ParsedBlock, handle: string): readonly number[] {
+  return parsed.block.allocations.flatMap((_, ordinal) =>
+    assignmentAt(parsed, ordinal)?.handle === handle ? [ordinal] : [],
   );
 }
 
-function freed(block: Block, ordinals: readonly number[]): Block {
-  const given = new Set(ordinals);
+function freeOrdinals(block: Block, ordinals: readonly number[]): Block {
+  const released = new Set(ordinals);
   return compact({
     ...block,
-    allocations: block.allocations.map((one, ordinal) => (given.has(ordinal) ? null : one)),
-    // To the end: an address is not used again before all the others.
+    allocations: block.allocations.map((allocation, ordinal) => (released.has(ordinal) ? null : allocation)),
+    // Append to the free list, so that released addresses are reused last.
     unallocated: [...block.unallocated, ...ordinals],
     sequenceNumber: nextSequence(block.sequenceNumber ?? 0),
-    sequenceNumberForAllocation: without(block.sequenceNumberForAllocation, given),
+    sequenceNumberForAllocation: omitOrdinals(block.sequenceNumberForAllocation, released),
   });
 }
 
-function without(
+function omitOrdinals(
   sequences: Block["sequenceNumberForAllocation"],
   ordinals: ReadonlySet<number>,
 ): Readonly<Record<string, number>> {
   return Object.fromEntries(Object.entries(sequences ?? {}).filter(([ordinal]) => !ordinals.has(Number(ordinal))));
 }
 
-/** Without attributes that nobody has, and with the others counted anew. */
+/** Removes unreferenced attributes from a block and renumbers the remaining references. */
 function compact(block: Block): Block {
   const used = [...new Set(block.allocations.filter((index) => index !== null))].sort((a, b) => a - b);
-  const places = new Map(used.map((index, place) => [index, place]));
+  const newIndexes = new Map(used.map((index, newIndex) => [index, newIndex]));
   return {
     ...block,
-    allocations: block.allocations.map((index) => (index === null ? null : (places.get(index) ?? null))),
-    attributes: block.attributes.filter((_, index) => places.has(index)),
+    allocations: block.allocations.map((index) => (index === null ? null : (newIndexes.get(index) ?? null))),
+    attributes: block.attributes.filter((_, index) => newIndexes.has(index)),
   };
 }
 
 /**
- * A larger number that can be told apart. The counters of blocks begin at the time in nanoseconds, where a number here
- * stands for 256 of theirs: one more would be the same one, and two assignments of an address could not be told apart.
- * What was rounded down at reading is passed too.
+ * Returns the next larger block sequence number that a double can represent. Sequence numbers start at the Unix time in
+ * nanoseconds, where doubles are 256 apart and adding 1 has no effect. The result also exceeds any stored value that
+ * was rounded down during parsing.
  */
 export function nextSequence(sequence: number): number {
   if (sequence < Number.MAX_SAFE_INTEGER) return sequence + 1;

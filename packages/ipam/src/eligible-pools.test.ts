@@ -11,52 +11,53 @@ const NODE: NodeResource = {
   status: { wireguardPublicKey: "key" },
 };
 
-function names(
+function eligibleNames(
   kind: TunnelKind,
   pools: Readonly<Record<string, unknown>>,
   { node = NODE, ...options }: EligibilityOptions & { readonly node?: NodeResource } = {},
 ): readonly string[] {
-  const all = Object.entries(pools).map(([name, spec]) => ({
+  const resources = Object.entries(pools).map(([name, spec]) => ({
     apiVersion: CALICO_V3,
     kind: "IPPool",
     metadata: { name },
     spec,
   }));
-  return eligiblePools(kind, node, all, options).map((pool) => pool.name);
+  return eligiblePools(kind, node, resources, options).map((pool) => pool.name);
 }
 
 const VXLAN = { cidr: "10.0.0.0/16", vxlanMode: "Always" };
 
-describe("eligiblePools() takes", () => {
-  const ROWS: readonly (readonly [title: string, spec: unknown, isEligible: boolean])[] = [
+describe("eligiblePools()", () => {
+  const CASES: readonly (readonly [title: string, spec: unknown, isEligible: boolean])[] = [
     ["a pool without allowedUses", VXLAN, true],
     ["an empty allowedUses", { ...VXLAN, allowedUses: [] }, true],
-    ["Tunnel among others", { ...VXLAN, allowedUses: ["Workload", "Tunnel"] }, true],
-    ["not: only Workload", { ...VXLAN, allowedUses: ["Workload"] }, false],
-    ["CrossSubnet", { ...VXLAN, vxlanMode: "CrossSubnet" }, true],
-    ["not: Never", { ...VXLAN, vxlanMode: "Never" }, false],
-    ["not: no mode", { cidr: "10.0.0.0/16" }, false],
-    ["not: the mode of the other device", { cidr: "10.0.0.0/16", ipipMode: "Always" }, false],
-    ["not: the other family", { ...VXLAN, cidr: "fd00::/64" }, false],
-    ["not: disabled", { ...VXLAN, disabled: true }, false],
+    ["allowedUses that includes Tunnel", { ...VXLAN, allowedUses: ["Workload", "Tunnel"] }, true],
+    ["allowedUses with only Workload", { ...VXLAN, allowedUses: ["Workload"] }, false],
+    ["vxlanMode CrossSubnet", { ...VXLAN, vxlanMode: "CrossSubnet" }, true],
+    ["vxlanMode Never", { ...VXLAN, vxlanMode: "Never" }, false],
+    ["a pool without encapsulation", { cidr: "10.0.0.0/16" }, false],
+    ["an IPIP pool for a VXLAN device", { cidr: "10.0.0.0/16", ipipMode: "Always" }, false],
+    ["a pool of the other IP family", { ...VXLAN, cidr: "fd00::/64" }, false],
+    ["a disabled pool", { ...VXLAN, disabled: true }, false],
     ["a node selector that matches", { ...VXLAN, nodeSelector: "rack == 'a'" }, true],
-    ["all()", { ...VXLAN, nodeSelector: "all()" }, true],
-    ["not: a node selector that does not match", { ...VXLAN, nodeSelector: "rack == 'b'" }, false],
-    ["not: a node selector that cannot be read", { ...VXLAN, nodeSelector: "rack ==" }, false],
-    ["not: a node selector that is no text", { ...VXLAN, nodeSelector: 5 }, false],
-    ["not: a network that cannot be read", { ...VXLAN, cidr: "10.0.0.0/99" }, false],
-    ["not: a block larger than the pool", { ...VXLAN, cidr: "10.0.0.0/28", blockSize: 26 }, false],
-    ["not: no spec", undefined, false],
+    ["the node selector all()", { ...VXLAN, nodeSelector: "all()" }, true],
+    ["a node selector that does not match", { ...VXLAN, nodeSelector: "rack == 'b'" }, false],
+    ["an invalid node selector", { ...VXLAN, nodeSelector: "rack ==" }, false],
+    ["a node selector that is not a string", { ...VXLAN, nodeSelector: 5 }, false],
+    ["an invalid CIDR", { ...VXLAN, cidr: "10.0.0.0/99" }, false],
+    ["a block larger than the pool", { ...VXLAN, cidr: "10.0.0.0/28", blockSize: 26 }, false],
+    ["a pool without a spec", undefined, false],
   ];
-  for (const [title, spec, isEligible] of ROWS)
-    test(title, () => assert.deepEqual(names("vxlan", { p: spec }), isEligible ? ["p"] : []));
+  for (const [title, spec, isEligible] of CASES)
+    test(`${isEligible ? "accepts" : "rejects"} ${title}`, () =>
+      assert.deepEqual(eligibleNames("vxlan", { p: spec }), isEligible ? ["p"] : []));
 });
 
-test("eligiblePools() leaves out a pool that is being deleted, and sorts by name", () => {
-  const pool = (name: string, more: object = {}) => ({
+test("eligiblePools() excludes a pool that is being deleted, and sorts by name", () => {
+  const pool = (name: string, metadata: object = {}) => ({
     apiVersion: CALICO_V3,
     kind: "IPPool",
-    metadata: { name, ...more },
+    metadata: { name, ...metadata },
     spec: VXLAN,
   });
   const pools = [pool("c"), pool("a"), pool("b", { deletionTimestamp: "2026-01-01T00:00:00Z" })];
@@ -66,10 +67,12 @@ test("eligiblePools() leaves out a pool that is being deleted, and sorts by name
   );
 });
 
-test("eligiblePools() gives WireGuard any pool, if the node has a key of the family and hosts are not encrypted", () => {
+test("eligiblePools() accepts any pool for WireGuard if the node has a key for its family and host encryption is off", () => {
   const pools = { v4: { cidr: "10.0.0.0/16" }, v6: { cidr: "fd00::/64" } };
-  assert.deepEqual(names("wireguard", pools), ["v4"]);
-  assert.deepEqual(names("wireguardV6", pools), []);
-  assert.deepEqual(names("wireguardV6", pools, { node: { ...NODE, status: { wireguardPublicKeyV6: "k" } } }), ["v6"]);
-  assert.deepEqual(names("wireguard", pools, { wireguardHostEncryption: true }), []);
+  assert.deepEqual(eligibleNames("wireguard", pools), ["v4"]);
+  assert.deepEqual(eligibleNames("wireguardV6", pools), []);
+  assert.deepEqual(eligibleNames("wireguardV6", pools, { node: { ...NODE, status: { wireguardPublicKeyV6: "k" } } }), [
+    "v6",
+  ]);
+  assert.deepEqual(eligibleNames("wireguard", pools, { wireguardHostEncryption: true }), []);
 });

@@ -1,39 +1,39 @@
 import { type Cidr, parseCidr } from "@bulrush/ip";
 import { isObject, type NodeResource, type Resource } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
-import { type TunnelKind, tunnelFacts } from "./tunnel-kind.ts";
+import { type TunnelKind, tunnelDescriptor } from "./tunnel-kind.ts";
 
-/** A pool of addresses, as far as IPAM is concerned. */
+/** The IPPool fields that address allocation uses. */
 export interface AddressPool {
   readonly name: string;
   readonly cidr: Cidr;
-  /** Prefix length of its blocks: that of the pool at least. */
+  /** Prefix length of the pool's blocks. It is at least the pool's own prefix length. */
   readonly blockSize: number;
 }
 
-/** A pool that can be read; undefined for another one, which takes no part. */
-export function addressPool({ metadata, spec }: Resource): AddressPool | undefined {
+/** Parses an IPPool. Returns undefined if its CIDR or block size is invalid. */
+export function parsePool({ metadata, spec }: Resource): AddressPool | undefined {
   if (!isObject(spec) || typeof spec["cidr"] !== "string") return undefined;
   const cidr = parseCidr(spec["cidr"]);
   if (cidr === undefined) return undefined;
   const max = cidr.family === 4 ? 32 : 128;
   const { blockSize = cidr.family === 4 ? 26 : 122 } = spec;
   if (typeof blockSize !== "number" || !Number.isInteger(blockSize)) return undefined;
-  // A block of more than 65,536 addresses would be a resource of megabytes.
+  // A block of more than 65,536 addresses would take megabytes to store.
   if (blockSize < cidr.prefixLength || blockSize > max || max - blockSize > 16) return undefined;
   return { name: metadata.name, cidr, blockSize };
 }
 
-const MODES_ON: ReadonlySet<unknown> = new Set(["Always", "CrossSubnet"]);
+const ENABLED_MODES: ReadonlySet<unknown> = new Set(["Always", "CrossSubnet"]);
 
 export interface EligibilityOptions {
-  /** WireGuard hides the traffic of hosts too, and then needs no address of its own. Default false. */
+  /** If true, WireGuard also encrypts host traffic and needs no tunnel address. Defaults to false. */
   readonly wireguardHostEncryption?: boolean;
 }
 
 /**
- * The pools out of which a device of a node gets its address, in order of their names: for tunnels, of the device's
- * family and mode, in use, and for this node. A pool whose contents or node selector cannot be read is none.
+ * Returns the pools that can supply a tunnel device's address, sorted by name. A pool must be valid and enabled, allow
+ * tunnel use, select the node, and match the device's IP family and encapsulation.
  */
 export function eligiblePools(
   kind: TunnelKind,
@@ -41,14 +41,14 @@ export function eligiblePools(
   pools: readonly Resource[],
   { wireguardHostEncryption = false }: EligibilityOptions = {},
 ): readonly AddressPool[] {
-  const { family, mode } = tunnelFacts(kind);
+  const { family, mode } = tunnelDescriptor(kind);
   if (mode === undefined && (wireguardHostEncryption || publicKeyOf(kind, node) === "")) return [];
   const labels = new Map(Object.entries(node.metadata.labels ?? {}));
-  // Nothing is taken for granted about the shape of a pool, whatever its type says.
+  // Pools come from the datastore unvalidated, so check the type of each field.
   const isEligible = ({ metadata, spec }: Resource): boolean => {
     if (!isObject(spec) || (metadata.deletionTimestamp ?? "") !== "") return false;
     const { disabled, allowedUses, nodeSelector } = spec;
-    if (disabled === true || (mode !== undefined && !MODES_ON.has(spec[mode]))) return false;
+    if (disabled === true || (mode !== undefined && !ENABLED_MODES.has(spec[mode]))) return false;
     if (Array.isArray(allowedUses) && allowedUses.length > 0 && !allowedUses.includes("Tunnel")) return false;
     if (nodeSelector === undefined || nodeSelector === null) return true;
     const parsed = typeof nodeSelector === "string" ? tryParseSelector(nodeSelector) : undefined;
@@ -56,7 +56,7 @@ export function eligiblePools(
   };
   return pools
     .filter((pool) => isEligible(pool))
-    .map((pool) => addressPool(pool))
+    .map((pool) => parsePool(pool))
     .filter((pool) => pool?.cidr.family === family)
     .filter((pool) => pool !== undefined)
     .sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));

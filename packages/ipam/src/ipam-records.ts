@@ -3,73 +3,78 @@ import type { ResourceId } from "@bulrush/convert";
 import { datastoreCodeOf, DatastoreError, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
 import { formatCidr } from "@bulrush/ip";
 import { type Block, CALICO_V3, isObject, type JsonObject, type Resource } from "@bulrush/model";
-import { readBlock, type ReadBlock } from "./block.ts";
+import { parseBlock, type ParsedBlock } from "./block.ts";
 
-/** What everything that touches IPAM's records needs. */
+/** Dependencies shared by all IPAM operations. */
 export interface IpamContext {
   readonly writer: DatastoreWriter;
   readonly signal: AbortSignal;
-  /** Unix time in milliseconds. */
+  /** Returns the current Unix time in milliseconds. */
   now(): number;
 }
 
-/** Tries of one change while others write the same record. */
+/** Maximum number of attempts for a write that conflicts with other writers. */
 export const MAX_IPAM_ATTEMPTS = 100;
 
 export function calicoId(kind: string, name: string): ResourceId {
   return { apiVersion: CALICO_V3, kind, namespace: "", name };
 }
 
-/** A name for a network: all of `.`, `:` and `/` are `-`. */
+/** Converts a CIDR to a resource name by replacing `.`, `:` and `/` with `-`. */
 function nameOfCidr(cidr: string): string {
   return cidr.replaceAll(/[.:/]/g, "-");
 }
 
-/** The name of an affinity; one that Kubernetes would not take ends in a hash. */
+/**
+ * Returns the name of a BlockAffinity. A name that is too long for Kubernetes is truncated and suffixed with a hash.
+ */
 export function affinityName(node: string, cidr: string): string {
   const name = `${node}-${nameOfCidr(cidr)}`;
   if (name.length < 253) return name;
   return `${name.slice(0, 240)}-${createHash("sha256").update(name).digest("hex").slice(0, 11)}`;
 }
 
-/** In etcd the name is the handle itself; elsewhere names have no capitals. */
+/** Returns the resource name of an IPAMHandle. Datastores other than etcd require lowercase names. */
 function handleName({ type }: DatastoreWriter, handle: string): string {
   return type === "etcdv3" ? handle : handle.toLowerCase();
 }
 
-/** Everything of a kind; nothing where the store does not know the kind. */
+/** Lists all resources of a kind. Returns an empty list if the datastore does not serve the kind. */
 export async function listAll({ writer, signal }: IpamContext, kind: string): Promise<readonly StoredResource[]> {
-  const all: StoredResource[] = [];
+  const resources: StoredResource[] = [];
   try {
-    for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal)) all.push(...page);
+    for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal)) resources.push(...page);
   } catch (error) {
     if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND") throw error;
   }
-  return all;
+  return resources;
 }
 
-interface StoredBlock extends ReadBlock {
+interface StoredBlock extends ParsedBlock {
   readonly stored: StoredResource;
 }
 
 /**
- * The block of a network. Undefined if there is none, or it is being deleted.
+ * Reads the IPAMBlock for a CIDR. Returns undefined if the block does not exist or is being deleted.
  *
- * @throws DatastoreError DATASTORE_MALFORMED for one that contradicts itself: whose its addresses are is not known.
+ * @throws DatastoreError DATASTORE_MALFORMED if the block is invalid, because address ownership is then unknown.
  */
 export async function getBlock({ writer, signal }: IpamContext, cidr: string): Promise<StoredBlock | undefined> {
   const stored = await writer.get(calicoId("IPAMBlock", nameOfCidr(cidr)), signal);
   const spec = stored?.resource.spec;
   if (stored === undefined || (isObject(spec) && spec["deleted"] === true)) return undefined;
-  const read = readBlock(spec);
-  if (read !== undefined) return { ...read, stored };
-  throw new DatastoreError(`IPAMBlock ${stored.resource.metadata.name} contradicts itself`, {
-    code: "DATASTORE_MALFORMED",
-    data: { cidr },
-  });
+  const parsed = parseBlock(spec);
+  if (parsed !== undefined) return { ...parsed, stored };
+  throw new DatastoreError(
+    `IPAMBlock ${stored.resource.metadata.name} has an invalid CIDR or inconsistent allocation lists`,
+    {
+      code: "DATASTORE_MALFORMED",
+      data: { cidr },
+    },
+  );
 }
 
-/** False if the block, or an affinity, is there already. */
+/** Creates a resource. Returns false if it already exists. */
 export async function tryCreate(
   { writer, signal }: IpamContext,
   kind: string,
@@ -92,20 +97,20 @@ export function createBlock(context: IpamContext, block: Block): Promise<boolean
 }
 
 /**
- * Writes a block as `change` makes it of the newest one; done again after a lost race. False if there is no such block,
- * or `change` gives undefined. A block that is nobody's and has no assigned address goes.
+ * Applies `change` to the latest version of a block and writes the result, retrying on conflict. Deletes the block if
+ * it has neither affinity nor allocations. Returns false if the block does not exist or `change` returns undefined.
  */
-export async function changeBlock(
+export async function updateBlock(
   context: IpamContext,
   cidr: string,
-  change: (read: ReadBlock) => Block | undefined,
+  change: (parsed: ParsedBlock) => Block | undefined,
 ): Promise<boolean> {
-  return retried(`IPAMBlock ${cidr}`, async () => {
-    const known = await getBlock(context, cidr);
-    const block = known && change(known);
-    if (known === undefined || block === undefined) return false;
+  return retryOnConflict(`IPAMBlock ${cidr}`, async () => {
+    const current = await getBlock(context, cidr);
+    const block = current && change(current);
+    if (current === undefined || block === undefined) return false;
     const { writer, signal } = context;
-    const { resource, revision } = known.stored;
+    const { resource, revision } = current.stored;
     const isUnused = (block.affinity ?? "") === "" && block.allocations.every((index) => index === null);
     if (isUnused) await writer.delete(calicoId("IPAMBlock", resource.metadata.name), revision, signal);
     else await writer.update({ ...resource, spec: block }, revision, signal);
@@ -113,72 +118,83 @@ export async function changeBlock(
   });
 }
 
-/** Counts addresses that a handle has in a block. A handle that has none left goes. */
-export async function countHandle(context: IpamContext, handle: string, cidr: string, change: 1 | -1): Promise<void> {
+/** Increments or decrements a handle's address count for a block. Deletes the handle when all its counts reach zero. */
+export async function adjustHandleCount(
+  context: IpamContext,
+  handle: string,
+  cidr: string,
+  delta: 1 | -1,
+): Promise<void> {
   const { writer, signal } = context;
   const id = calicoId("IPAMHandle", handleName(writer, handle));
-  await retried(`IPAMHandle ${handle}`, async () => {
-    const known = await writer.get(id, signal);
-    const blocks = known === undefined ? {} : blocksOf(known.resource);
-    const count = (blocks[cidr] ?? 0) + change;
-    const rest = Object.entries({ ...blocks, [cidr]: count }).filter(([, left]) => left > 0);
-    const spec = { handleID: handle, block: Object.fromEntries(rest), deleted: false };
-    if (known === undefined) {
-      if (rest.length > 0)
+  await retryOnConflict(`IPAMHandle ${handle}`, async () => {
+    const current = await writer.get(id, signal);
+    const blocks = current === undefined ? {} : blocksOf(current.resource);
+    const count = (blocks[cidr] ?? 0) + delta;
+    const counts = Object.entries({ ...blocks, [cidr]: count }).filter(([, remaining]) => remaining > 0);
+    const spec = { handleID: handle, block: Object.fromEntries(counts), deleted: false };
+    if (current === undefined) {
+      if (counts.length > 0)
         await writer.create({ apiVersion: CALICO_V3, kind: id.kind, metadata: { name: id.name }, spec }, signal);
-    } else if (rest.length > 0) await writer.update({ ...known.resource, spec }, known.revision, signal);
-    else await writer.delete(id, known.revision, signal);
+    } else if (counts.length > 0) await writer.update({ ...current.resource, spec }, current.revision, signal);
+    else await writer.delete(id, current.revision, signal);
   });
 }
 
-/** Takes a handle away after `release` was called for each of its blocks. False if there is no such handle. */
+/** Calls `release` for each block of a handle, then deletes the handle. Returns false if the handle does not exist. */
 export async function removeHandle(
   { writer, signal }: IpamContext,
   handle: string,
   release: (cidr: string) => Promise<unknown>,
 ): Promise<boolean> {
   const id = calicoId("IPAMHandle", handleName(writer, handle));
-  let isKnown = false;
-  await retried(`IPAMHandle ${handle}`, async () => {
-    const known = await writer.get(id, signal);
-    if (known === undefined) return;
-    isKnown = true;
-    for (const cidr of Object.keys(blocksOf(known.resource))) await release(cidr);
-    await writer.delete(id, known.revision, signal);
+  let existed = false;
+  await retryOnConflict(`IPAMHandle ${handle}`, async () => {
+    const current = await writer.get(id, signal);
+    if (current === undefined) return;
+    existed = true;
+    for (const cidr of Object.keys(blocksOf(current.resource))) await release(cidr);
+    await writer.delete(id, current.revision, signal);
   });
-  return isKnown;
+  return existed;
 }
 
-/** Those of a handle that is being deleted do not count. */
+/** Returns a handle's address counts by block CIDR. The result is empty if the handle is being deleted. */
 function blocksOf({ spec }: Resource): Readonly<Record<string, number>> {
   const { block, deleted } = isObject(spec) ? spec : ({} as JsonObject);
   if (!isObject(block) || deleted === true) return {};
   return Object.fromEntries(Object.entries(block).flatMap(([cidr, n]) => (typeof n === "number" ? [[cidr, n]] : [])));
 }
 
-/** @throws DatastoreError DATASTORE_CONFLICT after a hundred lost races. */
-export async function retried<T>(what: string, run: () => Promise<T>): Promise<T> {
+/**
+ * Runs a read-modify-write operation and retries it if another writer changed, created or deleted the resource.
+ *
+ * @throws DatastoreError DATASTORE_CONFLICT after MAX_IPAM_ATTEMPTS attempts.
+ */
+export async function retryOnConflict<T>(resourceName: string, run: () => Promise<T>): Promise<T> {
   for (let attempt = 1; attempt <= MAX_IPAM_ATTEMPTS; attempt++) {
     try {
       return await run();
     } catch (error) {
-      if (!isLostRace(error)) throw error;
+      if (!isConflict(error)) throw error;
     }
   }
-  throw new DatastoreError(`${what}: others wrote it ${MAX_IPAM_ATTEMPTS} times`, { code: "DATASTORE_CONFLICT" });
+  throw new DatastoreError(`Failed to update ${resourceName}: still conflicting after ${MAX_IPAM_ATTEMPTS} attempts`, {
+    code: "DATASTORE_CONFLICT",
+  });
 }
 
-function isLostRace(error: unknown): boolean {
+function isConflict(error: unknown): boolean {
   const code = datastoreCodeOf(error);
   return code === "DATASTORE_CONFLICT" || code === "DATASTORE_ALREADY_EXISTS" || code === "DATASTORE_NOT_FOUND";
 }
 
-/** All blocks that can be read. */
-export async function listBlocks(context: IpamContext): Promise<readonly ReadBlock[]> {
-  const all = await listAll(context, "IPAMBlock");
-  return all.flatMap(({ resource }) => readBlock(resource.spec) ?? []);
+/** Lists the IPAM blocks, skipping any that are invalid or being deleted. */
+export async function listBlocks(context: IpamContext): Promise<readonly ParsedBlock[]> {
+  const resources = await listAll(context, "IPAMBlock");
+  return resources.flatMap(({ resource }) => parseBlock(resource.spec) ?? []);
 }
 
-export function cidrText({ cidr }: Pick<ReadBlock, "cidr">): string {
+export function cidrText({ cidr }: Pick<ParsedBlock, "cidr">): string {
   return formatCidr(cidr);
 }

@@ -3,38 +3,38 @@ import { type Cidr, parseCidr } from "@bulrush/ip";
 import { isObject } from "@bulrush/model";
 import { calicoId, type IpamContext, listAll } from "./ipam-records.ts";
 
-/** How addresses are assigned in the whole cluster. */
+/** Cluster-wide IPAM configuration. */
 export interface IpamSettings {
-  /** No host takes addresses from the block of another. Default false. */
+  /** If true, nodes do not borrow addresses from other nodes' blocks. Defaults to false. */
   readonly strictAffinity: boolean;
-  /** A host that needs a block takes one. Default true. */
+  /** If true, nodes claim new blocks as needed. Defaults to true. */
   readonly autoAllocate: boolean;
-  /** 0: no limit. Default 20. */
+  /** Maximum number of blocks per node, or 0 for no limit. Defaults to 20. */
   readonly maxBlocksPerHost: number;
-  /** How long an address stays unused after its release. Default 0. */
+  /** Time before a released address can be reused. Defaults to 0. */
   readonly cooldownSeconds: number;
-  /** Never assigned automatically. */
+  /** CIDRs from IPReservation resources, which are excluded from automatic assignment. */
   readonly reserved: readonly Cidr[];
 }
 
-/** The kind has one name in either group; a directory may hold both. */
+/** The IPAM configuration kind has a different name in each Calico API group. A file datastore may contain both. */
 const CONFIG_KINDS = ["IPAMConfiguration", "IPAMConfig"] as const;
 
 export async function readIpamSettings(context: IpamContext): Promise<IpamSettings> {
-  const spec = await configSpec(context);
-  const count = (value: unknown, standard: number): number =>
-    typeof value === "number" && value >= 0 ? value : standard;
+  const spec = await readConfigSpec(context);
+  const nonNegativeOr = (value: unknown, fallback: number): number =>
+    typeof value === "number" && value >= 0 ? value : fallback;
   const reservations = await listAll(context, "IPReservation");
   return {
     strictAffinity: spec["strictAffinity"] === true,
     autoAllocate: spec["autoAllocateBlocks"] !== false,
-    maxBlocksPerHost: count(spec["maxBlocksPerHost"], 20),
-    cooldownSeconds: count(spec["ipCooldownSeconds"], 0),
-    reserved: reservations.flatMap(({ resource }) => reservedBy(resource.spec)),
+    maxBlocksPerHost: nonNegativeOr(spec["maxBlocksPerHost"], 20),
+    cooldownSeconds: nonNegativeOr(spec["ipCooldownSeconds"], 0),
+    reserved: reservations.flatMap(({ resource }) => parseReservedCidrs(resource.spec)),
   };
 }
 
-async function configSpec({ writer, signal }: IpamContext): Promise<Readonly<Record<string, unknown>>> {
+async function readConfigSpec({ writer, signal }: IpamContext): Promise<Readonly<Record<string, unknown>>> {
   for (const kind of CONFIG_KINDS) {
     try {
       const spec = (await writer.get(calicoId(kind, "default"), signal))?.resource.spec;
@@ -46,7 +46,7 @@ async function configSpec({ writer, signal }: IpamContext): Promise<Readonly<Rec
   return {};
 }
 
-function reservedBy(spec: unknown): readonly Cidr[] {
+function parseReservedCidrs(spec: unknown): readonly Cidr[] {
   const list = isObject(spec) ? spec["reservedCIDRs"] : undefined;
   if (!Array.isArray(list)) return [];
   return list.flatMap((text: unknown) => (typeof text === "string" ? (parseCidr(text) ?? []) : []));

@@ -11,24 +11,24 @@ import {
   parseCidr,
 } from "@bulrush/ip";
 import {
-  addressAfter,
+  addressAtOffset,
   addressAt,
   type Assignment,
   assignmentAt,
   ordinalOf,
   ordinalsOf,
   type Owner,
-  type ReadBlock,
+  type ParsedBlock,
   withoutOwner,
   withOwner,
-  withRested,
+  expireCooldowns,
 } from "./block.ts";
-import { affineNetworks, claimBlock } from "./block-affinity.ts";
+import { listAffineCidrs, claimBlock } from "./block-affinity.ts";
 import type { AddressPool } from "./eligible-pools.ts";
 import {
-  changeBlock,
+  updateBlock,
   cidrText,
-  countHandle,
+  adjustHandleCount,
   getBlock,
   type IpamContext,
   listBlocks,
@@ -37,8 +37,8 @@ import {
 } from "./ipam-records.ts";
 import type { IpamSettings } from "./ipam-settings.ts";
 
-/** The network of the block that has an address: that of its pool, else one that is there. */
-export async function blockNetworkOf(
+/** Returns the CIDR of the block that contains an address. Searches the existing blocks if no pool contains it. */
+export async function findBlockCidr(
   context: IpamContext,
   pools: readonly AddressPool[],
   address: Address,
@@ -49,19 +49,19 @@ export async function blockNetworkOf(
   return block && cidrText(block);
 }
 
-/** What IPAM knows of an address in the block of this network; undefined: it is not assigned. */
+/** Returns the assignment of an address in the block with CIDR `network`, or undefined if it is unassigned. */
 export async function lookUpAddress(
   context: IpamContext,
   network: string,
   address: Address,
 ): Promise<Assignment | undefined> {
-  const read = await getBlock(context, network);
-  return read && assignmentIn(read, address);
+  const parsed = await getBlock(context, network);
+  return parsed && assignmentIn(parsed, address);
 }
 
-function assignmentIn(read: ReadBlock, address: Address): Assignment | undefined {
-  const ordinal = ordinalOf(read, address);
-  return ordinal === undefined ? undefined : assignmentAt(read, ordinal);
+function assignmentIn(parsed: ParsedBlock, address: Address): Assignment | undefined {
+  const ordinal = ordinalOf(parsed, address);
+  return ordinal === undefined ? undefined : assignmentAt(parsed, ordinal);
 }
 
 export interface AssignRequest {
@@ -72,42 +72,45 @@ export interface AssignRequest {
 }
 
 /**
- * Assigns a free address: out of the node's own blocks, else out of a block that it claims, else out of another's.
- * After an error the handle may have an address all the same; release it.
+ * Assigns and returns a free address. Tries the node's blocks first, then claims a new block, then borrows from another
+ * node's block. After an error the caller must release the handle, because an address may have been assigned.
  *
  * @throws DatastoreError DATASTORE_FAILED if there is no free address.
  */
 export async function assignAddress(context: IpamContext, request: AssignRequest): Promise<string> {
   const { node, pools, settings } = request;
-  const all = await affineNetworks(context, node);
-  const own = all.filter((network) => pools.some(({ cidr }) => isInside(network, cidr)));
-  for (const network of own) {
+  const affineCidrs = await listAffineCidrs(context, node);
+  const eligibleCidrs = affineCidrs.filter((network) => pools.some(({ cidr }) => isInside(network, cidr)));
+  for (const network of eligibleCidrs) {
     if (!(await claimBlock(context, node, network))) continue;
-    const address = await takeFrom(context, network, request);
+    const address = await assignFromBlock(context, network, request);
     if (address !== undefined) return address;
   }
-  const hasRoom = settings.maxBlocksPerHost === 0 || all.length < settings.maxBlocksPerHost;
-  if (settings.autoAllocate && hasRoom) {
+  const isBelowBlockLimit = settings.maxBlocksPerHost === 0 || affineCidrs.length < settings.maxBlocksPerHost;
+  if (settings.autoAllocate && isBelowBlockLimit) {
     for (const network of unclaimedNetworks(request, await listBlocks(context))) {
       if (!(await claimBlock(context, node, network))) continue;
-      const address = await takeFrom(context, network, request);
+      const address = await assignFromBlock(context, network, request);
       if (address !== undefined) return address;
     }
   }
   if (!settings.strictAffinity) {
-    // Those too that others have claimed meanwhile.
+    // List the blocks again to include any that other nodes have just claimed.
     for (const block of await listBlocks(context)) {
-      // What is set aside for services and the like is not for hosts.
+      // Blocks with a virtual affinity are reserved for other uses, such as LoadBalancer Services.
       const isForHosts = !(block.block.affinity ?? "").startsWith("virtual:");
       if (!isForHosts || !pools.some(({ cidr }) => containsCidr(cidr, block.cidr))) continue;
-      const address = await takeFrom(context, cidrText(block), request);
+      const address = await assignFromBlock(context, cidrText(block), request);
       if (address !== undefined) return address;
     }
   }
-  throw new DatastoreError(`No address is free in ${pools.map(({ name }) => name).join(", ")}`, {
-    code: "DATASTORE_FAILED",
-    data: { node, handle: request.owner.handle },
-  });
+  throw new DatastoreError(
+    `Cannot assign an address: no free addresses in IP pools: ${pools.map(({ name }) => name).join(", ")}`,
+    {
+      code: "DATASTORE_FAILED",
+      data: { node, handle: request.owner.handle },
+    },
+  );
 }
 
 function isInside(network: string, pool: Cidr): boolean {
@@ -116,112 +119,112 @@ function isInside(network: string, pool: Cidr): boolean {
 }
 
 /**
- * Networks in the pools that no block covers. Each host begins at another place, so that hosts that start together
- * seldom want the same one. As many as a host may try.
+ * Yields up to MAX_IPAM_ATTEMPTS block CIDRs that overlap no existing block. The search starts at a hash of the node
+ * name, so that nodes starting together rarely compete for a block.
  */
 function* unclaimedNetworks(
   { node, pools, settings }: AssignRequest,
-  blocks: readonly ReadBlock[],
+  blocks: readonly ParsedBlock[],
 ): Generator<string, void> {
   const start = BigInt(`0x${createHash("sha256").update(node).digest("hex").slice(0, 16)}`);
-  let tries = 0;
+  let attempts = 0;
   for (const { cidr, blockSize } of pools) {
     const inPool = blocks.filter((block) => containsCidr(cidr, block.cidr) || containsCidr(block.cidr, cidr));
-    const known = new Set(inPool.map((block) => cidrText(block)));
-    const odd = inPool.filter((block) => block.cidr.prefixLength !== blockSize);
+    const existingCidrs = new Set(inPool.map((block) => cidrText(block)));
+    const otherSizeBlocks = inPool.filter((block) => block.cidr.prefixLength !== blockSize);
     const count = 1n << BigInt(blockSize - cidr.prefixLength);
     const size = 1n << BigInt((cidr.family === 4 ? 32 : 128) - blockSize);
-    for (let i = 0n; i < count && tries < MAX_IPAM_ATTEMPTS; i++) {
-      const network: Cidr = { ...addressAfter(cidr, ((start + i) % count) * size), prefixLength: blockSize };
-      const isTaken =
-        known.has(formatCidr(network)) ||
-        odd.some((block) => containsCidr(block.cidr, network) || containsCidr(network, block.cidr)) ||
+    for (let i = 0n; i < count && attempts < MAX_IPAM_ATTEMPTS; i++) {
+      const network: Cidr = { ...addressAtOffset(cidr, ((start + i) % count) * size), prefixLength: blockSize };
+      const isUnavailable =
+        existingCidrs.has(formatCidr(network)) ||
+        otherSizeBlocks.some((block) => containsCidr(block.cidr, network) || containsCidr(network, block.cidr)) ||
         settings.reserved.some((reserved) => containsCidr(reserved, network));
-      if (isTaken) continue;
-      tries++;
+      if (isUnavailable) continue;
+      attempts++;
       yield formatCidr(network);
     }
   }
 }
 
-/** The first free address of a block; undefined if there is none. */
-async function takeFrom(
+/** Assigns and returns the first free address of a block. Returns undefined if there is no free address. */
+async function assignFromBlock(
   context: IpamContext,
   network: string,
   { owner, settings }: AssignRequest,
 ): Promise<string | undefined> {
-  const rested = (read: ReadBlock): ReadBlock => ({
-    ...read,
-    block: withRested(read.block, settings.cooldownSeconds, context.now()),
+  const afterCooldown = (parsed: ParsedBlock): ParsedBlock => ({
+    ...parsed,
+    block: expireCooldowns(parsed.block, settings.cooldownSeconds, context.now()),
   });
-  const firstFree = (read: ReadBlock): number | undefined =>
-    read.block.unallocated.find((ordinal) => {
-      const address = addressAt(read, ordinal);
+  const firstFree = (parsed: ParsedBlock): number | undefined =>
+    parsed.block.unallocated.find((ordinal) => {
+      const address = addressAt(parsed, ordinal);
       return !settings.reserved.some((reserved) => containsAddress(reserved, address));
     });
-  const known = await getBlock(context, network);
-  if (known === undefined || firstFree(rested(known)) === undefined) return undefined;
-  let taken: string | undefined;
-  // First: an address without a handle would be lost, a handle without an address is only too much.
-  await countHandle(context, owner.handle, network, 1);
-  const isTaken = await changeBlock(context, network, (newest) => {
-    const read = rested(newest);
-    const ordinal = firstFree(read);
+  const current = await getBlock(context, network);
+  if (current === undefined || firstFree(afterCooldown(current)) === undefined) return undefined;
+  let assigned: string | undefined;
+  // Write the handle first. After a crash, an overcounted handle is harmless, but an address without a handle leaks.
+  await adjustHandleCount(context, owner.handle, network, 1);
+  const isAssigned = await updateBlock(context, network, (newest) => {
+    const parsed = afterCooldown(newest);
+    const ordinal = firstFree(parsed);
     if (ordinal === undefined) return undefined;
-    taken = formatAddress(addressAt(read, ordinal));
-    return withOwner(read.block, ordinal, owner);
+    assigned = formatAddress(addressAt(parsed, ordinal));
+    return withOwner(parsed.block, ordinal, owner);
   });
-  if (isTaken) return taken;
-  await countHandle(context, owner.handle, network, -1);
+  if (isAssigned) return assigned;
+  await adjustHandleCount(context, owner.handle, network, -1);
   return undefined;
 }
 
-/** Makes an address the owner's if it is still assigned as it was `seen`. False if it is not. */
+/** Transfers an address to `owner`. Returns false if the address's assignment no longer equals `observed`. */
 export async function claimAddress(
   context: IpamContext,
   network: string,
   address: Address,
-  { owner, seen }: { readonly owner: Owner; readonly seen: Assignment },
+  { owner, observed }: { readonly owner: Owner; readonly observed: Assignment },
 ): Promise<boolean> {
-  const isCounted = seen.handle === owner.handle;
-  if (!isCounted) await countHandle(context, owner.handle, network, 1);
-  const isClaimed = await changeBlock(context, network, (read) => {
-    const ordinal = ordinalOf(read, address);
-    return ordinal !== undefined && isSame(assignmentAt(read, ordinal), seen)
-      ? withOwner(read.block, ordinal, owner)
+  const isCounted = observed.handle === owner.handle;
+  if (!isCounted) await adjustHandleCount(context, owner.handle, network, 1);
+  const isClaimed = await updateBlock(context, network, (parsed) => {
+    const ordinal = ordinalOf(parsed, address);
+    return ordinal !== undefined && isSameAssignment(assignmentAt(parsed, ordinal), observed)
+      ? withOwner(parsed.block, ordinal, owner)
       : undefined;
   });
-  if (!isClaimed && !isCounted) await countHandle(context, owner.handle, network, -1);
+  if (!isClaimed && !isCounted) await adjustHandleCount(context, owner.handle, network, -1);
   return isClaimed;
 }
 
-/** Gives up all addresses of a handle. False if there is no such handle. */
+/** Releases all addresses of a handle. Returns false if the handle does not exist. */
 export function releaseHandle(context: IpamContext, handle: string, settings: IpamSettings): Promise<boolean> {
   return removeHandle(context, handle, (network) =>
-    changeBlock(context, network, (read) => {
-      const ordinals = ordinalsOf(read, handle);
+    updateBlock(context, network, (parsed) => {
+      const ordinals = ordinalsOf(parsed, handle);
       if (ordinals.length === 0) return undefined;
-      return withoutOwner(read.block, ordinals, settings.cooldownSeconds, context.now());
+      return withoutOwner(parsed.block, ordinals, settings.cooldownSeconds, context.now());
     }),
   );
 }
 
-/** Gives up one address if it is still assigned as it was `seen`. */
+/** Releases an address if its assignment still equals `observed`. */
 export async function releaseAddress(
   context: IpamContext,
   network: string,
   address: Address,
-  { seen, settings }: { readonly seen: Assignment; readonly settings: IpamSettings },
+  { observed, settings }: { readonly observed: Assignment; readonly settings: IpamSettings },
 ): Promise<void> {
-  const isReleased = await changeBlock(context, network, (read) => {
-    const ordinal = ordinalOf(read, address);
-    if (ordinal === undefined || !isSame(assignmentAt(read, ordinal), seen)) return undefined;
-    return withoutOwner(read.block, [ordinal], settings.cooldownSeconds, context.now());
+  const isReleased = await updateBlock(context, network, (parsed) => {
+    const ordinal = ordinalOf(parsed, address);
+    if (ordinal === undefined || !isSameAssignment(assignmentAt(parsed, ordinal), observed)) return undefined;
+    return withoutOwner(parsed.block, [ordinal], settings.cooldownSeconds, context.now());
   });
-  if (isReleased && seen.handle !== "") await countHandle(context, seen.handle, network, -1);
+  if (isReleased && observed.handle !== "") await adjustHandleCount(context, observed.handle, network, -1);
 }
 
-function isSame(a: Assignment | undefined, b: Assignment): boolean {
+function isSameAssignment(a: Assignment | undefined, b: Assignment): boolean {
   return (
     a !== undefined &&
     a.handle === b.handle &&

@@ -7,8 +7,8 @@ import { eligiblePools } from "./eligible-pools.ts";
 import { planTunnelAddress, type TunnelPlan } from "./plan-tunnel-address.ts";
 import { TUNNEL_KINDS, tunnelAttributes, tunnelHandle, type TunnelKind } from "./tunnel-kind.ts";
 
-interface Row {
-  readonly row: string;
+interface TestCase {
+  readonly title: string;
   readonly kind: TunnelKind;
   readonly pools: readonly object[];
   readonly address: string;
@@ -17,36 +17,36 @@ interface Row {
 }
 
 const PATH = join(import.meta.dirname, "../testdata/tunnel-addresses.json");
-const ROWS = JSON.parse(readFileSync(PATH, "utf8")) as readonly Row[];
+const CASES = JSON.parse(readFileSync(PATH, "utf8")) as readonly TestCase[];
 
 describe("planTunnelAddress()", () => {
-  for (const { row, kind, pools, address, assignment, want } of ROWS) {
-    test(row, () => {
+  for (const { title, kind, pools, address, assignment, want } of CASES) {
+    test(title, () => {
       const node = { apiVersion: CALICO_V3, kind: "Node", metadata: { name: "n1" } };
-      const all = pools.map((spec, i) => ({
+      const resources = pools.map((spec, i) => ({
         apiVersion: CALICO_V3,
         kind: "IPPool",
         metadata: { name: `p${i}` },
         spec,
       }));
-      const seen = assignment && {
+      const observed = assignment && {
         handle: assignment.handle,
         attributes: new Map(Object.entries(assignment.attributes)),
       };
-      const eligible = eligiblePools(kind, node, all);
-      assert.deepEqual(planTunnelAddress({ kind, node: "n1", pools: eligible, address, assignment: seen }), want);
+      const eligible = eligiblePools(kind, node, resources);
+      assert.deepEqual(planTunnelAddress({ kind, node: "n1", pools: eligible, address, assignment: observed }), want);
     });
   }
 });
 
-test("planTunnelAddress() takes back what is under its own handle without attributes", () => {
+test("planTunnelAddress() reclaims an address that has the device's handle but no attributes", () => {
   const assignment = { handle: "ipip-tunnel-addr-n1", attributes: new Map<string, string>() };
   const pools = [{ cidr: { family: 4, words: [0x0a000000], prefixLength: 16 } }] as const;
   const state = { kind: "ipip", node: "n1", pools, address: "10.0.0.1", assignment } as const;
-  assert.deepEqual(planTunnelAddress(state), { action: "re-claim" });
+  assert.deepEqual(planTunnelAddress(state), { action: "reclaim" });
 });
 
-test("handles and attributes of every device", () => {
+test("each tunnel kind uses Calico's handle and attributes", () => {
   assert.deepEqual(
     TUNNEL_KINDS.map((kind) => [tunnelHandle(kind, "n1"), tunnelAttributes(kind, "n1")]),
     [

@@ -3,58 +3,63 @@ import type { Assignment } from "./block.ts";
 import type { AddressPool } from "./eligible-pools.ts";
 import { tunnelAttributes, tunnelHandle, type TunnelKind } from "./tunnel-kind.ts";
 
-/** What decides about the address of one device. */
+/** The inputs for planning one tunnel device's address. */
 export interface TunnelState {
   readonly kind: TunnelKind;
   readonly node: string;
   readonly pools: readonly Pick<AddressPool, "cidr">[];
-  /** What the node says; "" for nothing. */
+  /** The tunnel address in the Node resource, or "" if unset. */
   readonly address: string;
-  /** What IPAM says of that address; undefined: it is not assigned. */
+  /** The IPAM assignment of the tunnel address, or undefined if it is unassigned. */
   readonly assignment: Assignment | undefined;
 }
 
 /**
- * What is let go first. `handle`: all that the device's handle has, if anything. `handle-else-address`: where IPAM does
- * not know the handle, the address of the node's field. `address`: that only.
+ * How to release the previous tunnel address.
+ * - `handle`: release all addresses of the device's handle.
+ * - `address`: release only the address in the Node resource.
+ * - `handle-else-address`: release by handle, or by address if the handle does not exist.
  */
 type TunnelRelease = "none" | "handle" | "handle-else-address" | "address";
 
-/** `clear`: the node's field goes. `re-claim`: the same address, noted as ours; another one if it is taken by then. */
+/**
+ * The action for a tunnel address. `clear` removes the address from the Node. `reclaim` records the device as the
+ * owner of its current address, or assigns a new address if another owner took it first.
+ */
 export type TunnelPlan =
   | { readonly action: "keep" }
-  | { readonly action: "re-claim" }
+  | { readonly action: "reclaim" }
   | { readonly action: "clear" | "assign"; readonly release: TunnelRelease };
 
 /**
- * What to do about the address of a device. Pure.
+ * Decides whether to keep, reclaim, assign or clear a tunnel device's address. Performs no I/O.
  *
- * | pools | field | what IPAM says of it | plan |
- * |---|---|---|---|
- * | none | any | any | clear, release by handle; else the address if nobody's, or under our handle |
- * | some | empty | | release by handle, assign |
- * | | set | ours, in one of the pools | keep |
- * | | | ours, in none of them | release, assign |
- * | | | handle without attributes | a pod's: assign |
- * | | | neither handle nor attributes | re-claim (in none of the pools: release, assign) |
- * | | | somebody else's | assign |
- * | | | not assigned | release by handle, assign |
+ * | Eligible pools | IPAM state of the Node's address | Plan |
+ * |---|---|---|
+ * | none | no owner, or the device's handle | release by handle or else by address, clear |
+ * | none | any other | release by handle, clear |
+ * | some | unset or unassigned | release by handle, assign |
+ * | some | owned by the device, in an eligible pool | keep |
+ * | some | no owner, in an eligible pool | reclaim |
+ * | some | no owner or owned by the device, in no eligible pool | release, assign |
+ * | some | another owner, such as a pod | assign |
  *
- * Our own handle without attributes counts as no handle: it can be nobody else's, and would be lost otherwise.
+ * An assigned address has no owner if it has no attributes, and either no handle or the device's handle. It would leak
+ * if it were not reclaimed or released.
  */
 export function planTunnelAddress({ kind, node, pools, address, assignment }: TunnelState): TunnelPlan {
   const handle = tunnelHandle(kind, node);
-  const isBare = assignment?.attributes.size === 0 && (assignment.handle === "" || assignment.handle === handle);
+  const hasNoOwner = assignment?.attributes.size === 0 && (assignment.handle === "" || assignment.handle === handle);
   if (pools.length === 0) {
-    const isOurs = isBare || assignment?.handle === handle;
-    return { action: "clear", release: isOurs ? "handle-else-address" : "handle" };
+    const isReleasable = hasNoOwner || assignment?.handle === handle;
+    return { action: "clear", release: isReleasable ? "handle-else-address" : "handle" };
   }
   if (assignment === undefined) return { action: "assign", release: "handle" };
   const parsed = parseAddress(address);
   const isInPool = parsed !== undefined && pools.some(({ cidr }) => containsAddress(cidr, parsed));
-  if (isBare) return isInPool ? { action: "re-claim" } : { action: "assign", release: "address" };
-  const wanted = Object.entries(tunnelAttributes(kind, node));
-  if (!wanted.every(([name, value]) => assignment.attributes.get(name) === value))
+  if (hasNoOwner) return isInPool ? { action: "reclaim" } : { action: "assign", release: "address" };
+  const expected = Object.entries(tunnelAttributes(kind, node));
+  if (!expected.every(([name, value]) => assignment.attributes.get(name) === value))
     return { action: "assign", release: "none" };
   return isInPool ? { action: "keep" } : { action: "assign", release: "handle-else-address" };
 }

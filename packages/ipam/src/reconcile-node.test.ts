@@ -10,11 +10,11 @@ import { reconcileTunnelAddresses, type TunnelAddressOptions } from "./reconcile
 const NOW_MS = Date.parse("2026-01-01T00:00:00Z");
 const { signal } = new AbortController();
 
-function resource(kind: string, name: string, spec: object, more: object = {}) {
-  return { apiVersion: CALICO_V3, kind, metadata: { name }, spec, ...more };
+function resource(kind: string, name: string, spec: object, extraFields: object = {}) {
+  return { apiVersion: CALICO_V3, kind, metadata: { name }, spec, ...extraFields };
 }
 
-interface World {
+interface Fixture {
   readonly node?: object;
   readonly status?: object;
   readonly pool?: object;
@@ -25,7 +25,16 @@ interface World {
   readonly onFailure?: (writer: MemoryWriter) => void;
 }
 
-function world({ node = {}, status, pool, blocks = [], handles = {}, others = [], fails, onFailure }: World = {}) {
+function createWriter({
+  node = {},
+  status,
+  pool,
+  blocks = [],
+  handles = {},
+  others = [],
+  fails,
+  onFailure,
+}: Fixture = {}) {
   const writer = memoryWriter({ type: "file", ...(fails && { fails }), ...(onFailure && { onFailure }) });
   writer.put(resource("Node", "n1", node, status && { status }));
   writer.put(resource("IPPool", "p", { cidr: "10.0.0.0/24", blockSize: 26, ipipMode: "Always", ...pool }));
@@ -44,20 +53,20 @@ function nodeSpec(writer: MemoryWriter): NodeResource["spec"] {
 }
 
 function blocksIn(writer: MemoryWriter): Promise<readonly Block[]> {
-  return all(writer, "IPAMBlock") as Promise<readonly Block[]>;
+  return listSpecs(writer, "IPAMBlock") as Promise<readonly Block[]>;
 }
 
-async function all(writer: MemoryWriter, kind: string): Promise<readonly unknown[]> {
-  const out: unknown[] = [];
+async function listSpecs(writer: MemoryWriter, kind: string): Promise<readonly unknown[]> {
+  const specs: unknown[] = [];
   for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal))
-    out.push(...page.map((one) => one.resource.spec));
-  return out;
+    specs.push(...page.map((entry) => entry.resource.spec));
+  return specs;
 }
 
 const IPIP: Owner = { handle: "ipip-tunnel-addr-n1", attributes: { node: "n1", type: "ipipTunnelAddress" } };
 const POD: Owner = { handle: "k8s-pod-network.1", attributes: { pod: "p", namespace: "s", node: "n1" } };
 const ADDRESS = "10.0.0.0";
-const FREE = emptyBlock("10.0.0.0/26", "n1", 0);
+const EMPTY_BLOCK = emptyBlock("10.0.0.0/26", "n1", 0);
 const AFFINITY = resource("BlockAffinity", "n1-10-0-0-0-26", {
   state: "confirmed",
   node: "n1",
@@ -65,54 +74,54 @@ const AFFINITY = resource("BlockAffinity", "n1-10-0-0-0-26", {
   cidr: "10.0.0.0/26",
 });
 
-const held = (block: Block): readonly (readonly [number, string, unknown])[] =>
+const allocationsOf = (block: Block): readonly (readonly [number, string, unknown])[] =>
   block.allocations.flatMap((index, ordinal) => {
     const attribute = index === null ? undefined : block.attributes[index];
     return attribute === undefined ? [] : [[ordinal, attribute.handle_id ?? "", attribute.secondary] as const];
   });
 
-test("only a pool for workloads: the field is cleared with its struct, the handle released", async () => {
-  const writer = world({
+test("clears the Node's addresses and releases the handle when no pool allows tunnel use", async () => {
+  const writer = createWriter({
     node: { bgp: { ipv4IPIPTunnelAddr: ADDRESS }, ipv4VXLANTunnelAddr: "10.9.9.9" },
     pool: { allowedUses: ["Workload"] },
-    blocks: [withOwner(FREE, 0, IPIP)],
+    blocks: [withOwner(EMPTY_BLOCK, 0, IPIP)],
     handles: { [IPIP.handle]: { "10.0.0.0/26": 1 } },
     others: [AFFINITY],
   });
   await reconcile(writer);
   assert.deepEqual(nodeSpec(writer), {});
   assert.equal(writer.find("IPAMHandle", IPIP.handle), undefined);
-  assert.deepEqual((await blocksIn(writer)).map(held), [[]]);
+  assert.deepEqual((await blocksIn(writer)).map(allocationsOf), [[]]);
 });
 
-test("an address without handle and attributes is claimed again, with both", async () => {
-  const writer = world({
+test("reclaims an address that has no handle or attributes", async () => {
+  const writer = createWriter({
     node: { bgp: { ipv4IPIPTunnelAddr: ADDRESS } },
-    blocks: [withOwner(FREE, 0, { handle: "", attributes: {} })],
+    blocks: [withOwner(EMPTY_BLOCK, 0, { handle: "", attributes: {} })],
     others: [AFFINITY],
   });
   const results = await reconcile(writer);
-  assert.deepEqual(results[2], { kind: "ipip", plan: { action: "re-claim" }, before: ADDRESS, after: ADDRESS });
-  assert.deepEqual((await blocksIn(writer)).map(held), [[[0, IPIP.handle, IPIP.attributes]]]);
+  assert.deepEqual(results[2], { kind: "ipip", plan: { action: "reclaim" }, before: ADDRESS, after: ADDRESS });
+  assert.deepEqual((await blocksIn(writer)).map(allocationsOf), [[[0, IPIP.handle, IPIP.attributes]]]);
   assert.deepEqual(writer.find("IPAMHandle", IPIP.handle)?.spec, {
     handleID: IPIP.handle,
     block: { "10.0.0.0/26": 1 },
     deleted: false,
   });
-  assert.ok(!writer.calls.includes("update Node n1"), "a node that stays the same is not written");
+  assert.ok(!writer.calls.includes("an unchanged Node is not written"), "a node that stays the same is not written");
 });
 
-test("a re-claimed address that somebody takes meanwhile is theirs; another one is assigned", async () => {
-  const writer = world({
+test("assigns a new address when a pod takes the address being reclaimed", async () => {
+  const writer = createWriter({
     node: { bgp: { ipv4IPIPTunnelAddr: ADDRESS } },
-    blocks: [withOwner(FREE, 0, { handle: "", attributes: {} })],
+    blocks: [withOwner(EMPTY_BLOCK, 0, { handle: "", attributes: {} })],
     others: [AFFINITY],
     fails: { "update IPAMBlock 10-0-0-0-26": "DATASTORE_CONFLICT" },
-    onFailure: (at) => at.put(resource("IPAMBlock", "10-0-0-0-26", withOwner(FREE, 0, POD))),
+    onFailure: (store) => store.put(resource("IPAMBlock", "10-0-0-0-26", withOwner(EMPTY_BLOCK, 0, POD))),
   });
   await reconcile(writer);
   assert.equal(nodeSpec(writer)?.bgp?.ipv4IPIPTunnelAddr, "10.0.0.1");
-  assert.deepEqual((await blocksIn(writer)).map(held), [
+  assert.deepEqual((await blocksIn(writer)).map(allocationsOf), [
     [
       [0, POD.handle, POD.attributes],
       [1, IPIP.handle, IPIP.attributes],
@@ -120,19 +129,19 @@ test("a re-claimed address that somebody takes meanwhile is theirs; another one 
   ]);
 });
 
-test("an address of a pod is left with the pod", async () => {
-  const writer = world({
+test("assigns a new address when the Node's address belongs to a pod", async () => {
+  const writer = createWriter({
     node: { bgp: { asNumber: 64512, ipv4IPIPTunnelAddr: ADDRESS } },
-    blocks: [withOwner(FREE, 0, POD)],
+    blocks: [withOwner(EMPTY_BLOCK, 0, POD)],
     others: [AFFINITY],
   });
   await reconcile(writer);
   assert.deepEqual(nodeSpec(writer), { bgp: { asNumber: 64512, ipv4IPIPTunnelAddr: "10.0.0.1" } });
 });
 
-test("an address that leaves its pool is released, and one of the right pool assigned", async () => {
+test("replaces an address whose pool is no longer eligible", async () => {
   const old = emptyBlock("10.9.0.0/26", "n1", 0);
-  const writer = world({
+  const writer = createWriter({
     node: { bgp: { ipv4IPIPTunnelAddr: "10.9.0.0" } },
     blocks: [withOwner(old, 0, IPIP)],
     handles: { [IPIP.handle]: { "10.9.0.0/26": 1 } },
@@ -140,12 +149,12 @@ test("an address that leaves its pool is released, and one of the right pool ass
   });
   await reconcile(writer);
   assert.match(nodeSpec(writer)?.bgp?.ipv4IPIPTunnelAddr ?? "", /^10\.0\.0\.(?:0|64|128|192)$/);
-  const left = (await blocksIn(writer)).find(({ cidr }) => cidr === "10.9.0.0/26");
-  assert.deepEqual(left && held(left), []);
+  const oldBlock = (await blocksIn(writer)).find(({ cidr }) => cidr === "10.9.0.0/26");
+  assert.deepEqual(oldBlock && allocationsOf(oldBlock), []);
 });
 
-test("a block is claimed: a pending affinity, the block, the affinity confirmed, with the labels of its host", async () => {
-  const writer = world({ pool: { cidr: "10.0.0.0/26" } });
+test("claims a block by creating a labeled pending affinity, creating the block, then confirming the affinity", async () => {
+  const writer = createWriter({ pool: { cidr: "10.0.0.0/26" } });
   await reconcile(writer);
   assert.deepEqual(writer.calls, [
     "create BlockAffinity n1-10-0-0-0-26",
@@ -164,43 +173,46 @@ test("a block is claimed: a pending affinity, the block, the affinity confirmed,
   ]);
 });
 
-test("a host that loses the race for a block deletes its affinity, and borrows what the other has made", async () => {
-  const others = emptyBlock("10.0.0.0/26", "n2", 0);
-  const writer = world({
+test("deletes the affinity and borrows an address after losing the race for a block", async () => {
+  const otherNodeBlock = emptyBlock("10.0.0.0/26", "n2", 0);
+  const writer = createWriter({
     pool: { cidr: "10.0.0.0/26" },
     fails: { "create IPAMBlock 10-0-0-0-26": "DATASTORE_ALREADY_EXISTS" },
-    onFailure: (at) => at.put(resource("IPAMBlock", "10-0-0-0-26", others)),
+    onFailure: (store) => store.put(resource("IPAMBlock", "10-0-0-0-26", otherNodeBlock)),
   });
   await reconcile(writer);
   assert.equal(writer.find("BlockAffinity", "n1-10-0-0-0-26"), undefined);
   assert.equal(nodeSpec(writer)?.bgp?.ipv4IPIPTunnelAddr, ADDRESS);
 });
 
-test("strict affinity: nothing is borrowed, and the node is not written", async () => {
-  const writer = world({
+test("does not borrow an address or write the Node with strictAffinity", async () => {
+  const writer = createWriter({
     pool: { cidr: "10.0.0.0/26" },
     blocks: [emptyBlock("10.0.0.0/26", "n2", 0)],
     others: [resource("IPAMConfig", "default", { strictAffinity: true, autoAllocateBlocks: true })],
   });
-  await assert.rejects(reconcile(writer), { code: "DATASTORE_FAILED", message: "No address is free in p" });
+  await assert.rejects(reconcile(writer), {
+    code: "DATASTORE_FAILED",
+    message: "Cannot assign an address: no free addresses in IP pools: p",
+  });
   assert.deepEqual(writer.calls, []);
 });
 
-test("no host claims more blocks than it may", async () => {
-  const full = FREE.unallocated.reduce((block, ordinal) => withOwner(block, ordinal, POD), FREE);
-  const writer = world({
+test("does not claim more than maxBlocksPerHost blocks", async () => {
+  const full = EMPTY_BLOCK.unallocated.reduce((block, ordinal) => withOwner(block, ordinal, POD), EMPTY_BLOCK);
+  const writer = createWriter({
     blocks: [full],
     others: [
       AFFINITY,
       resource("IPAMConfig", "default", { strictAffinity: true, autoAllocateBlocks: true, maxBlocksPerHost: 1 }),
     ],
   });
-  await assert.rejects(reconcile(writer), { message: "No address is free in p" });
+  await assert.rejects(reconcile(writer), { message: "Cannot assign an address: no free addresses in IP pools: p" });
 });
 
 test("reserved addresses are never assigned", async () => {
-  const writer = world({
-    blocks: [FREE],
+  const writer = createWriter({
+    blocks: [EMPTY_BLOCK],
     others: [AFFINITY, resource("IPReservation", "r", { reservedCIDRs: ["10.0.0.0/30"] })],
   });
   await reconcile(writer);
@@ -208,67 +220,67 @@ test("reserved addresses are never assigned", async () => {
 });
 
 test("a cooldown keeps a released address out of use", async () => {
-  const writer = world({
-    blocks: [withOwner(FREE, 0, IPIP)],
+  const writer = createWriter({
+    blocks: [withOwner(EMPTY_BLOCK, 0, IPIP)],
     handles: { [IPIP.handle]: { "10.0.0.0/26": 1 } },
     others: [
       AFFINITY,
       resource("IPAMConfig", "default", { strictAffinity: false, autoAllocateBlocks: true, ipCooldownSeconds: 60 }),
     ],
   });
-  // The field is empty: what the handle has is released, and one assigned.
+  // The Node has no tunnel address, so the handle's address is released and a new address is assigned.
   await reconcile(writer);
   assert.equal(nodeSpec(writer)?.bgp?.ipv4IPIPTunnelAddr, "10.0.0.1");
   const [block] = await blocksIn(writer);
   assert.equal(block?.attributes[block.allocations[0] ?? -1]?.releasedAt, "2026-01-01T00:00:00.000Z");
 });
 
-describe("where the node cannot be written, what was newly assigned is released", () => {
+describe("releases newly assigned addresses when the Node update fails", () => {
   for (const code of ["DATASTORE_FAILED", "DATASTORE_UNAUTHORIZED", "DATASTORE_TIMEOUT"] as const) {
     test(code, async () => {
-      const writer = world({ blocks: [FREE], others: [AFFINITY], fails: { "update Node n1": code } });
+      const writer = createWriter({ blocks: [EMPTY_BLOCK], others: [AFFINITY], fails: { "update Node n1": code } });
       await assert.rejects(reconcile(writer), { code });
-      assert.deepEqual((await blocksIn(writer)).map(held), [[]]);
-      assert.deepEqual(await all(writer, "IPAMHandle"), []);
+      assert.deepEqual((await blocksIn(writer)).map(allocationsOf), [[]]);
+      assert.deepEqual(await listSpecs(writer, "IPAMHandle"), []);
     });
   }
 });
 
-test("somebody else's write of the node is kept", async () => {
-  const writer = world({
-    blocks: [FREE],
+test("preserves a concurrent update to the Node", async () => {
+  const writer = createWriter({
+    blocks: [EMPTY_BLOCK],
     others: [AFFINITY],
     fails: { "update Node n1": "DATASTORE_CONFLICT" },
-    onFailure: (at) => at.put(resource("Node", "n1", { bgp: { asNumber: 7 } })),
+    onFailure: (store) => store.put(resource("Node", "n1", { bgp: { asNumber: 7 } })),
   });
   await reconcile(writer);
   assert.deepEqual(nodeSpec(writer), { bgp: { asNumber: 7, ipv4IPIPTunnelAddr: ADDRESS } });
 });
 
-test("where somebody else sets the address meanwhile, ours is given back", async () => {
-  const theirs = { bgp: { ipv4IPIPTunnelAddr: "10.0.0.9" } };
-  const writer = world({
-    blocks: [FREE],
+test("releases the new address when another writer sets the tunnel address concurrently", async () => {
+  const concurrentSpec = { bgp: { ipv4IPIPTunnelAddr: "10.0.0.9" } };
+  const writer = createWriter({
+    blocks: [EMPTY_BLOCK],
     others: [AFFINITY],
     fails: { "update Node n1": "DATASTORE_CONFLICT" },
-    onFailure: (at) => at.put(resource("Node", "n1", theirs)),
+    onFailure: (store) => store.put(resource("Node", "n1", concurrentSpec)),
   });
   await assert.rejects(reconcile(writer), { code: "DATASTORE_FAILED" });
-  assert.deepEqual(nodeSpec(writer), theirs);
-  assert.deepEqual((await blocksIn(writer)).map(held), [[]]);
+  assert.deepEqual(nodeSpec(writer), concurrentSpec);
+  assert.deepEqual((await blocksIn(writer)).map(allocationsOf), [[]]);
 });
 
-test("a block that contradicts itself is named, and nothing is written", async () => {
-  const writer = world({
+test("reports an inconsistent block by name and writes nothing", async () => {
+  const writer = createWriter({
     node: { bgp: { ipv4IPIPTunnelAddr: ADDRESS } },
-    blocks: [{ ...FREE, allocations: [5] }],
+    blocks: [{ ...EMPTY_BLOCK, allocations: [5] }],
   });
   await assert.rejects(reconcile(writer), { code: "DATASTORE_MALFORMED", message: /10-0-0-0-26/ });
   assert.deepEqual(writer.calls, []);
 });
 
-test("every device gets an address of its own, in one write of the node", async () => {
-  const writer = world({
+test("assigns a distinct address to every device in one Node update", async () => {
+  const writer = createWriter({
     status: { wireguardPublicKey: "k", wireguardPublicKeyV6: "k" },
     pool: { vxlanMode: "CrossSubnet" },
     others: [resource("IPPool", "v6", { cidr: "fd00::/64", vxlanMode: "Always" })],
@@ -280,14 +292,14 @@ test("every device gets an address of its own, in one write of the node", async 
   );
   assert.equal(new Set(results.map(({ after }) => after)).size, 5);
   assert.equal(writer.calls.filter((call) => call === "update Node n1").length, 1);
-  const again = await reconcile(writer);
+  const secondResults = await reconcile(writer);
   assert.deepEqual(
-    again.map(({ plan, before, after }) => [plan.action, after === before]),
+    secondResults.map(({ plan, before, after }) => [plan.action, after === before]),
     Array.from({ length: 5 }, () => ["keep", true]),
   );
 });
 
-/** The long form tries other things each time; the short one always the same. */
+/** Long test runs use a random seed. Normal runs use a fixed seed. */
 const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 2000 } : { numRuns: 100, seed: 1 };
 const MODES = fc.constantFrom("Always", "CrossSubnet", "Never");
 const STEP = fc.record({
@@ -296,7 +308,7 @@ const STEP = fc.record({
   spec: fc.record({ ipipMode: MODES, vxlanMode: MODES, disabled: fc.boolean() }),
 });
 
-test("whatever the pools do, no address has two owners, and handles, blocks and nodes agree", async () => {
+test("keeps addresses unique and handles, blocks and Nodes consistent under random pool changes", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(STEP, { maxLength: 12 }), async (steps) => {
       const writer = memoryWriter({ type: "file" });
@@ -308,9 +320,9 @@ test("whatever the pools do, no address has two owners, and handles, blocks and 
       const blocks = await blocksIn(writer);
       const owned = blocks.flatMap((block) => {
         const [network = "", first = ""] = /^(.*\.)(\d+)\//.exec(block.cidr)?.slice(1) ?? [];
-        return held(block).map(([ordinal, handle]) => `${handle} ${network}${Number(first) + ordinal}`);
+        return allocationsOf(block).map(([ordinal, handle]) => `${handle} ${network}${Number(first) + ordinal}`);
       });
-      const said = ["n1", "n2", "n3"].flatMap((name) => {
+      const nodeAddresses = ["n1", "n2", "n3"].flatMap((name) => {
         const spec = writer.find("Node", name)?.spec as NodeResource["spec"];
         const { bgp, ipv4VXLANTunnelAddr: vxlan } = spec ?? {};
         const ipip = bgp?.ipv4IPIPTunnelAddr;
@@ -319,12 +331,12 @@ test("whatever the pools do, no address has two owners, and handles, blocks and 
           ...(vxlan === undefined ? [] : [`vxlan-tunnel-addr-${name} ${vxlan}`]),
         ];
       });
-      assert.deepEqual(owned.sort(), said.sort());
-      const handles = (await all(writer, "IPAMHandle")) as { handleID: string; block: Record<string, number> }[];
-      const counted = handles.map(({ handleID, block }) => `${handleID} ${Object.values(block).join()}`);
+      assert.deepEqual(owned.sort(), nodeAddresses.sort());
+      const handles = (await listSpecs(writer, "IPAMHandle")) as { handleID: string; block: Record<string, number> }[];
+      const handleCounts = handles.map(({ handleID, block }) => `${handleID} ${Object.values(block).join()}`);
       assert.deepEqual(
-        counted.sort(),
-        said.map((one) => `${one.split(" ")[0]} 1`),
+        handleCounts.sort(),
+        nodeAddresses.map((entry) => `${entry.split(" ")[0]} 1`),
       );
     }),
     PARAMETERS,

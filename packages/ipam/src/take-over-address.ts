@@ -1,75 +1,81 @@
 import { DatastoreError, type DatastoreWriter } from "@bulrush/datastore";
 import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
 import type { Block, BlockAttribute } from "@bulrush/model";
-import { ordinalOf, type ReadBlock } from "./block.ts";
-import { addressPool } from "./eligible-pools.ts";
-import { blockNetworkOf } from "./ipam.ts";
-import { changeBlock, type IpamContext, listAll } from "./ipam-records.ts";
+import { ordinalOf, type ParsedBlock } from "./block.ts";
+import { parsePool } from "./eligible-pools.ts";
+import { findBlockCidr } from "./ipam.ts";
+import { updateBlock, type IpamContext, listAll } from "./ipam-records.ts";
 
 export interface TakeOverOptions {
-  /** As text. */
+  /** The virtual machine's IP address, without a prefix length. */
   readonly address: string;
-  /** The pod in which the machine is now. */
+  /** The target pod of the live migration. */
   readonly pod: { readonly namespace: string; readonly name: string };
   readonly signal: AbortSignal;
 }
 
 /**
- * Makes the pod that a machine has moved to the owner of the machine's address: owner and next owner change places, so
- * that other hosts send its packets to the pod's host. True when it had to be written, false when the pod is the owner.
+ * Transfers a live-migrated virtual machine's address to its new pod. Swaps the active and alternate owners in IPAM, so
+ * that other nodes route the address to the new node. Returns false if the pod already owns the address.
  *
- * @throws DatastoreError as the writer does; DATASTORE_NOT_FOUND when the address is not assigned, DATASTORE_FAILED
- * when the next owner that IPAM knows of is another.
+ * @throws DatastoreError DATASTORE_NOT_FOUND if the address is not assigned, DATASTORE_FAILED if the pod is not the
+ * alternate owner, or any error from the writer.
  */
 export async function takeOverAddress(writer: DatastoreWriter, options: TakeOverOptions): Promise<boolean> {
   const { address: text, pod, signal } = options;
   const context: IpamContext = { writer, signal, now: () => 0 };
   const address = parseAddress(text);
-  const pools = (await listAll(context, "IPPool")).flatMap(({ resource }) => addressPool(resource) ?? []);
-  const network = address === undefined ? undefined : await blockNetworkOf(context, pools, address);
+  const pools = (await listAll(context, "IPPool")).flatMap(({ resource }) => parsePool(resource) ?? []);
+  const network = address === undefined ? undefined : await findBlockCidr(context, pools, address);
   let isOwner = false;
   const isWritten =
     address !== undefined &&
     network !== undefined &&
-    (await changeBlock(context, network, (read) => {
-      const found = attributeOf(read, address);
-      if (found === undefined) return undefined;
-      isOwner = isOf(found.attribute.secondary, pod);
+    (await updateBlock(context, network, (parsed) => {
+      const entry = attributeOf(parsed, address);
+      if (entry === undefined) return undefined;
+      isOwner = matchesPod(entry.attribute.secondary, pod);
       if (isOwner) return undefined;
-      if (!isOf(found.attribute.alternateOwnerAttrs, pod))
-        throw new DatastoreError(`${formatAddress(address)} is not to be taken over by ${pod.namespace}/${pod.name}`, {
-          code: "DATASTORE_FAILED",
-          data: { address: text, owner: found.attribute.secondary, next: found.attribute.alternateOwnerAttrs },
-        });
-      return withOwnersChanged(read.block, found.index);
+      if (!matchesPod(entry.attribute.alternateOwnerAttrs, pod))
+        throw new DatastoreError(
+          `Cannot transfer ${formatAddress(address)} to pod ${pod.namespace}/${pod.name}: the pod is not its alternate owner in IPAM`,
+          {
+            code: "DATASTORE_FAILED",
+            data: { address: text, owner: entry.attribute.secondary, next: entry.attribute.alternateOwnerAttrs },
+          },
+        );
+      return swapOwners(parsed.block, entry.index);
     }));
   if (isWritten || isOwner) return isWritten;
-  throw new DatastoreError(`${text} is not assigned to anybody`, {
+  throw new DatastoreError(`Cannot transfer ${text}: the address is not assigned in IPAM`, {
     code: "DATASTORE_NOT_FOUND",
     data: { address: text },
   });
 }
 
 function attributeOf(
-  read: ReadBlock,
+  parsed: ParsedBlock,
   address: Address,
 ): { readonly attribute: BlockAttribute; readonly index: number } | undefined {
-  const ordinal = ordinalOf(read, address);
-  const index = ordinal === undefined ? undefined : read.block.allocations[ordinal];
-  const attribute = typeof index === "number" ? read.block.attributes[index] : undefined;
+  const ordinal = ordinalOf(parsed, address);
+  const index = ordinal === undefined ? undefined : parsed.block.allocations[ordinal];
+  const attribute = typeof index === "number" ? parsed.block.attributes[index] : undefined;
   return attribute === undefined || typeof index !== "number" ? undefined : { attribute, index };
 }
 
-function isOf(attributes: Readonly<Record<string, string>> | null | undefined, pod: TakeOverOptions["pod"]): boolean {
+function matchesPod(
+  attributes: Readonly<Record<string, string>> | null | undefined,
+  pod: TakeOverOptions["pod"],
+): boolean {
   return attributes?.["namespace"] === pod.namespace && attributes["pod"] === pod.name;
 }
 
-/** All addresses that share the attribute are the machine's. */
-function withOwnersChanged(block: Block, index: number): Block {
+/** Swaps the active and alternate owners of an attribute entry. All addresses that share the entry belong to the VM. */
+function swapOwners(block: Block, index: number): Block {
   const attributes = block.attributes.map((attribute, i): BlockAttribute => {
-    const { alternateOwnerAttrs: next, secondary: owner, ...rest } = attribute;
+    const { alternateOwnerAttrs: alternate, secondary: owner, ...rest } = attribute;
     if (i !== index) return attribute;
-    return { ...rest, ...(next && { secondary: next }), ...(owner && { alternateOwnerAttrs: owner }) };
+    return { ...rest, ...(alternate && { secondary: alternate }), ...(owner && { alternateOwnerAttrs: owner }) };
   });
   return { ...block, attributes };
 }

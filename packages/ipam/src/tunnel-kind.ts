@@ -1,41 +1,41 @@
 import type { Family } from "@bulrush/ip";
 import { type NodeResource, type NodeSpec, isObject } from "@bulrush/model";
 
-/** The devices that have an address of their own, in the order in which they are looked after. */
+/** The tunnel devices that need an address, in reconciliation order. */
 export const TUNNEL_KINDS = ["wireguard", "wireguardV6", "ipip", "vxlan", "vxlanV6"] as const;
 export type TunnelKind = (typeof TUNNEL_KINDS)[number];
 
-interface TunnelFacts {
+interface TunnelDescriptor {
   readonly family: Family;
-  /** Which mode of a pool asks for the device; WireGuard takes every pool. */
+  /** The IPPool field that enables the device. Undefined for WireGuard, which can use any pool. */
   readonly mode: "ipipMode" | "vxlanMode" | undefined;
   readonly handle: string;
-  /** The field of the node. */
+  /** Returns the device's address from a Node spec. */
   read(spec: NodeSpec): string | undefined;
   write(spec: NodeSpec, address: string | undefined): NodeSpec;
 }
 
-const FACTS: Readonly<Record<TunnelKind, TunnelFacts>> = {
+const DESCRIPTORS: Readonly<Record<TunnelKind, TunnelDescriptor>> = {
   wireguard: {
     family: 4,
     mode: undefined,
     handle: "wireguard",
     read: ({ wireguard }) => wireguard?.interfaceIPv4Address,
-    write: (spec, address) => withPart(spec, "wireguard", "interfaceIPv4Address", address),
+    write: (spec, address) => withNestedField(spec, "wireguard", "interfaceIPv4Address", address),
   },
   wireguardV6: {
     family: 6,
     mode: undefined,
     handle: "wireguard-v6",
     read: ({ wireguard }) => wireguard?.interfaceIPv6Address,
-    write: (spec, address) => withPart(spec, "wireguard", "interfaceIPv6Address", address),
+    write: (spec, address) => withNestedField(spec, "wireguard", "interfaceIPv6Address", address),
   },
   ipip: {
     family: 4,
     mode: "ipipMode",
     handle: "ipip",
     read: ({ bgp }) => bgp?.ipv4IPIPTunnelAddr,
-    write: (spec, address) => withPart(spec, "bgp", "ipv4IPIPTunnelAddr", address),
+    write: (spec, address) => withNestedField(spec, "bgp", "ipv4IPIPTunnelAddr", address),
   },
   vxlan: {
     family: 4,
@@ -53,34 +53,41 @@ const FACTS: Readonly<Record<TunnelKind, TunnelFacts>> = {
   },
 };
 
-export function tunnelFacts(kind: TunnelKind): Pick<TunnelFacts, "family" | "mode"> {
-  return FACTS[kind];
+export function tunnelDescriptor(kind: TunnelKind): Pick<TunnelDescriptor, "family" | "mode"> {
+  return DESCRIPTORS[kind];
 }
 
-/** The name under which IPAM knows the address of a device. */
+/** Returns the IPAM handle ID for a device's address. */
 export function tunnelHandle(kind: TunnelKind, node: string): string {
-  return `${FACTS[kind].handle}-tunnel-addr-${node}`;
+  return `${DESCRIPTORS[kind].handle}-tunnel-addr-${node}`;
 }
 
-/** What IPAM notes beside the address: whose it is, and what for. */
+/** Returns the IPAM attributes that identify the node and device type of a tunnel address. */
 export function tunnelAttributes(kind: TunnelKind, node: string): Readonly<Record<string, string>> {
   return { node, type: `${kind}TunnelAddress` };
 }
 
-/** The address that a node says it has; "" for none. */
+/** Returns a device's address from the Node resource, or "" if unset. */
 export function tunnelAddressOf(kind: TunnelKind, node: NodeResource): string {
-  return (isObject(node.spec) ? FACTS[kind].read(node.spec) : undefined) ?? "";
+  return (isObject(node.spec) ? DESCRIPTORS[kind].read(node.spec) : undefined) ?? "";
 }
 
-/** The node with another address, or with none for "". A part of its spec that becomes empty goes. */
+/**
+ * Returns a copy of the Node with a device's address set, or removed if "". Drops a spec section that becomes empty.
+ */
 export function withTunnelAddress(kind: TunnelKind, node: NodeResource, address: string): NodeResource {
   const spec: NodeSpec = isObject(node.spec) ? node.spec : {};
-  return { ...node, spec: FACTS[kind].write(spec, address === "" ? undefined : address) };
+  return { ...node, spec: DESCRIPTORS[kind].write(spec, address === "" ? undefined : address) };
 }
 
-function withPart(spec: NodeSpec, part: "bgp" | "wireguard", field: string, address: string | undefined): NodeSpec {
-  const whole = withField(spec[part] ?? {}, field, address);
-  return withField(spec, part, Object.keys(whole).length > 0 ? whole : undefined) as NodeSpec;
+function withNestedField(
+  spec: NodeSpec,
+  section: "bgp" | "wireguard",
+  field: string,
+  address: string | undefined,
+): NodeSpec {
+  const updated = withField(spec[section] ?? {}, field, address);
+  return withField(spec, section, Object.keys(updated).length > 0 ? updated : undefined) as NodeSpec;
 }
 
 function withField(object: object, field: string, value: unknown): object {

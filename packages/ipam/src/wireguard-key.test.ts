@@ -6,7 +6,7 @@ import { publishWireguardKey } from "./wireguard-key.ts";
 
 const { signal } = new AbortController();
 
-function world(status?: object): MemoryWriter {
+function createWriter(status?: object): MemoryWriter {
   const writer = memoryWriter({ type: "file" });
   const spec = { bgp: { ipv4Address: "192.0.2.1/24" } };
   writer.put({ apiVersion: CALICO_V3, kind: "Node", metadata: { name: "n1" }, spec, ...(status && { status }) });
@@ -16,8 +16,8 @@ function world(status?: object): MemoryWriter {
 const publish = (writer: MemoryWriter, family: 4 | 6, publicKey: string, node = "n1"): Promise<boolean> =>
   publishWireguardKey(writer, { node, family, publicKey, signal });
 
-test("publishWireguardKey() writes the key of a family, and leaves all else as it is", async () => {
-  const writer = world({ wireguardPublicKeyV6: "six", podCIDRs: ["10.0.0.0/26"] });
+test("publishWireguardKey() writes the key of one IP family and preserves other fields", async () => {
+  const writer = createWriter({ wireguardPublicKeyV6: "six", podCIDRs: ["10.0.0.0/26"] });
   assert.equal(await publish(writer, 4, "four"), true);
   const node = writer.find("Node", "n1");
   assert.deepEqual(node?.["status"], {
@@ -30,8 +30,8 @@ test("publishWireguardKey() writes the key of a family, and leaves all else as i
   assert.deepEqual(Object(writer.find("Node", "n1")?.["status"]).wireguardPublicKeyV6, "other");
 });
 
-test("publishWireguardKey() writes nothing where the node says so already, and takes a key away", async () => {
-  const writer = world({ wireguardPublicKey: "four" });
+test("publishWireguardKey() skips an unchanged key and removes the key when passed an empty string", async () => {
+  const writer = createWriter({ wireguardPublicKey: "four" });
   assert.equal(await publish(writer, 4, "four"), false);
   assert.equal(await publish(writer, 6, ""), false);
   assert.deepEqual(
@@ -42,11 +42,11 @@ test("publishWireguardKey() writes nothing where the node says so already, and t
   assert.deepEqual(writer.find("Node", "n1")?.["status"], {});
 });
 
-test("publishWireguardKey() of a node that is not there says so", async () => {
-  await assert.rejects(publish(world(), 4, "four", "n2"), { code: "DATASTORE_NOT_FOUND" });
+test("publishWireguardKey() rejects if the Node does not exist", async () => {
+  await assert.rejects(publish(createWriter(), 4, "four", "n2"), { code: "DATASTORE_NOT_FOUND" });
 });
 
-test("publishWireguardKey() works on what others have written meanwhile", async () => {
+test("publishWireguardKey() preserves a concurrent update to the Node", async () => {
   const writer = memoryWriter({
     type: "file",
     fails: { "update Node n1": "DATASTORE_CONFLICT" },

@@ -1,11 +1,11 @@
 import { DatastoreError, type DatastoreWriter } from "@bulrush/datastore";
 import { isObject, type NodeResource } from "@bulrush/model";
-import { calicoId, retried } from "./ipam-records.ts";
+import { calicoId, retryOnConflict } from "./ipam-records.ts";
 
 export interface WireguardKeyOptions {
   readonly node: string;
   readonly family: 4 | 6;
-  /** In base64; "" for none. */
+  /** The base64-encoded public key, or "" to remove the key. */
   readonly publicKey: string;
   readonly signal: AbortSignal;
 }
@@ -13,15 +13,15 @@ export interface WireguardKeyOptions {
 const FIELD = { 4: "wireguardPublicKey", 6: "wireguardPublicKeyV6" } as const;
 
 /**
- * Makes the status of a node say the public key of its WireGuard device. True when it had to be written; what others write
- * to the node meanwhile stays.
+ * Writes a WireGuard public key to the Node's status, preserving concurrent updates. Returns false if the key is
+ * already current.
  *
- * @throws DatastoreError as the writer does; DATASTORE_NOT_FOUND without such a node.
+ * @throws DatastoreError DATASTORE_NOT_FOUND if the Node does not exist, or any error from the writer.
  */
 export async function publishWireguardKey(writer: DatastoreWriter, options: WireguardKeyOptions): Promise<boolean> {
   const { family, node: name, publicKey, signal } = options;
   const field = FIELD[family];
-  const isWritten = await retried(`Node ${name}`, async () => {
+  const isWritten = await retryOnConflict(`Node ${name}`, async () => {
     const stored = await writer.get(calicoId("Node", name), signal);
     if (stored === undefined) return undefined;
     const node = stored.resource as NodeResource;
@@ -32,5 +32,8 @@ export async function publishWireguardKey(writer: DatastoreWriter, options: Wire
     return true;
   });
   if (isWritten !== undefined) return isWritten;
-  throw new DatastoreError(`There is no Node ${name}`, { code: "DATASTORE_NOT_FOUND", data: { node: name } });
+  throw new DatastoreError(`Cannot publish the WireGuard key: Node ${name} not found`, {
+    code: "DATASTORE_NOT_FOUND",
+    data: { node: name },
+  });
 }

@@ -23,7 +23,7 @@ type ApiClass<Api> = new (configuration: Configuration) => Api;
 /** Names one object. `namespace` is empty for a cluster-scoped type. */
 export type ObjectReference = Required<Pick<Collection, "apiVersion" | "plural" | "namespace" | "name">>;
 
-/** Stands for the core group, which `CustomObjectsApi` cannot otherwise address. */
+/** Placeholder name for the core API group, which `CustomObjectsApi` cannot otherwise address. */
 const CORE_GROUP = "core";
 
 /**
@@ -76,7 +76,7 @@ export class KubeClient {
     });
   }
 
-  /** Returns 32 for Kubernetes 1.32. */
+  /** Returns the API server's minor version, for example 32 for Kubernetes 1.32. */
   minorVersion(signal: AbortSignal): Promise<number> {
     return this.#call(VersionApi, "Get the server version", signal, async (api) => {
       const { minor } = await api.getCode();
@@ -123,7 +123,7 @@ export class KubeClient {
     call: (api: CustomObjectsApi, target: ObjectReference & ReturnType<typeof groupVersion>) => Promise<unknown>,
   ): Promise<unknown> {
     const op = operationName(verb, object);
-    // Such a name would address the whole collection or its namespace.
+    // An empty name, "." or ".." would address the whole collection or its namespace.
     if (/^\.{0,2}$/.test(object.name)) return Promise.reject(new KubeError("KUBE_INVALID", op, "invalid name"));
     return this.#call(CustomObjectsApi, op, signal, (api) =>
       call(api, { ...object, ...groupVersion(object.apiVersion) }),

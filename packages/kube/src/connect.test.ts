@@ -17,7 +17,7 @@ const { cert, key } = authority.issue({ commonName: "api.test", ips: ["127.0.0.1
 const directory = tempDirectory();
 const clock = new ManualClock();
 
-/** What the server saw of a request. */
+/** The request details that the echo server returns. */
 interface Echo {
   readonly url: string;
   readonly token?: string;
@@ -116,8 +116,8 @@ test("applies overrides and keeps the server's path prefix", async () => {
     { token: "a" },
     { server: "https://other.invalid", "certificate-authority-data": "eA==" },
   );
-  const seen = await echo({ ...settings, server: `${server}/k8s/c-1/`, token: "b", caFile });
-  assert.partialDeepStrictEqual(seen, { url: "/k8s/c-1/echo", token: "b" });
+  const received = await echo({ ...settings, server: `${server}/k8s/c-1/`, token: "b", caFile });
+  assert.partialDeepStrictEqual(received, { url: "/k8s/c-1/echo", token: "b" });
 });
 
 test("prefers $HOME/.kube/config to the ServiceAccount", async () => {
@@ -180,7 +180,7 @@ test("reloads the kubeconfig after a 401, at most every 10 s", async () => {
   assert.equal((await request()).token, "renewed");
 });
 
-test("names what is wrong with the configuration, without quoting credentials", async () => {
+test("reports configuration errors without including credentials", async () => {
   const rows: readonly (readonly [KubeSettings, RegExp])[] = [
     [{}, /no kubeconfig, no K8S_API_ENDPOINT/],
     [{ kubeconfig: ["/no/a", "/no/b"] }, /no kubeconfig at \/no\/a or \/no\/b/],

@@ -5,15 +5,15 @@ import type { RequestOptions } from "node:https";
 /** The address, TLS material and headers of one request. */
 export interface Credentials
   extends Pick<RequestOptions, "agent" | "auth" | "ca" | "cert" | "key" | "rejectUnauthorized" | "servername"> {
-  /** A URL, which may have a path prefix. */
+  /** The API server's URL, which may have a path prefix. */
   readonly server: string;
   readonly headers: OutgoingHttpHeaders;
 }
 
 export interface CredentialSource {
-  /** Called for every request, because tokens and certificates rotate. */
+  /** Returns the current credentials. Called for every request, because tokens and certificates rotate. */
   current(): Promise<Credentials>;
-  /** Called after a 401 response. Must not throw. */
+  /** Discards cached credentials after a 401 response. Must not throw. */
   invalidate?(): void;
 }
 

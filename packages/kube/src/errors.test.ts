@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KubeError, networkError, statusError } from "./errors.ts";
 
-const ROWS: readonly (readonly [status: number, body: unknown, code: string])[] = [
+const CASES: readonly (readonly [status: number, body: unknown, code: string])[] = [
   [400, { reason: "BadRequest" }, "KUBE_INVALID"],
   [401, { reason: "Unauthorized" }, "KUBE_UNAUTHORIZED"],
   [403, { reason: "Forbidden" }, "KUBE_UNAUTHORIZED"],
@@ -26,13 +26,13 @@ const ROWS: readonly (readonly [status: number, body: unknown, code: string])[] 
   [504, { reason: "Timeout", details: { causes: [{ reason: "ResourceVersionTooLarge" }] } }, "KUBE_REVISION_TOO_LARGE"],
 ];
 
-for (const [status, body, code] of ROWS) {
-  test(`statusError() takes ${status} ${JSON.stringify(body)} as ${code}`, () => {
+for (const [status, body, code] of CASES) {
+  test(`statusError() maps ${status} ${JSON.stringify(body)} to ${code}`, () => {
     assert.equal(statusError("List pods", status, body).code, code);
   });
 }
 
-test("statusError() says what was done, what the server said, and how long it wants to be left alone", () => {
+test("statusError() includes the operation, the server's message and the retry delay", () => {
   const body = { message: "slow down", reason: "TooManyRequests", details: { retryAfterSeconds: 3 } };
   const error = statusError("List pods", 429, body);
   assert.equal(error.message, "List pods: slow down");
@@ -42,13 +42,13 @@ test("statusError() says what was done, what the server said, and how long it wa
   assert.ok(statusError("List pods", 500, "x".repeat(10_000)).message.length < 600);
 });
 
-test("networkError() tells nobody there from everything else, and leaves errors of this package alone", () => {
+test("networkError() maps connection failures to KUBE_UNAVAILABLE and returns a KubeError unchanged", () => {
   const withCode = (code: string): Error => Object.assign(new Error(code), { code });
   for (const code of ["ECONNREFUSED", "ECONNRESET", "EHOSTUNREACH", "ENOTFOUND", "ETIMEDOUT", "EPIPE"])
     assert.equal(networkError("List pods", withCode(code)).code, "KUBE_UNAVAILABLE", code);
-  const several = new AggregateError([withCode("ECONNREFUSED"), withCode("ENETUNREACH")], "");
-  assert.equal(networkError("List pods", several).code, "KUBE_UNAVAILABLE");
+  const aggregate = new AggregateError([withCode("ECONNREFUSED"), withCode("ENETUNREACH")], "");
+  assert.equal(networkError("List pods", aggregate).code, "KUBE_UNAVAILABLE");
   assert.equal(networkError("List pods", withCode("CERT_HAS_EXPIRED")).code, "KUBE_FAILED");
-  const own = new KubeError("KUBE_TIMEOUT", "List pods", "x");
-  assert.equal(networkError("List pods", own), own);
+  const kubeError = new KubeError("KUBE_TIMEOUT", "List pods", "x");
+  assert.equal(networkError("List pods", kubeError), kubeError);
 });

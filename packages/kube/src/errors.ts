@@ -1,7 +1,7 @@
 import { CodedError, type CodedErrorOptions, messageOf } from "@bulrush/base";
 import { isObject, type JsonObject } from "@bulrush/model";
 
-/** Callers match on these codes, never on messages. */
+/** Error codes of Kubernetes API operations. Callers match on the code, never on the message. */
 export type KubeErrorCode =
   | "KUBE_ALREADY_EXISTS"
   | "KUBE_BAD_CONFIG"
@@ -51,11 +51,11 @@ const CODE_BY_STATUS: Readonly<Record<number, KubeErrorCode>> = {
   504: "KUBE_TIMEOUT",
 };
 
-/** A proxy may respond with a whole HTML page. */
+/** Error text is truncated to this length, because a proxy may respond with a whole HTML page. */
 const MAX_MESSAGE_LENGTH = 500;
 
 /**
- * Converts a failure response or the ERROR event of a watch.
+ * Converts an HTTP error response or a watch ERROR event to a KubeError.
  *
  * @param body A meta/v1 `Status`, or the response text.
  * @param retryAfter The Retry-After header, in seconds.
@@ -73,7 +73,7 @@ export function statusError(op: string, status: number, body: unknown, retryAfte
 function specificCode(status: number, reason: unknown, message: string, causes: unknown): KubeErrorCode | undefined {
   if (reason === "AlreadyExists") return "KUBE_ALREADY_EXISTS";
   if (reason === "Expired" || reason === "Gone") return "KUBE_EXPIRED";
-  // The object was deleted, and another one has its name.
+  // A failed UID precondition means that the object was deleted and recreated with the same name.
   if (status === 409 && message.includes("UID in precondition")) return "KUBE_NOT_FOUND";
   const isAhead =
     message.includes("Too large resource version") ||
@@ -83,7 +83,7 @@ function specificCode(status: number, reason: unknown, message: string, causes: 
 
 const UNREACHABLE = /^E(?:CONN\w+|HOST\w+|NET\w+|PIPE|NOTFOUND|AI_AGAIN|TIMEDOUT)$/;
 
-/** Converts a socket, DNS or TLS error. A KubeError is returned unchanged. */
+/** Wraps a socket, DNS or TLS error in a KubeError. Returns an existing KubeError unchanged. */
 export function networkError(op: string, cause: unknown): KubeError {
   if (cause instanceof KubeError) return cause;
   const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause;

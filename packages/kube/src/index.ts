@@ -1,4 +1,4 @@
-// This entry point loads no third-party library: agents use it to discover Typha.
+// This entry point loads no third-party library, which saves memory in agents that only use it to discover Typha.
 export { openTransport } from "./connect.ts";
 export { KubeError, type KubeErrorCode } from "./errors.ts";
 export {

@@ -8,7 +8,7 @@ import type { KubeRequest, KubeTransport } from "./transport.ts";
 export interface Collection {
   readonly apiVersion: string;
   readonly plural: string;
-  /** Absent or empty: all namespaces, or a cluster-scoped type. */
+  /** Namespace to list or watch. Absent or empty for all namespaces or a cluster-scoped type. */
   readonly namespace?: string;
   readonly name?: string;
   readonly labelSelector?: string;
@@ -22,22 +22,22 @@ export interface ObjectPage {
   readonly revision: string;
 }
 
-/** A meta/v1 `WatchEvent`. Nothing after an error event can be trusted. */
+/** A meta/v1 `WatchEvent`. The caller must restart the watch after an error event. */
 export type KubeEvent =
   | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown }
   | { readonly type: "bookmark"; readonly revision: string; readonly endsInitialEvents: boolean }
   | { readonly type: "error"; readonly error: KubeError };
 
-/** The server ended the watch, it was interrupted or aborted, or it was silent for too long. */
+/** The reason a watch ended: the server closed it, it failed or was aborted, or it reached the idle timeout. */
 export type WatchEnd = "completed" | "interrupted" | "idle";
 
 /** Yields non-empty batches of events in order. Never throws. Abort the request's signal to close it. */
 export type Watch = AsyncGenerator<readonly KubeEvent[], WatchEnd>;
 
 interface ListOptions {
-  /** The list is at least this recent. Default, and for "0": the latest state. */
+  /** Minimum resourceVersion of the list. If absent or "0", the latest state is listed. */
   readonly revision?: string;
-  /** Default: 500. */
+  /** Maximum number of objects per page. Defaults to 500. */
   readonly pageSize?: number | undefined;
   readonly signal: AbortSignal;
 }
@@ -46,14 +46,14 @@ interface WatchOptions {
   readonly revision: string;
   /** The server ends the watch after this long. */
   readonly timeoutSeconds: number;
-  /** A watch that is silent for this long is presumed half open. */
+  /** Idle timeout. A watch that receives no data for this long is treated as a half-open connection. */
   readonly idleMs: number;
   /** Starts with an event for each existing object, followed by a bookmark. */
   readonly sendInitialEvents?: boolean;
   readonly signal: AbortSignal;
 }
 
-/** The API server limits a request to 3 MiB. */
+/** Maximum size of a watch event, well above the API server's 3 MiB request limit. */
 const MAX_EVENT_BYTES = 32 * 1024 * 1024;
 
 /** Returns `/apis/GROUP/VERSION[/namespaces/NAMESPACE]/PLURAL`. */

@@ -3,22 +3,22 @@ import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import { RateLimiter } from "./rate-limiter.ts";
 
-/** Asks for so many and counts the ones that were let through. */
-function askFor(limit: RateLimiter, count: number, signal: AbortSignal): { passed: number } {
-  const seen = { passed: 0 };
+/** Starts `count` acquisitions and returns a live count of how many have succeeded. */
+function acquireMany(limiter: RateLimiter, count: number, signal: AbortSignal): { passed: number } {
+  const counter = { passed: 0 };
   for (let i = 0; i < count; i++)
-    limit.acquire(signal).then(
-      () => seen.passed++,
+    limiter.acquire(signal).then(
+      () => counter.passed++,
       () => undefined,
     );
-  return seen;
+  return counter;
 }
 
-test("RateLimiter lets a burst through at once, then so many a second, and saves up no more than a burst", async () => {
+test("RateLimiter allows a burst, then limits to qps, and refills up to the burst size", async () => {
   const clock = new ManualClock();
-  const limit = new RateLimiter({ qps: 5, burst: 10, clock });
+  const limiter = new RateLimiter({ qps: 5, burst: 10, clock });
   const { signal } = new AbortController();
-  const first = askFor(limit, 15, signal);
+  const first = acquireMany(limiter, 15, signal);
   await clock.advance(0);
   assert.equal(first.passed, 10);
   await clock.advance(400);
@@ -26,17 +26,17 @@ test("RateLimiter lets a burst through at once, then so many a second, and saves
   await clock.advance(600);
   assert.equal(first.passed, 15);
   await clock.advance(60_000);
-  const second = askFor(limit, 15, signal);
+  const second = acquireMany(limiter, 15, signal);
   await clock.advance(0);
   assert.equal(second.passed, 10);
 });
 
 test("acquire() rejects when the signal aborts", async () => {
   const clock = new ManualClock();
-  const limit = new RateLimiter({ qps: 1, burst: 1, clock });
+  const limiter = new RateLimiter({ qps: 1, burst: 1, clock });
   const abort = new AbortController();
-  await limit.acquire(abort.signal);
-  const waiting = limit.acquire(abort.signal);
-  abort.abort(new Error("enough"));
-  await assert.rejects(waiting, /enough/);
+  await limiter.acquire(abort.signal);
+  const waiting = limiter.acquire(abort.signal);
+  abort.abort(new Error("canceled"));
+  await assert.rejects(waiting, /canceled/);
 });

@@ -1,36 +1,35 @@
 import { type Clock, sleep } from "@bulrush/base";
 
 interface RateLimiterOptions {
-  /** Requests a second, over time. */
+  /** Sustained requests per second. */
   readonly qps: number;
-  /** Requests at once after a pause. */
+  /** Maximum number of requests in a burst. */
   readonly burst: number;
   readonly clock: Clock;
 }
 
 /**
- * A token bucket: `burst` requests at once, then `qps` a second, in the order in which they were asked for.
+ * A first-in, first-out token bucket that allows `burst` requests at once and `qps` requests per second after that.
  *
- * Invariant: `#debt` is how many tokens more than there were have been promised, as of `#atMs`; at most one burst is
- * saved up (a debt of `-burst`).
+ * Invariant: `#debt` is the number of reserved tokens minus available tokens at `#updatedAtMs`, and at least `-burst`.
  */
 export class RateLimiter {
   readonly #options: RateLimiterOptions;
   #debt: number;
-  #atMs: number;
+  #updatedAtMs: number;
 
   constructor(options: RateLimiterOptions) {
     this.#options = options;
     this.#debt = -options.burst;
-    this.#atMs = options.clock.monotonicMs();
+    this.#updatedAtMs = options.clock.monotonicMs();
   }
 
-  /** Resolves when a request may be sent. A request that is given up while it waits keeps its token. */
+  /** Resolves when a request may be sent. A request that is aborted while waiting still consumes its token. */
   async acquire(signal: AbortSignal): Promise<void> {
     const { qps, burst, clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    this.#debt = Math.max(-burst, this.#debt - ((nowMs - this.#atMs) / 1000) * qps) + 1;
-    this.#atMs = nowMs;
+    this.#debt = Math.max(-burst, this.#debt - ((nowMs - this.#updatedAtMs) / 1000) * qps) + 1;
+    this.#updatedAtMs = nowMs;
     if (this.#debt > 0) await sleep(clock, (this.#debt / qps) * 1000, signal);
     signal.throwIfAborted();
   }

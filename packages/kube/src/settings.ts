@@ -10,17 +10,17 @@ export interface KubeSettings {
   readonly home?: string;
   /** KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT. */
   readonly inCluster?: { readonly host: string; readonly port: string };
-  /** Contains `token` and `ca.crt`. Default: /var/run/secrets/kubernetes.io/serviceaccount. */
+  /** Directory with the pod's `token` and `ca.crt`. Defaults to /var/run/secrets/kubernetes.io/serviceaccount. */
   readonly serviceAccountDirectory?: string;
 
-  // These override the kubeconfig.
+  // The following settings override the kubeconfig.
   readonly context?: string;
   readonly server?: string;
   readonly token?: string;
   readonly keyFile?: string;
   readonly certFile?: string;
   readonly caFile?: string;
-  /** Also required for an `http:` server. */
+  /** Skips verification of the server's certificate. Also required to use an `http:` server. */
   readonly insecureSkipTlsVerify?: boolean;
 
   /** Sustained requests per second. Default: 5. */

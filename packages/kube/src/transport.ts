@@ -9,10 +9,10 @@ import type { RateLimiter } from "./rate-limiter.ts";
 export interface KubeRequest {
   /** Names the operation in errors: "List pods". */
   readonly op: string;
-  /** Default: GET. */
+  /** HTTP method. Defaults to GET. */
   readonly method?: string;
   readonly path: string;
-  /** Undefined and empty values are omitted. */
+  /** Query parameters. Undefined and empty values are omitted. */
   readonly query?: Readonly<Record<string, string | undefined>>;
   /** Accept and Content-Type default to JSON. */
   readonly headers?: Readonly<Record<string, string>>;
@@ -24,17 +24,19 @@ export interface KubeRequest {
   readonly skipRateLimit?: boolean;
 }
 
-/** The caller must iterate over `body` or abort the request. */
+/** A streaming API response. The caller must iterate over `body` or abort the request. */
 interface KubeResponse {
   readonly status: number;
   readonly retryAfter: string | undefined;
   readonly codec: Codec;
-  /** Reads on demand, so a slow consumer applies backpressure and causes no timeout. */
+  /** The response body. It is read on demand, so a slow consumer applies backpressure without causing a timeout. */
   readonly body: AsyncIterable<Buffer>;
 }
 
 const TIMEOUT_MS = 60_000;
-/** libuv then sends 10 probes, 1 s apart, so a dead peer is detected after about 25 s. */
+/**
+ * Idle time before TCP keepalive starts. libuv sends 10 probes, 1 s apart, so a dead peer is detected in about 25 s.
+ */
 const TCP_KEEPALIVE_MS = 15_000;
 const POOL = { keepAlive: true, maxFreeSockets: 8 };
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
@@ -56,7 +58,7 @@ export class KubeTransport {
     this.#limiter = limiter;
   }
 
-  /** Resolves when the response starts, whatever its status. */
+  /** Sends a request and resolves when the response headers arrive, regardless of the status code. */
   async send(request: KubeRequest): Promise<KubeResponse> {
     const { op, signal = new AbortController().signal } = request;
     if (request.skipRateLimit !== true) await this.#limiter?.acquire(signal);
@@ -186,14 +188,14 @@ export class KubeTransport {
   #startTimer(op: string, timeoutMs: number, deadline: AbortController): () => void {
     return this.#clock.after(timeoutMs, () => {
       deadline.abort(new KubeError("KUBE_TIMEOUT", op, `no response for ${timeoutMs / 1000} s`));
-      // If one connection is half open, the idle ones probably are too.
+      // If this connection is half open, the idle pooled connections probably are too.
       for (const { freeSockets } of Object.values(this.#agents))
         for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
     });
   }
 }
 
-/** @throws KubeError KUBE_RESPONSE_TOO_LARGE above 64 MiB. */
+/** Reads a whole response body. Throws KubeError KUBE_RESPONSE_TOO_LARGE above 64 MiB. */
 export async function readBody(op: string, { body }: KubeResponse): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;

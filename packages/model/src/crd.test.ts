@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { customResourceDefinitions } from "./crd.ts";
 import { KINDS as REGISTRY } from "./v3/kind.ts";
 
-/** Kind, plural, whether it has a namespace; * for a status subresource. */
+/** The expected CRDs as "Kind plural [namespaced]". An asterisk marks a kind with a status subresource. */
 const KINDS = `
 BGPConfiguration bgpconfigurations | BGPFilter bgpfilters | BGPPeer bgppeers | ClusterInformation clusterinformations
 FelixConfiguration felixconfigurations | HostEndpoint hostendpoints | IPPool* ippools | IPReservation ipreservations
@@ -15,7 +15,7 @@ StagedKubernetesNetworkPolicy stagedkubernetesnetworkpolicies namespaced | Netwo
   .trim()
   .split(/\s*[|\n]\s*/);
 
-function described(version: string): string[] {
+function summarizeCrds(version: string): string[] {
   return customResourceDefinitions()
     .filter(({ apiVersion }) => apiVersion === version)
     .map(({ manifest: { spec } }) => {
@@ -26,12 +26,14 @@ function described(version: string): string[] {
 }
 
 test("every stored kind has a CRD in both groups", () => {
-  assert.deepEqual(described("crd.projectcalico.org/v1"), [...KINDS, "IPAMConfig ipamconfigs"].sort());
-  assert.deepEqual(described("projectcalico.org/v3"), [...KINDS, "IPAMConfiguration ipamconfigurations"].sort());
-  assert.deepEqual(described("policy.networking.k8s.io/v1alpha2"), ["ClusterNetworkPolicy* clusternetworkpolicies"]);
+  assert.deepEqual(summarizeCrds("crd.projectcalico.org/v1"), [...KINDS, "IPAMConfig ipamconfigs"].sort());
+  assert.deepEqual(summarizeCrds("projectcalico.org/v3"), [...KINDS, "IPAMConfiguration ipamconfigurations"].sort());
+  assert.deepEqual(summarizeCrds("policy.networking.k8s.io/v1alpha2"), [
+    "ClusterNetworkPolicy* clusternetworkpolicies",
+  ]);
 });
 
-test("a short name refers to one list only", () => {
+test("each short name refers to only one datastore kind", () => {
   const lists = new Map<string, string>();
   for (const { aliases = [], crd, listedAs } of REGISTRY) {
     for (const name of [...aliases, ...(crd?.shortNames ?? [])]) {

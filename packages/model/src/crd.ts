@@ -3,7 +3,7 @@ import { type JsonSchema, toJsonSchema } from "@valibot/to-json-schema";
 import type * as v from "valibot";
 import { type Check, object, type Schema, string } from "./schema/builders.ts";
 import type { JsonObject } from "./v3/json-object.ts";
-import { CALICO_CRD_V1, CALICO_V3, type KindFacts, KINDS } from "./v3/kind.ts";
+import { CALICO_CRD_V1, CALICO_V3, type KindInfo, KINDS } from "./v3/kind.ts";
 
 const CEL_RULES = "x-kubernetes-validations";
 
@@ -21,7 +21,7 @@ function toOpenApi(schema: Schema): JsonObject {
       )
         delete result["nullable"];
       if (valibotSchema.type === "object") {
-        // Pruning a condition that a newer version knows would widen the rule.
+        // If the API server pruned a match condition from a newer version, the rule would match more traffic.
         result["x-kubernetes-preserve-unknown-fields"] = true;
         if (jsonSchema.required?.length === 0) delete result["required"];
         // The API server omits an empty map, which would show as a difference after every apply.
@@ -40,19 +40,19 @@ function toOpenApi(schema: Schema): JsonObject {
 
 /** Returns every CRD that Bulrush ships. Calico's kinds have one in each of the two API groups. */
 export function customResourceDefinitions() {
-  return KINDS.flatMap((facts) => {
-    const { crd, plural } = facts;
+  return KINDS.flatMap((info) => {
+    const { crd, plural } = info;
     if (crd === undefined) return [];
-    return (facts.apiVersion === CALICO_V3 ? [CALICO_CRD_V1, CALICO_V3] : [facts.apiVersion])
+    return (info.apiVersion === CALICO_V3 ? [CALICO_CRD_V1, CALICO_V3] : [info.apiVersion])
       .filter((apiVersion) => crd.only === undefined || crd.only === apiVersion)
-      .map((apiVersion) => ({ apiVersion, plural, manifest: manifestOf(apiVersion, facts, crd) }));
+      .map((apiVersion) => ({ apiVersion, plural, manifest: manifestOf(apiVersion, info, crd) }));
   });
 }
 
-function manifestOf(apiVersion: string, facts: KindFacts, crd: NonNullable<KindFacts["crd"]>) {
-  const { kind, plural, status, name, checks = [] } = facts;
+function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInfo["crd"]>) {
+  const { kind, plural, status, name, checks = [] } = info;
   const [group = "", version = ""] = apiVersion.split("/");
-  const spec = (apiVersion === CALICO_CRD_V1 ? crd.legacySpec : undefined) ?? facts.spec ?? object({});
+  const spec = (apiVersion === CALICO_CRD_V1 ? crd.legacySpec : undefined) ?? info.spec ?? object({});
   const rules = checks.flatMap(({ cel }) => cel ?? []);
   const openAPIV3Schema = {
     description: crd.description,
@@ -87,7 +87,7 @@ function manifestOf(apiVersion: string, facts: KindFacts, crd: NonNullable<KindF
         shortNames: crd.shortNames,
         categories: ["bulrush"],
       },
-      scope: facts.namespaced ? "Namespaced" : "Cluster",
+      scope: info.namespaced ? "Namespaced" : "Cluster",
       preserveUnknownFields: false,
       versions: [
         {

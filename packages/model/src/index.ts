@@ -20,7 +20,7 @@ export type {
   WorkloadEndpointKey,
 } from "./v1/key.ts";
 export { namespaceTerm } from "./v1/namespace-term.ts";
-export { isWireguardKey, parseAsNumber } from "./v1/node-facts.ts";
+export { isWireguardKey, parseAsNumber } from "./v1/node-fields.ts";
 export { formatKey, parseKey, POLICY_KINDS } from "./v1/path.ts";
 export {
   parsePort,
@@ -82,8 +82,8 @@ export {
   DATASTORE_KINDS,
   type DatastoreKind,
   KIND_BY_KEY,
-  kindFacts,
-  type KindFacts,
+  lookupKind,
+  type KindInfo,
   KINDS,
 } from "./v3/kind.ts";
 export type {

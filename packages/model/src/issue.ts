@@ -1,12 +1,12 @@
 /** The location of a field: property names and list indexes from the root. Empty for the whole value. */
 export type FieldPath = readonly (string | number)[];
 
-/** A fault in a resource or v1 value. */
+/** A validation error or warning in a resource or v1 value. */
 export interface Issue {
   readonly path: FieldPath;
   /** An error makes the value invalid. A warning marks a valid value that is probably a mistake. */
   readonly severity: "error" | "warning";
-  /** Does not repeat the path. */
+  /** Describes the issue, without the field path. */
   readonly message: string;
   /** Set on an error whose field is still unambiguous, such as a CIDR with host bits. It is enforced as written. */
   readonly enforceable?: true;
@@ -22,7 +22,7 @@ export function warningAt(path: FieldPath, message: string): Issue {
   return { path, severity: "warning", message };
 }
 
-/** Whether the field cannot be used, so that conversion must fail closed. */
+/** Returns whether an issue makes its field unusable, so that conversion must fail closed. */
 export function isBlocking(issue: Issue): boolean {
   return issue.severity === "error" && issue.enforceable !== true;
 }
@@ -42,7 +42,7 @@ export function formatIssue({ path, message }: Issue): string {
   return path.length === 0 ? message : `${formatPath(path)}: ${message}`;
 }
 
-/** Whether `path` is `parent` or a field below it. */
+/** Returns whether `path` is `parent` or a field below it. */
 export function isWithin(path: FieldPath, parent: FieldPath): boolean {
   return parent.every((part, index) => path[index] === part);
 }

@@ -5,13 +5,13 @@ import { test } from "node:test";
 import { hasErrno, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
 import { errnoName } from "./system/errno.ts";
 
-test("README lists every error code, and no other", () => {
+test("the README lists exactly the codes in NETLINK_ERROR_CODES", () => {
   const readme = readFileSync(join(import.meta.dirname, "../README.md"), "utf8");
   const listed = [...readme.matchAll(/^\| `(NETLINK_[A-Z_]+)` /gm)].map(([, code]) => code);
   assert.deepEqual(new Set(listed), new Set(Object.values(NETLINK_ERROR_CODES)));
 });
 
-test("isNotFound() and hasErrno() look at the errno", () => {
+test("isNotFound() and hasErrno() match on the errno name", () => {
   const error = (name: string): NetlinkError =>
     new NetlinkError("x", { code: "NETLINK_REFUSED", op: "x", errno: 1, errnoName: name });
   for (const name of ["ENOENT", "ESRCH", "ENODEV", "EADDRNOTAVAIL"]) assert.ok(isNotFound(error(name)), name);
@@ -21,7 +21,7 @@ test("isNotFound() and hasErrno() look at the errno", () => {
   assert.ok(!hasErrno(new Error("EBUSY"), "EBUSY"));
 });
 
-test("errnoName() knows the errnos that netlink answers with", () => {
+test("errnoName() names the errno values that netlink returns", () => {
   const names = {
     2: "ENOENT",
     11: "EAGAIN",

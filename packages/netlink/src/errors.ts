@@ -1,60 +1,59 @@
 import { CodedError } from "@bulrush/base";
 
-/** Every code that this package throws. Codes are never reused. */
+/** All error codes of this package. Codes are never reused. */
 export const NETLINK_ERROR_CODES = {
   /** A system call failed: socket, bind, setsockopt, setns, open. */
   syscall: "NETLINK_SYSCALL",
-  /** The kernel refused a request. `errno`, `extAck` and `offset` say why. */
+  /** The kernel rejected a request. See the error's `errno`, `extAck` and `offset` for the cause. */
   refused: "NETLINK_REFUSED",
-  /** The receive buffer ran over (ENOBUFS): answers or events are lost, the socket goes on. */
+  /** The receive buffer overflowed (ENOBUFS). Responses or events were lost, but the socket remains usable. */
   overrun: "NETLINK_OVERRUN",
-  /** One write is larger than the send buffer (EMSGSIZE). `data.bytes` and `data.limit` say how much. */
+  /** A write exceeded the send buffer (EMSGSIZE). `data.bytes` is its size and `data.limit` is the maximum. */
   tooLarge: "NETLINK_TOO_LARGE",
-  /** A dump kept being interrupted by changes. */
+  /** Concurrent changes interrupted every attempt at a netlink dump. */
   dumpInterrupted: "NETLINK_DUMP_INTERRUPTED",
-  /** Bytes from the kernel (or a test) that are not what the protocol says. */
+  /** A received message violates the netlink protocol. */
   malformed: "NETLINK_MALFORMED",
-  /** The answer of a request did not come. */
-  noAnswer: "NETLINK_NO_ANSWER",
-  /** The caller's input cannot be encoded: a bad address, an empty conntrack filter. */
+  /** The kernel did not respond to a request. */
+  noResponse: "NETLINK_NO_RESPONSE",
+  /** An argument cannot be encoded, such as an invalid address or an empty conntrack filter. */
   argument: "NETLINK_ARGUMENT",
-  /** The socket was closed before. */
+  /** The socket is already closed. */
   closed: "NETLINK_CLOSED",
 } as const;
 
-/** What each means stands at {@link NETLINK_ERROR_CODES}. */
+/** A netlink error code. See {@link NETLINK_ERROR_CODES} for descriptions. */
 export type NetlinkErrorCode = (typeof NETLINK_ERROR_CODES)[keyof typeof NETLINK_ERROR_CODES];
 
-/** What an error is made of. */
 export interface NetlinkErrorOptions {
   readonly code: NetlinkErrorCode;
-  /** What was being attempted: "Add route", "Dump links". */
+  /** The operation that failed, such as "Add route". */
   readonly op: string;
-  /** Positive errno, 0 when none is known. */
+  /** Positive errno value, or 0 if unknown. */
   readonly errno?: number;
   readonly errnoName?: string;
-  /** The kernel's own words (NLMSGERR_ATTR_MSG). */
+  /** The kernel's error message from the extended acknowledgment (NLMSGERR_ATTR_MSG). */
   readonly extAck?: string;
   /** Byte offset of the offending attribute in the request (NLMSGERR_ATTR_OFFS). */
   readonly offset?: number;
-  /** Sequence number of the refused message. */
+  /** Sequence number of the rejected request. */
   readonly seq?: number;
   readonly cause?: unknown;
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
-/** An operational error of a netlink socket. Match on `code`, or with {@link hasErrno} and its kin. */
+/** A failed netlink operation. Match on `code`, or use {@link hasErrno} or {@link isNotFound}. */
 export class NetlinkError extends CodedError {
   override readonly name = "NetlinkError";
-  /** Positive; 0 when there is none. */
+  /** Positive errno value, or 0 if the error has no errno. */
   readonly errno: number;
-  /** "ENOENT" and so on; empty when there is no errno. */
+  /** Symbolic errno name such as "ENOENT", or empty if the error has no errno. */
   readonly errnoName: string;
-  /** The kernel's own words, where it has any. */
+  /** The kernel's error message from the extended acknowledgment, if any. */
   readonly extAck: string | undefined;
-  /** Bytes from the request's head to the attribute that the kernel found fault with. */
+  /** Byte offset of the offending attribute in the request. */
   readonly offset: number | undefined;
-  /** Of the refused message. */
+  /** Sequence number of the rejected request. */
   readonly seq: number | undefined;
 
   constructor(message: string, options: NetlinkErrorOptions) {
@@ -77,12 +76,15 @@ export class NetlinkError extends CodedError {
   }
 }
 
-/** True for a {@link NetlinkError} with one of these errno names. */
+/** Returns true if `error` is a {@link NetlinkError} whose errno name is in `names`. */
 export function hasErrno(error: unknown, ...names: readonly string[]): boolean {
   return error instanceof NetlinkError && names.includes(error.errnoName);
 }
 
-/** The object was not there: ENOENT (nf_tables, conntrack), ESRCH (routes), ENODEV (links), EADDRNOTAVAIL (addresses). */
+/**
+ * Returns true if the error means that the object does not exist: ENOENT (nftables, conntrack), ESRCH (routes), ENODEV
+ * (links) or EADDRNOTAVAIL (addresses).
+ */
 export function isNotFound(error: unknown): boolean {
   return hasErrno(error, "ENOENT", "ESRCH", "ENODEV", "EADDRNOTAVAIL");
 }

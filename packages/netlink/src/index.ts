@@ -5,19 +5,19 @@ export type { LogMonitor, LogMonitorOptions, LogPacket } from "./log/log-packet.
 export { openLogMonitor } from "./log/open-log-monitor.ts";
 export { AttributeReader } from "./message/attribute-reader.ts";
 export { align4, NETLINK_NETFILTER, NLA_F_NESTED, NLM_F } from "./message/header.ts";
-export type { KernelAnswer } from "./message/kernel-answer.ts";
+export type { KernelAck } from "./message/kernel-ack.ts";
 export { MessageReader } from "./message/message-reader.ts";
 export { MessageWriter } from "./message/message-writer.ts";
 export { NFGEN_BYTES, writeNfgen } from "./message/nfgen.ts";
 export { type AnnouncementWatch, openAnnouncementWatch } from "./packet/open-announcement-watch.ts";
 export {
-  type NeighbourResponder,
-  type NeighbourResponderOptions,
-  openNeighbourResponder,
-} from "./packet/open-neighbour-responder.ts";
+  type NeighborResponder,
+  type NeighborResponderOptions,
+  openNeighborResponder,
+} from "./packet/open-neighbor-responder.ts";
 export type { InterfaceAddress } from "./route/address.ts";
 export type { Link } from "./route/link.ts";
-export type { Neighbour } from "./route/neighbour.ts";
+export type { Neighbor } from "./route/neighbor.ts";
 export { openRouteConnection } from "./route/open-route-connection.ts";
 export { openRouteMonitor } from "./route/open-route-monitor.ts";
 export type { RouteOperation } from "./route/operation.ts";

@@ -4,7 +4,7 @@ import { kernelTests, runReadme } from "@bulrush/testkit";
 import { openRouteConnection } from "./route/open-route-connection.ts";
 
 kernelTests(import.meta.filename, () => {
-  test("the code of the README runs", async () => {
+  test("the README example adds its route", async () => {
     const host = openRouteConnection();
     host.write({ kind: "add-veth", veth: { name: "cali1", up: true, peer: { name: "peer" } } });
     await runReadme(import.meta.dirname, "@bulrush/netlink");

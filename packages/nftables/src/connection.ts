@@ -4,32 +4,37 @@ import type { TableFamily } from "./state.ts";
 import type { Transaction } from "./transaction.ts";
 
 /**
- * The nf_tables of one network namespace: the kernel's, or a fake that is held to the same tests. All calls are
- * synchronous; one thread at a time. The caller closes it.
+ * A connection to nftables in one network namespace, backed by the kernel or by a test fake. All methods are
+ * synchronous and must be called from one thread. The caller must close the connection.
  */
 export interface NftConnection {
-  /** Grows with every transaction of anybody in this namespace, and with nothing else. */
+  /** Returns the ruleset generation, which increases whenever any process commits a change in this namespace. */
   generation(): number;
   /**
-   * Does all of it or nothing, as one batch. Throws {@link NftError}: `NFT_REFUSED` names each failing operation. An
-   * empty transaction does nothing, and the generation stays.
-   * With `expectedGeneration`, fails with `NFT_STALE_GENERATION` when anybody has changed anything since.
+   * Applies a transaction atomically. An empty transaction is a no-op and does not change the generation.
+   *
+   * @throws NftError `NFT_REFUSED` with the failed operations, or `NFT_STALE_GENERATION` if the current generation
+   * differs from `expectedGeneration`. See `NFT_ERROR_CODES` for the other codes.
    */
   run(transaction: Transaction, options?: { readonly expectedGeneration?: number }): void;
   /**
-   * The table as it is, read at one generation, or `undefined` when it does not exist. Throws `NFT_UNSTABLE` when
-   * others keep changing the ruleset; never gives part of a table.
+   * Returns a consistent snapshot of a table, or `undefined` if the table does not exist.
+   *
+   * @throws NftError `NFT_UNSTABLE` if the ruleset changes during every attempt, or `NFT_READ_FAILED`.
    */
   readTable(family: TableFamily, name: string): TableReadback | undefined;
   /**
-   * The rules of a table in order of their chains, in one listing: cheaper than {@link readTable}. None where there is no
-   * table. Throws `NFT_READ_FAILED`.
+   * Lists the rules of a table with their counters, chain by chain. This is cheaper than {@link readTable}. Returns an
+   * empty list if the table does not exist. Throws `NFT_READ_FAILED` if the dump fails.
    */
   rules(family: TableFamily, name: string): CountedRule[];
-  /** The flow tables of a table, with their devices of the moment; none where there is no table. Throws `NFT_READ_FAILED`. */
+  /**
+   * Lists the flowtables of a table with their current devices. Returns an empty list if the table does not exist.
+   * Throws `NFT_READ_FAILED` if the dump fails.
+   */
   flowtables(family: TableFamily, name: string): FlowtableReadback[];
   /** Lists the tables of every supported family. Throws a NetlinkError if the listing fails. */
   tables(): TableRef[];
-  /** Frees the sockets. No call may follow it. */
+  /** Closes the netlink socket. The connection cannot be used afterward. */
   close(): void;
 }

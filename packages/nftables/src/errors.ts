@@ -2,40 +2,40 @@ import { CodedError } from "@bulrush/base";
 
 /** Every code that this package throws. Codes are never reused. */
 export const NFT_ERROR_CODES = {
-  /** The kernel refused the transaction; nothing of it was done. `failures` names the operations. */
+  /** The kernel rejected the transaction and applied none of it. `failures` lists the failed operations. */
   refused: "NFT_REFUSED",
-  /** The ruleset changed since the generation that the transaction was made for. Read again and plan anew. */
+  /** The ruleset changed after the transaction was planned. Read the table and plan again. */
   staleGeneration: "NFT_STALE_GENERATION",
-  /** The transaction does not fit the socket's send buffer. `data.bytes` and `data.limit` say how much. */
+  /** The transaction (`data.bytes`) exceeds the socket's send buffer (`data.limit`). */
   tooLarge: "NFT_TOO_LARGE",
   /** The ruleset kept changing while it was read. Try again later. */
   unstable: "NFT_UNSTABLE",
-  /** A listing failed. Never to be taken for an empty ruleset. */
+  /** A netlink dump failed. Callers must not treat this as an empty ruleset. */
   readFailed: "NFT_READ_FAILED",
-  /** The answer to a transaction was lost: it was done or not done as a whole. Read back. */
+  /** The kernel's response was lost. Read the table to find out whether the transaction was committed. */
   outcomeUnknown: "NFT_OUTCOME_UNKNOWN",
-  /** What was handed in cannot be encoded: a bad element, a name that is too long, an unknown set. */
+  /** The input cannot be encoded, for example a malformed set element or an overlong comment. */
   invalid: "NFT_INVALID",
 } as const;
 
-/** Match on it, not on messages; what each calls for stands at {@link NFT_ERROR_CODES}. */
+/** A stable error code to match instead of the error message. See {@link NFT_ERROR_CODES}. */
 export type NftErrorCode = (typeof NFT_ERROR_CODES)[keyof typeof NFT_ERROR_CODES];
 
-/** One operation that the kernel refused. */
+/** One operation that the kernel rejected. */
 export interface NftFailure {
   /** Index into `transaction.operations`; -1 when the batch as a whole failed. */
   readonly index: number;
-  /** The operation in words: "add-rule ip calico filter-cali-FORWARD". */
+  /** A description of the operation, such as "add-rule ip calico filter-cali-FORWARD". */
   readonly operation: string;
   readonly errno: number;
   readonly errnoName: string;
-  /** The kernel's own words, where it has any. */
+  /** The kernel's error message from the netlink extended ACK, if any. */
   readonly extAck?: string;
-  /** Where in the message it found fault: bytes from the message's head to the attribute's. */
+  /** The byte offset of the offending attribute from the start of the netlink message. */
   readonly offset?: number;
 }
 
-/** What an error is made of. `op` is the attempted step in words: "Run transaction". Default: no failures, no data. */
+/** Options for {@link NftError}. `op` names the attempted operation, such as "Run transaction". */
 export interface NftErrorOptions {
   readonly code: NftErrorCode;
   readonly op: string;
@@ -44,10 +44,10 @@ export interface NftErrorOptions {
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
-/** An operational error of nf_tables. */
+/** Thrown when encoding, applying or reading nftables state fails. */
 export class NftError extends CodedError {
   override readonly name = "NftError";
-  /** The operations that the kernel refused, in its order; empty for codes that name none. */
+  /** The operations that the kernel rejected, in the order reported. Empty for errors without a kernel rejection. */
   readonly failures: readonly NftFailure[];
 
   constructor(message: string, options: NftErrorOptions) {
@@ -61,7 +61,7 @@ export class NftError extends CodedError {
   }
 }
 
-/** True when some operation of the transaction failed with this errno name: "ENOENT", "EEXIST", "EBUSY". */
+/** Returns whether any operation of the transaction failed with this errno name, such as "ENOENT". */
 export function failedWith(error: unknown, errnoName: string): boolean {
   return error instanceof NftError && error.failures.some((failure) => failure.errnoName === errnoName);
 }

@@ -1,10 +1,10 @@
 import { NFT_ERROR_CODES, NftError } from "./errors.ts";
 
-/** The error for input that cannot be encoded. */
-export function invalid(what: string, value: unknown): NftError {
-  return new NftError(`Invalid ${what} '${String(value)}'`, {
+/** Creates an NFT_INVALID error with the message `Invalid <subject> '<value>'`. */
+export function invalid(subject: string, value: unknown): NftError {
+  return new NftError(`Invalid ${subject} '${String(value)}'`, {
     code: NFT_ERROR_CODES.invalid,
     op: "Encode nftables object",
-    data: { what, value },
+    data: { subject, value },
   });
 }

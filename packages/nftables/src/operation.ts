@@ -1,7 +1,7 @@
 import type { BaseChain, KeyField, RuleState, TableFamily } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
-/** Which table. */
+/** Identifies a table by family and name. */
 export interface TableRef {
   readonly family: TableFamily;
   readonly name: string;
@@ -11,9 +11,9 @@ export interface TableRef {
 export interface SetShape {
   readonly name: string;
   readonly key: readonly KeyField[];
-  /** As in {@link SetState}, as `key` is. A shape that differs from what is there is refused (EEXIST). */
+  /** Whether the set holds ranges. Adding an existing set with a different key or interval flag fails with EEXIST. */
   readonly interval: boolean;
-  /** See {@link SetState.size}. */
+  /** The maximum number of elements. See {@link SetState.size}. */
   readonly size?: number;
 }
 
@@ -23,29 +23,29 @@ export interface MapShape {
   readonly key: KeyField;
 }
 
-/** A flow table, and devices of it. */
+/** A flowtable name with the devices to add or remove. */
 export interface FlowtableShape {
   readonly name: string;
-  /** Those that are there already stay. A device that does not exist is refused: ENOENT. */
+  /** Network device names. Adding keeps the existing devices, and fails with ENOENT if a device does not exist. */
   readonly devices: readonly string[];
 }
 
-/** A rule as the kernel knows it, within its chain. */
+/** The kernel-assigned ID of a rule. */
 export type RuleHandle = number;
 
 /**
- * One step of a transaction, as data. `add-*` of something that is there already in the same shape does nothing,
- * unless `exclusive` is set (then EEXIST).
+ * One operation of a transaction. Except for rules, adding an identical object again succeeds, or fails with EEXIST if
+ * `exclusive` is set.
  */
 export type NftOperation =
   | {
       readonly kind: "add-table";
       readonly table: TableRef;
       readonly exclusive?: boolean;
-      /** True: no packet comes to its base chains, false: they do; of a table that is there too. Default: as it is. */
-      readonly asleep?: boolean;
+      /** Sets or clears the dormant flag of a new or existing table. A dormant table receives no packets. */
+      readonly dormant?: boolean;
     }
-  /** Takes everything in the table with it. */
+  /** Deletes a table and all objects in it. */
   | { readonly kind: "delete-table"; readonly table: TableRef }
   | {
       readonly kind: "add-chain";
@@ -54,17 +54,17 @@ export type NftOperation =
       readonly base?: BaseChain;
       readonly exclusive?: boolean;
     }
-  /** Refused (EBUSY) while a rule or a verdict map leads to it; takes its own rules with it. */
+  /** Deletes a chain and its rules. Fails with EBUSY while a rule or verdict map refers to the chain. */
   | { readonly kind: "delete-chain"; readonly table: TableRef; readonly chain: string }
-  /** Takes its rules, not the chain. Others may still jump to it. */
+  /** Deletes all rules in a chain. Jumps to the chain remain valid. */
   | { readonly kind: "flush-chain"; readonly table: TableRef; readonly chain: string }
-  /** At the end of the chain. */
+  /** Appends a rule to a chain. */
   | { readonly kind: "add-rule"; readonly table: TableRef; readonly chain: string; readonly rule: RuleState }
   | { readonly kind: "delete-rule"; readonly table: TableRef; readonly chain: string; readonly handle: RuleHandle }
   | { readonly kind: "add-set"; readonly table: TableRef; readonly set: SetShape; readonly exclusive?: boolean }
   | { readonly kind: "delete-set"; readonly table: TableRef; readonly set: string }
   | { readonly kind: "flush-set"; readonly table: TableRef; readonly set: string }
-  /** What is there already stays as it is. Refused (ENOENT) without the set. */
+  /** Adds elements to a set, ignoring duplicates. Fails with ENOENT if the set does not exist. */
   | {
       readonly kind: "add-elements";
       readonly table: TableRef;
@@ -72,7 +72,7 @@ export type NftOperation =
       readonly elements: readonly string[];
       readonly exclusive?: boolean;
     }
-  /** Refused (ENOENT) where one is not there. */
+  /** Removes elements from a set. Fails with ENOENT if any element is missing. */
   | {
       readonly kind: "delete-elements";
       readonly table: TableRef;
@@ -93,52 +93,52 @@ export type NftOperation =
       readonly map: MapShape;
       readonly keys: readonly string[];
     }
-  /** Of one that is there, adds the devices that it lacks. */
+  /** Creates a flowtable, or adds devices to an existing flowtable. */
   | {
       readonly kind: "add-flowtable";
       readonly table: TableRef;
       readonly flowtable: FlowtableShape;
       readonly exclusive?: boolean;
     }
-  /** With its devices and all flows in it. */
+  /** Deletes a flowtable, which detaches its devices and stops offloading its flows. */
   | { readonly kind: "delete-flowtable"; readonly table: TableRef; readonly flowtable: string }
   | { readonly kind: "delete-flowtable-devices"; readonly table: TableRef; readonly flowtable: FlowtableShape };
 
-/** The operation in a few words, for messages: "add-rule ip calico filter-cali-FORWARD". */
+/** Describes an operation for logs and errors, for example "add-rule ip calico filter-cali-FORWARD". */
 export function describeOperation(operation: NftOperation): string {
   const { kind, table } = operation;
-  const where = `${kind} ${table.family} ${table.name}`;
+  const prefix = `${kind} ${table.family} ${table.name}`;
   switch (kind) {
     case "add-table":
     case "delete-table":
-      return where;
+      return prefix;
     case "add-chain":
     case "delete-chain":
     case "flush-chain":
     case "add-rule":
-      return `${where} ${operation.chain}`;
+      return `${prefix} ${operation.chain}`;
     case "delete-rule":
-      return `${where} ${operation.chain} handle ${operation.handle}`;
+      return `${prefix} ${operation.chain} handle ${operation.handle}`;
     case "add-set":
-      return `${where} ${operation.set.name}`;
+      return `${prefix} ${operation.set.name}`;
     case "delete-set":
     case "flush-set":
-      return `${where} ${operation.set}`;
+      return `${prefix} ${operation.set}`;
     case "add-elements":
     case "delete-elements":
-      return `${where} ${operation.set.name} (${operation.elements.length})`;
+      return `${prefix} ${operation.set.name} (${operation.elements.length})`;
     case "add-map":
-      return `${where} ${operation.map.name}`;
+      return `${prefix} ${operation.map.name}`;
     case "delete-map":
-      return `${where} ${operation.map}`;
+      return `${prefix} ${operation.map}`;
     case "add-map-elements":
-      return `${where} ${operation.map.name} (${operation.elements.length})`;
+      return `${prefix} ${operation.map.name} (${operation.elements.length})`;
     case "delete-map-elements":
-      return `${where} ${operation.map.name} (${operation.keys.length})`;
+      return `${prefix} ${operation.map.name} (${operation.keys.length})`;
     case "add-flowtable":
     case "delete-flowtable-devices":
-      return `${where} ${operation.flowtable.name} (${operation.flowtable.devices.length})`;
+      return `${prefix} ${operation.flowtable.name} (${operation.flowtable.devices.length})`;
     case "delete-flowtable":
-      return `${where} ${operation.flowtable}`;
+      return `${prefix} ${operation.flowtable}`;
   }
 }

@@ -2,80 +2,80 @@ import type { RuleHandle } from "./operation.ts";
 import type { BaseChain, KeyField, TableFamily } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
-/** One table as it is in the kernel, read at one generation. Plain data. */
+/** A consistent snapshot of one table in the kernel. */
 export interface TableReadback {
   readonly kind: "readback";
   readonly family: TableFamily;
   readonly name: string;
-  /** That of the whole namespace while it was read. */
+  /** The ruleset generation of the network namespace when the table was read. */
   readonly generation: number;
-  /** True: somebody has put it to sleep, and no packet comes to its base chains. */
-  readonly asleep: boolean;
+  /** Whether the table is dormant, which means that its base chains receive no packets. */
+  readonly dormant: boolean;
   readonly chains: ReadonlyMap<string, ChainReadback>;
-  /** Named sets; anonymous ones are part of the rules. */
+  /** The named sets. Anonymous sets are included in the keys of their rules. */
   readonly sets: ReadonlyMap<string, SetReadback>;
-  /** Verdict maps. */
+  /** The verdict maps, keyed by name. */
   readonly maps: ReadonlyMap<string, MapReadback>;
   readonly flowtables: ReadonlyMap<string, FlowtableReadback>;
 }
 
-/** A chain as it was read; rules in the order in which packets meet them. */
+/** A chain read from the kernel, with its rules in evaluation order. */
 export interface ChainReadback {
   readonly name: string;
-  /** Missing for a chain that is only jumped to. */
+  /** The hook settings of a base chain. Absent for a regular chain. */
   readonly base?: BaseChain;
   readonly rules: readonly RuleReadback[];
 }
 
-/** A rule as it was read: not its statements, which the kernel does not keep, but what tells it from others. */
+/** A rule read from the kernel. The kernel stores only compiled expressions, so rules are compared by `key`. */
 export interface RuleReadback {
-  /** Names the rule in its chain until it is replaced or deleted. */
+  /** The kernel-assigned ID, valid until the rule is replaced or deleted. */
   readonly handle: RuleHandle;
-  /** From its user data; missing for a rule without one. */
+  /** The comment stored in the rule's user data, if any. */
   readonly comment?: string;
   /**
-   * The rule's expressions in canonical text, counters' values left out and anonymous sets spelled out: equal to
-   * `ruleKey` of a rule that does the same with the same expressions.
+   * The canonical text of the rule's expressions, without counter values and with anonymous sets expanded. It equals
+   * `ruleKey()` of the rule that was written.
    */
   readonly key: string;
-  /** Sum of nothing: the values of the rule's first counter, if it has one. */
+  /** The values of the rule's first counter, if any. */
   readonly counter?: { readonly packets: bigint; readonly bytes: bigint };
 }
 
-/** What counts, or leads on, in a rule: for those who ask how many packets it has seen. */
+/** A rule's counter, comment and jump target, for collecting per-rule traffic statistics. */
 export interface CountedRule {
   readonly chain: string;
   readonly comment?: string;
-  /** The chain that the rule jumps or goes to. */
+  /** The target chain of the rule's jump or goto verdict. */
   readonly target?: string;
   readonly counter?: { readonly packets: bigint; readonly bytes: bigint };
 }
 
-/** A named set as it was read. */
+/** A named set read from the kernel. */
 export interface SetReadback {
   readonly name: string;
-  /** `undefined` when the set is of a type that we never make; it can only be deleted. */
+  /** The key fields, or `undefined` if the set has an unsupported type and can only be deleted. */
   readonly key: readonly KeyField[] | undefined;
   readonly interval: boolean;
-  /** Bound given at its making; missing when it has none. */
+  /** The maximum number of elements. Absent if the set is unbounded. */
   readonly size?: number;
-  /** Canonical text as in {@link SetState}; a range that is no CIDR reads "first-last". */
+  /** The elements in the canonical text of {@link SetState}. A range that is not a CIDR appears as "first-last". */
   readonly elements: ReadonlySet<string>;
 }
 
-/** A verdict map as it was read, with all its elements. */
+/** A verdict map read from the kernel. */
 export interface MapReadback {
   readonly name: string;
-  /** `undefined` when the map is of a type that we never make; it can only be deleted. */
+  /** The key field, or `undefined` if the map has an unsupported type and can only be deleted. */
   readonly key: KeyField | undefined;
   readonly elements: ReadonlyMap<string, Verdict>;
 }
 
-/** A flow table as it was read. */
+/** A flowtable read from the kernel. */
 export interface FlowtableReadback {
   readonly name: string;
-  /** False when it is of a kind that we never make (another hook, in hardware); it can only be deleted. */
-  readonly isOwnKind: boolean;
-  /** Those that are there at the moment. */
+  /** Whether the flowtable has the hook, priority and flags that Bulrush uses. If not, it can only be deleted. */
+  readonly isSupported: boolean;
+  /** The names of the currently attached devices. */
   readonly devices: readonly string[];
 }

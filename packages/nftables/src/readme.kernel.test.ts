@@ -4,7 +4,7 @@ import { kernelTests, runReadme } from "@bulrush/testkit";
 import { openNftConnection } from "./kernel/open-nft-connection.ts";
 
 kernelTests(import.meta.filename, () => {
-  test("the code of the README runs", async () => {
+  test("the README example programs its table", async () => {
     await runReadme(import.meta.dirname, "@bulrush/nftables");
     const nft = openNftConnection();
     assert.deepEqual([...(nft.readTable("ip", "example")?.sets.get("blocked")?.elements ?? [])], ["192.0.2.0/24"]);

@@ -1,86 +1,87 @@
 import type { Statement, Verdict } from "./statement.ts";
 
-/** The state of one table, desired or read back: pure data. Chains, sets and maps refer to each other by name. */
+/** The desired state of one table, as plain data. Chains, sets and maps refer to each other by name. */
 export interface TableState {
   readonly family: TableFamily;
   readonly name: string;
   readonly chains: ReadonlyMap<string, ChainState>;
   readonly sets: ReadonlyMap<string, SetState>;
-  /** Verdict maps. */
+  /** The verdict maps, keyed by name. */
   readonly maps: ReadonlyMap<string, VerdictMapState>;
-  /** Default: none. */
+  /** The flowtables, keyed by name. May be omitted if the table has no flowtables. */
   readonly flowtables?: ReadonlyMap<string, FlowtableState>;
 }
 
 /**
- * A flow table: established flows that a rule hands to it are forwarded as soon as they arrive at one of its devices, and
- * meet no rule any more. It hangs on the ingress hook with priority 0 and counts for conntrack. Which devices it has is not
- * part of its state: they come and go with interfaces, in transactions of their own, and those that went are gone by
- * themselves.
+ * A flowtable, which forwards offloaded connections directly from the ingress hook and bypasses all rules. It has
+ * priority 0 and updates conntrack counters.
+ *
+ * Devices are not part of this state. Separate transactions attach them as interfaces appear, and the kernel detaches
+ * deleted interfaces automatically.
  */
 export interface FlowtableState {
   readonly name: string;
   /**
-   * A set of addresses whose flows must not be in it (the rules see to that). When a plan adds members to the set, the flow
-   * table is made anew by the same batch: what is in it of theirs goes back to the rules, and no flow breaks.
+   * The name of a set of addresses that the rules exclude from offload. When a plan adds members to the set, it also
+   * recreates the flowtable, so that offloaded connections return to the normal path without interruption.
    */
   readonly except?: string;
 }
 
-/** Families that we make tables of. `inet` sees packets of IPv4 and IPv6. */
+/** The supported table families. `inet` handles both IPv4 and IPv6. */
 export type TableFamily = "ip" | "ip6" | "inet" | "arp" | "bridge";
 
-/** A chain, desired. Packets meet the rules in order. */
+/** The desired state of a chain. Rules are evaluated in order. */
 export interface ChainState {
   readonly name: string;
-  /** Present for a chain that hangs on a kernel hook. */
+  /** The hook settings of a base chain. Absent for a regular chain. */
   readonly base?: BaseChain;
   readonly rules: readonly RuleState[];
 }
 
-/** Where a base chain hangs. All but the policy are fixed once it is there: a change of them makes the chain anew. */
+/** Attaches a chain to a netfilter hook. Changing any field except `policy` recreates the chain. */
 export interface BaseChain {
   readonly type: "filter" | "nat" | "route";
   readonly hook: "prerouting" | "input" | "forward" | "output" | "postrouting";
-  /** Lower runs first. */
+  /** The order among chains on the same hook. Lower values run first. */
   readonly priority: number;
-  /** What becomes of a packet that no rule has decided. */
+  /** The default verdict for packets that no rule accepts or drops. */
   readonly policy: "accept" | "drop";
 }
 
-/** A rule, desired. Two rules are the same when their statements and comments are. */
+/** The desired state of a rule. Two rules are equal if their statements and comments are equal. */
 export interface RuleState {
   readonly statements: readonly Statement[];
-  /** Printed after the rule and kept in its user data. At most 253 bytes, else NFT_INVALID. */
+  /** A comment stored in the rule's user data. Comments over 253 bytes fail with NFT_INVALID. */
   readonly comment?: string;
 }
 
-/** Types of fields in keys, by nft's names. `ifname` has at most 15 bytes; `mark` is 32 bits. */
+/** The nft type of a set key field. `ifname` is at most 15 bytes, and `mark` is 32 bits. */
 export type KeyField = "ipv4_addr" | "ipv6_addr" | "inet_proto" | "inet_service" | "ifname" | "mark";
 
 /**
- * A set. Elements are text in one canonical form: "10.0.0.1"; "10.0.0.0/24" (interval sets only; a full-length prefix
- * is written without its length); fields of a concatenation joined by " . ": "10.0.0.1 . tcp . 8080".
+ * The desired state of a set. Elements must be in canonical text: "10.0.0.1" for an address (never "/32"),
+ * "10.0.0.0/24" for a CIDR in an interval set, and "10.0.0.1 . tcp . 8080" for a concatenation.
  */
 export interface SetState {
   readonly name: string;
-  /** One field, or several for a concatenation. */
+  /** The key type: one field, or several for a concatenation. */
   readonly key: readonly KeyField[];
-  /** True for sets of CIDRs; overlapping elements are refused by the kernel. */
+  /** Whether the set holds CIDRs and ranges. The kernel rejects overlapping elements. */
   readonly interval: boolean;
   /**
-   * The most elements it may ever hold: the kernel makes room for them at once (four times faster to fill) and refuses
-   * more with ENFILE. A change makes the set anew. Default: no bound, grows as needed.
+   * The maximum number of elements. The kernel preallocates the set, which makes it about four times faster to fill,
+   * and rejects further elements with ENFILE. Changing the size recreates the set. If unset, the set grows as needed.
    */
   readonly size?: number;
   readonly elements: ReadonlySet<string>;
 }
 
-/** A verdict map. */
+/** The desired state of a map from keys to verdicts. */
 export interface VerdictMapState {
   readonly name: string;
-  /** One field only: no concatenations, no intervals. */
+  /** The key type. Concatenations and intervals are not supported. */
   readonly key: KeyField;
-  /** Keys in the canonical text of {@link SetState}. */
+  /** The verdicts, keyed by the canonical element text described at {@link SetState}. */
   readonly elements: ReadonlyMap<string, Verdict>;
 }

@@ -1,12 +1,12 @@
 /**
- * What a rule is made of, in nft's own words: matches and statements as data. encode/ turns them into kernel
- * expressions, format.ts into nft syntax; both read this one form, so what is printed is what is programmed.
+ * The matches and statements of nftables rules, as data. compile/ turns them into kernel expressions and format/ turns
+ * them into nft syntax, so printed and programmed rules have a single source.
  */
 
-/** A field of the packet header. `th` is the transport header, whatever the protocol. */
+/** A packet header field. `th` is the transport header of any protocol. */
 export type PayloadField =
   | "ether saddr"
-  /** "ip", "ip6" or "arp". In a `bridge` table, it must be matched before any IP field of the same rule. */
+  /** The EtherType: "ip", "ip6" or "arp". In a `bridge` table, a rule must match it before any IP field. */
   | "ether type"
   | "ip saddr"
   | "ip daddr"
@@ -16,7 +16,7 @@ export type PayloadField =
   | "th dport"
   | "icmp type"
   | "icmpv6 type"
-  /** Two bytes, type then code: nft has no single word for it (printed as @th,0,16). */
+  /** The ICMP type and code as one 16-bit value. nft has no keyword for this field, so it is printed as @th,0,16. */
   | "icmp type-code"
   /** Target address of a neighbor solicitation or advertisement (RFC 4861). Printed as @th,64,128 for nft 1.0.6. */
   | "icmpv6 taddr"
@@ -25,53 +25,54 @@ export type PayloadField =
   | "arp operation"
   | "arp saddr ip";
 
-/** What the kernel knows of a packet beside its bytes. `mark` is 32 bits, `nfproto` is "ipv4" or "ipv6". */
+/** A packet metadata field. `mark` is 32 bits, and `nfproto` is "ipv4" or "ipv6". */
 export type MetaKey = "mark" | "iifname" | "oifname" | "l4proto" | "nfproto";
 
 /**
- * Of conntrack's entry for the packet. `state` and `status` are bits ({@link CT_STATE}, {@link CT_STATUS}); `direction`
- * is "original" or "reply".
+ * A field of the packet's conntrack entry. `state` and `status` are bitmasks of {@link CT_STATE} and {@link CT_STATUS};
+ * `direction` is "original" or "reply".
  */
 export type CtKey = "state" | "status" | "mark" | "direction";
 
-/** What a match looks at. */
+/** The left-hand side of a match: the packet property to test. */
 export type Operand =
   | { readonly kind: "payload"; readonly field: PayloadField }
   | { readonly kind: "meta"; readonly key: MetaKey }
   | { readonly kind: "ct"; readonly key: CtKey }
-  /** What a route look-up by these fields says: the interface's index, or the kind of address ("local", "unicast"). */
+  /** The result of a route lookup: the output interface index, or the address type such as "local" or "unicast". */
   | {
       readonly kind: "fib";
       readonly result: "oif" | "type";
       readonly flags: readonly ("saddr" | "daddr" | "mark" | "iif" | "oif")[];
     }
-  /** Several fields side by side: `ip saddr . meta l4proto . th dport`. */
+  /** A concatenation of fields, such as `ip saddr . meta l4proto . th dport`. */
   | { readonly kind: "concat"; readonly parts: readonly Operand[] };
 
 /** One value: an address ("10.0.0.1"), a number, a protocol name ("tcp"), an interface name. */
 export type Literal = string | number;
 
-/** What it is compared with. */
+/** The right-hand side of a match: the value, range or set that the operand is compared with. */
 export type Right =
   | { readonly kind: "value"; readonly value: Literal }
   /** A network: "10.0.0.0/8". A /32 or /128 compares the whole address; a /0 matches every packet of the family. */
   | { readonly kind: "cidr"; readonly cidr: string }
-  /** Interface names that begin so: `cali*`. */
+  /** An interface name prefix, written as `cali*` in nft syntax. */
   | { readonly kind: "prefix"; readonly prefix: string }
-  /** `(operand & mask) == value`. Numbers are unsigned 32-bit. */
+  /** Matches if `(operand & mask) == value`. Both numbers are unsigned 32-bit integers. */
   | { readonly kind: "masked"; readonly mask: number; readonly value: number }
   /** An inclusive range. */
   | { readonly kind: "range"; readonly first: number; readonly last: number }
   /** A named set of the same table. */
   | { readonly kind: "set"; readonly name: string }
-  /** An anonymous set, made and gone with the rule: single values and inclusive ranges. */
+  /** An anonymous set of values and inclusive ranges, created and deleted with its rule. */
   | {
       readonly kind: "anonymous";
       readonly elements: readonly (Literal | { readonly first: number; readonly last: number })[];
     };
 
 /**
- * Ends the rule. `return` goes back to behind the jump, `continue` to the next rule; only `accept` and `drop` decide.
+ * The verdict that ends a rule. `accept` and `drop` are final, `return` resumes after the last jump, and `continue`
+ * proceeds to the next rule.
  */
 export type Verdict =
   | { readonly kind: "accept" }
@@ -81,25 +82,25 @@ export type Verdict =
   | { readonly kind: "jump"; readonly chain: string }
   | { readonly kind: "goto"; readonly chain: string };
 
-/** One step of a rule, done in order. A match that does not hold ends the rule for the packet. */
+/** One statement of a rule. Statements run in order, and a failed match skips the rest of the rule. */
 export type Statement =
-  /** A bit field (`ip dscp`) is compared with its other bits masked away. */
+  /** Compares an operand. For a bit field such as `ip dscp`, the neighboring bits are masked out. */
   | { readonly kind: "match"; readonly left: Operand; readonly op: "==" | "!="; readonly right: Right }
-  /** Counts from zero each time that the rule is made anew. */
+  /** Counts packets and bytes. The counter resets when the rule is recreated. */
   | { readonly kind: "counter" }
   | { readonly kind: "verdict"; readonly verdict: Verdict }
-  /** Looks the operand up in a verdict map of the same table; nothing happens when it is not there. */
+  /** Looks up the operand in a verdict map of the same table. If the key is absent, the next rule runs. */
   | { readonly kind: "vmap"; readonly key: Operand; readonly map: string }
-  /** `meta mark set (meta mark & ~mask) | value`; value lies inside mask. */
+  /** Sets the packet mark to `(mark & ~mask) | value`. `value` must have no bits outside `mask`. */
   | { readonly kind: "set-mark"; readonly mask: number; readonly value: number }
-  /** To the kernel's log. A prefix has at most 127 bytes. */
+  /** Logs the packet to the kernel log. The prefix is limited to 127 bytes. */
   | { readonly kind: "log"; readonly prefix: string; readonly level: "info" | "warn" }
   /**
-   * To the readers of an NFLOG group (0 to 65535). A prefix has at most 127 bytes; `snaplen` bytes of each packet are
-   * copied, 0: all.
+   * Sends the first `snaplen` bytes of the packet (0 for all) to an NFLOG group from 0 to 65535. The prefix is limited
+   * to 127 bytes.
    */
   | { readonly kind: "nflog"; readonly group: number; readonly prefix: string; readonly snaplen: number }
-  /** Goes on while the rate is under (`over` false) or above (`over` true) the limit. */
+  /** Matches while the packet rate is under the limit, or above the limit if `over` is set. */
   | {
       readonly kind: "limit";
       readonly rate: number;
@@ -107,34 +108,32 @@ export type Statement =
       readonly burst: number;
       readonly over: boolean;
     }
-  /** Goes on while the rule's connections that live are at most (`over` false) or more than (`over` true) `count`. */
+  /** Matches while the rule has at most `count` live connections, or more than `count` if `over` is set. */
   | { readonly kind: "connlimit"; readonly count: number; readonly over: boolean }
-  /**
-   * Drops the packet and tells its sender. "tcp-reset" only behind a match of TCP in the same rule, else NFT_INVALID.
-   */
+  /** Drops the packet and notifies the sender. "tcp-reset" requires an earlier TCP match in the same rule. */
   | { readonly kind: "reject"; readonly with: "tcp-reset" | "icmpx-port-unreachable" | "icmpx-admin-prohibited" }
-  /** Conntrack passes this packet over. Only at a hook in front of conntrack's own. */
+  /** Disables connection tracking for the packet. Effective only in chains that run before conntrack. */
   | { readonly kind: "notrack" }
-  /** Source NAT to the outgoing interface's address. Ports: inclusive, 0 to 65535; default: the kernel chooses. */
+  /** Applies SNAT to the outgoing interface's address. `ports` is an optional inclusive source port range. */
   | {
       readonly kind: "masquerade";
       readonly fullyRandom: boolean;
       readonly ports?: { readonly first: number; readonly last: number };
     }
-  /** To one address; its text says the family. Ports: inclusive, 0 to 65535; default: the packet's own. */
+  /** Applies SNAT or DNAT to one IPv4 or IPv6 address. Without the inclusive range `ports`, the port is preserved. */
   | {
       readonly kind: "nat";
       readonly type: "snat" | "dnat";
       readonly address: string;
       readonly ports?: { readonly first: number; readonly last: number };
     }
-  /** 0 to 63; of the headers of one family, so behind a match of that family. */
+  /** Sets the DSCP field (0 to 63). The rule must match only packets of the given IP version. */
   | { readonly kind: "set-dscp"; readonly family: 4 | 6; readonly dscp: number }
-  /** Hands the flow to a flow table of the same table, once it is established. */
+  /** Offloads an established connection to a flowtable in the same table. */
   | { readonly kind: "flow-offload"; readonly flowtable: string };
 
 /** Bits of `ct state` (nf_conntrack_common.h). */
 export const CT_STATE = { invalid: 1, established: 2, related: 4, new: 8, untracked: 64 } as const;
 
-/** Bits of `ct status`. */
+/** Bits of `ct status` (nf_conntrack_common.h). */
 export const CT_STATUS = { dnat: 0x20, snat: 0x10 } as const;

@@ -3,13 +3,13 @@ import type { BaseChain, RuleState } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
 /**
- * A list of operations that are done all or not at all, in order. Several tables may share one transaction.
- * Building it checks nothing and costs nothing; the connection that runs it encodes it.
+ * An ordered list of operations that are applied atomically, possibly to several tables. Operations are not validated
+ * or encoded until a connection runs the transaction.
  */
 export class Transaction {
-  /** The list itself, not a copy: it grows with later calls. */
   readonly #operations: NftOperation[] = [];
 
+  /** A live view of the operations, which includes any operations added later. */
   get operations(): readonly NftOperation[] {
     return this.#operations;
   }
@@ -23,96 +23,96 @@ export class Transaction {
     return this;
   }
 
-  #one(operation: NftOperation): this {
+  #add(operation: NftOperation): this {
     this.#operations.push(operation);
     return this;
   }
 
-  /** Takes over all operations of another transaction, behind those that are here. */
+  /** Appends all operations of another transaction. */
   append(other: Transaction): this {
     for (const operation of other.#operations) this.#operations.push(operation);
     return this;
   }
 
-  /** Two transactions with all operations in their order: those that `isFirst` picks, and the rest. */
+  /** Splits the transaction into the operations that match `isFirst` and the rest, preserving their order. */
   partition(isFirst: (operation: NftOperation) => boolean): readonly [Transaction, Transaction] {
     const parts = [new Transaction(), new Transaction()] as const;
-    for (const operation of this.#operations) parts[isFirst(operation) ? 0 : 1].#one(operation);
+    for (const operation of this.#operations) parts[isFirst(operation) ? 0 : 1].#add(operation);
     return parts;
   }
 
-  /** `asleep` puts the table to sleep or wakes it, also one that is there. */
-  addTable(table: TableRef, asleep?: boolean): this {
-    return this.#one({ kind: "add-table", table, ...(asleep === undefined ? {} : { asleep }) });
+  /** Creates a table if it is missing. `dormant` sets or clears the dormant flag, even on an existing table. */
+  addTable(table: TableRef, dormant?: boolean): this {
+    return this.#add({ kind: "add-table", table, ...(dormant === undefined ? {} : { dormant }) });
   }
 
   deleteTable(table: TableRef): this {
-    return this.#one({ kind: "delete-table", table });
+    return this.#add({ kind: "delete-table", table });
   }
 
-  /** Without `base`, a chain that is only jumped to. Adding a base chain again changes its policy. */
+  /** Creates a regular chain, or a base chain if `base` is set. Adding an existing base chain updates its policy. */
   addChain(table: TableRef, chain: string, base?: BaseChain): this {
-    return this.#one({ kind: "add-chain", table, chain, ...(base === undefined ? {} : { base }) });
+    return this.#add({ kind: "add-chain", table, chain, ...(base === undefined ? {} : { base }) });
   }
 
-  /** Refused (EBUSY) while something jumps to it, unless the same transaction took that away before. */
+  /** Deletes a chain. The kernel returns EBUSY unless all references to the chain are removed first. */
   deleteChain(table: TableRef, chain: string): this {
-    return this.#one({ kind: "delete-chain", table, chain });
+    return this.#add({ kind: "delete-chain", table, chain });
   }
 
   flushChain(table: TableRef, chain: string): this {
-    return this.#one({ kind: "flush-chain", table, chain });
+    return this.#add({ kind: "flush-chain", table, chain });
   }
 
   addRule(table: TableRef, chain: string, rule: RuleState): this {
-    return this.#one({ kind: "add-rule", table, chain, rule });
+    return this.#add({ kind: "add-rule", table, chain, rule });
   }
 
   deleteRule(table: TableRef, chain: string, handle: RuleHandle): this {
-    return this.#one({ kind: "delete-rule", table, chain, handle });
+    return this.#add({ kind: "delete-rule", table, chain, handle });
   }
 
   addSet(table: TableRef, set: SetShape): this {
-    return this.#one({ kind: "add-set", table, set });
+    return this.#add({ kind: "add-set", table, set });
   }
 
   deleteSet(table: TableRef, set: string): this {
-    return this.#one({ kind: "delete-set", table, set });
+    return this.#add({ kind: "delete-set", table, set });
   }
 
   flushSet(table: TableRef, set: string): this {
-    return this.#one({ kind: "flush-set", table, set });
+    return this.#add({ kind: "flush-set", table, set });
   }
 
-  /** No elements: no operation. */
+  /** Adds elements to a set. Does nothing if the list is empty. */
   addElements(table: TableRef, set: SetShape, elements: readonly string[]): this {
-    return elements.length === 0 ? this : this.#one({ kind: "add-elements", table, set, elements });
+    return elements.length === 0 ? this : this.#add({ kind: "add-elements", table, set, elements });
   }
 
-  /** No elements: no operation. */
+  /** Removes elements from a set. Does nothing if the list is empty. */
   deleteElements(table: TableRef, set: SetShape, elements: readonly string[]): this {
-    return elements.length === 0 ? this : this.#one({ kind: "delete-elements", table, set, elements });
+    return elements.length === 0 ? this : this.#add({ kind: "delete-elements", table, set, elements });
   }
 
   addMap(table: TableRef, map: MapShape): this {
-    return this.#one({ kind: "add-map", table, map });
+    return this.#add({ kind: "add-map", table, map });
   }
 
   deleteMap(table: TableRef, map: string): this {
-    return this.#one({ kind: "delete-map", table, map });
+    return this.#add({ kind: "delete-map", table, map });
   }
 
-  /** No elements: no operation. */
+  /** Adds elements to a verdict map. Does nothing if the list is empty. */
   addMapElements(table: TableRef, map: MapShape, elements: readonly (readonly [string, Verdict])[]): this {
-    return elements.length === 0 ? this : this.#one({ kind: "add-map-elements", table, map, elements });
+    return elements.length === 0 ? this : this.#add({ kind: "add-map-elements", table, map, elements });
   }
 
-  /** No keys: no operation. */
+  /** Removes keys from a verdict map. Does nothing if the list is empty. */
   deleteMapElements(table: TableRef, map: MapShape, keys: readonly string[]): this {
-    return keys.length === 0 ? this : this.#one({ kind: "delete-map-elements", table, map, keys });
+    return keys.length === 0 ? this : this.#add({ kind: "delete-map-elements", table, map, keys });
   }
 
-  /** Adds its devices to one that is there already. */
+  /** Creates a flowtable, or adds devices to an existing flowtable. */
   addFlowtable(table: TableRef, flowtable: FlowtableShape): this {
     return this.push({ kind: "add-flowtable", table, flowtable });
   }
@@ -121,7 +121,7 @@ export class Transaction {
     return this.push({ kind: "delete-flowtable", table, flowtable });
   }
 
-  /** No devices: no operation. */
+  /** Removes devices from a flowtable. Does nothing if the list is empty. */
   deleteFlowtableDevices(table: TableRef, flowtable: FlowtableShape): this {
     return flowtable.devices.length === 0 ? this : this.push({ kind: "delete-flowtable-devices", table, flowtable });
   }

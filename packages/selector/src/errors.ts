@@ -1,55 +1,55 @@
 import { CodedError } from "@bulrush/base";
 
-/** Every code that this package throws. A code is never reused for another meaning. */
+/** The error codes of this package. A code's meaning never changes. */
 export const SELECTOR_ERROR_CODES = [
-  /** The text is not in the language. */
+  /** The selector has a syntax error. */
   "SELECTOR_SYNTAX",
-  /** The text is longer than the bound. */
+  /** The selector exceeds the length limit. */
   "SELECTOR_TOO_LONG",
-  /** Groups are nested deeper than the bound. */
+  /** The selector exceeds the nesting limit. */
   "SELECTOR_TOO_DEEP",
-  /** A label name or value that was put into a selector by a program cannot be written in the language. */
+  /** A programmatically supplied label name or value cannot be represented in selector syntax. */
   "SELECTOR_UNWRITABLE",
 ] as const;
 
-/** Match on it, not on messages. */
+/** A stable selector error code. Callers should match on the code instead of the message. */
 export type SelectorErrorCode = (typeof SELECTOR_ERROR_CODES)[number];
 
-/** Where and why a selector could not be read. */
-export interface SelectorErrorFacts {
-  /** Index into the text, in UTF-16 code units, of the first character that does not fit. */
+/** The location and cause of a selector error. */
+export interface SelectorErrorDetails {
+  /** Offset of the first invalid character, in UTF-16 code units. */
   readonly position: number;
-  /** What could have stood there: `an operator after label "a"`. */
+  /** Description of the expected input, such as `an operator after label "a"`. */
   readonly expected: string;
-  /** What stands there: the character or word in quotes, or `the end`. */
+  /** The unexpected character or word in quotes, or `the end` if the input ended early. */
   readonly found: string;
 }
 
-/** A selector that cannot be read, or cannot be written. */
+/** Thrown when a selector cannot be parsed or constructed. */
 export class SelectorError extends CodedError {
   override readonly name: string = "SelectorError";
   declare readonly code: SelectorErrorCode;
-  /** As in {@link SelectorErrorFacts}, as is `expected`. */
+  /** Offset of the first invalid character, in UTF-16 code units. */
   readonly position: number;
   readonly expected: string;
 
-  constructor(code: SelectorErrorCode, message: string, facts: SelectorErrorFacts) {
-    super(message, { code, op: "Parse selector", data: { ...facts } });
-    this.position = facts.position;
-    this.expected = facts.expected;
+  constructor(code: SelectorErrorCode, message: string, details: SelectorErrorDetails) {
+    super(message, { code, op: "Parse selector", data: { ...details } });
+    this.position = details.position;
+    this.expected = details.expected;
   }
 }
 
-const SHOWN_CHARS = 24;
+const MAX_EXCERPT_LENGTH = 24;
 
-/** What stands at `position`, for a message: at most {@link SHOWN_CHARS} characters of it. */
+/** Quotes the input at `position` for an error message, truncated to {@link MAX_EXCERPT_LENGTH} characters. */
 function foundAt(text: string, position: number): string {
   if (position >= text.length) return "the end";
-  const word = /^(?:[A-Za-z0-9_./-]+|[\s\S])/u.exec(text.slice(position, position + SHOWN_CHARS + 1))?.[0] ?? "";
-  return word.length > SHOWN_CHARS ? `"${word.slice(0, SHOWN_CHARS)}..."` : `"${word}"`;
+  const word = /^(?:[A-Za-z0-9_./-]+|[\s\S])/u.exec(text.slice(position, position + MAX_EXCERPT_LENGTH + 1))?.[0] ?? "";
+  return word.length > MAX_EXCERPT_LENGTH ? `"${word.slice(0, MAX_EXCERPT_LENGTH)}..."` : `"${word}"`;
 }
 
-/** The SELECTOR_SYNTAX error for `text` at `position`. */
+/** Returns a SELECTOR_SYNTAX error for `text` at `position`. */
 export function syntaxError(text: string, position: number, expected: string): SelectorError {
   const found = foundAt(text, position);
   const message = `Cannot parse selector at position ${position}: expected ${expected}, found ${found}`;

@@ -9,7 +9,7 @@ function labelsOf(labels: Labels): ReadonlyMap<string, string> {
 }
 
 describe("evaluate() against labels", () => {
-  const rows: readonly (readonly [text: string, matching: readonly Labels[], other: readonly Labels[]])[] = [
+  const cases: readonly (readonly [text: string, matching: readonly Labels[], other: readonly Labels[]])[] = [
     ['a == "b"', [{ a: "b" }, { a: "b", c: "d" }], [{}, { a: "c" }, { b: "b" }, { a: "" }]],
     ['a != "a"', [{}, { a: "b" }, { a: "" }], [{ a: "a" }]],
     ['a contains "b"', [{ a: "bab" }, { a: "b" }, { a: "ab" }], [{}, { a: "" }, { a: "aa" }, { b: "b" }]],
@@ -42,11 +42,12 @@ describe("evaluate() against labels", () => {
       ],
     ],
   ];
-  for (const [text, matching, other] of rows) {
+  for (const [text, matching, nonMatching] of cases) {
     it(`${JSON.stringify(text)}`, () => {
       const selector = parseSelector(text);
       for (const labels of matching) assert.equal(selector.evaluate(labelsOf(labels)), true, JSON.stringify(labels));
-      for (const labels of other) assert.equal(selector.evaluate(labelsOf(labels)), false, JSON.stringify(labels));
+      for (const labels of nonMatching)
+        assert.equal(selector.evaluate(labelsOf(labels)), false, JSON.stringify(labels));
     });
   }
 });

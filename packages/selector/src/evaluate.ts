@@ -1,15 +1,15 @@
 import { unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "./node.ts";
 
-/** Where a selector reads labels from. A `Map` fits; an endpoint that inherits labels may look further. */
+/** A source of labels for selector evaluation, such as a `Map` or an object that also resolves inherited labels. */
 export interface LabelReader {
-  /** The value of a label, `undefined` where it is missing. An empty value is a present label. */
+  /** Returns a label's value, or `undefined` if it is missing. A label with an empty value is present. */
   get(name: string): string | undefined;
 }
 
 /**
- * True when the labels satisfy the tree. A missing label makes a term false, except `!=` and `not in`, which hold.
- * Allocates nothing; the recursion is bounded by the depth bound of the parser.
+ * Returns true if the labels satisfy the selector. A term on a missing label is false, except for `!=` and `not in`.
+ * Does not allocate. The parser's nesting limit bounds the recursion depth.
  */
 export function evaluateNode(node: SelectorNode, labels: LabelReader): boolean {
   switch (node.op) {

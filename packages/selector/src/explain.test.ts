@@ -8,7 +8,7 @@ describe("explainMismatch()", () => {
     ["a", "1"],
     ["b", ""],
   ]);
-  const rows: readonly (readonly [text: string, messages: readonly string[]])[] = [
+  const cases: readonly (readonly [text: string, messages: readonly string[]])[] = [
     ["a == '1' && has(b)", []],
     ["a == '2'", ['a == "2" does not hold: a is "1"']],
     ["has(c)", ["has(c) does not hold: c is missing"]],
@@ -19,10 +19,10 @@ describe("explainMismatch()", () => {
     ["!(has(c) || has(a))", ['has(a) holds: a is "1"']],
     ["!(has(a) && !has(c))", ['has(a) holds: a is "1"', "has(c) does not hold: c is missing"]],
   ];
-  for (const [text, messages] of rows) {
+  for (const [text, messages] of cases) {
     it(text, () =>
       assert.deepEqual(
-        explainMismatch(parseSelector(text), labels).map((one) => one.message),
+        explainMismatch(parseSelector(text), labels).map((mismatch) => mismatch.message),
         messages,
       ),
     );

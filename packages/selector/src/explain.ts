@@ -3,23 +3,23 @@ import { formatNode } from "./format.ts";
 import { Op, type SelectorNode } from "./node.ts";
 import type { Selector } from "./selector.ts";
 
-/** One term that keeps a selector from matching. */
+/** A term that prevents a selector from matching. */
 export interface TermMismatch {
   /** Canonical text of the term, without the negations around it. */
   readonly term: string;
-  /** What the selector needs the term to be; it is the opposite. */
-  readonly wanted: boolean;
+  /** The result that the selector requires of this term. The term evaluated to the opposite. */
+  readonly expected: boolean;
   /** The label that the term reads; `undefined` for `all()` and `global()`. */
   readonly label: string | undefined;
-  /** What the label is; `undefined` where it is missing. */
+  /** The label's value, or `undefined` if the label is missing. */
   readonly actual: string | undefined;
-  /** A sentence: `a == "b" does not hold: a is "c"`. */
+  /** A human-readable explanation, such as `a == "b" does not hold: a is "c"`. */
   readonly message: string;
 }
 
 /**
- * Why the labels do not satisfy the selector: each term that is not as it would have to be, in the order written.
- * Of an `&&`, the operands that fail; of an `||`, all of them. Empty when the selector matches.
+ * Returns the terms that prevent a selector from matching, in source order: the failing operands of an `&&` and all
+ * operands of a failing `||`. Returns an empty array if the selector matches.
  */
 export function explainMismatch(selector: Selector, labels: LabelReader): readonly TermMismatch[] {
   const out: TermMismatch[] = [];
@@ -27,7 +27,7 @@ export function explainMismatch(selector: Selector, labels: LabelReader): readon
   return out;
 }
 
-/** The label that a term reads. */
+/** Returns the label that a term reads, or `undefined` for constants and logical operators. */
 function labelOf(node: SelectorNode): string | undefined {
   switch (node.op) {
     case Op.all:
@@ -41,20 +41,20 @@ function labelOf(node: SelectorNode): string | undefined {
   }
 }
 
-/** Called only where the node is the opposite of `wanted`. */
-function collect(node: SelectorNode, wanted: boolean, labels: LabelReader, out: TermMismatch[]): void {
+/** Appends the mismatching terms under `node` to `out`. The node must evaluate to the opposite of `expected`. */
+function collect(node: SelectorNode, expected: boolean, labels: LabelReader, out: TermMismatch[]): void {
   if (node.op === Op.not) {
-    collect(node.operands[0], !wanted, labels, out);
+    collect(node.operands[0], !expected, labels, out);
     return;
   }
   if (node.op === Op.and || node.op === Op.or) {
     for (const operand of node.operands)
-      if (evaluateNode(operand, labels) !== wanted) collect(operand, wanted, labels, out);
+      if (evaluateNode(operand, labels) !== expected) collect(operand, expected, labels, out);
     return;
   }
   const term = formatNode(node);
   const label = labelOf(node);
   const actual = label === undefined ? undefined : labels.get(label);
   const state = label === undefined ? "" : `: ${label} is ${actual === undefined ? "missing" : JSON.stringify(actual)}`;
-  out.push({ term, wanted, label, actual, message: `${term} ${wanted ? "does not hold" : "holds"}${state}` });
+  out.push({ term, expected, label, actual, message: `${term} ${expected ? "does not hold" : "holds"}${state}` });
 }

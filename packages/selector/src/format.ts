@@ -32,11 +32,11 @@ function writeGroup(operands: readonly SelectorNode[], joiner: string, out: stri
 }
 
 /**
- * The canonical text of a tree: `label op "value"` in long spelling, sets sorted, and/or groups always in
- * parentheses, one blank around each operator. Equal trees have equal text, and parsing it gives the tree again.
+ * Returns a selector's canonical text, with long operator spellings, sorted sets, parenthesized groups and single
+ * spaces around binary operators. Parsing the result reproduces the same syntax tree.
  */
 export function formatNode(node: SelectorNode): string {
-  // Joined, not added up: the text is a key for as long as its policy lives, and a sum would keep all its pieces.
+  // The result is a long-lived map key. Use join() because concatenation creates V8 ropes that retain their parts.
   const out: string[] = [];
   writeNode(node, out);
   return out.join("");

@@ -11,10 +11,10 @@ export {
   type SelectorNode,
 } from "./node.ts";
 export { AUTHORED_BOUNDS, type SelectorBounds } from "./parser.ts";
-export { readSelector } from "./read-selector.ts";
+export { tryParseSelectorCached } from "./parse-cache.ts";
 export {
   mapSelector,
-  normaliseSelector,
+  normalizeSelector,
   parseSelector,
   prefixLabels,
   Selector,

@@ -1,7 +1,7 @@
 import { syntaxError } from "./errors.ts";
 import { MAX_LABEL_LENGTH } from "./node.ts";
 
-/** Kinds of token. A function with its parentheses is one token: `has(a)` carries the label, `all()` nothing. */
+/** Token kinds. A complete function call, such as `has(a)` or `all()`, is a single token. */
 export const Token = {
   end: 0,
   label: 1,
@@ -28,7 +28,7 @@ export const Token = {
 
 export type Token = (typeof Token)[keyof typeof Token];
 
-/** 1 for the characters of a label: A-Z a-z 0-9 _ . / - */
+/** ASCII lookup table that is 1 for the characters allowed in label names: A-Z a-z 0-9 _ . / - */
 const LABEL_CHAR = new Uint8Array(128);
 for (const char of "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_./-")
   LABEL_CHAR[char.charCodeAt(0)] = 1;
@@ -52,18 +52,18 @@ const BAR = 124;
 const RIGHT_BRACE = 125;
 
 /**
- * Cuts a selector into tokens, one at a time and without allocation: the present token is in `token`, `start` and
- * `value`. The words `in`, `contains` and so on are operators only directly after a label; elsewhere they are labels.
+ * Tokenizes a selector without allocating token objects; `token`, `start` and `value` describe the current token.
+ * Keywords such as `in` and `contains` are operators directly after a label, and label names elsewhere.
  */
 export class Lexer {
   readonly text: string;
-  /** Kind of the present token. */
+  /** Kind of the current token. */
   token: Token = Token.end;
-  /** Where the present token begins. */
+  /** Offset at which the current token starts. */
   start = 0;
-  /** Name of a label (also of `has`), content of a string, else stale. */
+  /** The label name of a label or `has` token, or the contents of a string token. Stale for other tokens. */
   value = "";
-  /** Where the next token is looked for. */
+  /** Offset at which to scan for the next token. */
   #position = 0;
 
   constructor(text: string) {
@@ -74,7 +74,7 @@ export class Lexer {
   next(): Token {
     const afterLabel = this.token === Token.label;
     const { text } = this;
-    const start = this.#skipBlanks(this.#position);
+    const start = this.#skipWhitespace(this.#position);
     this.start = start;
     if (start >= text.length) {
       this.#position = start;
@@ -82,15 +82,15 @@ export class Lexer {
     }
     switch (text.charCodeAt(start)) {
       case LEFT_PAREN:
-        return this.#take(Token.leftParen, 1);
+        return this.#consume(Token.leftParen, 1);
       case RIGHT_PAREN:
-        return this.#take(Token.rightParen, 1);
+        return this.#consume(Token.rightParen, 1);
       case LEFT_BRACE:
-        return this.#take(Token.leftBrace, 1);
+        return this.#consume(Token.leftBrace, 1);
       case RIGHT_BRACE:
-        return this.#take(Token.rightBrace, 1);
+        return this.#consume(Token.rightBrace, 1);
       case COMMA:
-        return this.#take(Token.comma, 1);
+        return this.#consume(Token.comma, 1);
       case DOUBLE_QUOTE:
       case SINGLE_QUOTE:
         return this.#string();
@@ -101,35 +101,35 @@ export class Lexer {
       case BAR:
         return this.#pair(Token.or, BAR, '"||"');
       case BANG:
-        if (text.charCodeAt(start + 1) === EQUALS) return this.#take(Token.notEqual, 2);
-        return this.#take(Token.not, 1);
+        if (text.charCodeAt(start + 1) === EQUALS) return this.#consume(Token.notEqual, 2);
+        return this.#consume(Token.not, 1);
       default:
         return afterLabel ? this.#operatorWord() : this.#labelOrFunction();
     }
   }
 
-  #take(token: Token, length: number): Token {
+  #consume(token: Token, length: number): Token {
     this.#position = this.start + length;
     return (this.token = token);
   }
 
   #pair(token: Token, second: number, expected: string): Token {
     if (this.text.charCodeAt(this.start + 1) !== second) throw syntaxError(this.text, this.start, expected);
-    return this.#take(token, 2);
+    return this.#consume(token, 2);
   }
 
-  #skipBlanks(from: number): number {
+  #skipWhitespace(from: number): number {
     const { text } = this;
-    let at = from;
-    for (let code = text.charCodeAt(at); code === SPACE || code === TAB; code = text.charCodeAt(at)) at++;
-    return at;
+    let offset = from;
+    for (let code = text.charCodeAt(offset); code === SPACE || code === TAB; code = text.charCodeAt(offset)) offset++;
+    return offset;
   }
 
   #labelEnd(from: number): number {
     const { text } = this;
-    let at = from;
-    while (isLabelChar(text.charCodeAt(at))) at++;
-    return at;
+    let offset = from;
+    while (isLabelChar(text.charCodeAt(offset))) offset++;
+    return offset;
   }
 
   #string(): Token {
@@ -148,7 +148,7 @@ export class Lexer {
     if (end - start > MAX_LABEL_LENGTH)
       throw syntaxError(text, start, `a label of at most ${MAX_LABEL_LENGTH} characters`);
     const word = text.slice(start, end);
-    // No blank may stand before the parenthesis of a function: `all (` is a label and an error.
+    // Whitespace is not allowed before a function's parenthesis, so `all (` is a syntax error.
     if (text.charCodeAt(end) === LEFT_PAREN) {
       if (word === "has") return this.#has(end + 1);
       if (word === "all") return this.#empty(Token.all, end + 1);
@@ -160,7 +160,7 @@ export class Lexer {
   }
 
   #has(from: number): Token {
-    const begin = this.#skipBlanks(from);
+    const begin = this.#skipWhitespace(from);
     const end = this.#labelEnd(begin);
     if (end === begin) throw syntaxError(this.text, begin, 'a label after "has("');
     if (end - begin > MAX_LABEL_LENGTH)
@@ -174,7 +174,7 @@ export class Lexer {
   }
 
   #close(token: Token, from: number): Token {
-    const end = this.#skipBlanks(from);
+    const end = this.#skipWhitespace(from);
     if (this.text.charCodeAt(end) !== RIGHT_PAREN) throw syntaxError(this.text, end, '")"');
     this.#position = end + 1;
     return (this.token = token);
@@ -183,32 +183,32 @@ export class Lexer {
   #operatorWord(): Token {
     const { start } = this;
     let end = this.#word("in", start);
-    if (end > 0) return this.#takeTo(Token.in, end);
+    if (end > 0) return this.#consumeTo(Token.in, end);
     end = this.#twoWords("not", "in");
-    if (end > 0) return this.#takeTo(Token.notIn, end);
+    if (end > 0) return this.#consumeTo(Token.notIn, end);
     end = this.#word("contains", start);
-    if (end > 0) return this.#takeTo(Token.contains, end);
+    if (end > 0) return this.#consumeTo(Token.contains, end);
     end = this.#twoWords("starts", "with");
-    if (end > 0) return this.#takeTo(Token.startsWith, end);
+    if (end > 0) return this.#consumeTo(Token.startsWith, end);
     end = this.#twoWords("ends", "with");
-    if (end > 0) return this.#takeTo(Token.endsWith, end);
+    if (end > 0) return this.#consumeTo(Token.endsWith, end);
     throw syntaxError(this.text, start, `an operator after label "${this.value}"`);
   }
 
-  #takeTo(token: Token, end: number): Token {
+  #consumeTo(token: Token, end: number): Token {
     this.#position = end;
     return (this.token = token);
   }
 
-  /** The end of `word` at `from` when it ends there at a word boundary, else 0. */
+  /** Returns the end offset of `word` if it occurs at `from` and ends at a word boundary, otherwise 0. */
   #word(word: string, from: number): number {
     const end = from + word.length;
     return this.text.startsWith(word, from) && !isLabelChar(this.text.charCodeAt(end)) ? end : 0;
   }
 
-  /** The end of two words that are glued together or have blanks between them, else 0. */
+  /** Matches a two-word operator with optional whitespace between the words. Returns its end offset, or 0. */
   #twoWords(first: string, second: string): number {
     if (!this.text.startsWith(first, this.start)) return 0;
-    return this.#word(second, this.#skipBlanks(this.start + first.length));
+    return this.#word(second, this.#skipWhitespace(this.start + first.length));
   }
 }

@@ -1,10 +1,7 @@
 import { unreachable } from "@bulrush/base";
 import { andNode, compareLabel, hasLabel, labelInSet, notNode, Op, orNode, type SelectorNode } from "./node.ts";
 
-/**
- * A copy of the tree with every node replaced by what `replace` returns for it, operands first: `replace` sees a group
- * after its operands were replaced. Parts that do not change are shared, not copied.
- */
+/** Returns a syntax tree with `replace` applied to every node in post-order. Unchanged subtrees are shared. */
 export function mapNode(node: SelectorNode, replace: (node: SelectorNode) => SelectorNode): SelectorNode {
   if (node.op !== Op.and && node.op !== Op.or && node.op !== Op.not) return replace(node);
   const operands = node.operands.map((operand) => mapNode(operand, replace));
@@ -15,29 +12,31 @@ export function mapNode(node: SelectorNode, replace: (node: SelectorNode) => Sel
   return replace(negated);
 }
 
-/** A copy of the tree with `prefix` before every label name. Throws SELECTOR_UNWRITABLE when a name gets too long. */
+/**
+ * Returns a syntax tree with `prefix` added to every label name. Throws SELECTOR_UNWRITABLE if a name becomes invalid.
+ */
 export function prefixNode(node: SelectorNode, prefix: string): SelectorNode {
-  return mapNode(node, (found) => {
-    switch (found.op) {
+  return mapNode(node, (current) => {
+    switch (current.op) {
       case Op.has:
-        return hasLabel(prefix + found.label);
+        return hasLabel(prefix + current.label);
       case Op.equal:
       case Op.notEqual:
       case Op.contains:
       case Op.startsWith:
       case Op.endsWith:
-        return compareLabel(found.op, prefix + found.label, found.value);
+        return compareLabel(current.op, prefix + current.label, current.value);
       case Op.in:
       case Op.notIn:
-        return labelInSet(found.op, prefix + found.label, found.values);
+        return labelInSet(current.op, prefix + current.label, current.values);
       case Op.all:
       case Op.global:
       case Op.and:
       case Op.or:
       case Op.not:
-        return found;
+        return current;
       default:
-        return unreachable(found);
+        return unreachable(current);
     }
   });
 }

@@ -1,6 +1,6 @@
 import { SelectorError } from "./errors.ts";
 
-/** What a node does. Numbers, so that the evaluator is one jump table. */
+/** Selector operators. They are numeric so that the evaluator's switch can compile to a jump table. */
 export const Op = {
   all: 0,
   global: 1,
@@ -17,23 +17,22 @@ export const Op = {
   not: 12,
 } as const;
 
-/** Closed: a switch over it ends in `unreachable`. */
 export type Op = (typeof Op)[keyof typeof Op];
 
-/** `all()` and `global()`: always true here; they differ in text and id, and `global()` is given a meaning in a rule. */
+/** An `all()` or `global()` node. Both evaluate to true; policy translation gives `global()` its special meaning. */
 export interface ConstantNode {
   readonly op: typeof Op.all | typeof Op.global;
   readonly depth: number;
 }
 
-/** `has(label)`. */
+/** A `has(label)` node. */
 export interface HasNode {
   readonly op: typeof Op.has;
   readonly label: string;
   readonly depth: number;
 }
 
-/** Those that compare one label with one value. */
+/** The operators that compare a label with a single value. */
 export type ValueOp =
   | typeof Op.equal
   | typeof Op.notEqual
@@ -41,7 +40,7 @@ export type ValueOp =
   | typeof Op.startsWith
   | typeof Op.endsWith;
 
-/** `label == "value"` and its kin. */
+/** A comparison of a label with a single value, such as `label == "value"`. */
 export interface ValueNode {
   readonly op: ValueOp;
   readonly label: string;
@@ -49,23 +48,23 @@ export interface ValueNode {
   readonly depth: number;
 }
 
-/** `label in {...}` and `label not in {...}`. */
+/** A `label in {...}` or `label not in {...}` node. */
 export interface SetNode {
   readonly op: typeof Op.in | typeof Op.notIn;
   readonly label: string;
-  /** In canonical order (by code point). */
+  /** The values, sorted by code point. */
   readonly values: ReadonlySet<string>;
   readonly depth: number;
 }
 
-/** `(a && b)`, `(a || b)`: two operands or more, in the order written. */
+/** An `&&` or `||` group with at least two operands, in source order. */
 export interface GroupNode {
   readonly op: typeof Op.and | typeof Op.or;
   readonly operands: readonly SelectorNode[];
   readonly depth: number;
 }
 
-/** `!a`. Its operand is never a NotNode. */
+/** A negation. Its operand is never another negation. */
 export interface NotNode {
   readonly op: typeof Op.not;
   readonly operands: readonly [SelectorNode];
@@ -73,10 +72,10 @@ export interface NotNode {
 }
 
 /**
- * A selector as a tree. `depth` is the number of and/or groups on the longest way down.
+ * A node of a selector's syntax tree. `depth` is the maximum nesting of `&&` and `||` groups in its subtree.
  *
- * Invariant: nodes are immutable and are made only by this file, where all of them are objects of one shape (unused
- * fields are empty), so that the evaluator's reads stay monomorphic.
+ * Nodes are immutable and created only by this module. They all have the same object shape, with unused fields left
+ * empty, so that property reads in the evaluator stay monomorphic.
  */
 export type SelectorNode = ConstantNode | HasNode | ValueNode | SetNode | GroupNode | NotNode;
 
@@ -108,14 +107,14 @@ class NodeObject {
   }
 }
 
-/** Longest label name, in characters. */
+/** Maximum length of a label name, in characters. */
 export const MAX_LABEL_LENGTH = 512;
 
-function unwritable(what: string, expected: string): SelectorError {
-  return new SelectorError("SELECTOR_UNWRITABLE", `Cannot write ${what} in a selector: expected ${expected}`, {
+function unwritable(subject: string, expected: string): SelectorError {
+  return new SelectorError("SELECTOR_UNWRITABLE", `Cannot write ${subject} in a selector: expected ${expected}`, {
     position: 0,
     expected,
-    found: what,
+    found: subject,
   });
 }
 
@@ -131,14 +130,14 @@ function checkValue(value: string): string {
   return value;
 }
 
-/** By code point, which is also the order of the UTF-8 bytes. */
+/** Compares strings by code point, which matches UTF-8 byte order. */
 function compareCodePoints(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
     let x = a.charCodeAt(i);
     let y = b.charCodeAt(i);
     if (x === y) continue;
-    // Surrogates stand for code points above everything else, yet are below U+E000 as code units.
+    // Surrogates encode the highest code points but sort below U+E000 as code units, so swap the two ranges.
     if (x >= 0xd800 && y >= 0xd800) {
       x = x >= 0xe000 ? x - 0x2000 : x + 0x2000;
       y = y >= 0xe000 ? y - 0x2000 : y + 0x2000;
@@ -154,38 +153,38 @@ function sortedSet(values: Iterable<string>): ReadonlySet<string> {
   return new Set(list);
 }
 
-/** For the parser only, whose labels and values are writable by origin. */
+/** Creates a `has` node without validation. The caller must have validated the label. */
 export function parsedHas(label: string): SelectorNode {
   return new NodeObject(Op.has, label, "", NO_VALUES, NO_NODES, 0) as HasNode;
 }
 
-/** For the parser only, see {@link parsedHas}. */
+/** Creates a comparison node without validation. The caller must have validated the label and value. */
 export function parsedValue(op: ValueOp, label: string, value: string): SelectorNode {
   return new NodeObject(op, label, value, NO_VALUES, NO_NODES, 0) as ValueNode;
 }
 
-/** For the parser only, see {@link parsedHas}. */
+/** Creates a set node without validation. The caller must have validated the label and values. */
 export function parsedSet(op: SetNode["op"], label: string, values: readonly string[]): SelectorNode {
   return new NodeObject(op, label, "", sortedSet(values), NO_NODES, 0) as SetNode;
 }
 
-/** `all()`. */
+/** The shared `all()` node. */
 export const ALL: SelectorNode = new NodeObject(Op.all, "", "", NO_VALUES, NO_NODES, 0) as ConstantNode;
 
-/** `global()`. */
+/** The shared `global()` node. */
 export const GLOBAL: SelectorNode = new NodeObject(Op.global, "", "", NO_VALUES, NO_NODES, 0) as ConstantNode;
 
-/** `has(label)`. Throws SELECTOR_UNWRITABLE for a name outside the language. */
+/** Creates a `has(label)` node. Throws SELECTOR_UNWRITABLE if the label name is invalid. */
 export function hasLabel(label: string): SelectorNode {
   return parsedHas(checkLabel(label));
 }
 
-/** `label == "value"` or another operator with one value. Throws SELECTOR_UNWRITABLE. */
+/** Creates a comparison such as `label == "value"`. Throws SELECTOR_UNWRITABLE for an invalid label name or value. */
 export function compareLabel(op: ValueOp, label: string, value: string): SelectorNode {
   return parsedValue(op, checkLabel(label), checkValue(value));
 }
 
-/** `label in {values}` or `not in`. Throws SELECTOR_UNWRITABLE. */
+/** Creates an `in` or `not in` node. Throws SELECTOR_UNWRITABLE for an invalid label name or value. */
 export function labelInSet(op: SetNode["op"], label: string, values: Iterable<string>): SelectorNode {
   const list = [...values];
   for (const value of list) checkValue(value);
@@ -200,17 +199,23 @@ function group(op: GroupNode["op"], operands: readonly SelectorNode[]): Selector
   return new NodeObject(op, "", "", NO_VALUES, operands, depth + 1) as GroupNode;
 }
 
-/** `(a && b && ...)`; one operand stands alone, none is `all()`. Takes the array over: do not change it afterwards. */
+/**
+ * Combines operands with `&&`. Returns a single operand unchanged, and `all()` for no operands. The caller must not
+ * modify the array afterward.
+ */
 export function andNode(operands: readonly SelectorNode[]): SelectorNode {
   return operands.length === 0 ? ALL : group(Op.and, operands);
 }
 
-/** `(a || b || ...)`; one operand stands alone, none is `!all()`. Takes the array over. */
+/**
+ * Combines operands with `||`. Returns a single operand unchanged, and `!all()` for no operands. The caller must not
+ * modify the array afterward.
+ */
 export function orNode(operands: readonly SelectorNode[]): SelectorNode {
   return operands.length === 0 ? notNode(ALL) : group(Op.or, operands);
 }
 
-/** `!a`; a pair of negations cancels. */
+/** Negates a node, canceling a double negation. */
 export function notNode(operand: SelectorNode): SelectorNode {
   if (operand.op === Op.not) return operand.operands[0];
   return new NodeObject(Op.not, "", "", NO_VALUES, [operand], operand.depth) as unknown as NotNode;

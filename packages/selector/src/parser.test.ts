@@ -7,8 +7,8 @@ import { parseSelector, tryParseSelector } from "./selector.ts";
 
 const LABEL_512 = "a".repeat(512);
 
-describe("parseSelector() writes the canonical form", () => {
-  const rows: readonly (readonly [text: string, canonical: string])[] = [
+describe("parseSelector() produces the canonical text", () => {
+  const cases: readonly (readonly [text: string, canonical: string])[] = [
     ["", "all()"],
     [" ", "all()"],
     [" \t ", "all()"],
@@ -55,7 +55,7 @@ describe("parseSelector() writes the canonical form", () => {
     [`${LABEL_512} == 'v'`, `${LABEL_512} == "v"`],
     ["a in {'\u{10000}', '\uffff', '\ue000', 'z'}", 'a in {"z", "\ue000", "\uffff", "\u{10000}"}'],
   ];
-  for (const [text, canonical] of rows) {
+  for (const [text, canonical] of cases) {
     it(`${JSON.stringify(text.slice(0, 60))} is ${canonical.slice(0, 60)}`, () => {
       assert.equal(parseSelector(text).text, canonical);
       assert.equal(parseSelector(canonical).text, canonical);
@@ -63,9 +63,9 @@ describe("parseSelector() writes the canonical form", () => {
   }
 });
 
-describe("parseSelector() refuses and says where", () => {
+describe("parseSelector() reports the position of a syntax error", () => {
   const OPERAND = 'a label, "(", "!", has(), all() or global()';
-  const rows: readonly (readonly [text: string, position: number, expected: string])[] = [
+  const cases: readonly (readonly [text: string, position: number, expected: string])[] = [
     [`${LABEL_512}a == 'v'`, 0, "a label of at most 512 characters"],
     [`has(${LABEL_512}a)`, 4, "a label of at most 512 characters"],
     ['label = "v"', 6, '"=="'],
@@ -108,7 +108,7 @@ describe("parseSelector() refuses and says where", () => {
     ["a\n== 'b'", 1, 'an operator after label "a"'],
     ["\u00e9 == 'b'", 0, OPERAND],
   ];
-  for (const [text, position, expected] of rows) {
+  for (const [text, position, expected] of cases) {
     it(JSON.stringify(text.slice(0, 40)), () => {
       const result = tryParseSelector(text);
       assert(!result.ok);
@@ -119,7 +119,7 @@ describe("parseSelector() refuses and says where", () => {
     });
   }
 
-  it("names what it found, short", () => {
+  it("quotes the unexpected input and truncates long words", () => {
     const found = (text: string): unknown => {
       const result = tryParseSelector(text);
       return result.ok ? undefined : result.error.data["found"];
@@ -131,16 +131,16 @@ describe("parseSelector() refuses and says where", () => {
   });
 });
 
-describe("parseSelector() is bounded", () => {
+describe("parseSelector() enforces size limits", () => {
   const nested = (depth: number): string => "(".repeat(depth) + "has(a)" + ")".repeat(depth);
-  /** Alternating groups: one pair of parentheses in the text for each two in the canonical form. */
+  /** Builds nested `||` and `&&` groups whose canonical text has twice as many parentheses as the input. */
   const alternating = (levels: number): string => {
     let text = "has(a)";
     for (let i = 0; i < levels; i++) text = `has(b) || has(c) && (${text})`;
     return text;
   };
 
-  it("refuses text over the length", () => {
+  it("rejects text that exceeds the length limit", () => {
     const bounds = { maxLength: 10, maxDepth: 5 };
     assert(tryParseSelector("has(abcde)", bounds).ok);
     const result = tryParseSelector("has(abcdef)", bounds);
@@ -149,7 +149,7 @@ describe("parseSelector() is bounded", () => {
     assert.equal(DEFAULT_BOUNDS.maxLength, 1_048_576);
   });
 
-  it("refuses parentheses nested too deep, whatever the size of the text", () => {
+  it("rejects excessive nesting without overflowing the stack", () => {
     assert(tryParseSelector(nested(DEFAULT_BOUNDS.maxDepth)).ok);
     for (const depth of [DEFAULT_BOUNDS.maxDepth + 1, 200_000]) {
       const result = tryParseSelector(nested(depth));
@@ -158,7 +158,7 @@ describe("parseSelector() is bounded", () => {
     }
   });
 
-  it("accepts the canonical form of whatever it accepts", () => {
+  it("accepts the canonical text of a selector at the nesting limit", () => {
     const deepest = parseSelector(alternating(AUTHORED_BOUNDS.maxDepth / 2), AUTHORED_BOUNDS);
     assert.equal(parseSelector(deepest.text, AUTHORED_BOUNDS).text, deepest.text);
     const result = tryParseSelector(alternating(AUTHORED_BOUNDS.maxDepth / 2 + 1), AUTHORED_BOUNDS);
@@ -166,13 +166,13 @@ describe("parseSelector() is bounded", () => {
     assert.equal(result.error.code, "SELECTOR_TOO_DEEP");
   });
 
-  it("takes any number of negations", () => {
+  it("accepts a long chain of negations", () => {
     assert.equal(parseSelector(`${"!".repeat(100_001)}has(a)`).text, "!has(a)");
   });
 });
 
 describe("Lexer", () => {
-  it("next() takes a word for an operator only after a label", () => {
+  it("next() treats a keyword after a label as an operator", () => {
     const lexer = new Lexer('a notin"bar"');
     const tokens: (Token | string)[] = [];
     while (lexer.next() !== Token.end)

@@ -14,20 +14,20 @@ import {
   type ValueOp,
 } from "./node.ts";
 
-/** How big a selector may be. */
+/** Size limits for parsing a selector. */
 export interface SelectorBounds {
-  /** In UTF-16 code units. */
+  /** Maximum text length, in UTF-16 code units. */
   readonly maxLength: number;
-  /** Nested parentheses, and nested and/or groups. */
+  /** Maximum nesting depth of parentheses, and of `&&` and `||` groups. */
   readonly maxDepth: number;
 }
 
-/** For what a person wrote: the validators use it. */
+/** The limits that validators apply to user-written selectors. */
 export const AUTHORED_BOUNDS: SelectorBounds = { maxLength: 65_536, maxDepth: 100 };
 
 /**
- * For everything, authored or made by a translation. A translated selector joins up to three authored ones with
- * prefixed labels, so whatever {@link AUTHORED_BOUNDS} lets in stays readable after the translation.
+ * The default parser limits. Policy translation joins up to three user-written selectors and prefixes their labels, so
+ * these limits are large enough for any translation of selectors within {@link AUTHORED_BOUNDS}.
  */
 export const DEFAULT_BOUNDS: SelectorBounds = { maxLength: 1_048_576, maxDepth: 256 };
 
@@ -38,7 +38,7 @@ export const DEFAULT_BOUNDS: SelectorBounds = { maxLength: 1_048_576, maxDepth: 
  * set   = "{" [ string { "," string } [ "," ] ] "}"
  */
 
-/** Reads a selector into its tree. Blank text is `all()`. Throws {@link SelectorError}. */
+/** Parses a selector into a syntax tree. Blank text means `all()`. Throws {@link SelectorError} for invalid text. */
 export function parseNode(text: string, bounds: SelectorBounds = DEFAULT_BOUNDS): SelectorNode {
   if (text.length > bounds.maxLength) {
     const expected = `at most ${bounds.maxLength} characters`;
@@ -102,7 +102,7 @@ function parseNot(lexer: Lexer, bounds: SelectorBounds, parens: number): Selecto
   return negated ? notNode(operand) : operand;
 }
 
-/** Reads one operand and moves past it. */
+/** Parses one operand and advances the lexer past it. */
 function parseOperand(lexer: Lexer, bounds: SelectorBounds, parens: number): SelectorNode {
   let node: SelectorNode;
   switch (lexer.token) {

@@ -11,12 +11,12 @@ const label = fc.constantFrom(...LABELS);
 const value = fc.constantFrom(...VALUES).map((text) => (text.includes("'") ? `"${text}"` : `'${text}'`));
 const operator = fc.constantFrom("==", "!=", "contains", "starts with", "startswith", "ends with", "endswith");
 const setOperator = fc.constantFrom("in", "not in", "notin");
-const blanks = fc.constantFrom("", " ", "\t ");
+const whitespace = fc.constantFrom("", " ", "\t ");
 
 const leaf = fc.oneof(
   fc.tuple(label, operator, value).map(([l, o, v]) => `${l} ${o} ${v}`),
   fc.tuple(label, setOperator, fc.array(value, { maxLength: 3 })).map(([l, o, v]) => `${l} ${o} {${v.join(",")}}`),
-  fc.tuple(label, blanks).map(([l, s]) => `has(${s}${l}${s})`),
+  fc.tuple(label, whitespace).map(([l, s]) => `has(${s}${l}${s})`),
   fc.constantFrom("all()", "global()"),
 );
 
@@ -24,10 +24,10 @@ const selectorText = fc.letrec<{ tree: string }>((tie) => ({
   tree: fc.oneof(
     { maxDepth: 4, withCrossShrink: true },
     leaf,
-    tie("tree").map((one) => `!(${one})`),
-    tie("tree").map((one) => `! ${one}`),
-    fc.array(tie("tree"), { minLength: 2, maxLength: 3 }).map((all) => all.join(" && ")),
-    fc.array(tie("tree"), { minLength: 2, maxLength: 3 }).map((all) => `(${all.join("||")})`),
+    tie("tree").map((operand) => `!(${operand})`),
+    tie("tree").map((operand) => `! ${operand}`),
+    fc.array(tie("tree"), { minLength: 2, maxLength: 3 }).map((parts) => parts.join(" && ")),
+    fc.array(tie("tree"), { minLength: 2, maxLength: 3 }).map((parts) => `(${parts.join("||")})`),
   ),
 })).tree;
 
@@ -36,13 +36,13 @@ const labelMap = fc
   .map((labels) => new Map(Object.entries(labels)));
 
 describe("properties", () => {
-  it("parseSelector() of the canonical text gives the same tree", () => {
+  it("parsing the canonical text reproduces the syntax tree", () => {
     fc.assert(
       fc.property(selectorText, (text) => {
         const selector = parseSelector(text);
-        const again = parseSelector(selector.text);
-        assert.equal(again.text, selector.text);
-        assert.deepEqual(again.root, selector.root);
+        const reparsed = parseSelector(selector.text);
+        assert.equal(reparsed.text, selector.text);
+        assert.deepEqual(reparsed.root, selector.root);
       }),
     );
   });
@@ -67,25 +67,28 @@ describe("properties", () => {
     assert(matches > 300, `only ${matches} of 2000 runs matched`);
   });
 
-  it("explainMismatch() names a term exactly when the selector does not match", () => {
+  it("explainMismatch() reports terms exactly when the selector does not match", () => {
     fc.assert(
       fc.property(selectorText, labelMap, (text, labels) => {
         const selector = parseSelector(text);
         const mismatches = explainMismatch(selector, labels);
         assert.equal(mismatches.length === 0, selector.evaluate(labels));
-        for (const one of mismatches) assert.equal(parseSelector(one.term).evaluate(labels), !one.wanted);
+        for (const mismatch of mismatches)
+          assert.equal(parseSelector(mismatch.term).evaluate(labels), !mismatch.expected);
       }),
       { numRuns: 1000 },
     );
   });
 
-  it("tryParseSelector() never throws, and what it accepts it can write and read again", () => {
+  it("tryParseSelector() never throws, and accepted selectors round-trip", () => {
     const piece = fc.constantFrom(
       ..."has( all() global() ( ) { } , == != ! && || in notin contains starts with ends a b 'v' \"w\" ' = \u00e9".split(
         " ",
       ),
     );
-    const noise = fc.array(fc.oneof(piece, fc.string({ maxLength: 3 })), { maxLength: 12 }).map((all) => all.join(" "));
+    const noise = fc
+      .array(fc.oneof(piece, fc.string({ maxLength: 3 })), { maxLength: 12 })
+      .map((parts) => parts.join(" "));
     fc.assert(
       fc.property(noise, (text) => {
         const result = tryParseSelector(text);

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseSelector } from "./selector.ts";
 
-/** `+` present, `-` absent, then the values that will do, if they are limited. */
-type Want = Readonly<Record<string, string>>;
+/** Restrictions by label: `+` for must be present, `-` for must be absent, then any allowed values in brackets. */
+type Summary = Readonly<Record<string, string>>;
 
-function summary(text: string): Want {
+function summary(text: string): Summary {
   const out: Record<string, string> = {};
   for (const [label, restriction] of parseSelector(text).restrictions) {
     const values = restriction.mustHaveOneOfValues;
@@ -18,7 +18,7 @@ function summary(text: string): Want {
 }
 
 describe("restrictions", () => {
-  const rows: readonly (readonly [text: string, want: Want])[] = [
+  const cases: readonly (readonly [text: string, want: Summary])[] = [
     ["a=='v'", { a: "+[v]" }],
     ["a in {'w','v'}", { a: "+[v,w]" }],
     ["a in {}", { a: "+[]" }],
@@ -48,9 +48,9 @@ describe("restrictions", () => {
     ["(a=='v1' && a=='v2') || a=='v3'", { a: "+[v3]" }],
     ["!(has(a) || has(b))", {}],
   ];
-  for (const [text, want] of rows) it(text, () => assert.deepEqual(summary(text), want));
+  for (const [text, expected] of cases) it(text, () => assert.deepEqual(summary(text), expected));
 
-  it("of a long || take linear time", () => {
+  it("are computed for an || with 20,000 operands", () => {
     const text = Array.from({ length: 20_000 }, (_, i) => `a=='${i}'`).join("||");
     assert.equal(parseSelector(text).restrictions.get("a")?.mustHaveOneOfValues?.length, 20_000);
   });

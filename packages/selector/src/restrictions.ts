@@ -2,17 +2,17 @@ import { unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "./node.ts";
 
 /**
- * What every matching set of labels must satisfy for one label. Used by indexes to find candidates: it may be weaker
- * than the selector, never stronger.
+ * A condition on one label that is necessary, but not always sufficient, for a selector to match. Indexes use
+ * restrictions to find candidates.
  */
 export interface LabelRestriction {
   readonly mustBePresent: boolean;
   readonly mustBeAbsent: boolean;
-  /** Sorted; `undefined` for any value; empty when no value will do, so that the selector matches nothing. */
+  /** The sorted allowed values. `undefined` allows any value; an empty array means that the selector never matches. */
   readonly mustHaveOneOfValues: readonly string[] | undefined;
 }
 
-/** By label; a label that is not in it may be anything. */
+/** Restrictions keyed by label name. Labels without an entry are unrestricted. */
 export type LabelRestrictions = ReadonlyMap<string, LabelRestriction>;
 
 const PRESENT: LabelRestriction = { mustBePresent: true, mustBeAbsent: false, mustHaveOneOfValues: undefined };
@@ -22,7 +22,7 @@ function oneOf(values: readonly string[]): LabelRestriction {
   return { mustBePresent: true, mustBeAbsent: false, mustHaveOneOfValues: values };
 }
 
-function both(a: LabelRestriction, b: LabelRestriction): LabelRestriction {
+function intersect(a: LabelRestriction, b: LabelRestriction): LabelRestriction {
   let values = a.mustHaveOneOfValues ?? b.mustHaveOneOfValues;
   if (a.mustHaveOneOfValues !== undefined && b.mustHaveOneOfValues !== undefined) {
     const allowed = new Set(b.mustHaveOneOfValues);
@@ -35,39 +35,39 @@ function both(a: LabelRestriction, b: LabelRestriction): LabelRestriction {
   };
 }
 
-/** What holds when any of `all` does; `undefined` when that is nothing. */
-function anyOf(all: readonly LabelRestriction[]): LabelRestriction | undefined {
-  const mustBePresent = all.every((one) => one.mustBePresent);
-  const mustBeAbsent = all.every((one) => one.mustBeAbsent);
-  const values = all.some((one) => one.mustHaveOneOfValues === undefined)
+/** Returns the restriction implied by satisfying any of the alternatives, or `undefined` if there is none. */
+function anyOf(alternatives: readonly LabelRestriction[]): LabelRestriction | undefined {
+  const mustBePresent = alternatives.every((restriction) => restriction.mustBePresent);
+  const mustBeAbsent = alternatives.every((restriction) => restriction.mustBeAbsent);
+  const values = alternatives.some((restriction) => restriction.mustHaveOneOfValues === undefined)
     ? undefined
-    : [...new Set(all.flatMap((one) => one.mustHaveOneOfValues ?? []))].sort();
+    : [...new Set(alternatives.flatMap((restriction) => restriction.mustHaveOneOfValues ?? []))].sort();
   if (!mustBePresent && !mustBeAbsent && values === undefined) return undefined;
   return { mustBePresent, mustBeAbsent, mustHaveOneOfValues: values };
 }
 
-/** Adds what `node` restricts to what `out` holds already, which must hold as well. */
-function restrictFurther(node: SelectorNode, out: Map<string, LabelRestriction>): void {
+/** Intersects the restrictions in `out` with the restrictions of `node`. */
+function collectRestrictions(node: SelectorNode, out: Map<string, LabelRestriction>): void {
   if (node.op === Op.and) {
-    for (const operand of node.operands) restrictFurther(operand, out);
+    for (const operand of node.operands) collectRestrictions(operand, out);
     return;
   }
   if (node.op === Op.or) {
-    for (const [label, restriction] of unite(node.operands)) addRestriction(label, restriction, out);
+    for (const [label, restriction] of unionRestrictions(node.operands)) addRestriction(label, restriction, out);
     return;
   }
   const term = node.op === Op.not ? node.operands[0] : node;
-  const restriction = ofTerm(node);
+  const restriction = termRestriction(node);
   if (restriction !== undefined && "label" in term) addRestriction(term.label, restriction, out);
 }
 
 function addRestriction(label: string, restriction: LabelRestriction, out: Map<string, LabelRestriction>): void {
-  const known = out.get(label);
-  out.set(label, known === undefined ? restriction : both(known, restriction));
+  const existing = out.get(label);
+  out.set(label, existing === undefined ? restriction : intersect(existing, restriction));
 }
 
-/** What a condition, or the negation of one, says of its label; `undefined`: nothing that an index could use, or a group. */
-function ofTerm(node: SelectorNode): LabelRestriction | undefined {
+/** Returns the restriction of a possibly negated term, or `undefined` for a group or a term that cannot be indexed. */
+function termRestriction(node: SelectorNode): LabelRestriction | undefined {
   switch (node.op) {
     case Op.has:
     case Op.contains:
@@ -92,8 +92,8 @@ function ofTerm(node: SelectorNode): LabelRestriction | undefined {
   }
 }
 
-/** One pass over all the operands: pairwise, a long `||` would cost the square of its length. */
-function unite(operands: readonly SelectorNode[]): LabelRestrictions {
+/** Returns the restrictions of an `||` group. Uses a single pass because pairwise merging would take quadratic time. */
+function unionRestrictions(operands: readonly SelectorNode[]): LabelRestrictions {
   const byLabel = new Map<string, LabelRestriction[]>();
   for (const [index, operand] of operands.entries()) {
     for (const [label, restriction] of restrictionsOf(operand)) {
@@ -110,10 +110,10 @@ function unite(operands: readonly SelectorNode[]): LabelRestrictions {
   return out;
 }
 
-/** The restrictions that a tree puts on each label; labels without any are left out. */
+/** Returns a selector's restrictions, omitting unrestricted labels. */
 export function restrictionsOf(node: SelectorNode): LabelRestrictions {
-  if (node.op === Op.or) return unite(node.operands);
+  if (node.op === Op.or) return unionRestrictions(node.operands);
   const out = new Map<string, LabelRestriction>();
-  restrictFurther(node, out);
+  collectRestrictions(node, out);
   return out;
 }

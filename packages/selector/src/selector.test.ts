@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { compareLabel, GLOBAL, hasLabel, labelInSet, notNode, Op } from "./node.ts";
-import { mapSelector, normaliseSelector, parseSelector, prefixLabels, Selector } from "./selector.ts";
+import { mapSelector, normalizeSelector, parseSelector, prefixLabels, Selector } from "./selector.ts";
 
 describe("Selector.id", () => {
-  const rows: readonly (readonly [text: string, id: string])[] = [
+  const cases: readonly (readonly [text: string, id: string])[] = [
     ["all()", "s:5y5I3VdRZfDU01O--xXAPx2yxCQQqMf0M6IWug"],
     ["", "s:5y5I3VdRZfDU01O--xXAPx2yxCQQqMf0M6IWug"],
     ["global()", "s:fiJDJdBoaP_zQxty70sMjIrxwAb5lgM6LYCAow"],
@@ -13,23 +13,23 @@ describe("Selector.id", () => {
     ["!(a == 'b' && ! c != 'd')", "s:lh3haoY1ikTRkd4UZu0nWSaIBknYLPJLX16d-w"],
     ["a == 'b' && !has(foo3)", "s:K3HM8E1cp6rIuu-KqW_xSlJkQigfFJduE5WlBw"],
   ];
-  for (const [text, id] of rows)
+  for (const [text, id] of cases)
     it(`is the known hash for ${JSON.stringify(text)}`, () => assert.equal(parseSelector(text).id, id));
 });
 
 describe("prefixLabels()", () => {
-  it("renames every label and leaves values alone", () => {
+  it("prefixes every label name without changing values", () => {
     const selector = parseSelector("!(!(k=='v' && has(t) || all()) && (a in {'b','c'}))");
     assert.equal(prefixLabels(selector, "p/").text, '!(!((p/k == "v" && has(p/t)) || all()) && p/a in {"b", "c"})');
   });
-  it("reaches every operator", () => {
+  it("prefixes labels for every operator", () => {
     const text = "a!='v' && a contains 'v' && a starts with 'v' && a ends with 'v' && a not in {'v'} && global()";
     assert.equal(
       prefixLabels(parseSelector(text), "pcns.").text,
       '(pcns.a != "v" && pcns.a contains "v" && pcns.a starts with "v" && pcns.a ends with "v" && pcns.a not in {"v"} && global())',
     );
   });
-  it("throws when a label gets too long to be read again", () => {
+  it("throws when a prefixed label exceeds the length limit", () => {
     const selector = parseSelector(`has(${"a".repeat(510)})`);
     assert.equal(prefixLabels(selector, "p/").text, `has(p/${"a".repeat(510)})`);
     assert.throws(() => prefixLabels(selector, "pp/"), { code: "SELECTOR_UNWRITABLE" });
@@ -37,13 +37,17 @@ describe("prefixLabels()", () => {
 });
 
 describe("mapSelector()", () => {
-  const LNS = "projectcalico.org/namespace";
-  it("replaces all() and global() on the tree, never inside a value", () => {
+  const NAMESPACE_LABEL = "projectcalico.org/namespace";
+  it("replaces all() and global() nodes without changing string values", () => {
     const selector = parseSelector("all() || !global() && a == 'all()' || has(all)");
     const mapped = mapSelector(selector, (node) =>
-      node.op === Op.all ? hasLabel(LNS) : node.op === Op.global ? notNode(hasLabel(LNS)) : node,
+      node.op === Op.all
+        ? hasLabel(NAMESPACE_LABEL)
+        : node.op === Op.global
+          ? notNode(hasLabel(NAMESPACE_LABEL))
+          : node,
     );
-    assert.equal(mapped.text, `(has(${LNS}) || (has(${LNS}) && a == "all()") || has(all))`);
+    assert.equal(mapped.text, `(has(${NAMESPACE_LABEL}) || (has(${NAMESPACE_LABEL}) && a == "all()") || has(all))`);
   });
   it("returns the same selector when nothing was replaced", () => {
     const selector = parseSelector("has(a) && !(has(b) || c in {'d'})");
@@ -52,7 +56,7 @@ describe("mapSelector()", () => {
       selector,
     );
   });
-  it("sees groups after their operands", () => {
+  it("visits groups after their operands", () => {
     const seen: Op[] = [];
     mapSelector(parseSelector("!(has(a) && all())"), (node) => {
       seen.push(node.op);
@@ -62,25 +66,25 @@ describe("mapSelector()", () => {
   });
 });
 
-describe("normaliseSelector()", () => {
-  it("gives the canonical form, or the input where it cannot be read", () => {
-    assert.equal(normaliseSelector("a  ==  'A' "), 'a == "A"');
-    assert.equal(normaliseSelector(" a = 'A'"), " a = 'A'");
+describe("normalizeSelector()", () => {
+  it("returns the canonical text, or the input if it is invalid", () => {
+    assert.equal(normalizeSelector("a  ==  'A' "), 'a == "A"');
+    assert.equal(normalizeSelector(" a = 'A'"), " a = 'A'");
   });
 });
 
-describe("nodes made by a program", () => {
-  it("format like parsed ones", () => {
+describe("programmatically constructed nodes", () => {
+  it("format like parsed nodes", () => {
     assert.equal(new Selector(compareLabel(Op.equal, "a", 'b"')).text, `a == 'b"'`);
     assert.equal(new Selector(labelInSet(Op.in, "a", ["c", "b", "c"])).text, 'a in {"b", "c"}');
     assert.equal(new Selector(GLOBAL).text, "global()");
   });
-  it("throw for what the language cannot write", () => {
-    const refused = { code: "SELECTOR_UNWRITABLE" };
-    assert.throws(() => hasLabel(""), refused);
-    assert.throws(() => hasLabel("a b"), refused);
-    assert.throws(() => hasLabel("a) || has(b"), refused);
-    assert.throws(() => compareLabel(Op.equal, "a", `"'`), refused);
-    assert.throws(() => labelInSet(Op.in, "a", [`"'`]), refused);
+  it("throw for labels and values that selector syntax cannot represent", () => {
+    const expectedError = { code: "SELECTOR_UNWRITABLE" };
+    assert.throws(() => hasLabel(""), expectedError);
+    assert.throws(() => hasLabel("a b"), expectedError);
+    assert.throws(() => hasLabel("a) || has(b"), expectedError);
+    assert.throws(() => compareLabel(Op.equal, "a", `"'`), expectedError);
+    assert.throws(() => labelInSet(Op.in, "a", [`"'`]), expectedError);
   });
 });

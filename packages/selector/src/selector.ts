@@ -8,9 +8,9 @@ import { parseNode, type SelectorBounds } from "./parser.ts";
 import { type LabelRestrictions, restrictionsOf } from "./restrictions.ts";
 
 /**
- * A parsed selector. Immutable. Text, id and restrictions are made on first use and kept.
+ * An immutable parsed selector. Its text, ID and restrictions are computed lazily and cached.
  *
- * Two selectors mean the same set of endpoints for the graph when their `text` (and so their `id`) is equal.
+ * The calculation graph treats selectors with equal `text`, and therefore equal `id`, as the same selector.
  */
 export class Selector {
   readonly root: SelectorNode;
@@ -27,17 +27,17 @@ export class Selector {
     return (this.#text ??= formatNode(this.root));
   }
 
-  /** The id of the IP set of this selector: `s:` and 38 characters, a hash of the canonical text. */
+  /** The ID of this selector's IP set: `s:` followed by a 38-character hash of the canonical text. */
   get id(): string {
     return (this.#id ??= `s:${base64Url(sha224(`s:${this.text}`))}`);
   }
 
-  /** What each label must be for the selector to match at all. */
+  /** The per-label conditions that every match must satisfy. */
   get restrictions(): LabelRestrictions {
     return (this.#restrictions ??= restrictionsOf(this.root));
   }
 
-  /** True when the labels satisfy the selector. Allocates nothing. */
+  /** Returns true if the labels satisfy the selector. Does not allocate. */
   evaluate(labels: LabelReader): boolean {
     return evaluateNode(this.root, labels);
   }
@@ -47,17 +47,21 @@ export class Selector {
   }
 }
 
-/** Reads a selector; blank text is `all()`. Throws {@link SelectorError} with the position and what was expected. */
+/**
+ * Parses a selector. Blank text means `all()`.
+ *
+ * @throws {SelectorError} If the text has a syntax error or exceeds `bounds`.
+ */
 export function parseSelector(text: string, bounds?: SelectorBounds): Selector {
   return new Selector(parseNode(text, bounds));
 }
 
-/** A selector, or what is wrong with its text. */
+/** A parsed selector or a parse error. */
 export type SelectorResult =
   | { readonly ok: true; readonly selector: Selector }
   | { readonly ok: false; readonly error: SelectorError };
 
-/** {@link parseSelector} for text that may well be wrong: the error is a value. */
+/** Parses a selector like {@link parseSelector}, but returns parse errors instead of throwing them. */
 export function tryParseSelector(text: string, bounds?: SelectorBounds): SelectorResult {
   try {
     return { ok: true, selector: parseSelector(text, bounds) };
@@ -67,18 +71,20 @@ export function tryParseSelector(text: string, bounds?: SelectorBounds): Selecto
   }
 }
 
-/** The canonical form of `text`, or `text` itself when it cannot be read. */
-export function normaliseSelector(text: string): string {
+/** Returns the canonical form of a selector, or `text` unchanged if it is invalid. */
+export function normalizeSelector(text: string): string {
   const result = tryParseSelector(text);
   return result.ok ? result.selector.text : text;
 }
 
-/** The same selector with `prefix` before every label name. Throws SELECTOR_UNWRITABLE when a name gets too long. */
+/**
+ * Returns the selector with `prefix` added to every label name. Throws SELECTOR_UNWRITABLE if a name becomes invalid.
+ */
 export function prefixLabels(selector: Selector, prefix: string): Selector {
   return new Selector(prefixNode(selector.root, prefix));
 }
 
-/** The selector with each node replaced by what `replace` returns for it, operands before their groups. */
+/** Returns the selector with `replace` applied to every node in post-order. */
 export function mapSelector(selector: Selector, replace: (node: SelectorNode) => SelectorNode): Selector {
   const root = mapNode(selector.root, replace);
   return root === selector.root ? selector : new Selector(root);

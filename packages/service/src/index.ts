@@ -1,4 +1,4 @@
-export { settle, type TriedSettings } from "./lifecycle/settle.ts";
+export { waitForValidSettings, type SettingsReadResult } from "./lifecycle/wait-for-settings.ts";
 export {
   HealthAggregator,
   type HealthReporter,
@@ -7,7 +7,7 @@ export { serveHealth } from "./health/health-server.ts";
 export { liveServer } from "./http/live-server.ts";
 export { type Reply, type Routes, simpleRouter, textReply } from "./http/router.ts";
 export { type HttpServerHandle, serveHttp, serveUnixSocket } from "./http/server.ts";
-export { waitForSlowAddresses } from "./lifecycle/connect-patience.ts";
+export { extendConnectTimeout } from "./lifecycle/connect-timeout.ts";
 export {
   createShutdown,
   type Shutdown,

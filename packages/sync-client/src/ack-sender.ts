@@ -4,9 +4,9 @@ import type { Ack, ProtectionReport } from "@bulrush/proto";
 import type { AckTracker } from "./ack-tracker.ts";
 
 /**
- * Tells the server what is applied: at once, but at most once an interval, the newest only.
+ * Sends rate-limited acks to the server: immediately when idle, otherwise only the latest ack once per interval.
  *
- * Invariant: a timer runs only while an ack waits for its interval to pass.
+ * Invariant: the timer runs only while an ack is pending.
  */
 export class AckSender {
   readonly #tracker: AckTracker;

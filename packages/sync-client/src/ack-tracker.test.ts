@@ -4,19 +4,19 @@ import { ManualClock } from "@bulrush/testkit";
 import { AckSender } from "./ack-sender.ts";
 import { AckTracker } from "./ack-tracker.ts";
 
-test("AckTracker turns marks into the server's sequences", () => {
+test("AckTracker maps client marks to server sequence numbers", () => {
   const tracker = new AckTracker();
   tracker.startEpoch("a");
   const marks = [10, 12, 20].map((sequence) => tracker.mark(sequence));
   assert.equal(tracker.applied, undefined);
   assert.equal(tracker.ack(marks[1] as number), true);
   assert.equal(tracker.applied, 12);
-  assert.equal(tracker.ack(marks[0] as number), false, "older marks tell nothing");
-  assert.equal(tracker.ack((marks[2] as number) + 100), true, "a mark covers all before it");
+  assert.equal(tracker.ack(marks[0] as number), false, "an older mark is ignored");
+  assert.equal(tracker.ack((marks[2] as number) + 100), true, "acks are cumulative");
   assert.equal(tracker.applied, 20);
 });
 
-test("AckTracker forgets the marks of another epoch", () => {
+test("AckTracker discards pending marks when the epoch changes", () => {
   const tracker = new AckTracker();
   tracker.startEpoch("a");
   const old = tracker.mark(10);
@@ -24,12 +24,12 @@ test("AckTracker forgets the marks of another epoch", () => {
   assert.equal(tracker.ack(old), false);
   assert.equal(tracker.applied, undefined);
   const mark = tracker.mark(3);
-  assert.ok(mark > old, "marks grow over epochs");
+  assert.ok(mark > old, "marks increase across epochs");
   assert.equal(tracker.ack(mark), true);
   assert.equal(tracker.applied, 3);
 });
 
-test("AckTracker keeps what is applied when the epoch goes on", () => {
+test("AckTracker keeps the applied sequence number when the same epoch resumes", () => {
   const tracker = new AckTracker();
   tracker.startEpoch("a");
   tracker.ack(tracker.mark(10));
@@ -37,7 +37,7 @@ test("AckTracker keeps what is applied when the epoch goes on", () => {
   assert.equal(tracker.applied, 10);
 });
 
-test("AckTracker stays bounded when nobody acks, and a later ack covers what it forgot", () => {
+test("AckTracker drops old unacknowledged marks and still accepts a later ack", () => {
   const tracker = new AckTracker();
   tracker.startEpoch("a");
   const first = tracker.mark(0);
@@ -48,14 +48,14 @@ test("AckTracker stays bounded when nobody acks, and a later ack covers what it 
   assert.equal(tracker.applied, 100_000);
 });
 
-test("AckSender sends at once when idle, then at most once an interval, the newest", async () => {
+test("AckSender sends immediately when idle, then only the latest ack once per interval", async () => {
   const clock = new ManualClock(1000);
   const tracker = new AckTracker();
   tracker.startEpoch("a");
   const sender = new AckSender(tracker, clock, 100);
   const sent: number[] = [];
   sender.ack(tracker.mark(1));
-  assert.equal(sent.length, 0, "nobody to send to");
+  assert.equal(sent.length, 0, "nothing is sent while disconnected");
   sender.connect(({ sequence }) => {
     sent.push(sequence);
   });

@@ -1,55 +1,55 @@
 import type { Ack, ProtectionReport } from "@bulrush/proto";
 
-/** Marks that may wait for an ack; older ones are forgotten, and a later ack covers them. */
-const MAX_WAITING = 1024;
+/** The maximum number of unacknowledged marks. Dropping the oldest is safe because acks are cumulative. */
+const MAX_PENDING = 1024;
 
 /**
- * Turns the client's own marks into sequences of the server that they came from. A mark of another epoch says nothing
- * to the present server: it is forgotten.
+ * Maps marks (client-side sequence numbers that keep increasing across servers) to the current server's sequence
+ * numbers. Marks from an earlier epoch are meaningless to that server and are discarded.
  *
- * Invariant: `#waiting` is in growing order of both numbers, and all of it belongs to `#epoch`.
+ * Invariant: `#pending` is sorted by both mark and sequence number, and all entries belong to `#epoch`.
  */
 export class AckTracker {
-  /** Sent with every ack, to every server. */
+  /** The protection report to include in every ack, regardless of the server. */
   protection: ProtectionReport | undefined;
   #epoch: string | undefined;
   #nextMark = 1;
-  #waiting: { readonly mark: number; readonly sequence: number }[] = [];
+  #pending: { readonly mark: number; readonly sequence: number }[] = [];
   #applied: number | undefined;
 
-  /** The last sequence of the present epoch that is known to be applied. */
+  /** The last sequence number of the current epoch that the consumer has applied. */
   get applied(): number | undefined {
     return this.#applied;
   }
 
-  /** Returns the ack to send now, or undefined if nothing of the present epoch is applied. */
+  /** Returns the ack to send, or undefined if the consumer has applied nothing from the current epoch. */
   message(): Ack | undefined {
     const { applied, protection } = this;
     return applied === undefined ? undefined : { type: "ack", sequence: applied, ...(protection && { protection }) };
   }
 
-  /** The stream that follows is of this epoch. */
+  /** Sets the epoch of the new stream. Resets the ack state if the epoch changed. */
   startEpoch(epoch: string): void {
     if (epoch === this.#epoch) return;
     this.#epoch = epoch;
-    this.#waiting = [];
+    this.#pending = [];
     this.#applied = undefined;
   }
 
-  /** The mark for a sequence of the present epoch. */
+  /** Allocates a client-side mark for a server sequence number in the current epoch. */
   mark(sequence: number): number {
     const mark = this.#nextMark++;
-    if (this.#waiting.length >= MAX_WAITING) this.#waiting.splice(0, MAX_WAITING / 2);
-    this.#waiting.push({ mark, sequence });
+    if (this.#pending.length >= MAX_PENDING) this.#pending.splice(0, MAX_PENDING / 2);
+    this.#pending.push({ mark, sequence });
     return mark;
   }
 
-  /** Everything up to `mark` is applied. Returns whether that is news. */
+  /** Records that all updates up to `mark` are applied. Returns whether the applied sequence number changed. */
   ack(mark: number): boolean {
-    const covered = this.#waiting.findLastIndex((waiting) => waiting.mark <= mark);
-    const sequence = this.#waiting[covered]?.sequence;
+    const covered = this.#pending.findLastIndex((entry) => entry.mark <= mark);
+    const sequence = this.#pending[covered]?.sequence;
     if (sequence === undefined) return false;
-    this.#waiting.splice(0, covered + 1);
+    this.#pending.splice(0, covered + 1);
     if (sequence === this.#applied) return false;
     this.#applied = sequence;
     return true;

@@ -4,80 +4,80 @@ import { AckTracker } from "./ack-tracker.ts";
 import { AckSender } from "./ack-sender.ts";
 import { DedupeBuffer } from "./dedupe-buffer.ts";
 import { Delivery } from "./delivery.ts";
-import { type DialFailure, DialRace, type Racer } from "./dial-race.ts";
+import { type DialFailure, DialRace, type DialAttempt } from "./dial-race.ts";
 import { SyncClientError } from "./errors.ts";
 import { Freshness } from "./freshness.ts";
 import { Link } from "./link.ts";
-import type { HeldState, SyncClient, SyncClientCallbacks, SyncClientOptions, SyncClientState } from "./options.ts";
+import type { RestoredState, SyncClient, SyncClientCallbacks, SyncClientOptions, SyncClientState } from "./options.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
-import { ServerChoice } from "./server-choice.ts";
+import { ReconnectPolicy } from "./reconnect-policy.ts";
 import type { SessionStream } from "./session.ts";
 import { ServerList } from "./server-list.ts";
 import { StaleTimer } from "./stale-timer.ts";
-import { StateKeeper } from "./state-keeper.ts";
+import { StateTracker } from "./state-tracker.ts";
 import type { TLSMaterial } from "./tls.ts";
 import { type Ping, revisionNumber, type Welcome, type ProtectionReport } from "@bulrush/proto";
 
-/** Servers that are dialled at the same time, at most. */
-const MAX_RACERS = 3;
-/** A server that answers is given this long for its welcome before another is dialled beside it. */
-const PATIENCE_MS = 5000;
-/** A warning about a bad key comes at most this often. */
+/** The maximum number of servers to dial concurrently. */
+const MAX_CONCURRENT_DIALS = 3;
+/** How long to wait for a connected server's welcome before dialing another server in parallel. */
+const WELCOME_WAIT_MS = 5000;
+/** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
 
 /**
- * Follows one server after another, for ever. Nothing happens before `start`.
+ * Creates a client that streams updates from Typha and reconnects until stopped. It is idle until `start` is called.
  *
  * ```
- *  servers -> ServerChoice -> DialRace -> Link: Connection (ws, TLS, time-outs) -> Session (order of messages)
+ *  servers -> ReconnectPolicy -> DialRace -> Link: Connection (ws, TLS, timeouts) --> Session (message order)
  *                 ^                               |  pause                          |
  *                 | hints, pauses                 +---------- DedupeBuffer <--------+
  *                 +-- lost, goodbye, stale                         |
  *                                                              Delivery -> callbacks -> ack
  *
- *  no link --race won--> link --goodbye, stale--> link and race --won--> the new link; the old one is closed
- *     ^                   |                            |  all failed: the old one goes on
- *     +------- lost ------+------------- lost ---------+  (the race goes on without it)
+ *  no link --race won--> link --goodbye, stale--> link and race --won--> the new link; the old link is closed
+ *     ^                   |                            |  all failed: keep the old link
+ *     +------- lost ------+------------- lost ---------+  (the race continues)
  * ```
  *
- * The buffer and the position outlive connections: a lost one changes nothing for the callbacks. While a new server has
- * our hello, which says what is held, the old one is held back: nothing may change until the welcome.
+ * The buffer and stream position outlive connections, so a disconnect is invisible to the callbacks. During a
+ * handshake with a new server, the old link is suspended so that the state described in the hello stays accurate.
  */
 export function createSyncClient(options: SyncClientOptions): SyncClient {
   return new Client(options);
 }
 
-/** The client's relation to a server, which decides what its loop does next. */
+/** The connection state, which determines the next step of the client's main loop. */
 type Upstream =
-  /** Dial after the delay. */
+  /** Disconnected. The client dials after `delayMs`. */
   | { readonly type: "none"; readonly delayMs: number }
-  /** Wait. `ended` resolves at the next transition. */
+  /** Connected. `ended` resolves at the next state transition. */
   | { readonly type: "following"; readonly link: Link; readonly ended: PromiseWithResolvers<void> }
-  /** Look for another server, and keep this link until one accepts. */
+  /** Switching servers. The client keeps this link until another server accepts it. */
   | { readonly type: "leaving"; readonly link: Link };
 
 class Client implements SyncClient {
   readonly #options: SyncClientOptions;
   readonly #log: Logger | undefined;
   readonly #servers: ServerList;
-  readonly #choice: ServerChoice;
-  readonly #stale: StaleTimer;
+  readonly #reconnect: ReconnectPolicy;
+  readonly #staleTimer: StaleTimer;
   readonly #freshness: Freshness = new Freshness();
   readonly #stream: SessionStream = {
     buffer: new DedupeBuffer(),
     acks: new AckTracker(),
     position: undefined,
-    isSuspect: false,
+    needsFullSnapshot: false,
     newestRevision: undefined,
   };
   readonly #delivery: Delivery;
   readonly #acks: AckSender;
-  readonly #state: StateKeeper;
+  readonly #state: StateTracker;
   readonly #clientId: string;
   readonly #abort = new AbortController();
   readonly #maxPending: number;
   #upstream: Upstream = { type: "none", delayMs: 0 };
-  /** Independent of `#upstream`: a race continues if the current link is lost. */
+  /** The dial race in progress. It is separate from `#upstream` because it continues if the current link is lost. */
   #race: DialRace | undefined;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
@@ -92,11 +92,11 @@ class Client implements SyncClient {
       random,
       signal: this.#abort.signal,
       onError: (error) => {
-        this.#state.failed(error);
+        this.#state.recordFailure(error);
         this.#log?.warn("Cannot list sync servers", { error });
       },
     });
-    this.#stale = new StaleTimer({
+    this.#staleTimer = new StaleTimer({
       clock,
       random,
       leaveMs: options.staleLeaveMs ?? 60_000,
@@ -104,54 +104,54 @@ class Client implements SyncClient {
         if (this.#freshness.staleSinceMs !== undefined) this.#leave();
       },
     });
-    this.#choice = new ServerChoice({
+    this.#reconnect = new ReconnectPolicy({
       clock,
       random,
       nodeName: options.nodeName,
       backoffInitialMs: options.backoffInitialMs ?? 500,
       backoffMaxMs: options.backoffMaxMs ?? 30_000,
-      known: () => this.#servers.known,
+      knownServers: () => this.#servers.known,
     });
     this.#clientId = randomId(options.random);
     this.#maxPending = options.maxPendingUpdates ?? 50_000;
-    this.#state = new StateKeeper(options, () => ({
+    this.#state = new StateTracker(options, () => ({
       serverSequence: this.#stream.position?.sequence,
       deliveredUpdates: this.#delivery.deliveredUpdates,
       suppressedUpdates: this.#stream.buffer.suppressedUpdates,
-      madeUpDeletes: this.#stream.buffer.madeUpDeletes,
+      synthesizedDeletes: this.#stream.buffer.synthesizedDeletes,
     }));
     this.#acks = new AckSender(this.#stream.acks, options.clock, options.ackIntervalMs ?? 100);
     this.#delivery = new Delivery({
       buffer: this.#stream.buffer,
-      callbacks: this.#watchedCallbacks(),
+      callbacks: this.#wrapCallbacks(),
       onBadKey: (path) => this.#onBadKey(path),
-      onProgress: () => this.#relieve(),
+      onProgress: () => this.#resumeIfDrained(),
     });
   }
 
-  hold({ kvs, atMs }: HeldState): void {
-    assert(this.#loop === undefined, "A sync client is told what is held before it is started");
+  restore({ kvs, atMs }: RestoredState): void {
+    assert(this.#loop === undefined, "restore() must be called before the sync client starts");
     const stream = this.#stream;
     for (const { path, value, revision } of kvs) {
-      stream.buffer.hold(path, value);
+      stream.buffer.restore(path, value);
       const number = revisionNumber(revision);
       if (number !== undefined && number > (stream.newestRevision ?? -1)) stream.newestRevision = number;
     }
-    if (stream.buffer.heldKeys > 0) this.#freshness.onHeld(atMs);
+    if (stream.buffer.keyCount > 0) this.#freshness.onRestored(atMs);
   }
 
   start(): void {
-    assert(this.#loop === undefined, "A sync client is started once");
-    const unfollow = this.#servers.follow();
-    this.#loop = this.#run().finally(unfollow);
+    assert(this.#loop === undefined, "The sync client is already started");
+    const unsubscribe = this.#servers.subscribe();
+    this.#loop = this.#run().finally(unsubscribe);
   }
 
   async stop(): Promise<void> {
-    this.#abort.abort(new SyncClientError("SYNC_CLIENT_CLOSED", "Client is stopped"));
+    this.#abort.abort(new SyncClientError("SYNC_CLIENT_CLOSED", "The sync client was stopped"));
     this.#race?.stop();
     this.#link?.close();
     this.#acks.disconnect();
-    this.#stale.stop();
+    this.#staleTimer.stop();
     this.#enter({ type: "none", delayMs: 0 });
     await this.#delivery.stop();
     await this.#loop;
@@ -170,7 +170,7 @@ class Client implements SyncClient {
     this.#acks.ack(sequence);
   }
 
-  /** Ends only when the client is stopped: whatever fails is tried again. */
+  /** Runs the connection loop, retrying every failure until the client is stopped. */
   async #run(): Promise<void> {
     while (!this.#abort.signal.aborted) {
       const upstream = this.#upstream;
@@ -199,40 +199,40 @@ class Client implements SyncClient {
     return this.#upstream.type === "none" ? undefined : this.#upstream.link;
   }
 
-  /** Without a server: dials until one takes us or all that were dialled failed. Returns the delay before the next. */
+  /** Dials until a server accepts the client or all attempts fail. Returns the delay in ms before the next attempt. */
   async #dial(): Promise<number> {
     const { random } = this.#options;
     await this.#servers.refresh();
     if (this.#abort.signal.aborted) return 0;
-    const pick = this.#choice.next();
-    // Half of the time that a server asked for is added at random, so that its clients do not come back together.
+    const pick = this.#reconnect.next();
+    // Add up to 50% jitter to the server's retry delay, so that its clients do not all reconnect at once.
     if (pick.type === "wait") return pick.waitMs * (1 + random() / 2);
     if (pick.type === "none") {
-      this.#state.failed(new SyncClientError("SYNC_CLIENT_DISCOVERY", "No server is known"));
-      return this.#choice.delayWithoutServers();
+      this.#state.recordFailure(new SyncClientError("SYNC_CLIENT_DISCOVERY", "No sync servers found"));
+      return this.#reconnect.delayWithoutServers();
     }
     this.#state.set({ phase: "connecting", server: pick.address, serverName: undefined });
     const failures = await this.#runRace(pick.address);
     let delayMs = 0;
-    for (const { address, error } of failures) delayMs = this.#choice.delayAfter(address, error, false);
+    for (const { address, error } of failures) delayMs = this.#reconnect.delayAfter(address, error, false);
     return this.#link === undefined ? delayMs : 0;
   }
 
-  /** To another server, while this one is still followed. */
+  /** Tries to switch to another server while keeping the current connection open. */
   async #move(): Promise<void> {
     await this.#servers.refresh();
-    const left = this.#link;
-    if (this.#abort.signal.aborted || left === undefined) return;
-    const pick = this.#choice.next([left.address]);
+    const previous = this.#link;
+    if (this.#abort.signal.aborted || previous === undefined) return;
+    const pick = this.#reconnect.next([previous.address]);
     const failures = pick.type === "server" ? await this.#runRace(pick.address) : [];
-    for (const { address, error } of failures) this.#choice.heed(address, error);
-    if (this.#link === left) {
-      left.release();
-      if (left.goodbye === undefined) this.#stale.retry();
+    for (const { address, error } of failures) this.#reconnect.applyHints(address, error);
+    if (this.#link === previous) {
+      previous.unsuspend();
+      if (previous.goodbye === undefined) this.#staleTimer.retry();
     }
   }
 
-  /** Resolves when one of the servers has become the link, or with none left; with those that failed. */
+  /** Races connection attempts. Returns their failures, or an empty list if a server accepted the client. */
   async #runRace(first: ServerAddress): Promise<readonly DialFailure[]> {
     const { clock, dialStaggerMs = 1000 } = this.#options;
     const inUse = (racing: readonly ServerAddress[]): readonly ServerAddress[] =>
@@ -240,10 +240,10 @@ class Client implements SyncClient {
     this.#race = new DialRace(first, {
       clock,
       staggerMs: dialStaggerMs,
-      patienceMs: PATIENCE_MS,
-      maxRacers: MAX_RACERS,
+      welcomeWaitMs: WELCOME_WAIT_MS,
+      maxConcurrentDials: MAX_CONCURRENT_DIALS,
       next: (racing) => {
-        const pick = this.#choice.next(inUse(racing));
+        const pick = this.#reconnect.next(inUse(racing));
         return pick.type === "server" ? pick.address : undefined;
       },
       dial: (address, outcome) => this.#dialOne(address, outcome),
@@ -252,18 +252,18 @@ class Client implements SyncClient {
     this.#race = undefined;
     if (this.#abort.signal.aborted || result.type === "won") return [];
     for (const { address, error } of result.failures) {
-      this.#state.failed(error);
-      this.#log?.warn("Cannot follow sync server", { server: formatServerAddress(address), error });
+      this.#state.recordFailure(error);
+      this.#log?.warn("Failed to connect to sync server", { server: formatServerAddress(address), error });
     }
     return result.failures;
   }
 
-  #dialOne(address: ServerAddress, outcome: { won(): void; failed(error: Error): void }): Racer {
+  #dialOne(address: ServerAddress, outcome: { won(): void; failed(error: Error): void }): DialAttempt {
     let link: Link | undefined;
     let isClosed = false;
-    this.#material().then(
+    this.#loadTLSMaterial().then(
       (tls) => {
-        if (!isClosed) link = this.#newLink(address, tls, outcome);
+        if (!isClosed) link = this.#createLink(address, tls, outcome);
       },
       (error: unknown) => {
         if (!isClosed) outcome.failed(error as Error);
@@ -271,7 +271,7 @@ class Client implements SyncClient {
     );
     return {
       address,
-      answeredMs: () => link?.answeredMs(),
+      connectedForMs: () => link?.connectedForMs(),
       close: () => {
         isClosed = true;
         link?.close();
@@ -279,7 +279,7 @@ class Client implements SyncClient {
     };
   }
 
-  #newLink(
+  #createLink(
     address: ServerAddress,
     tls: TLSMaterial | undefined,
     outcome: { won(): void; failed(error: Error): void },
@@ -295,15 +295,15 @@ class Client implements SyncClient {
       stream: this.#stream,
       clientId: this.#clientId,
       dialTimeoutMs: this.#options.dialTimeoutMs ?? 10_000,
-      readTimeoutMs: positive(this.#options.readTimeoutMs, 30_000),
-      writeTimeoutMs: positive(this.#options.writeTimeoutMs, 10_000),
+      readTimeoutMs: positiveOr(this.#options.readTimeoutMs, 30_000),
+      writeTimeoutMs: positiveOr(this.#options.writeTimeoutMs, 10_000),
       onHello: () => {
         if (this.#link === undefined) this.#state.set({ phase: "handshake", server: address });
-        else this.#link.hold();
+        else this.#link.suspend();
       },
-      admit: (welcome) => this.#admit(welcome),
+      validateWelcome: (welcome) => this.#checkFreshness(welcome),
       onWelcome: (welcome) => {
-        this.#follow(link, welcome);
+        this.#activate(link, welcome);
         outcome.won();
       },
       onSnapshotEnd: () => this.#state.set({ phase: "streaming" }),
@@ -311,7 +311,7 @@ class Client implements SyncClient {
       onPing: (ping) => this.#onPing(ping),
       onGoodbye: () => this.#onGoodbye(link),
       onReceived: (message) => {
-        this.#state.received(message);
+        this.#state.recordMessage(message);
         this.#delivery.kick();
         if (this.#stream.buffer.pendingKVs > this.#maxPending) link.pause();
       },
@@ -323,85 +323,92 @@ class Client implements SyncClient {
     return link;
   }
 
-  #admit(welcome: Welcome): void {
+  #checkFreshness(welcome: Welcome): void {
     const hasServer = this.#link !== undefined;
-    if (this.#stream.buffer.heldKeys === 0 || this.#freshness.mayFollow(welcome, hasServer)) return;
+    if (this.#stream.buffer.keyCount === 0 || this.#freshness.shouldAccept(welcome, hasServer)) return;
     const sinceMs = welcome.staleSinceMs ?? 0;
     throw new SyncClientError(
       "SYNC_CLIENT_STALE",
-      `Server ${welcome.serverName} has had no answer from its datastore since ${new Date(sinceMs).toISOString()}, and knows less than is known here`,
+      `Server ${welcome.serverName} is stale: its last datastore response, at ${new Date(sinceMs).toISOString()}, is not newer than this client's state`,
       { data: { staleSinceMs: sinceMs } },
     );
   }
 
-  /** From here on this server is the one. */
-  #follow(link: Link, welcome: Welcome): void {
-    const left = this.#link;
-    left?.close();
+  /** Makes `link` the active link and closes the previous link. */
+  #activate(link: Link, welcome: Welcome): void {
+    const previous = this.#link;
+    previous?.close();
     this.#enter({ type: "following", link, ended: Promise.withResolvers() });
-    this.#stale.stop();
+    this.#staleTimer.stop();
     this.#freshness.onWelcome(welcome);
     this.#acks.disconnect();
     this.#acks.connect((ack) => link.ack(ack));
-    this.#state.welcomed(link.address, welcome, left !== undefined);
-    if (left !== undefined)
+    this.#state.recordWelcome(link.address, welcome, previous !== undefined);
+    if (previous !== undefined)
       this.#log?.info("Moved to another sync server", {
-        from: formatServerAddress(left.address),
+        from: formatServerAddress(previous.address),
         to: formatServerAddress(link.address),
         resume: welcome.resume,
       });
-    if (welcome.staleSinceMs !== undefined) this.#stale.retry();
+    if (welcome.staleSinceMs !== undefined) this.#staleTimer.retry();
   }
 
   #onPing(ping: Ping): void {
     this.#freshness.onPing(ping);
-    this.#state.pinged(ping);
-    if (ping.staleSinceMs === undefined) this.#stale.onFresh();
-    else if (this.#race === undefined) this.#stale.onStale();
+    this.#state.recordPing(ping);
+    if (ping.staleSinceMs === undefined) this.#staleTimer.onFresh();
+    else if (this.#race === undefined) this.#staleTimer.onStale();
   }
 
   #onGoodbye(link: Link): void {
     const { goodbye } = link;
     if (this.#link !== link || goodbye === undefined) return;
-    this.#log?.info("Sync server says goodbye", { server: formatServerAddress(link.address), error: goodbye });
-    if (this.#isStable(link)) this.#choice.succeeded(link.address);
-    this.#choice.heed(link.address, goodbye);
+    this.#log?.info("Sync server is closing the stream", { server: formatServerAddress(link.address), error: goodbye });
+    if (this.#isStable(link)) this.#reconnect.recordSuccess(link.address);
+    this.#reconnect.applyHints(link.address, goodbye);
     this.#leave();
   }
 
-  /** The loop is to look for another server. */
+  /** Signals the main loop to switch to another server. */
   #leave(): void {
     if (this.#link !== undefined) this.#enter({ type: "leaving", link: this.#link });
   }
 
   #onLost(link: Link, error: Error): void {
-    this.#enter({ type: "none", delayMs: this.#choice.delayAfter(link.address, error, this.#isStable(link)) });
-    // A server that broke the order may have left us with part of a change: only a whole snapshot mends that.
+    this.#enter({ type: "none", delayMs: this.#reconnect.delayAfter(link.address, error, this.#isStable(link)) });
+    // A protocol violation may have left the state partially updated, so request a full snapshot.
     if (error instanceof SyncClientError && error.code === "SYNC_CLIENT_PROTOCOL") {
       this.#stream.position = undefined;
-      this.#stream.isSuspect = true;
+      this.#stream.needsFullSnapshot = true;
     }
     this.#acks.disconnect();
-    this.#stale.stop();
-    this.#state.failed(error);
-    // A rolling update or a node drain closes streams this way.
+    this.#staleTimer.stop();
+    this.#state.recordFailure(error);
+    // These goodbye codes are routine during a rolling update or node drain, so they are not logged as warnings.
     const isPlanned = ["draining", "rebalancing"].some((code) => code === link.goodbye?.data?.["goodbye"]);
-    this.#log?.[isPlanned ? "info" : "warn"]("Lost sync server", { server: formatServerAddress(link.address), error });
+    this.#log?.[isPlanned ? "info" : "warn"]("Lost connection to sync server", {
+      server: formatServerAddress(link.address),
+      error,
+    });
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
   }
 
   #isStable(link: Link): boolean {
-    return (link.livedMs() ?? -1) >= (this.#options.stableAfterMs ?? 10_000);
+    return (link.streamingForMs() ?? -1) >= (this.#options.stableAfterMs ?? 10_000);
   }
 
-  async #material(): Promise<TLSMaterial | undefined> {
+  async #loadTLSMaterial(): Promise<TLSMaterial | undefined> {
     const { tls } = this.#options;
     if (typeof tls !== "function") return tls;
     try {
       return await tls();
     } catch (cause) {
       if (cause instanceof CodedError) throw cause;
-      throw new SyncClientError("SYNC_CLIENT_TLS_MATERIAL", `Cannot get TLS material: ${messageOf(cause)}`, { cause });
+      throw new SyncClientError(
+        "SYNC_CLIENT_TLS_MATERIAL",
+        `Cannot load the TLS certificates and key: ${messageOf(cause)}`,
+        { cause },
+      );
     }
   }
 
@@ -411,12 +418,12 @@ class Client implements SyncClient {
     await this.#servers.wait(delayMs);
   }
 
-  /** There is room again for what the server sends. */
-  #relieve(): void {
+  /** Releases backpressure once the buffer has drained to half of its limit. */
+  #resumeIfDrained(): void {
     if (this.#stream.buffer.pendingKVs <= this.#maxPending / 2) this.#link?.resume();
   }
 
-  #watchedCallbacks(): SyncClientCallbacks {
+  #wrapCallbacks(): SyncClientCallbacks {
     const { callbacks } = this.#options;
     return {
       onUpdates: (updates) => callbacks.onUpdates(updates),
@@ -433,15 +440,15 @@ class Client implements SyncClient {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#badKeyWarnedMs !== undefined && nowMs - this.#badKeyWarnedMs < BAD_KEY_WARNING_MS) return;
     this.#badKeyWarnedMs = nowMs;
-    this.#log?.warn("Server sent a key that is not known", { path });
+    this.#log?.warn("Ignoring unrecognized key from sync server", { path });
   }
 }
 
-function positive(value: number | undefined, fallback: number): number {
+function positiveOr(value: number | undefined, fallback: number): number {
   return value !== undefined && value > 0 ? value : fallback;
 }
 
-/** 32 hexadecimal digits. */
+/** Returns a random ID of 32 hexadecimal digits. */
 function randomId(random: () => number): string {
   return Array.from({ length: 32 }, () => Math.floor(random() * 16).toString(16)).join("");
 }

@@ -5,7 +5,7 @@ import { ManualClock, waitFor } from "@bulrush/testkit";
 import { Connection } from "./connection.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
-/** The largest message that a client has. */
+/** A large client message, used to fill the socket buffers. */
 const HELLO: Hello = {
   type: "hello",
   version: 1,
@@ -15,7 +15,7 @@ const HELLO: Hello = {
   clientId: "c".repeat(64),
 };
 
-test("a server that takes no data is left after the write time-out", async (t) => {
+test("disconnects after the write timeout when the server stops reading", async (t) => {
   const server = await ScriptedServer.start();
   t.after(() => server.close());
   const clock = new ManualClock();
@@ -41,13 +41,13 @@ test("a server that takes no data is left after the write time-out", async (t) =
   connection.send(HELLO);
   await peer.next("hello");
   await clock.advance(1000);
-  assert.equal(lost, undefined, "what was taken is forgotten");
+  assert.equal(lost, undefined, "a completed write cancels its timeout");
   peer.websocket.pause();
-  // Two socket buffers of the kernel, of a few megabytes each.
+  // Send enough to fill the kernel's send and receive buffers, which are a few megabytes each.
   for (let i = 0; i < 10_000; i++) connection.send(HELLO);
   await clock.advance(249);
   assert.equal(lost, undefined);
   await clock.advance(1);
-  assert.match(String(lost), /took no data for 250 ms/);
+  assert.match(String(lost), /accepted no data for 250 ms/);
   assert.equal(clock.pending, 0);
 });

@@ -22,40 +22,41 @@ export interface ConnectionOptions {
   readonly tls: TLSMaterial | undefined;
   readonly clock: Clock;
   readonly dialTimeoutMs: number;
-  /** Longest silence; `expectPings` may make it longer. */
+  /** The maximum time between received messages. `expectPings` can extend it. */
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
   onOpen(): void;
-  /** May throw: the connection is then lost, with that error. */
+  /** Handles a message. Throwing a SyncClientError or ProtoError fails the connection. */
   onMessage(message: ServerMessage): void;
-  /** Once, last of all. */
+  /** Called once when the connection fails. No callback follows it. */
   onLost(error: Error): void;
 }
 
-/** Bytes of the reason in a close frame (RFC 6455 section 5.5: 125, less two for the code). */
+/** The maximum close reason length: 125 bytes minus 2 for the status code (RFC 6455 section 5.5). */
 const MAX_CLOSE_REASON = 123;
-/** RFC 6455 section 7.4.1: the peer broke the protocol; we go away. */
+/** WebSocket close codes (RFC 6455 section 7.4.1). */
 const CLOSE_PROTOCOL_ERROR = 1002;
 const CLOSE_GOING_AWAY = 1001;
-/** Silence of so many times between pings is a loss: one late ping, or one lost to a pause of the server, is none. */
+/** The read timeout spans at least this many ping intervals, so that a single late ping does not cause a disconnect. */
 const PINGS_MISSED = 3;
-/** A server that says it pings less often than this is not waited for longer. */
+/** Caps the ping interval that a server announces, which bounds the read timeout. */
 const MAX_PING_INTERVAL_MS = 600_000;
 
 /**
- * One websocket to one server, with its time-outs. It is lost once, for one reason; nothing is called after that.
+ * A WebSocket connection to a server, with dial, read and write timeouts. Only the first failure is reported, and no
+ * callback runs after it.
  *
- * Invariant: at most one read timer runs, and none while the connection is paused or held.
+ * Invariant: at most one read timer runs, and none while the connection is paused or suspended.
  */
 export class Connection {
   readonly #options: ConnectionOptions;
-  readonly #where: string;
+  readonly #serverAddress: string;
   readonly #socket: WebSocket | undefined;
   #isLost = false;
   #isPaused = false;
-  #isHeld = false;
-  /** What was read in spite of `hold`: no more than one read of the socket brings. */
-  readonly #heldMessages: { readonly data: Buffer; readonly isBinary: boolean }[] = [];
+  #isSuspended = false;
+  /** Messages that arrived while suspended. The socket is paused, so this is limited to data that was already read. */
+  readonly #deferredMessages: { readonly data: Buffer; readonly isBinary: boolean }[] = [];
   #isSecured = false;
   #cancelDial: CancelTimer | undefined;
   #cancelRead: CancelTimer | undefined;
@@ -63,27 +64,27 @@ export class Connection {
   #lastMessageMs: number;
   #readTimeoutMs: number;
 
-  /** Dials at once. No callback is called from here. */
+  /** Starts dialing immediately. Never invokes a callback synchronously. */
   constructor(options: ConnectionOptions) {
     const { tls } = options;
     this.#options = options;
-    this.#where = formatServerAddress(options.address);
+    this.#serverAddress = formatServerAddress(options.address);
     this.#lastMessageMs = options.clock.monotonicMs();
     this.#readTimeoutMs = options.readTimeoutMs;
     this.#cancelDial = options.clock.after(options.dialTimeoutMs, () => this.#timeOut("dial", options.dialTimeoutMs));
     try {
       this.#socket = new WebSocket(
-        `${tls === undefined ? "ws" : "wss"}://${this.#where}${SYNC_PATH}`,
+        `${tls === undefined ? "ws" : "wss"}://${this.#serverAddress}${SYNC_PATH}`,
         [SYNC_SUBPROTOCOL],
         {
-          ...(tls === undefined ? {} : { createConnection: () => this.#secure(tls) }),
+          ...(tls === undefined ? {} : { createConnection: () => this.#connectTLS(tls) }),
           perMessageDeflate: false,
           maxPayload: SERVER_MESSAGE_LIMITS.maxFrameBytes,
           followRedirects: false,
         },
       );
     } catch (cause) {
-      queueMicrotask(() => this.#lose(dialError(cause, this.#where, false)));
+      queueMicrotask(() => this.#fail(dialError(cause, this.#serverAddress, false)));
       return;
     }
     this.#listen(this.#socket);
@@ -101,8 +102,10 @@ export class Connection {
     });
   }
 
-  /** As ws would do it, but noting when the handshake is over: what ends a connection after it is not the network. */
-  #secure(material: TLSMaterial): TLSSocket {
+  /**
+   * Opens the TLS socket and records handshake completion, to distinguish a rejected certificate from a network error.
+   */
+  #connectTLS(material: TLSMaterial): TLSSocket {
     const { host, port } = this.#options.address;
     const socket = connect({ ...tlsOptions(material), host, port, servername: isIP(host) === 0 ? host : "" });
     return socket.once("secureConnect", () => {
@@ -111,8 +114,8 @@ export class Connection {
   }
 
   /**
-   * Reads no more until `resume`; what was read already still comes. The server's patience goes on: its pings are not
-   * answered meanwhile.
+   * Stops reading from the socket until `resume`. Messages that were already read are still delivered. No pongs are
+   * sent while paused, so the server can time out the connection.
    */
   pause(): void {
     this.#isPaused = true;
@@ -122,32 +125,32 @@ export class Connection {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#goOnReading();
+    this.#resumeReading();
   }
 
-  /** As `pause`, but not one message more is handed over until `release`. */
-  hold(): void {
-    this.#isHeld = true;
+  /** Stops reading like `pause`, and also buffers messages that were already read, until `unsuspend`. */
+  suspend(): void {
+    this.#isSuspended = true;
     this.#stopReading();
   }
 
-  release(): void {
-    if (!this.#isHeld) return;
-    this.#isHeld = false;
-    for (const { data, isBinary } of this.#heldMessages.splice(0)) if (!this.#isLost) this.#receive(data, isBinary);
-    this.#goOnReading();
+  unsuspend(): void {
+    if (!this.#isSuspended) return;
+    this.#isSuspended = false;
+    for (const { data, isBinary } of this.#deferredMessages.splice(0)) if (!this.#isLost) this.#receive(data, isBinary);
+    this.#resumeReading();
   }
 
-  /** The server says how often it pings: it may be silent for that long, whatever `readTimeoutMs` is. */
+  /** Extends the read timeout if necessary to cover three of the server's ping intervals. */
   expectPings(intervalMs: number): void {
-    // A timer that runs looks again before it ends anything.
+    // The running timer rechecks the timeout when it fires, so it does not need to be restarted.
     this.#readTimeoutMs = Math.max(
       this.#options.readTimeoutMs,
       PINGS_MISSED * Math.min(intervalMs, MAX_PING_INTERVAL_MS),
     );
   }
 
-  /** Ends the connection without a call of `onLost`. */
+  /** Closes the connection without calling `onLost`. */
   close(): void {
     if (this.#isLost) return;
     this.#finish();
@@ -162,8 +165,8 @@ export class Connection {
     this.#socket?.pause();
   }
 
-  #goOnReading(): void {
-    if (this.#isLost || this.#isPaused || this.#isHeld) return;
+  #resumeReading(): void {
+    if (this.#isLost || this.#isPaused || this.#isSuspended) return;
     this.#lastMessageMs = this.#options.clock.monotonicMs();
     this.#armRead();
     this.#socket?.resume();
@@ -180,39 +183,45 @@ export class Connection {
     });
     socket.on("message", (data, isBinary) => {
       if (this.#isLost) return;
-      if (this.#isHeld) this.#heldMessages.push({ data: data as Buffer, isBinary });
+      if (this.#isSuspended) this.#deferredMessages.push({ data: data as Buffer, isBinary });
       else this.#receive(data as Buffer, isBinary);
     });
-    // Errors before and after the opening come here; a close follows each.
-    socket.on("error", (cause) => this.#lose(this.#socketError(cause)));
+    // The ws library emits both dial errors and later errors as "error", followed by "close".
+    socket.on("error", (cause) => this.#fail(this.#socketError(cause)));
     socket.on("close", (code, reason) => {
-      const why = reason.length === 0 ? `code ${code}` : `code ${code}, ${reason.toString("utf8")}`;
-      this.#lose(new SyncClientError("SYNC_CLIENT_CLOSED", `Server ${this.#where} closed the connection, ${why}`));
+      const detail = reason.length === 0 ? `code ${code}` : `code ${code}, ${reason.toString("utf8")}`;
+      this.#fail(
+        new SyncClientError("SYNC_CLIENT_CLOSED", `Server ${this.#serverAddress} closed the connection, ${detail}`),
+      );
     });
   }
 
   #socketError(cause: Error): SyncClientError {
-    if (this.#cancelDial !== undefined) return dialError(cause, this.#where, this.#isSecured);
-    // What ws refuses to read: a frame over the bound, one that breaks RFC 6455.
-    if ("code" in cause && String(cause.code).startsWith("WS_ERR_")) return protocolError(this.#where, cause);
-    return new SyncClientError("SYNC_CLIENT_CLOSED", `Connection to ${this.#where} failed: ${messageOf(cause)}`, {
-      cause,
-    });
+    if (this.#cancelDial !== undefined) return dialError(cause, this.#serverAddress, this.#isSecured);
+    // WS_ERR_* codes mean that ws rejected a frame as oversized or invalid under RFC 6455.
+    if ("code" in cause && String(cause.code).startsWith("WS_ERR_")) return protocolError(this.#serverAddress, cause);
+    return new SyncClientError(
+      "SYNC_CLIENT_CLOSED",
+      `Connection to ${this.#serverAddress} failed: ${messageOf(cause)}`,
+      {
+        cause,
+      },
+    );
   }
 
   #receive(data: Buffer, isBinary: boolean): void {
     this.#lastMessageMs = this.#options.clock.monotonicMs();
     try {
-      if (!isBinary) throw new SyncClientError("SYNC_CLIENT_PROTOCOL", "Server sent a text message");
+      if (!isBinary) throw new SyncClientError("SYNC_CLIENT_PROTOCOL", "Server sent a text message, expected binary");
       this.#options.onMessage(decodeServerMessage(data));
     } catch (error) {
-      if (error instanceof SyncClientError) this.#lose(error);
-      else if (error instanceof ProtoError) this.#lose(protocolError(this.#where, error));
+      if (error instanceof SyncClientError) this.#fail(error);
+      else if (error instanceof ProtoError) this.#fail(protocolError(this.#serverAddress, error));
       else throw error;
     }
   }
 
-  /** One timer that looks how long the silence is, in place of one per message. */
+  /** Checks the idle time and reschedules itself, which avoids resetting a timer for every message. */
   #armRead(): void {
     const { clock } = this.#options;
     const readTimeoutMs = this.#readTimeoutMs;
@@ -226,15 +235,15 @@ export class Connection {
   }
 
   #timeOut(phase: "dial" | "read" | "write", limitMs: number): void {
-    const what = { dial: "did not answer", read: "was silent", write: "took no data" }[phase];
-    this.#lose(
-      new SyncClientError("SYNC_CLIENT_TIMEOUT", `Server ${this.#where} ${what} for ${limitMs} ms`, {
+    const symptom = { dial: "did not respond", read: "was silent", write: "accepted no data" }[phase];
+    this.#fail(
+      new SyncClientError("SYNC_CLIENT_TIMEOUT", `Server ${this.#serverAddress} ${symptom} for ${limitMs} ms`, {
         data: { phase, limitMs },
       }),
     );
   }
 
-  #lose(error: Error): void {
+  #fail(error: Error): void {
     if (this.#isLost) return;
     this.#finish();
     const socket = this.#socket;
@@ -256,6 +265,6 @@ export class Connection {
   }
 }
 
-function protocolError(where: string, cause: Error): SyncClientError {
-  return new SyncClientError("SYNC_CLIENT_PROTOCOL", `Bad message from ${where}: ${cause.message}`, { cause });
+function protocolError(serverAddress: string, cause: Error): SyncClientError {
+  return new SyncClientError("SYNC_CLIENT_PROTOCOL", `Bad message from ${serverAddress}: ${cause.message}`, { cause });
 }

@@ -9,7 +9,7 @@ function kv(path: string, value: unknown, revision = "r"): KV {
   return { path, value, revision, updateType: value === undefined ? "deleted" : "unknown" };
 }
 
-/** Everything that waits, in short form: `+a=1` new, `~a=2` updated, `-a` deleted, `#3` mark, statuses by name. */
+/** Drains the buffer into short strings: `+a=1` (new), `~a=2` (updated), `-a` (deleted), `#3` (mark) or a status. */
 function drain(buffer: DedupeBuffer, maxUpdates = 100): string[] {
   const out: string[] = [];
   for (let step = buffer.take(maxUpdates); step !== undefined; step = buffer.take(maxUpdates))
@@ -25,8 +25,8 @@ function describe(step: BufferedStep): string[] {
   return [...(step.status === undefined ? [] : [step.status]), ...(step.mark === undefined ? [] : [`#${step.mark}`])];
 }
 
-/** A buffer whose consumer has a=1, b=2 and is in sync. */
-function synced(): DedupeBuffer {
+/** Returns a buffer that has delivered a=1, b=2 and the in-sync status. */
+function createSyncedBuffer(): DedupeBuffer {
   const buffer = new DedupeBuffer();
   buffer.startSnapshot();
   buffer.onKVs([kv("a", 1), kv("b", 2)]);
@@ -50,96 +50,116 @@ const mark =
   (buffer) =>
     buffer.onMark(value);
 const snapshot: Action = (buffer) => buffer.startSnapshot();
-const GONE = undefined;
+const DELETED = undefined;
 
 const CASES: readonly (readonly [string, readonly Action[], readonly string[]])[] = [
-  ["a change is updated", [set(["a", 5])], ["~a=5"]],
-  ["a new key is new", [set(["c", 3])], ["+c=3"]],
-  ["a removed key is deleted", [set(["a", GONE])], ["-a"]],
-  ["an equal value is nothing", [set(["a", 1])], []],
-  ["the newest value takes the old place", [set(["a", 5], ["b", 6]), set(["a", 7])], ["~a=7", "~b=6"]],
-  ["a value and back is nothing", [set(["a", 5]), set(["a", 1])], []],
-  ["made and removed vanishes", [set(["c", 3]), set(["c", GONE])], []],
-  ["removed and made again is updated", [set(["a", GONE]), set(["a", 5])], ["~a=5"]],
-  ["removed and made again with the same value is nothing", [set(["a", GONE]), set(["a", 1])], []],
-  ["removing what never was is nothing", [set(["c", GONE])], []],
+  ["reports a changed value as updated", [set(["a", 5])], ["~a=5"]],
+  ["reports an added key as new", [set(["c", 3])], ["+c=3"]],
+  ["reports a removed key as deleted", [set(["a", DELETED])], ["-a"]],
+  ["suppresses an unchanged value", [set(["a", 1])], []],
+  ["replaces a queued value without changing its position", [set(["a", 5], ["b", 6]), set(["a", 7])], ["~a=7", "~b=6"]],
+  ["suppresses a change that is reverted before delivery", [set(["a", 5]), set(["a", 1])], []],
+  ["suppresses a key that is created and deleted before delivery", [set(["c", 3]), set(["c", DELETED])], []],
+  ["reports a recreated key as updated", [set(["a", DELETED]), set(["a", 5])], ["~a=5"]],
+  ["suppresses a key that is recreated with the same value", [set(["a", DELETED]), set(["a", 1])], []],
+  ["ignores the deletion of an unknown key", [set(["c", DELETED])], []],
+  ["requeues a canceled key at the end", [set(["c", 3], ["d", 4], ["c", DELETED], ["c", 5])], ["+d=4", "+c=5"]],
   [
-    "what comes back after vanishing goes to the end",
-    [set(["c", 3], ["d", 4], ["c", GONE], ["c", 5])],
-    ["+d=4", "+c=5"],
+    "delivers a status after the preceding KVs",
+    [set(["a", 5]), status("resync"), set(["b", 6])],
+    ["~a=5", "resync", "~b=6"],
   ],
-  ["a status after its KVs", [set(["a", 5]), status("resync"), set(["b", 6])], ["~a=5", "resync", "~b=6"]],
-  ["an equal status is nothing", [status("in-sync")], []],
-  ["statuses side by side merge", [set(["a", 5]), status("resync"), status("in-sync")], ["~a=5"]],
-  ["statuses merge to the last", [status("resync"), status("in-sync"), status("resync")], ["resync"]],
-  ["marks side by side merge", [set(["a", 5]), mark(2), mark(3)], ["~a=5", "#3"]],
-  ["a mark with its KVs", [set(["a", 5]), mark(2), set(["b", 6]), mark(3)], ["~a=5", "#2", "~b=6", "#3"]],
-  ["a mark without a change still comes", [set(["a", 1]), mark(2)], ["#2"]],
-  ["marks merge when what stood between vanishes", [mark(2), set(["c", 3]), mark(3), set(["c", GONE])], ["#3"]],
-  ["a status survives such a merge", [status("resync"), set(["c", 3]), mark(3), set(["c", GONE])], ["resync", "#3"]],
-  ["an old KV moves not past a control", [set(["a", 5]), mark(2), set(["a", 6]), mark(3)], ["~a=6", "#3"]],
-  ["a new snapshot that is the same", [snapshot, set(["b", 2], ["a", 1]), mark(2), status("in-sync")], ["#2"]],
+  ["suppresses an unchanged status", [status("in-sync")], []],
+  ["suppresses adjacent statuses that cancel out", [set(["a", 5]), status("resync"), status("in-sync")], ["~a=5"]],
   [
-    "a new snapshot with differences",
+    "delivers only the last of several adjacent statuses",
+    [status("resync"), status("in-sync"), status("resync")],
+    ["resync"],
+  ],
+  ["merges adjacent marks", [set(["a", 5]), mark(2), mark(3)], ["~a=5", "#3"]],
+  ["delivers each mark after its KVs", [set(["a", 5]), mark(2), set(["b", 6]), mark(3)], ["~a=5", "#2", "~b=6", "#3"]],
+  ["delivers a mark even if its KVs were suppressed", [set(["a", 1]), mark(2)], ["#2"]],
+  [
+    "merges marks when the KVs between them are canceled",
+    [mark(2), set(["c", 3]), mark(3), set(["c", DELETED])],
+    ["#3"],
+  ],
+  [
+    "keeps a status when it merges with a later mark",
+    [status("resync"), set(["c", 3]), mark(3), set(["c", DELETED])],
+    ["resync", "#3"],
+  ],
+  ["keeps an updated KV ahead of later marks", [set(["a", 5]), mark(2), set(["a", 6]), mark(3)], ["~a=6", "#3"]],
+  ["suppresses an identical snapshot", [snapshot, set(["b", 2], ["a", 1]), mark(2), status("in-sync")], ["#2"]],
+  [
+    "delivers only the differences in a new snapshot",
     [snapshot, set(["b", 3], ["c", 4]), mark(2), status("in-sync")],
     ["resync", "~b=3", "+c=4", "#2", "-a", "in-sync"],
   ],
-  ["nothing is removed before in-sync", [snapshot, set(["b", 2]), mark(2), status("resync")], ["resync", "#2"]],
-  ["a server that is not ready takes nothing", [snapshot, mark(2), status("wait-for-ready")], ["resync", "#2"]],
   [
-    "deltas before in-sync count as seen",
+    "keeps keys missing from a snapshot until in-sync",
+    [snapshot, set(["b", 2]), mark(2), status("resync")],
+    ["resync", "#2"],
+  ],
+  [
+    "reports wait-for-ready as resync and keeps existing keys",
+    [snapshot, mark(2), status("wait-for-ready")],
+    ["resync", "#2"],
+  ],
+  [
+    "keeps a key that arrives in a delta before in-sync",
     [snapshot, mark(2), set(["a", 1]), status("in-sync")],
     ["resync", "#2", "-b", "in-sync"],
   ],
   [
-    "deletes before in-sync wait for it",
-    [snapshot, set(["a", GONE], ["b", 5], ["b", GONE]), mark(2), status("resync"), set(["a", GONE])],
+    "defers deletions received before in-sync",
+    [snapshot, set(["a", DELETED], ["b", 5], ["b", DELETED]), mark(2), status("resync"), set(["a", DELETED])],
     ["resync", "~b=5", "#2"],
   ],
   [
-    "deletes before in-sync come with it",
-    [snapshot, set(["a", GONE], ["b", 5], ["b", GONE]), mark(2), status("in-sync")],
+    "delivers deferred deletions at in-sync",
+    [snapshot, set(["a", DELETED], ["b", 5], ["b", DELETED]), mark(2), status("in-sync")],
     ["resync", "-b", "#2", "-a", "in-sync"],
   ],
   [
-    "a key that comes back before in-sync stays",
-    [snapshot, set(["a", GONE], ["b", 2]), mark(2), set(["a", 1]), status("in-sync")],
+    "keeps a key that is recreated before in-sync",
+    [snapshot, set(["a", DELETED], ["b", 2]), mark(2), set(["a", 1]), status("in-sync")],
     ["#2"],
   ],
   [
-    "deletes after in-sync come at once",
-    [snapshot, set(["a", 1], ["b", 2]), status("in-sync"), set(["a", GONE])],
+    "delivers deletions immediately after in-sync",
+    [snapshot, set(["a", 1], ["b", 2]), status("in-sync"), set(["a", DELETED])],
     ["-a"],
   ],
   [
-    "a second snapshot before in-sync",
+    "uses only the last snapshot before in-sync to find deleted keys",
     [snapshot, set(["a", 1]), snapshot, set(["b", 2]), status("in-sync")],
     ["resync", "-a", "in-sync"],
   ],
   [
-    "a snapshot that broke off counts for nothing",
+    "discards undelivered changes from an interrupted snapshot",
     [snapshot, set(["c", 3], ["a", 9]), snapshot, set(["a", 1], ["b", 2]), status("in-sync")],
     [],
   ],
   [
-    "a second in-sync removes nothing more",
+    "deletes nothing on a repeated in-sync",
     [snapshot, set(["a", 1], ["b", 2]), status("in-sync"), status("in-sync")],
     [],
   ],
 ];
 
-for (const [name, actions, wanted] of CASES)
-  test(`DedupeBuffer: ${name}`, () => {
-    const buffer = synced();
+for (const [name, actions, expected] of CASES)
+  test(`DedupeBuffer ${name}`, () => {
+    const buffer = createSyncedBuffer();
     for (const action of actions) action(buffer);
-    const got = drain(buffer);
-    // A resync that is over before it is seen is nothing.
-    assert.deepEqual(got, wanted);
+    const actual = drain(buffer);
+    // A resync status is not delivered if in-sync replaces it in the queue.
+    assert.deepEqual(actual, expected);
     assert.equal(buffer.size, 0);
     assert.equal(buffer.pendingKVs, 0);
   });
 
-test("DedupeBuffer says resync before the first KV, and wait-for-ready only while there is nothing", () => {
+test("DedupeBuffer stays in wait-for-ready while empty and reports resync before the first KV", () => {
   const buffer = new DedupeBuffer();
   buffer.startSnapshot();
   buffer.onStatus("wait-for-ready");
@@ -148,16 +168,16 @@ test("DedupeBuffer says resync before the first KV, and wait-for-ready only whil
   assert.deepEqual(drain(buffer), ["resync", "+a=1"]);
 });
 
-test("take() gives at most so many updates, and what is taken counts as handed over", () => {
-  const buffer = synced();
+test("take() respects the batch size and treats returned updates as delivered", () => {
+  const buffer = createSyncedBuffer();
   buffer.onKVs([kv("a", 5), kv("b", 6), kv("c", 7)]);
   assert.deepEqual(describe(buffer.take(2) as BufferedStep), ["~a=5", "~b=6"]);
   buffer.onKVs([kv("a", 1), kv("c", 8)]);
   assert.deepEqual(drain(buffer), ["+c=8", "~a=1"]);
 });
 
-test("a made up delete has no revision; the others have their KV's", () => {
-  const buffer = synced();
+test("a synthesized deletion has an empty revision, and other updates keep theirs", () => {
+  const buffer = createSyncedBuffer();
   buffer.startSnapshot();
   buffer.onKVs([kv("a", 5, "r5")]);
   buffer.onStatus("in-sync");
@@ -168,11 +188,11 @@ test("a made up delete has no revision; the others have their KV's", () => {
     ["a", "r5"],
     ["b", ""],
   ]);
-  assert.equal(buffer.madeUpDeletes, 1);
+  assert.equal(buffer.synthesizedDeletes, 1);
 });
 
-test("a blocked consumer makes the queue no longer than its KVs", () => {
-  const buffer = synced();
+test("the queue size is bounded by the pending KV count while the consumer is blocked", () => {
+  const buffer = createSyncedBuffer();
   for (let i = 2; i < 10_000; i++) {
     buffer.onKVs([kv("c", i)]);
     buffer.onMark(i);
@@ -182,7 +202,7 @@ test("a blocked consumer makes the queue no longer than its KVs", () => {
   }
 });
 
-/** One step of a random history. */
+/** An operation in a randomly generated test sequence. */
 type Op =
   | { readonly op: "kvs"; readonly kvs: readonly (readonly [number, number])[] }
   | { readonly op: "status"; readonly status: SyncStatus }
@@ -211,24 +231,24 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ op: fc.constant("take" as const), max: fc.integer({ min: 1, max: 4 }) }) },
 );
 
-/** What the consumer must end with, worked out the simple way. */
+/** A simple model that computes the consumer's expected state. */
 class Oracle {
-  /** After each step, the value of each key that the source wants. */
+  /** The expected value of every key after each step. */
   readonly history: Map<string, number>[] = [new Map()];
   readonly markedAt = new Map<number, number>();
   #unseen: Set<string> | undefined;
 
-  get wanted(): Map<string, number> {
+  get expected(): Map<string, number> {
     return this.history.at(-1) as Map<string, number>;
   }
 
   snapshot(): void {
-    this.#unseen = new Set(this.wanted.keys());
+    this.#unseen = new Set(this.expected.keys());
   }
 
   kvs(kvs: readonly KV[]): void {
     for (const { path, value } of kvs) {
-      const next = new Map(this.wanted);
+      const next = new Map(this.expected);
       if (value !== undefined) {
         this.#unseen?.delete(path);
         next.set(path, value as number);
@@ -239,7 +259,7 @@ class Oracle {
   }
 
   inSync(): void {
-    const next = new Map(this.wanted);
+    const next = new Map(this.expected);
     for (const path of this.#unseen ?? []) next.delete(path);
     this.#unseen = undefined;
     this.history.push(next);
@@ -250,7 +270,7 @@ class Oracle {
   }
 }
 
-test("DedupeBuffer: whatever comes, in whatever rhythm, the consumer ends with the newest and sees only changes", () => {
+test("DedupeBuffer converges to the latest state and delivers only real changes for any operation sequence", () => {
   fc.assert(
     fc.property(fc.array(op, { maxLength: 60 }), (ops) => {
       const buffer = new DedupeBuffer();
@@ -266,9 +286,9 @@ test("DedupeBuffer: whatever comes, in whatever rhythm, the consumer ends with t
           assert.ok(step.updates.length > 0 && step.updates.length <= max);
           assert.notEqual(consumerStatus, "wait-for-ready");
           for (const { path, value, type } of step.updates) {
-            assert.notEqual(consumer.get(path), value, `${path} handed over without a change`);
-            const had = consumer.has(path);
-            assert.equal(type, value === undefined ? "deleted" : had ? "updated" : "new");
+            assert.notEqual(consumer.get(path), value, `${path} delivered without a change`);
+            const existed = consumer.has(path);
+            assert.equal(type, value === undefined ? "deleted" : existed ? "updated" : "new");
             if (value === undefined) consumer.delete(path);
             else consumer.set(path, value as number);
           }
@@ -281,7 +301,7 @@ test("DedupeBuffer: whatever comes, in whatever rhythm, the consumer ends with t
         if (step.mark === undefined) return true;
         assert.ok(step.mark > lastMark);
         lastMark = step.mark;
-        // Each key stands where the source had it at the mark, or later.
+        // Each key must have the value that it had at the mark, or a later value.
         const since = oracle.history.slice(oracle.markedAt.get(step.mark) as number);
         for (let key = 0; key <= 6; key++)
           assert.ok(since.some((state) => state.get(`k${key}`) === consumer.get(`k${key}`)));
@@ -305,7 +325,7 @@ test("DedupeBuffer: whatever comes, in whatever rhythm, the consumer ends with t
         assert.ok(buffer.size <= 2 * buffer.pendingKVs + 1);
       }
       while (take(3));
-      assert.deepEqual(consumer, oracle.wanted);
+      assert.deepEqual(consumer, oracle.expected);
       assert.equal(lastMark, nextMark - 1);
       assert.equal(buffer.size, 0);
     }),
@@ -313,7 +333,7 @@ test("DedupeBuffer: whatever comes, in whatever rhythm, the consumer ends with t
   );
 });
 
-/** The digests of a state, worked out from scratch. */
+/** Computes the bucket digests of a state from scratch. */
 function digestsOf(state: ReadonlyMap<string, unknown>): string | undefined {
   if (state.size === 0) return undefined;
   const digests = new BucketDigests(bucketCountFor(state.size));
@@ -321,7 +341,7 @@ function digestsOf(state: ReadonlyMap<string, unknown>): string | undefined {
   return digests.encode();
 }
 
-test("digests() are of the newest value of each key, handed over or not", () => {
+test("digests() covers the latest value of each key, whether delivered or pending", () => {
   const path = fc.integer({ min: 0, max: 30 }).map((n) => `/calico/v1/config/k${n}`);
   const action = fc.oneof(
     fc.record({ type: fc.constant("set" as const), path, value: fc.integer({ min: 0, max: 2 }) }),
@@ -334,24 +354,24 @@ test("digests() are of the newest value of each key, handed over or not", () => 
       buffer.startSnapshot();
       buffer.onStatus("in-sync");
       const state = new Map<string, unknown>();
-      for (const one of actions) {
-        if (one.type === "take") buffer.take(one.count);
-        else if (one.type === "set") {
-          buffer.onKVs([kv(one.path, one.value)]);
-          state.set(one.path, one.value);
+      for (const operation of actions) {
+        if (operation.type === "take") buffer.take(operation.count);
+        else if (operation.type === "set") {
+          buffer.onKVs([kv(operation.path, operation.value)]);
+          state.set(operation.path, operation.value);
         } else {
-          buffer.onKVs([kv(one.path, undefined)]);
-          state.delete(one.path);
+          buffer.onKVs([kv(operation.path, undefined)]);
+          state.delete(operation.path);
         }
         assert.equal(buffer.digests(), digestsOf(state));
-        assert.equal(buffer.heldKeys, state.size);
+        assert.equal(buffer.keyCount, state.size);
       }
     }),
   );
 });
 
-test("digests() have what a server not in sync has not shown, until it is in sync", () => {
-  const buffer = synced();
+test("digests() includes keys with deferred deletions until the server is in sync", () => {
+  const buffer = createSyncedBuffer();
   buffer.startSnapshot();
   buffer.onKVs([kv("b", 2), kv("a", undefined)]);
   assert.equal(buffer.digests(), digestsOf(new Map(Object.entries({ a: 1, b: 2 }))));
@@ -359,7 +379,7 @@ test("digests() have what a server not in sync has not shown, until it is in syn
   assert.equal(buffer.digests(), digestsOf(new Map([["b", 2]])));
 });
 
-test("startSnapshot() of some buckets removes what these lack at in-sync, and nothing else", () => {
+test("a partial snapshot deletes missing keys at in-sync only in its own buckets", () => {
   const names = Array.from({ length: 40 }, (_, i) => `k${i}`);
   for (const buckets of [[], [0], [1, 3], [0, 1, 2, 3]]) {
     const buffer = new DedupeBuffer();
@@ -368,11 +388,11 @@ test("startSnapshot() of some buckets removes what these lack at in-sync, and no
     buffer.onStatus("in-sync");
     drain(buffer);
     buffer.startSnapshot({ buckets, count: 4 });
-    const isNamed = (name: string): boolean => buckets.includes(bucketOf(name, 4));
-    const named = names.filter(isNamed);
-    // All but the first of those that were named come again.
-    buffer.onKVs(named.slice(1).map((name) => kv(name, 1)));
-    const deletes = named.slice(0, 1).map((name) => `-${name}`);
+    const isInScope = (name: string): boolean => buckets.includes(bucketOf(name, 4));
+    const keysInScope = names.filter(isInScope);
+    // Resend every key in the snapshot's buckets except the first.
+    buffer.onKVs(keysInScope.slice(1).map((name) => kv(name, 1)));
+    const deletes = keysInScope.slice(0, 1).map((name) => `-${name}`);
     assert.deepEqual(drain(buffer), buckets.length === 0 ? [] : ["resync"]);
     buffer.onStatus("in-sync");
     assert.deepEqual(drain(buffer), buckets.length === 0 ? [] : [...deletes, "in-sync"]);
@@ -385,6 +405,6 @@ test("delays the first in-sync when a later deletion has overtaken it in the que
   buffer.onKVs([kv("pod", 1), kv("old-deny", 1)]);
   buffer.onStatus("in-sync");
   // The server has at least one of the two policies at all times.
-  buffer.onKVs([kv("new-deny", 1), kv("old-deny", GONE)]);
+  buffer.onKVs([kv("new-deny", 1), kv("old-deny", DELETED)]);
   assert.deepEqual(drain(buffer), ["resync", "+pod=1", "+new-deny=1", "in-sync"]);
 });

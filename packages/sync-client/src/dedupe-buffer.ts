@@ -2,90 +2,90 @@ import { must } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
 import { BucketDigests, bucketCountFor, bucketOf, hashValue, type KV } from "@bulrush/proto";
 
-/** A change to hand over: the type follows from what was handed over before. */
+/** An update to deliver. Its type is relative to the previously delivered value of the key. */
 export interface BufferedUpdate {
   readonly path: string;
-  /** undefined: the key is gone. */
+  /** The new value, or undefined if the key was deleted. */
   readonly value: unknown;
   readonly revision: string;
   readonly type: "new" | "updated" | "deleted";
 }
 
-/** What comes next: updates, or a status and a mark for all that came before them. */
+/** A unit of delivery: a batch of updates, or a status and mark (progress number) that cover all earlier updates. */
 export type BufferedStep =
   | { readonly type: "updates"; readonly updates: readonly BufferedUpdate[] }
   | { readonly type: "control"; readonly status: SyncStatus | undefined; readonly mark: number | undefined };
 
-/** The buckets that a server sends, where it sends some alone; of `count` in all. */
+/** The buckets that a partial snapshot covers, out of `count` buckets in total. */
 export interface BucketScope {
   readonly buckets: readonly number[];
   readonly count: number;
 }
 
-/** A key whose wanted value differs from the one handed over. */
+/** A queued key whose latest value differs from its delivered value. */
 interface PendingKV {
   readonly kind: "kv";
   readonly path: string;
   value: unknown;
-  /** Of the value; undefined where the key is gone. */
+  /** The hash of the value, or undefined for a deletion. */
   hash: string | undefined;
   revision: string;
-  /** The control that stood last when this was queued: a KV never moves past one. */
+  /** The control entry that precedes this KV in the queue. A KV never moves past a control entry. */
   readonly after: Control | undefined;
 }
 
+/** A queue entry that carries a status change, a mark (progress number), or both. */
 interface Control {
   readonly kind: "control";
   readonly key: string;
   status: SyncStatus | undefined;
   mark: number | undefined;
-  /** Queued KVs between this and the next control. */
+  /** The number of KVs queued between this control entry and the next. */
   kvsAfter: number;
-  /** The neighbours that are still queued. */
+  /** Links to the adjacent control entries in the queue. */
   previous: Control | undefined;
   next: Control | undefined;
-  isTaken: boolean;
+  isUnlinked: boolean;
 }
 
 /**
- * Stands between a stream of KVs and a consumer that may be slower: one place per key, in order of first arrival, the
- * newest value in it. A value equal to the one that was handed over cancels itself out, so that a new snapshot from
- * another server hands over only what really differs; a key made and removed in between vanishes. Keys that a new
- * snapshot does not have, or that are deleted after it, are removed when the server is in sync, and not before.
+ * Deduplicates KVs for a consumer that may be slower than the stream. The queue has one entry per key, in order of
+ * first arrival, with the latest value. A value equal to the delivered value is dropped, so a snapshot from another
+ * server yields only real changes. Keys that are missing from a snapshot, or deleted after it, are not removed until
+ * the server is in sync.
  *
  * ```
  *  KVs ----> [ kv a | kv b | control {resync, mark 6} | kv c | control {in-sync, mark 7} ] ----> take()
- *                ^ newest value, old place                        ^ neighbours merge
+ *                ^ latest value, original position                ^ adjacent controls merge
  * ```
  *
- * Memory: for each key that exists, its path and 16 bytes of hash in place of its value (a comparison by value would
- * hold every endpoint of the cluster a second time); for each that waits, its value.
+ * Memory: the buffer stores the path and a 16-byte hash of every key, and values only while they are queued. Comparing
+ * by value would require a second copy of every endpoint in the cluster.
  *
- * Invariant: a key is in `#queue` only while its wanted value differs from `#delivered`. Two controls never stand
- * beside each other, so that the queue has at most one more control than KVs. `#digests` and `#heldKeys` are of the
- * wanted values.
+ * Invariant: a key is in `#queue` only while its latest value differs from `#delivered`. Control entries are never
+ * adjacent, so they outnumber the queued KVs by at most one. `#digests` and `#keyCount` reflect the latest values.
  */
 export class DedupeBuffer {
-  /** Hash of what was handed over, by path. */
+  /** The hash of each delivered value, by path. */
   readonly #delivered = new Map<string, string>();
-  /** KVs by path, controls by a key that is no path. Insertion order is the order of handing over. */
+  /** Entries in delivery order. KVs are keyed by path, and control entries by a generated `#N` key. */
   readonly #queue = new Map<string, PendingKV | Control>();
   readonly #digests: BucketDigests = new BucketDigests();
-  #heldKeys = 0;
-  /** Over `#queue`; kept, as a new one would have to skip what was removed before. */
+  #keyCount = 0;
+  /** An iterator over `#queue`. It is reused because a new iterator would have to skip all deleted entries again. */
   #cursor: MapIterator<[string, PendingKV | Control]> | undefined;
-  /** A control that the cursor has passed and that is still queued. */
-  #passed: Control | undefined;
+  /** A control entry that the iterator has returned but that has not been delivered yet. */
+  #peekedControl: Control | undefined;
   #pendingKVs = 0;
   #controlNumber = 0;
-  /** The last control that is queued. */
+  /** The last control entry in the queue. */
   #lastControl: Control | undefined;
-  /** What the consumer will have as its status when the queue is empty. */
+  /** The sync status that the consumer will have once the queue is drained. */
   #status: SyncStatus = "wait-for-ready";
-  #statusTaken: SyncStatus = "wait-for-ready";
+  #deliveredStatus: SyncStatus = "wait-for-ready";
   /**
-   * Keys that the server whose snapshot this is has not shown, or has deleted since; undefined once it is in sync. They
-   * are removed then.
+   * Keys to remove when the server reports in-sync, because they were missing from its snapshot or deleted afterward.
+   * Undefined once the server is in sync.
    */
   #unseen: Set<string> | undefined;
   /** A queued KV was replaced or canceled, so a prefix of the queue may be a state that the server never had. */
@@ -93,84 +93,81 @@ export class DedupeBuffer {
   #hasDeliveredInSync = false;
 
   suppressedUpdates = 0;
-  madeUpDeletes = 0;
+  synthesizedDeletes = 0;
 
-  /** Keys that wait to be handed over. */
+  /** The number of keys waiting for delivery. */
   get pendingKVs(): number {
     return this.#pendingKVs;
   }
 
-  /** KVs and controls that are queued: at most twice the KVs and one. */
+  /** The number of queued KVs and control entries, at most `2 * pendingKVs + 1`. */
   get size(): number {
     return this.#queue.size;
   }
 
-  /** Keys that are held: handed over or waiting, and those that a server not in sync has not shown. */
-  get heldKeys(): number {
-    return this.#heldKeys;
+  /** The number of existing keys, delivered or pending, including keys whose deletion is deferred until in-sync. */
+  get keyCount(): number {
+    return this.#keyCount;
   }
 
-  /** Digests of all that is held, in as many buckets as suit it; undefined where nothing is. */
+  /** Returns the encoded bucket digests of all existing keys, or undefined if there are no keys. */
   digests(): string | undefined {
-    return this.#heldKeys === 0 ? undefined : this.#digests.encode(bucketCountFor(this.#heldKeys));
+    return this.#keyCount === 0 ? undefined : this.#digests.encode(bucketCountFor(this.#keyCount));
   }
 
-  /**
-   * The consumer has this value already, from elsewhere: it counts as handed over. For the time before any server is
-   * heard.
-   */
-  hold(path: string, value: unknown): void {
+  /** Records a value that the consumer already has as delivered. Call before connecting to a server. */
+  restore(path: string, value: unknown): void {
     const hash = hashValue(path, value);
-    this.#hold(path, hash);
-    this.#delivered.set(unpinned(path), hash);
+    this.#updateDigests(path, hash);
+    this.#delivered.set(copyString(path), hash);
   }
 
   /**
-   * The KVs that follow are a whole, from scratch; of some buckets alone with a scope, all others being as they are
-   * held. What was queued stays: it is still the newest that is known.
+   * Starts a full snapshot, or a partial snapshot that affects only the buckets in `scope`. Queued updates are kept
+   * because they are still the latest known values.
    */
   startSnapshot(scope?: BucketScope): void {
     const unseen = new Set<string>();
-    const named = scope === undefined ? undefined : new Set(scope.buckets);
-    const isMeant = (path: string): boolean =>
-      scope === undefined || named === undefined || named.has(bucketOf(path, scope.count));
-    if (named?.size !== 0) {
-      for (const path of this.#delivered.keys()) if (isMeant(path)) unseen.add(path);
-      for (const [path, item] of this.#queue) if (item.kind === "kv" && isMeant(path)) unseen.add(path);
+    const scopeBuckets = scope === undefined ? undefined : new Set(scope.buckets);
+    const isInScope = (path: string): boolean =>
+      scope === undefined || scopeBuckets === undefined || scopeBuckets.has(bucketOf(path, scope.count));
+    if (scopeBuckets?.size !== 0) {
+      for (const path of this.#delivered.keys()) if (isInScope(path)) unseen.add(path);
+      for (const [path, item] of this.#queue) if (item.kind === "kv" && isInScope(path)) unseen.add(path);
     }
     this.#unseen = unseen;
-    // Where nothing differs, the server's own status is all that may be news.
-    if (this.#status === "in-sync" && named?.size !== 0) this.#queueStatus("resync");
+    // A partial snapshot with no buckets changes nothing, so it does not need a resync status.
+    if (this.#status === "in-sync" && scopeBuckets?.size !== 0) this.#queueStatus("resync");
   }
 
   onKVs(kvs: readonly KV[]): void {
-    // No KV comes while the consumer waits for the datastore to be ready.
+    // The consumer must not receive KVs while its status is wait-for-ready.
     if (kvs.length > 0 && this.#status === "wait-for-ready") this.#queueStatus("resync");
     for (const { path, value, revision } of kvs) {
       if (value !== undefined) {
         this.#unseen?.delete(path);
         this.#set(path, value, revision);
       } else if (this.#unseen === undefined) this.#remove(path, revision);
-      // Such a server may not know yet what it says is gone.
+      // Defer the deletion, because a server that is not in sync may have an incomplete view.
       else if (this.#delivered.has(path) || this.#queue.has(path)) this.#unseen.add(path);
     }
   }
 
-  /** The server's status, after the KVs that it belongs to. */
+  /** Queues the server's status after the KVs received so far. In-sync first applies the deferred deletions. */
   onStatus(status: SyncStatus): void {
     if (status === "in-sync") this.#removeUnseen();
-    // A server that knows nothing yet takes nothing away from a consumer that has something.
-    const known = this.#delivered.size > 0 || this.#pendingKVs > 0;
-    const effective = status === "wait-for-ready" && known ? "resync" : status;
+    // A consumer that already has data must keep it, so report wait-for-ready as resync.
+    const hasData = this.#delivered.size > 0 || this.#pendingKVs > 0;
+    const effective = status === "wait-for-ready" && hasData ? "resync" : status;
     if (effective !== this.#status) this.#queueStatus(effective);
   }
 
-  /** Everything up to here is complete when the step with this mark is taken. Marks grow. */
+  /** Queues a progress mark that is delivered after all KVs received so far. Marks must increase. */
   onMark(mark: number): void {
     this.#tailControl().mark = mark;
   }
 
-  /** The next step, at most `maxUpdates` updates; undefined when there is none. It counts as handed over. */
+  /** Dequeues up to `maxUpdates` updates or one control entry, and records them as delivered. Undefined if empty. */
   take(maxUpdates: number): BufferedStep | undefined {
     const updates: BufferedUpdate[] = [];
     while (updates.length < maxUpdates) {
@@ -181,7 +178,7 @@ export class DedupeBuffer {
         continue;
       }
       if (updates.length > 0) {
-        this.#passed = item;
+        this.#peekedControl = item;
         break;
       }
       if (item.status === "in-sync" && !this.#hasDeliveredInSync) {
@@ -192,8 +189,8 @@ export class DedupeBuffer {
         } else this.#hasDeliveredInSync = true;
       }
       this.#unlink(item);
-      const status = item.status === this.#statusTaken ? undefined : item.status;
-      if (status !== undefined) this.#statusTaken = status;
+      const status = item.status === this.#deliveredStatus ? undefined : item.status;
+      if (status !== undefined) this.#deliveredStatus = status;
       if (status !== undefined || item.mark !== undefined) return { type: "control", status, mark: item.mark };
     }
     return updates.length === 0 ? undefined : { type: "updates", updates };
@@ -201,7 +198,7 @@ export class DedupeBuffer {
 
   #set(path: string, value: unknown, revision: string): void {
     const hash = hashValue(path, value);
-    this.#hold(path, hash);
+    this.#updateDigests(path, hash);
     if (this.#delivered.get(path) === hash) {
       this.suppressedUpdates++;
       this.#cancel(path);
@@ -209,19 +206,19 @@ export class DedupeBuffer {
   }
 
   #remove(path: string, revision: string): void {
-    this.#hold(path, undefined);
+    this.#updateDigests(path, undefined);
     if (this.#delivered.has(path)) this.#enqueue(path, undefined, undefined, revision);
     else this.#cancel(path);
   }
 
-  /** The wanted value of a key becomes the one with this hash. Call before the queue knows. */
-  #hold(path: string, hash: string | undefined): void {
+  /** Updates the digests and key count for a key's new hash. Call before updating the queue, which has the old hash. */
+  #updateDigests(path: string, hash: string | undefined): void {
     const queued = this.#queue.get(path);
     const before = queued?.kind === "kv" ? queued.hash : this.#delivered.get(path);
     if (before === hash) return;
-    if (before === undefined) this.#heldKeys++;
+    if (before === undefined) this.#keyCount++;
     else this.#digests.remove(path, before);
-    if (hash === undefined) this.#heldKeys--;
+    if (hash === undefined) this.#keyCount--;
     else this.#digests.add(path, hash);
   }
 
@@ -230,7 +227,7 @@ export class DedupeBuffer {
     if (unseen === undefined) return;
     this.#unseen = undefined;
     for (const path of unseen) {
-      if (this.#delivered.has(path)) this.madeUpDeletes++;
+      if (this.#delivered.has(path)) this.synthesizedDeletes++;
       this.#remove(path, "");
     }
   }
@@ -246,13 +243,13 @@ export class DedupeBuffer {
       return;
     }
     const after = this.#lastControl;
-    const key = unpinned(path);
+    const key = copyString(path);
     this.#queue.set(key, { kind: "kv", path: key, value, hash, revision, after });
     this.#pendingKVs++;
     if (after !== undefined) after.kvsAfter++;
   }
 
-  /** The wanted value is the one handed over: nothing is left to do for this key. */
+  /** Drops a key's queued update because the key has reverted to its delivered state. */
   #cancel(path: string): void {
     const queued = this.#queue.get(path);
     if (queued?.kind !== "kv") return;
@@ -260,10 +257,10 @@ export class DedupeBuffer {
     this.#queue.delete(path);
     this.#pendingKVs--;
     const control = queued.after;
-    if (control === undefined || control.isTaken) return;
+    if (control === undefined || control.isUnlinked) return;
     control.kvsAfter--;
     if (control.kvsAfter > 0 || control.next === undefined) return;
-    // Two controls would stand side by side: the later one takes over what only the earlier one says.
+    // Two control entries are now adjacent, so merge the earlier entry into the later entry.
     control.next.status ??= control.status;
     control.next.mark ??= control.mark;
     this.#unlink(control);
@@ -274,7 +271,7 @@ export class DedupeBuffer {
     this.#tailControl().status = status;
   }
 
-  /** The control at the end of the queue; made if a KV stands there. */
+  /** Returns the control entry at the end of the queue, appending a new entry if necessary. */
   #tailControl(): Control {
     const last = this.#lastControl;
     if (last?.kvsAfter === 0) return last;
@@ -287,7 +284,7 @@ export class DedupeBuffer {
       kvsAfter: 0,
       previous: last,
       next: undefined,
-      isTaken: false,
+      isUnlinked: false,
     };
     if (last !== undefined) last.next = control;
     this.#queue.set(control.key, control);
@@ -296,20 +293,20 @@ export class DedupeBuffer {
   }
 
   #unlink(control: Control): void {
-    control.isTaken = true;
+    control.isUnlinked = true;
     this.#queue.delete(control.key);
     const { previous, next } = control;
     if (previous !== undefined) previous.next = next;
     if (next !== undefined) next.previous = previous;
     else this.#lastControl = previous;
-    if (this.#passed === control) this.#passed = undefined;
+    if (this.#peekedControl === control) this.#peekedControl = undefined;
   }
 
-  /** The first item of the queue, behind which the cursor moves. */
+  /** Returns the first queue entry and advances the iterator past it. */
   #next(): PendingKV | Control | undefined {
-    if (this.#passed !== undefined) {
-      const control = this.#passed;
-      this.#passed = undefined;
+    if (this.#peekedControl !== undefined) {
+      const control = this.#peekedControl;
+      this.#peekedControl = undefined;
       return control;
     }
     if (this.#queue.size === 0) {
@@ -318,10 +315,10 @@ export class DedupeBuffer {
     }
     const next = this.#cursor?.next();
     if (next?.done === false) return next.value[1];
-    // An iterator that reached its end stays there.
+    // An exhausted Map iterator does not see entries added later, so create a new iterator.
     this.#cursor = this.#queue.entries();
     const first: IteratorResult<[string, PendingKV | Control], undefined> = this.#cursor.next();
-    return must(first.value, "a first item of a queue that is not empty")[1];
+    return must(first.value, "the first entry of a non-empty queue")[1];
   }
 
   #deliver(item: PendingKV): BufferedUpdate {
@@ -340,9 +337,9 @@ export class DedupeBuffer {
 }
 
 /**
- * A copy that owns its characters. A decoder may cut strings out of a larger one, which then lives as long as the
- * smallest of them; paths live as long as the key.
+ * Returns an independent copy of a string. Decoded paths can be V8 slices of a much larger string, which a long-lived
+ * path would keep in memory.
  */
-function unpinned(path: string): string {
+function copyString(path: string): string {
   return Buffer.from(path, "utf8").toString("utf8");
 }

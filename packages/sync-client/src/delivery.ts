@@ -3,22 +3,22 @@ import type { BufferedUpdate, DedupeBuffer } from "./dedupe-buffer.ts";
 import type { SyncClientCallbacks } from "./options.ts";
 
 const MAX_BATCH = 100;
-/** Batches in a row before timers and sockets get their turn. */
-const BATCHES_PER_TURN = 10;
+/** The number of batches to deliver before yielding to the event loop. */
+const BATCHES_PER_YIELD = 10;
 
 export interface DeliveryOptions {
   readonly buffer: DedupeBuffer;
   readonly callbacks: SyncClientCallbacks;
-  /** A path that is no key of ours. The KV is skipped. */
+  /** Called when a KV is skipped because its path is not a recognized key. */
   onBadKey(path: string): void;
-  /** After each step. */
+  /** Called after each delivered batch, status or mark. */
   onProgress(): void;
 }
 
 /**
- * Empties the buffer into the callbacks, one call at a time.
+ * Drains the buffer into the consumer's callbacks, one call at a time.
  *
- * Invariant: at most one `#run` is under way.
+ * Invariant: at most one `#run` is in progress.
  */
 export class Delivery {
   readonly #options: DeliveryOptions;
@@ -31,12 +31,12 @@ export class Delivery {
     this.#options = options;
   }
 
-  /** There may be something to hand over. */
+  /** Starts draining the buffer unless delivery is already running or stopped. */
   kick(): void {
     if (this.#isRunning || this.#isStopped) return;
     this.#isRunning = true;
     this.#lastRun = this.#run();
-    // A callback that throws is a bug of the owner: the process ends, as with any other.
+    // An exception in a callback is a consumer bug, so rethrow it as an uncaught exception.
     this.#lastRun.catch((error: unknown) => {
       queueMicrotask(() => {
         throw error;
@@ -44,7 +44,7 @@ export class Delivery {
     });
   }
 
-  /** Resolves when the last callback has returned. */
+  /** Stops delivery. Resolves when the in-flight callback has returned. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#lastRun.catch(() => undefined);
@@ -56,7 +56,7 @@ export class Delivery {
     while (!this.#isStopped) {
       const step = buffer.take(MAX_BATCH);
       if (step === undefined) {
-        // Before anything is awaited: a kick in this same turn must start a new run.
+        // Clear the flag synchronously, so that a kick() in the same tick starts a new run.
         this.#isRunning = false;
         return;
       }
@@ -69,16 +69,16 @@ export class Delivery {
         if (step.mark !== undefined) await callbacks.onSequence?.(step.mark);
       }
       this.#options.onProgress();
-      if (++batches % BATCHES_PER_TURN === 0) await new Promise<void>((resolve) => setImmediate(resolve));
+      if (++batches % BATCHES_PER_YIELD === 0) await new Promise<void>((resolve) => setImmediate(resolve));
     }
   }
 
   #toUpdate({ path, value, revision, type }: BufferedUpdate): Update | undefined {
-    const read = readKV(path, value);
-    if (read === undefined) {
+    const parsed = readKV(path, value);
+    if (parsed === undefined) {
       this.#options.onBadKey(path);
       return undefined;
     }
-    return { key: read.key, path: read.path, value: read.value as Value | undefined, revision, type };
+    return { key: parsed.key, path: parsed.path, value: parsed.value as Value | undefined, revision, type };
   }
 }

@@ -4,90 +4,90 @@ import { ManualClock } from "@bulrush/testkit";
 import { DialRace, type DialRaceResult } from "./dial-race.ts";
 import type { ServerAddress } from "./server-address.ts";
 
-interface Dialled {
+interface FakeAttempt {
   readonly host: string;
-  answeredMs: number | undefined;
+  connectedForMs: number | undefined;
   isClosed: boolean;
   won(): void;
   failed(error: Error): void;
 }
 
-interface Scene {
+interface Fixture {
   readonly clock: ManualClock;
   readonly race: DialRace;
-  readonly dialled: Dialled[];
+  readonly attempts: FakeAttempt[];
   readonly result: () => DialRaceResult | undefined;
 }
 
-/** A race over these hosts, the first one at once. */
-function race(...hosts: readonly string[]): Scene {
+/** Starts a race over these hosts. The first host is dialed immediately. */
+function startRace(...hosts: readonly string[]): Fixture {
   const clock = new ManualClock();
-  const dialled: Dialled[] = [];
-  const left = hosts.map((host): ServerAddress => ({ host, port: 1 }));
-  const first = left.shift() as ServerAddress;
+  const attempts: FakeAttempt[] = [];
+  const remaining = hosts.map((host): ServerAddress => ({ host, port: 1 }));
+  const first = remaining.shift() as ServerAddress;
   let result: DialRaceResult | undefined;
-  const made = new DialRace(first, {
+  const dialRace = new DialRace(first, {
     clock,
     staggerMs: 1000,
-    patienceMs: 5000,
-    maxRacers: 3,
+    welcomeWaitMs: 5000,
+    maxConcurrentDials: 3,
     next: (racing) => {
       assert.ok(racing.length > 0);
-      return left.shift();
+      return remaining.shift();
     },
     dial: (address, outcome) => {
-      const one: Dialled = { host: address.host, answeredMs: undefined, isClosed: false, ...outcome };
-      dialled.push(one);
-      return { address, answeredMs: () => one.answeredMs, close: () => void (one.isClosed = true) };
+      const attempt: FakeAttempt = { host: address.host, connectedForMs: undefined, isClosed: false, ...outcome };
+      attempts.push(attempt);
+      return { address, connectedForMs: () => attempt.connectedForMs, close: () => void (attempt.isClosed = true) };
     },
   });
-  void made.result.then((value) => (result = value));
-  return { clock, race: made, dialled, result: () => result };
+  void dialRace.result.then((value) => (result = value));
+  return { clock, race: dialRace, attempts, result: () => result };
 }
 
-test("DialRace dials one more each second, three at most, and the first welcome wins", async () => {
-  const { clock, race: made, dialled, result } = race("a", "b", "c", "d");
+test("DialRace starts one attempt per second, up to three, and the first welcome wins", async () => {
+  const { clock, race: dialRace, attempts, result } = startRace("a", "b", "c", "d");
   await clock.advance(999);
-  assert.equal(dialled.length, 1);
+  assert.equal(attempts.length, 1);
   await clock.advance(10_000);
   assert.deepEqual(
-    dialled.map(({ host }) => host),
+    attempts.map(({ host }) => host),
     ["a", "b", "c"],
   );
-  dialled[1]?.won();
+  attempts[1]?.won();
   await clock.advance(0);
   const won = result();
-  assert.equal(won?.type === "won" ? won.racer.address.host : "", "b");
+  assert.equal(won?.type === "won" ? won.attempt.address.host : "", "b");
   assert.deepEqual(
-    dialled.map(({ isClosed }) => isClosed),
+    attempts.map(({ isClosed }) => isClosed),
     [true, false, true],
   );
-  assert.equal(made.isOver, true);
+  assert.equal(dialRace.isOver, true);
   assert.equal(clock.pending, 0);
 });
 
-test("DialRace waits for a server that answers, and dials another one when the welcome does not come", async () => {
-  const { clock, dialled } = race("a", "b");
-  const [first] = dialled;
+test("DialRace waits for a connected server, and dials another when its welcome is overdue", async () => {
+  const { clock, attempts } = startRace("a", "b");
+  const [first] = attempts;
   assert.ok(first);
-  first.answeredMs = 0;
+  first.connectedForMs = 0;
   await clock.advance(4000);
-  assert.equal(dialled.length, 1);
-  first.answeredMs = 5000;
+  assert.equal(attempts.length, 1);
+  first.connectedForMs = 5000;
   await clock.advance(1000);
-  assert.equal(dialled.length, 2);
+  assert.equal(attempts.length, 2);
 });
 
-test("DialRace is over when all have failed, and goes on with others while one is left", async () => {
-  const { clock, dialled, result } = race("a", "b", "c", "d");
+test("DialRace replaces failed attempts and fails once no attempt is in progress", async () => {
+  const { clock, attempts, result } = startRace("a", "b", "c", "d");
   await clock.advance(2000);
-  dialled[0]?.failed(new Error("a is full"));
+  attempts[0]?.failed(new Error("a is full"));
   await clock.advance(1000);
   assert.deepEqual(
-    dialled.map(({ host }) => host),
+    attempts.map(({ host }) => host),
     ["a", "b", "c", "d"],
   );
-  for (const one of dialled.slice(1)) one.failed(new Error(`${one.host} is full`));
+  for (const attempt of attempts.slice(1)) attempt.failed(new Error(`${attempt.host} is full`));
   await clock.advance(0);
   const lost = result();
   assert.equal(lost?.type, "failed");
@@ -98,15 +98,15 @@ test("DialRace is over when all have failed, and goes on with others while one i
   assert.equal(clock.pending, 0);
 });
 
-test("stop() closes all that are dialled, and no outcome counts after it", async () => {
-  const { clock, race: made, dialled, result } = race("a", "b");
+test("stop() closes all attempts and ignores later outcomes", async () => {
+  const { clock, race: dialRace, attempts, result } = startRace("a", "b");
   await clock.advance(1000);
-  made.stop();
-  dialled[0]?.won();
+  dialRace.stop();
+  attempts[0]?.won();
   await clock.advance(5000);
   assert.equal(result()?.type, "failed");
   assert.deepEqual(
-    dialled.map(({ isClosed }) => isClosed),
+    attempts.map(({ isClosed }) => isClosed),
     [true, true],
   );
   assert.equal(clock.pending, 0);

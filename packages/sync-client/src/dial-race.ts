@@ -1,32 +1,32 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { ServerAddress } from "./server-address.ts";
 
-/** A server that is being dialled. */
-export interface Racer {
+/** A connection attempt in progress. */
+export interface DialAttempt {
   readonly address: ServerAddress;
-  /** How long ago the server answered; undefined while it has not. */
-  answeredMs(): number | undefined;
-  /** Ends it without a word to anybody. */
+  /** Returns the milliseconds since the WebSocket opened, or undefined if it has not opened yet. */
+  connectedForMs(): number | undefined;
+  /** Cancels the attempt without reporting an outcome. */
   close(): void;
 }
 
 export interface DialRaceOptions {
   readonly clock: Clock;
-  /** From one dial to the next, while no server answers. */
+  /** The delay between connection attempts while no server responds. */
   readonly staggerMs: number;
-  /** A server that answers is given this long for its welcome before the next is dialled too. */
-  readonly patienceMs: number;
-  /** At the same time, at most. */
-  readonly maxRacers: number;
-  /** The next server to dial beside those that are being dialled; undefined: none. */
+  /** How long to wait for a connected server's welcome before dialing another server in parallel. */
+  readonly welcomeWaitMs: number;
+  /** The maximum number of concurrent connection attempts. */
+  readonly maxConcurrentDials: number;
+  /** Returns another server to dial, excluding the servers in `racing`, or undefined if none is available. */
   readonly next: (racing: readonly ServerAddress[]) => ServerAddress | undefined;
-  /** Dials. Exactly one of `won` and `failed` is called, and not from within this call. */
-  readonly dial: (address: ServerAddress, outcome: { won(): void; failed(error: Error): void }) => Racer;
+  /** Starts a connection attempt, which must asynchronously call exactly one of `won` and `failed`. */
+  readonly dial: (address: ServerAddress, outcome: { won(): void; failed(error: Error): void }) => DialAttempt;
 }
 
 export type DialRaceResult =
-  | { readonly type: "won"; readonly racer: Racer }
-  /** All that were dialled; the last one failed last. */
+  | { readonly type: "won"; readonly attempt: DialAttempt }
+  /** Every attempt failed. The failures are in chronological order. */
   | { readonly type: "failed"; readonly failures: readonly DialFailure[] };
 
 export interface DialFailure {
@@ -35,21 +35,21 @@ export interface DialFailure {
 }
 
 /**
- * Dials one server, and one more each `staggerMs` while no answer comes, so that a host that swallows packets costs no
- * more than that. A server that answers and is busy is waited for: many clients that dial twice would make it no faster.
- * The first welcome wins, and the others are closed. Over when one has won or none is left.
+ * Dials a server, then another every `staggerMs` until a server responds, so that an unreachable host causes only a
+ * short delay. A server that connects but is busy gets more time, because extra connections would only add load.
+ * The first welcome wins and the other attempts are closed. The race fails when no attempt is left in progress.
  *
  * ```
  *  first --dial-----------------x failed
  *  second     --stagger--dial---------> welcome: won
  *  third              --stagger--dial--x closed
  * ```
- * Invariant: `#racers` are those whose outcome is open; the timer runs only while there are some.
+ * Invariant: `#attempts` contains the attempts in progress, and the timer runs only while it is not empty.
  */
 export class DialRace {
   readonly result: Promise<DialRaceResult>;
   readonly #options: DialRaceOptions;
-  readonly #racers = new Set<Racer>();
+  readonly #attempts = new Set<DialAttempt>();
   readonly #failures: DialFailure[] = [];
   readonly #resolve: (result: DialRaceResult) => void;
   #cancelNext: CancelTimer | undefined;
@@ -63,39 +63,39 @@ export class DialRace {
     this.#start(first);
   }
 
-  /** One has won, or none is left. */
+  /** True once the race has been won, has failed or was stopped. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** Closes all racers; the result is what has failed so far. */
+  /** Closes all attempts and resolves the result with the failures so far. */
   stop(): void {
     this.#finish({ type: "failed", failures: this.#failures });
   }
 
   #start(address: ServerAddress): void {
-    const racer = this.#options.dial(address, {
+    const attempt = this.#options.dial(address, {
       won: () => {
-        this.#racers.delete(racer);
-        this.#finish({ type: "won", racer });
+        this.#attempts.delete(attempt);
+        this.#finish({ type: "won", attempt });
       },
       failed: (error) => {
-        this.#racers.delete(racer);
+        this.#attempts.delete(attempt);
         this.#failures.push({ address, error });
-        if (this.#racers.size === 0) this.#finish({ type: "failed", failures: this.#failures });
+        if (this.#attempts.size === 0) this.#finish({ type: "failed", failures: this.#failures });
       },
     });
-    this.#racers.add(racer);
+    this.#attempts.add(attempt);
     this.#cancelNext?.();
     this.#cancelNext = this.#options.clock.after(this.#options.staggerMs, () => this.#startNext());
   }
 
   #startNext(): void {
-    const { maxRacers, patienceMs, next, clock, staggerMs } = this.#options;
-    const racers = [...this.#racers];
-    const isAnswering = racers.some((racer) => (racer.answeredMs() ?? Infinity) < patienceMs);
-    const isFull = isAnswering || racers.length >= maxRacers;
-    const address = isFull ? undefined : next(racers.map((racer) => racer.address));
+    const { maxConcurrentDials, welcomeWaitMs, next, clock, staggerMs } = this.#options;
+    const attempts = [...this.#attempts];
+    const isAwaitingWelcome = attempts.some((attempt) => (attempt.connectedForMs() ?? Infinity) < welcomeWaitMs);
+    const shouldWait = isAwaitingWelcome || attempts.length >= maxConcurrentDials;
+    const address = shouldWait ? undefined : next(attempts.map((attempt) => attempt.address));
     if (address === undefined) this.#cancelNext = clock.after(staggerMs, () => this.#startNext());
     else this.#start(address);
   }
@@ -104,8 +104,8 @@ export class DialRace {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#cancelNext?.();
-    for (const racer of this.#racers) racer.close();
-    this.#racers.clear();
+    for (const attempt of this.#attempts) attempt.close();
+    this.#attempts.clear();
     this.#resolve(result);
   }
 }

@@ -1,50 +1,50 @@
 import type { Delta, Ping, Welcome } from "@bulrush/proto";
 
 /**
- * What is known of how fresh the held state is, and whether a server would set it back. Times are Unix milliseconds of
+ * Tracks how recent the client's state is, so that a stale server cannot roll it back. Times are Unix milliseconds by
  * the servers' clocks.
  *
- * Invariant: `#knownAtMs` never goes back.
+ * Invariant: `#currentAsOfMs` never decreases.
  */
 export class Freshness {
-  #knownAtMs: number | undefined;
+  #currentAsOfMs: number | undefined;
   #staleSinceMs: number | undefined;
 
-  /** Since when the server that is followed is stale, as of its last ping. */
+  /** The time since which the current server has been stale, according to its last ping or welcome. */
   get staleSinceMs(): number | undefined {
     return this.#staleSinceMs;
   }
 
-  /** What is held was right at this time. */
-  onHeld(atMs: number): void {
-    this.#know(atMs);
+  /** Records the time at which the restored state was last known to be current. */
+  onRestored(atMs: number): void {
+    this.#advance(atMs);
   }
 
-  /** Another server is followed. */
+  /** Records the staleness of a newly connected server. */
   onWelcome({ staleSinceMs }: Welcome): void {
     this.#staleSinceMs = staleSinceMs;
   }
 
   onPing({ sentAtMs, upstreamAgeMs, staleSinceMs }: Ping): void {
     this.#staleSinceMs = staleSinceMs;
-    this.#know(sentAtMs - upstreamAgeMs);
+    this.#advance(sentAtMs - upstreamAgeMs);
   }
 
   onDelta({ seenAtMs }: Delta): void {
-    this.#know(seenAtMs);
+    this.#advance(seenAtMs);
   }
 
   /**
-   * Whether to follow a server that says this of itself. A fresh one always; a stale one only if it knows as much as
-   * was known here, or, where there is a server to stay with, more.
+   * Returns whether to accept a server's welcome. A fresh server is always accepted. A stale server must be at least as
+   * recent as the client's state, or strictly more recent if the client is still connected to another server.
    */
-  mayFollow({ resume, staleSinceMs }: Welcome, hasServer: boolean): boolean {
-    // Deltas go on from here, wherever that is.
-    if (resume === "deltas" || staleSinceMs === undefined || this.#knownAtMs === undefined) return true;
-    return hasServer ? staleSinceMs > this.#knownAtMs : staleSinceMs >= this.#knownAtMs;
+  shouldAccept({ resume, staleSinceMs }: Welcome, hasServer: boolean): boolean {
+    // Deltas continue from the client's own position, so they cannot roll its state back.
+    if (resume === "deltas" || staleSinceMs === undefined || this.#currentAsOfMs === undefined) return true;
+    return hasServer ? staleSinceMs > this.#currentAsOfMs : staleSinceMs >= this.#currentAsOfMs;
   }
 
-  #know(atMs: number): void {
-    if (this.#knownAtMs === undefined || atMs > this.#knownAtMs) this.#knownAtMs = atMs;
+  #advance(atMs: number): void {
+    if (this.#currentAsOfMs === undefined || atMs > this.#currentAsOfMs) this.#currentAsOfMs = atMs;
   }
 }

@@ -18,23 +18,23 @@ export interface LinkOptions {
   readonly hostname: string;
   readonly info: string;
   readonly clientId: string;
-  /** Just before the hello, which says what is held: that must not change until the welcome. */
+  /** Called just before the hello is sent. The client's state must not change from then until the welcome. */
   onHello(): void;
-  /** The server would take us. Throws if it is not to be followed; then nothing has changed. */
-  admit(welcome: Welcome): void;
-  /** This is the server that is followed from here on. */
+  /** Validates the server's welcome before any state changes. Throws to reject the server. */
+  validateWelcome(welcome: Welcome): void;
+  /** Called once the client has accepted the server's welcome. */
   onWelcome(welcome: Welcome): void;
   onSnapshotEnd(): void;
   onDelta(delta: Delta): void;
   onPing(ping: Ping): void;
   onGoodbye(): void;
-  /** After each message. */
+  /** Called after each message has been processed. */
   onReceived(message: ServerMessage): void;
-  /** Once, last of all, unless `close` was called. */
+  /** Called once when the connection fails, unless `close` was called. No callback follows it. */
   onLost(error: Error): void;
 }
 
-/** A connection and the protocol on it, from the dial on. Nothing is called from the constructor. */
+/** Combines a connection with its protocol session. The constructor dials but invokes no callback synchronously. */
 export class Link {
   readonly address: ServerAddress;
   readonly #options: LinkOptions;
@@ -50,7 +50,7 @@ export class Link {
     const session = new Session({
       ...options,
       send: (message) => connection.send(message),
-      onBeforeWelcome: (welcome) => options.admit(welcome),
+      onBeforeWelcome: (welcome) => options.validateWelcome(welcome),
       onWelcome: (welcome) => {
         connection.expectPings(welcome.pingIntervalMs ?? 0);
         if (welcome.resume === "deltas") this.#streamingSinceMs = clock.monotonicMs();
@@ -76,25 +76,25 @@ export class Link {
         session.onMessage(message);
         options.onReceived(message);
       },
-      // What the server said is why it closed.
+      // A goodbye explains the disconnect better than the socket error that follows it.
       onLost: (error) => options.onLost(this.#goodbye ?? error),
     });
     this.#connection = connection;
   }
 
-  /** What the server said when it asked us to leave. */
+  /** The server's goodbye message as an error, if the server has sent a goodbye. */
   get goodbye(): SyncClientError | undefined {
     return this.#goodbye;
   }
 
-  /** How long the stream has lived; undefined before it began. */
-  livedMs(): number | undefined {
+  /** Returns the milliseconds since the streaming phase began, or undefined if it has not begun. */
+  streamingForMs(): number | undefined {
     return this.#streamingSinceMs === undefined
       ? undefined
       : this.#options.clock.monotonicMs() - this.#streamingSinceMs;
   }
 
-  answeredMs(): number | undefined {
+  connectedForMs(): number | undefined {
     return this.#openSinceMs === undefined ? undefined : this.#options.clock.monotonicMs() - this.#openSinceMs;
   }
 
@@ -110,16 +110,16 @@ export class Link {
     this.#connection.resume();
   }
 
-  /** Nothing of this server is taken in until `release`. */
-  hold(): void {
-    this.#connection.hold();
+  /** Stops processing this server's messages until `unsuspend`. */
+  suspend(): void {
+    this.#connection.suspend();
   }
 
-  release(): void {
-    this.#connection.release();
+  unsuspend(): void {
+    this.#connection.unsuspend();
   }
 
-  /** Ends it; `onLost` is not called. */
+  /** Closes the connection without calling `onLost`. */
   close(): void {
     this.#connection.close();
   }

@@ -7,137 +7,140 @@ import type { Servers } from "./server-source.ts";
 import type { TLSSource } from "./tls.ts";
 
 /**
- * What the client calls, one call at a time; a returned promise is waited for.
+ * The consumer's callbacks. The client calls them one at a time and awaits any returned promise.
  *
- * Order: a status after the KVs before it; `onSequence(n)` after everything that belongs to n was handed over. Several
- * may be merged: then only the last one is called.
+ * A status is delivered after the KVs that preceded it, and `onSequence(n)` after all updates up to n. Of several
+ * consecutive statuses or sequence numbers, only the last may be delivered.
  */
 export interface SyncClientCallbacks extends SyncerCallbacks {
   /**
-   * Everything up to `sequence` was handed over. The number is the client's own count: it grows over reconnects and
-   * changes of server, and is what {@link SyncClient.ack} takes.
+   * Called when all updates up to `sequence` have been delivered. The number is local to the client and keeps
+   * increasing across reconnects and servers. Pass it to {@link SyncClient.ack}.
    */
   onSequence?(sequence: number): void | Promise<void>;
 }
 
-/** Times are in milliseconds; what has a default may be left out. */
+/** Options for `createSyncClient`. Durations are in milliseconds. */
 export interface SyncClientOptions {
-  /** The servers to choose from; a function is called before each choice. */
+  /** The candidate servers. A function or ServerSource is queried before each server selection. */
   readonly servers: Servers;
-  /** Absent: plain TCP. A function is called before each dial, so that renewed files are taken up. */
+  /**
+   * Mutual TLS credentials; omit for plain TCP. A function is called before each dial to allow certificate rotation.
+   */
   readonly tls?: TLSSource;
-  /** The name of this host, as in its Node. */
+  /** The name of this host's Node resource. */
   readonly hostname: string;
-  /** Program and version, for the server's log. */
+  /** The client's program name and version, for the server's log. */
   readonly info: string;
   readonly syncer: SyncerType;
   readonly callbacks: SyncClientCallbacks;
   readonly clock: Clock;
-  /** Numbers in [0, 1): order of servers, jitter, the client's id. */
+  /** Returns a random number in [0, 1). Used for server selection, jitter and the client ID. */
   readonly random: () => number;
   readonly logger?: Logger;
-  /** Servers on this node come first. */
+  /** The client's node. Servers on the same node are preferred. */
   readonly nodeName?: string;
-  /**
-   * Longest silence of a server; three times the time between its pings where that, as its welcome says, is longer.
-   * Default 30,000.
-   */
+  /** The maximum time between server messages, raised to at least three ping intervals. Defaults to 30 s. */
   readonly readTimeoutMs?: number;
-  /** Longest time for one of our messages to leave. Default 10,000. */
+  /** The timeout for writing a message to the socket. Defaults to 10 s. */
   readonly writeTimeoutMs?: number;
-  /** For connecting, TLS and the upgrade together. Default 10,000. */
+  /** The combined timeout for the TCP connection, TLS handshake and WebSocket upgrade. Defaults to 10 s. */
   readonly dialTimeoutMs?: number;
-  /** Least time between two acks; one that comes earlier waits. Default 100. */
+  /** The minimum interval between acks. Defaults to 100 ms. */
   readonly ackIntervalMs?: number;
-  /** From one dial to the next, while no server answers. Default 1,000. */
+  /** The delay between parallel connection attempts while no server responds. Defaults to 1 s. */
   readonly dialStaggerMs?: number;
-  /** First and longest delay once all known servers failed. Default 500 and 30,000, half of it random. */
+  /** The initial and maximum backoff after all servers have failed. Default to 500 ms and 30 s, with 50% jitter. */
   readonly backoffInitialMs?: number;
   readonly backoffMaxMs?: number;
-  /** A stream that lived this long makes the delays start anew. Default 10,000. */
+  /** How long a stream must last to reset the reconnect backoff. Defaults to 10 s. */
   readonly stableAfterMs?: number;
-  /** Keys that may wait for the callbacks before the socket is paused. Default 50,000. */
+  /** The number of undelivered keys above which the client pauses the socket (backpressure). Defaults to 50,000. */
   readonly maxPendingUpdates?: number;
-  /** A stale server is left for a better one within this time, at random, so that its clients do not arrive together. Default 60,000. */
+  /** The maximum random delay before leaving a stale server, which spreads out reconnects. Defaults to 60 s. */
   readonly staleLeaveMs?: number;
-  /** Called after each change of `phase`. */
+  /** Called whenever the connection phase changes. */
   readonly onStateChange?: (state: SyncClientState) => void;
 }
 
 /**
+ * The client's connection phase.
+ *
  * ```
  *  stopped -> connecting -> handshake -> snapshot -> streaming
  *                ^  |           |  \________|____^       |      (resumed: no snapshot)
  *                |  v           v           v            v
  *                waiting  <------------- lost ------------
  * ```
- * A move to another server goes from streaming to snapshot or streaming: the old server is left when the new one has
- * taken the client.
+ * When switching servers, the phase goes directly from streaming to snapshot or streaming, because the old connection
+ * stays open until the new server accepts the client.
  */
 export type SyncClientPhase = "stopped" | "waiting" | "connecting" | "handshake" | "snapshot" | "streaming";
 
-/** Where the client stands: a copy, which does not change. */
+/** An immutable snapshot of the client's connection state and counters. */
 export interface SyncClientState {
   readonly phase: SyncClientPhase;
-  /** The server of this connection, or of the attempt under way. */
+  /** The address of the connected server, or of the server being dialed. */
   readonly server: ServerAddress | undefined;
-  /** How that server calls itself; known from its welcome on. */
+  /** The name that the server reported in its welcome. */
   readonly serverName: string | undefined;
-  /** The status that was handed over last. It does not change when a connection is lost. */
+  /** The sync status last delivered to the consumer. A disconnect does not change it. */
   readonly status: SyncStatus;
-  /** The server's own sequence that was received last. */
+  /** The last sequence number received from the server. */
   readonly serverSequence: number | undefined;
-  /** Age of the server's upstream watch, as of its last ping. */
+  /** Milliseconds since the server's last datastore response, as of its last ping. */
   readonly upstreamAgeMs: number | undefined;
-  /** Unix ms of its datastore's last answer, while the server that is followed counts itself as stale. */
+  /** If the current server is stale, the time of its last datastore response in Unix milliseconds. */
   readonly staleSinceMs: number | undefined;
-  /** Unix ms; undefined before the first one. */
+  /** The time of the last server message in Unix milliseconds, or undefined before the first message. */
   readonly lastMessageAtMs: number | undefined;
-  /** Why the last attempt or connection failed. */
+  /** The most recent discovery, dial or connection error. */
   readonly lastError: { readonly code: string; readonly message: string; readonly atMs: number } | undefined;
   readonly counts: SyncClientCounts;
 }
 
-/** Counts since the start of the process. */
+/** Cumulative counters since the client was created. */
 export interface SyncClientCounts {
   readonly connects: number;
-  /** Welcomes by what followed: everything, the buckets that differ, only what came after. */
+  /** Connections that began with a full snapshot. */
   readonly snapshots: number;
+  /** Connections that began with a partial snapshot of the differing buckets. */
   readonly bucketResumes: number;
+  /** Connections that resumed with deltas only. */
   readonly resumes: number;
-  /** From one server to another without a gap. */
+  /** Switches to another server while the previous connection was still open. */
   readonly moves: number;
   readonly failures: number;
   readonly receivedKVs: number;
   readonly deliveredUpdates: number;
-  /** Received, but equal to what the callbacks have. */
+  /** Updates dropped because the same value was already delivered or queued. */
   readonly suppressedUpdates: number;
   readonly badKeys: number;
-  /** Keys removed at in-sync because a snapshot did not have them. */
-  readonly madeUpDeletes: number;
+  /** Keys deleted at in-sync because the new server did not have them. */
+  readonly synthesizedDeletes: number;
 }
 
-/** What the owner of a client has already. */
-export interface HeldState {
+/** State that the consumer already has, such as state persisted by a previous run. */
+export interface RestoredState {
   readonly kvs: Iterable<{ readonly path: string; readonly value: unknown; readonly revision: string }>;
-  /** Unix ms at which a server last said so. */
+  /** The time at which a server last confirmed this state, in Unix milliseconds. */
   readonly atMs: number;
 }
 
-/** A client of the sync protocol: one connection at a time, made again for as long as it runs. The caller stops it. */
+/** A sync protocol client. It streams from one server at a time and reconnects until the caller stops it. */
 export interface SyncClient {
   /**
-   * As if all of this had been handed over: servers are asked for what differs, and what they do not have is deleted
-   * when they are in sync. Only before `start`.
+   * Treats `state` as already delivered, so that the client requests and delivers only differences. Keys that the
+   * server lacks are deleted once the server is in sync. Must be called before `start`.
    */
-  hold(held: HeldState): void;
-  /** Begins to connect. Once only. */
+  restore(state: RestoredState): void;
+  /** Starts connecting. Throws if called twice. */
   start(): void;
-  /** Closes the connection. Resolves when the last callback has returned; none comes after that. */
+  /** Closes the connection. Resolves when the in-flight callback has returned; no callback runs afterward. */
   stop(): Promise<void>;
-  /** Cheap: may be read for each page of metrics. */
+  /** Returns the current state. Cheap enough to call on every metrics scrape. */
   state(): SyncClientState;
-  /** What was handed over up to `sequence` is applied. Numbers lower than an earlier one do nothing. */
+  /** Acknowledges that the consumer has applied all updates up to `sequence`. Outdated acks are ignored. */
   ack(sequence: number): void;
   /** Sets the report that every later ack carries. A changed report is sent without waiting for a new sequence. */
   reportProtection(report: ProtectionReport): void;

@@ -1,17 +1,17 @@
 import { SyncClientError } from "./errors.ts";
 
-/** Where a server listens. */
+/** The network address of a sync server. */
 export interface ServerAddress {
-  /** An IPv4 or IPv6 address (without brackets), or a name that resolves. */
+  /** A DNS name, an IPv4 address, or an IPv6 address without brackets. */
   readonly host: string;
   readonly port: number;
-  /** The node that it runs on, where known. Servers of the client's own node are tried first. */
+  /** The server's node, if known. The client prefers servers on its own node. */
   readonly nodeName?: string;
 }
 
 const PATTERN = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:/\s]+)):(\d{1,5})$/;
 
-/** Reads `host:port`, `1.2.3.4:port` or `[::1]:port`. Throws SYNC_CLIENT_BAD_ADDRESS. */
+/** Parses `host:port`, `1.2.3.4:port` or `[::1]:port`. Throws SYNC_CLIENT_BAD_ADDRESS. */
 export function parseServerAddress(text: string): ServerAddress {
   const match = PATTERN.exec(text);
   const host = match?.[1] ?? match?.[2];
@@ -23,7 +23,7 @@ export function parseServerAddress(text: string): ServerAddress {
   return { host, port };
 }
 
-/** `host:port`, IPv6 in brackets. Equal for equal servers. */
+/** Formats an address as `host:port`, with IPv6 in brackets. The result also serves as the server's map key. */
 export function formatServerAddress({ host, port }: ServerAddress): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -3,24 +3,24 @@ import { SyncClientError } from "./errors.ts";
 import type { ServerAddress } from "./server-address.ts";
 import { type Servers, type ServerSource, toServerSource } from "./server-source.ts";
 
-/** Once other servers are known, whoever waits goes on within this time: not all clients at once. */
-const NEWS_MS = 1000;
+/** The maximum random delay before a waiting client reacts to a server list change, which spreads out reconnects. */
+const WAKE_JITTER_MS = 1000;
 
 export interface ServerListOptions {
   readonly servers: Servers;
   readonly clock: Clock;
-  /** Numbers in [0, 1). */
+  /** Returns a random number in [0, 1), used for jitter. */
   readonly random: () => number;
   readonly signal: AbortSignal;
   readonly onError: (error: SyncClientError) => void;
 }
 
-/** The servers to choose from, as they were listed last, and waiting for others. */
+/** Caches the last discovered server list and wakes the client when the list changes. */
 export class ServerList {
   readonly #options: ServerListOptions;
   readonly #source: ServerSource;
   #known: readonly ServerAddress[] = [];
-  #onNews: (() => void) | undefined;
+  #onChange: (() => void) | undefined;
 
   constructor(options: ServerListOptions) {
     this.#options = options;
@@ -31,12 +31,12 @@ export class ServerList {
     return this.#known;
   }
 
-  /** Begins to hear of changes. Returns how to end that. */
-  follow(): () => void {
-    return this.#source.follow?.(() => this.#onNews?.()) ?? (() => undefined);
+  /** Subscribes to server list changes. Returns a function that unsubscribes. */
+  subscribe(): () => void {
+    return this.#source.subscribe?.(() => this.#onChange?.()) ?? (() => undefined);
   }
 
-  /** Lists anew. If that fails, the last list is better than none. */
+  /** Reloads the server list. On failure, reports the error and keeps the previous list. */
   async refresh(): Promise<void> {
     try {
       this.#known = await this.#source.list();
@@ -46,17 +46,17 @@ export class ServerList {
     }
   }
 
-  /** Not longer than a moment once other servers are known. Ends at the signal too. */
+  /** Sleeps for `delayMs`. Returns early on abort, or within a second after the server list changes. */
   async wait(delayMs: number): Promise<void> {
     const { clock, random, signal } = this.#options;
-    const news = new AbortController();
-    let cancelNews: CancelTimer | undefined;
-    this.#onNews = () => {
-      this.#onNews = undefined;
-      cancelNews = clock.after(NEWS_MS * random(), () => news.abort(new Error("Other servers are known")));
+    const wake = new AbortController();
+    let cancelWake: CancelTimer | undefined;
+    this.#onChange = () => {
+      this.#onChange = undefined;
+      cancelWake = clock.after(WAKE_JITTER_MS * random(), () => wake.abort(new Error("The server list changed")));
     };
-    await sleep(clock, delayMs, AbortSignal.any([signal, news.signal])).catch(() => undefined);
-    this.#onNews = undefined;
-    cancelNews?.();
+    await sleep(clock, delayMs, AbortSignal.any([signal, wake.signal])).catch(() => undefined);
+    this.#onChange = undefined;
+    cancelWake?.();
   }
 }

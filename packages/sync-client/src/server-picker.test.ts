@@ -9,7 +9,7 @@ const [A, B, C] = ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"].map(parseServerAddr
   ServerAddress,
 ];
 
-/** Always the first among equals. */
+/** Creates a picker that always breaks ties by choosing the first server. */
 function firstPicker(nodeName?: string): ServerPicker {
   return new ServerPicker({ random: () => 0, nodeName });
 }
@@ -27,17 +27,17 @@ function picks(picker: ServerPicker, listed: readonly ServerAddress[], times: nu
   return Array.from({ length: times }, () => pick(picker, listed).slice(-3, -2)).join("");
 }
 
-test("next() tries every server before one again, and never one twice in a row", () => {
+test("next() tries every server before repeating, and avoids consecutive repeats", () => {
   assert.equal(picks(firstPicker(), [A, B], 4), "1212");
   assert.equal(picks(firstPicker(), [A, B, C], 6), "123123");
   assert.equal(picks(firstPicker(), [A], 3), "111");
 });
 
-test("next() without a server", () => {
+test("next() returns none for an empty server list", () => {
   assert.equal(pick(firstPicker(), []), "none");
 });
 
-test("next() takes a server of its own node first", () => {
+test("next() prefers a server on the client's node", () => {
   const listed = [{ ...A, nodeName: "n1" }, { ...B, nodeName: "n2" }, C];
   assert.equal(picks(firstPicker("n2"), listed, 3), "213");
   assert.equal(picks(firstPicker("n9"), listed, 3), "123");
@@ -50,7 +50,7 @@ test("next() spreads its first choice over the servers", () => {
   assert.deepEqual(chosen, ["1", "2", "3", "3"]);
 });
 
-test("pause() keeps from a server until its time", () => {
+test("pause() excludes a server until the deadline", () => {
   const picker = firstPicker();
   picker.pause(A, 5000, 0);
   assert.equal(pick(picker, [A, B], 0), "10.0.0.2:1");
@@ -59,27 +59,27 @@ test("pause() keeps from a server until its time", () => {
   assert.equal(pick(picker, [A, B], 5000), "10.0.0.1:1");
 });
 
-test("hint() names the next server, listed or not, but not one that has just failed", () => {
+test("hint() prioritizes a server, even if unlisted, unless it was already tried", () => {
   const picker = firstPicker();
   picker.hint([C]);
   assert.equal(pick(picker, [A, B]), "10.0.0.3:1");
   assert.equal(pick(picker, [A, B]), "10.0.0.1:1");
   picker.hint([C]);
-  assert.equal(pick(picker, [A, B]), "10.0.0.2:1", "two servers that name each other are no way to go round and round");
+  assert.equal(pick(picker, [A, B]), "10.0.0.2:1", "hints must not cause a redirect loop");
 });
 
-test("hasUntried() is true until all were tried, and again after a success", () => {
+test("hasUntried() is true until every server is tried, and again after a success", () => {
   const picker = firstPicker();
   pick(picker, [A, B]);
   assert.equal(picker.hasUntried([A, B], 0), true);
   pick(picker, [A, B]);
   assert.equal(picker.hasUntried([A, B], 0), false);
-  picker.succeeded(B, 0);
+  picker.recordSuccess(B, 0);
   assert.equal(picker.hasUntried([A, B], 0), true);
-  assert.equal(pick(picker, [B, A]), "10.0.0.1:1", "the one that was lost comes last");
+  assert.equal(pick(picker, [B, A]), "10.0.0.1:1", "the previous server is tried last");
 });
 
-test("a server that is not listed for five minutes is new again", () => {
+test("forgets an unlisted server five minutes after its last use", () => {
   const picker = firstPicker();
   assert.equal(pick(picker, [A, B], 0), "10.0.0.1:1");
   assert.equal(pick(picker, [B, C], 1000), "10.0.0.2:1");
@@ -104,7 +104,7 @@ const ADDRESSES: readonly (readonly [string, ServerAddress | undefined])[] = [
 ];
 
 for (const [text, address] of ADDRESSES)
-  test(`parseServerAddress() of ${JSON.stringify(text)}`, () => {
+  test(`parseServerAddress() ${address === undefined ? "rejects" : "parses"} ${JSON.stringify(text)}`, () => {
     if (address === undefined) assert.throws(() => parseServerAddress(text), { code: "SYNC_CLIENT_BAD_ADDRESS" });
     else {
       assert.deepEqual(parseServerAddress(text), address);
@@ -112,7 +112,7 @@ for (const [text, address] of ADDRESSES)
     }
   });
 
-test("next() takes named servers in their order, and none that is in use", () => {
+test("next() returns hinted servers in order and skips servers in use", () => {
   const picker = new ServerPicker({ random: () => 0.99 });
   const [a, b, c] = ["a", "b", "c"].map((host) => ({ host, port: 1 })) as [ServerAddress, ServerAddress, ServerAddress];
   picker.hint([b, c]);

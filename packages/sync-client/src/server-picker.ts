@@ -1,32 +1,33 @@
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 
-/** How many servers that a goodbye named are remembered. */
+/** The maximum number of suggested peers to remember from a goodbye or reject. */
 const MAX_HINTS = 64;
-/** A server that is not listed any more is forgotten after this long. */
+/** The history of a server that is no longer listed expires this long after its last use. */
 const FORGET_AFTER_MS = 5 * 60_000;
 
-export type Pick =
+export type PickResult =
   | { readonly type: "server"; readonly address: ServerAddress }
-  /** Every known server asked not to be dialled before then. */
+  /** Every known server has requested a retry delay. The earliest delay expires in `waitMs`. */
   | { readonly type: "wait"; readonly waitMs: number }
   | { readonly type: "none" };
 
-interface Memory {
-  /** Tried since the last success. */
+interface DialHistory {
+  /** True if the server has been dialed since the last stable stream. */
   isTried: boolean;
   notBeforeMs: number;
   usedAtMs: number;
 }
 
 /**
- * Chooses the next server to dial among those not tried since the last success: the first that a goodbye named; else one of
- * the client's own node; else another. Once all were tried they count as untried again, the last one last. Random among
- * equals, so that clients spread. A server that asked for a pause gets it. Pure: time and randomness are handed in.
+ * Selects the next server to dial from the servers not tried since the last success. It prefers peers suggested by a
+ * goodbye or reject, then servers on the client's node, and breaks ties randomly to spread load. After all servers have
+ * been tried, a new round starts with a different server than the last. Servers are skipped during their retry delay.
+ * Time and randomness are injected.
  */
 export class ServerPicker {
   readonly #random: () => number;
   readonly #nodeName: string | undefined;
-  readonly #memory = new Map<string, Memory>();
+  readonly #history = new Map<string, DialHistory>();
   #hints: ServerAddress[] = [];
   #last: string | undefined;
 
@@ -35,25 +36,26 @@ export class ServerPicker {
     this.#nodeName = options.nodeName;
   }
 
-  /** `except`: servers that are in use. */
-  next(listed: readonly ServerAddress[], nowMs: number, except: readonly ServerAddress[] = []): Pick {
-    this.#forget(listed, nowMs);
-    const excepted = new Set(except.map(formatServerAddress));
-    const isFree = (address: ServerAddress): boolean => !excepted.has(formatServerAddress(address));
-    const ready = (address: ServerAddress): boolean => isFree(address) && this.#of(address, nowMs).notBeforeMs <= nowMs;
-    const isUntried = (address: ServerAddress): boolean => !this.#of(address, nowMs).isTried;
+  /** Selects a server that is not in `except` and marks it as tried. */
+  next(listed: readonly ServerAddress[], nowMs: number, except: readonly ServerAddress[] = []): PickResult {
+    this.#pruneHistory(listed, nowMs);
+    const excluded = new Set(except.map(formatServerAddress));
+    const isFree = (address: ServerAddress): boolean => !excluded.has(formatServerAddress(address));
+    const ready = (address: ServerAddress): boolean =>
+      isFree(address) && this.#historyOf(address, nowMs).notBeforeMs <= nowMs;
+    const isUntried = (address: ServerAddress): boolean => !this.#historyOf(address, nowMs).isTried;
     const hint = this.#hints.find((address) => ready(address) && isUntried(address));
     if (hint !== undefined) return this.#use(hint, nowMs);
     const free = listed.filter(isFree);
     if (free.length === 0) return { type: "none" };
     const candidates = free.filter(ready);
     if (candidates.length === 0) {
-      const soonest = Math.min(...free.map((address) => this.#of(address, nowMs).notBeforeMs));
+      const soonest = Math.min(...free.map((address) => this.#historyOf(address, nowMs).notBeforeMs));
       return { type: "wait", waitMs: soonest - nowMs };
     }
     let untried = candidates.filter(isUntried);
     if (untried.length === 0) {
-      for (const memory of this.#memory.values()) memory.isTried = false;
+      for (const history of this.#history.values()) history.isTried = false;
       untried = candidates.length > 1 ? candidates.filter((c) => formatServerAddress(c) !== this.#last) : candidates;
     }
     const local = untried.filter(({ nodeName }) => nodeName !== undefined && nodeName === this.#nodeName);
@@ -61,33 +63,33 @@ export class ServerPicker {
     return address === undefined ? { type: "none" } : this.#use(address, nowMs);
   }
 
-  /** True while a server of the list has not been tried since the last success. */
+  /** Returns whether any listed or suggested server has not been tried since the last success. */
   hasUntried(listed: readonly ServerAddress[], nowMs: number): boolean {
-    return [...this.#hints, ...listed].some((address) => !this.#of(address, nowMs).isTried);
+    return [...this.#hints, ...listed].some((address) => !this.#historyOf(address, nowMs).isTried);
   }
 
-  /** The server asks not to be dialled for a while. */
+  /** Excludes a server from selection until `untilMs`. */
   pause(address: ServerAddress, untilMs: number, nowMs: number): void {
-    this.#of(address, nowMs).notBeforeMs = untilMs;
+    this.#historyOf(address, nowMs).notBeforeMs = untilMs;
   }
 
-  /** Servers that a goodbye or reject named: to be tried next, in this order. */
+  /** Sets the peers suggested by a goodbye or reject, which are tried next, in order. */
   hint(addresses: readonly ServerAddress[]): void {
     this.#hints = addresses.slice(0, MAX_HINTS);
   }
 
-  /** The stream of this server has lived and is lost: every other one may be tried, and comes first. */
-  succeeded(address: ServerAddress, nowMs: number): void {
+  /** Records a stable stream from this server and starts a new round that tries the other servers first. */
+  recordSuccess(address: ServerAddress, nowMs: number): void {
     this.#hints = [];
-    for (const memory of this.#memory.values()) memory.isTried = false;
-    this.#of(address, nowMs).isTried = true;
+    for (const history of this.#history.values()) history.isTried = false;
+    this.#historyOf(address, nowMs).isTried = true;
   }
 
-  #use(address: ServerAddress, nowMs: number): Pick {
+  #use(address: ServerAddress, nowMs: number): PickResult {
     const name = formatServerAddress(address);
-    const memory = this.#of(address, nowMs);
-    memory.isTried = true;
-    memory.usedAtMs = nowMs;
+    const history = this.#historyOf(address, nowMs);
+    history.isTried = true;
+    history.usedAtMs = nowMs;
     this.#last = name;
     this.#hints = this.#hints.filter((hint) => formatServerAddress(hint) !== name);
     return { type: "server", address };
@@ -97,20 +99,20 @@ export class ServerPicker {
     return addresses[Math.floor(this.#random() * addresses.length)];
   }
 
-  #of(address: ServerAddress, nowMs: number): Memory {
+  #historyOf(address: ServerAddress, nowMs: number): DialHistory {
     const name = formatServerAddress(address);
-    let memory = this.#memory.get(name);
-    if (memory === undefined) {
-      memory = { isTried: false, notBeforeMs: 0, usedAtMs: nowMs };
-      this.#memory.set(name, memory);
+    let history = this.#history.get(name);
+    if (history === undefined) {
+      history = { isTried: false, notBeforeMs: 0, usedAtMs: nowMs };
+      this.#history.set(name, history);
     }
-    return memory;
+    return history;
   }
 
-  #forget(listed: readonly ServerAddress[], nowMs: number): void {
+  #pruneHistory(listed: readonly ServerAddress[], nowMs: number): void {
     const names = new Set(listed.map(formatServerAddress));
-    for (const [name, memory] of this.#memory)
-      if (!names.has(name) && nowMs - memory.usedAtMs > FORGET_AFTER_MS && memory.notBeforeMs <= nowMs)
-        this.#memory.delete(name);
+    for (const [name, history] of this.#history)
+      if (!names.has(name) && nowMs - history.usedAtMs > FORGET_AFTER_MS && history.notBeforeMs <= nowMs)
+        this.#history.delete(name);
   }
 }

@@ -1,16 +1,16 @@
 import type { ServerAddress } from "./server-address.ts";
 
-/** Where the servers to choose from come from. */
+/** Discovers the servers that a client can connect to. */
 export interface ServerSource {
-  /** The servers as they are now. Called before each choice. */
+  /** Returns the current servers. Called before each server selection. */
   list(): Promise<readonly ServerAddress[]>;
-  /** Calls `changed` when `list` would give something else. Returns how to end that. */
-  follow?(changed: () => void): () => void;
+  /** Calls `onChange` whenever the server list changes. Returns a function that unsubscribes. */
+  subscribe?(onChange: () => void): () => void;
 }
 
 export type Servers = readonly ServerAddress[] | (() => Promise<readonly ServerAddress[]>) | ServerSource;
 
-/** All forms as one. */
+/** Normalizes a static list, a function or a ServerSource to a ServerSource. */
 export function toServerSource(servers: Servers): ServerSource {
   if (typeof servers === "function") return { list: servers };
   return "list" in servers ? servers : { list: () => Promise.resolve(servers) };

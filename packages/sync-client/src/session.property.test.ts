@@ -19,7 +19,7 @@ import { Session, type SessionStream } from "./session.ts";
 
 type State = ReadonlyMap<string, number>;
 
-/** One change of the datastore; every server reads them in this order, at its own pace. */
+/** A datastore change. All servers read the changes in the same order, each at its own pace. */
 interface Change {
   readonly path: string;
   readonly value: number | undefined;
@@ -36,14 +36,14 @@ function kvOf([path, value]: readonly [string, number | undefined]): KV {
   return { path, value, revision: "r", updateType: "unknown" };
 }
 
-/** A server as the protocol describes one, in a few lines: the state at each sequence, and what a hello gets. */
+/** A minimal model of a sync server that records its state at each sequence number and responds to hellos. */
 class ModelServer {
   epoch: string;
-  /** State by sequence, from `first` on; what is before is forgotten. */
+  /** The server's state at each sequence number of the current epoch. */
   readonly states: State[] = [new Map()];
   isInSync = false;
   #changes: (readonly Change[])[] = [[]];
-  read = 0;
+  logOffset = 0;
 
   constructor(epoch: string) {
     this.epoch = epoch;
@@ -57,26 +57,26 @@ class ModelServer {
     return this.states[this.head] as State;
   }
 
-  /** Reads on in the datastore's log. It is in sync once it has read what was there when it began. */
+  /** Applies the unread entries of the datastore log, up to index `upTo`, as one new sequence number. */
   advance(log: readonly Change[], upTo: number): void {
-    const changes = log.slice(this.read, upTo);
-    this.read = Math.max(this.read, upTo);
+    const changes = log.slice(this.logOffset, upTo);
+    this.logOffset = Math.max(this.logOffset, upTo);
     if (changes.length === 0) return;
     this.states.push(changes.reduce(apply, this.state));
     this.#changes.push(changes);
   }
 
-  /** A new life: nothing is known, and nothing is in sync. */
+  /** Simulates a restart: the server has a new epoch, has no state and is not in sync. */
   restart(epoch: string): void {
     this.epoch = epoch;
     this.states.splice(0, this.states.length, new Map());
     this.#changes = [[]];
-    this.read = 0;
+    this.logOffset = 0;
     this.isInSync = false;
   }
 
-  answer({ resume, digests }: Hello): ServerMessage[] {
-    const welcome = (more: Partial<Welcome>): Welcome => ({
+  respond({ resume, digests }: Hello): ServerMessage[] {
+    const welcome = (overrides: Partial<Welcome>): Welcome => ({
       type: "welcome",
       version: 1,
       epoch: this.epoch,
@@ -85,26 +85,28 @@ class ModelServer {
       sequence: this.head,
       connectionId: "k",
       serverName: "model",
-      ...more,
+      ...overrides,
     });
     if (resume !== undefined && resume.epoch === this.epoch && resume.sequence <= this.head)
       return [welcome({ resume: "deltas", sequence: resume.sequence }), ...this.deltas(resume.sequence), this.status()];
     const all = [...this.state].map(kvOf);
     if (digests === undefined) return [welcome({}), ...this.#snapshot(all), this.status()];
-    const own = new BucketDigests();
-    for (const [path, value] of this.state) own.add(path, hashValue(path, value));
+    const serverDigests = new BucketDigests();
+    for (const [path, value] of this.state) serverDigests.add(path, hashValue(path, value));
     const count = bucketCountOf(digests);
-    const ours = decodeDigests(own.encode(count));
-    const buckets = decodeDigests(digests).flatMap((digest, bucket) => (digest === ours[bucket] ? [] : [bucket]));
+    const serverBuckets = decodeDigests(serverDigests.encode(count));
+    const buckets = decodeDigests(digests).flatMap((digest, bucket) =>
+      digest === serverBuckets[bucket] ? [] : [bucket],
+    );
     const kvs = all.filter(({ path }) => buckets.includes(bucketOf(path, count)));
     return [welcome({ resume: "buckets", buckets }), ...this.#snapshot(kvs), this.status()];
   }
 
   deltas(from: number): ServerMessage[] {
     const messages: ServerMessage[] = [];
-    for (let at = from; at < this.head; at++) {
-      const kvs = (this.#changes[at + 1] ?? []).map(({ path, value }) => kvOf([path, value]));
-      messages.push({ type: "delta", fromSequence: at, sequence: at + 1, kvs, seenAtMs: 1 });
+    for (let sequence = from; sequence < this.head; sequence++) {
+      const kvs = (this.#changes[sequence + 1] ?? []).map(({ path, value }) => kvOf([path, value]));
+      messages.push({ type: "delta", fromSequence: sequence, sequence: sequence + 1, kvs, seenAtMs: 1 });
     }
     return messages;
   }
@@ -113,7 +115,7 @@ class ModelServer {
     return { type: "status", sequence: this.head, status: this.isInSync ? "in-sync" : "resync" };
   }
 
-  /** In chunks of three, so that a connection may break in between. */
+  /** Builds a snapshot in chunks of three KVs, so that a disconnect can interrupt it. */
   #snapshot(kvs: readonly KV[]): ServerMessage[] {
     const chunks: ServerMessage[] = [];
     for (let i = 0; i < kvs.length; i += 3) chunks.push({ type: "snapshot", kvs: kvs.slice(i, i + 3) });
@@ -121,19 +123,19 @@ class ModelServer {
   }
 }
 
-/** The client's part without sockets, and what its consumer has been handed. */
+/** Runs the client's session and buffer without sockets, and records the state delivered to the consumer. */
 class ModelClient {
   readonly stream: SessionStream = Object.assign(
-    { buffer: new DedupeBuffer(), acks: new AckTracker(), position: undefined, isSuspect: false },
+    { buffer: new DedupeBuffer(), acks: new AckTracker(), position: undefined, needsFullSnapshot: false },
     { newestRevision: undefined },
   );
   readonly delivered = new Map<string, unknown>();
   deletes = 0;
-  /** Messages of the present server that have not arrived. */
+  /** Messages that the current server has sent but the client has not received yet. */
   #inFlight: ServerMessage[] = [];
   #session: Session | undefined;
   #server: ModelServer | undefined;
-  #sentTo = 0;
+  #sentSequence = 0;
 
   connect(server: ModelServer): void {
     let hello: ClientMessage | undefined;
@@ -156,32 +158,32 @@ class ModelClient {
     this.#session.start();
     assert.ok(hello?.type === "hello");
     this.#server = server;
-    this.#inFlight = server.answer(hello);
-    this.#sentTo = server.head;
+    this.#inFlight = server.respond(hello);
+    this.#sentSequence = server.head;
   }
 
-  /** The server sends what is new there; at most so many messages arrive. */
-  receive(most: number): void {
+  /** Queues the server's new messages and passes at most `limit` messages to the session. */
+  receive(limit: number): void {
     const server = this.#server;
     if (server === undefined) return;
-    this.#inFlight.push(...server.deltas(this.#sentTo), server.status());
-    this.#sentTo = server.head;
-    for (const message of this.#inFlight.splice(0, most)) this.#session?.onMessage(message);
+    this.#inFlight.push(...server.deltas(this.#sentSequence), server.status());
+    this.#sentSequence = server.head;
+    for (const message of this.#inFlight.splice(0, limit)) this.#session?.onMessage(message);
   }
 
-  lose(): void {
+  disconnect(): void {
     this.#server = undefined;
     this.#inFlight = [];
   }
 
-  take(most: number): void {
-    for (let i = 0; i < most; i++) {
+  take(limit: number): void {
+    for (let i = 0; i < limit; i++) {
       const step = this.stream.buffer.take(3);
       if (step === undefined) return;
       if (step.type === "control") continue;
       for (const { path, value, type } of step.updates) {
         assert.equal(type, value === undefined ? "deleted" : this.delivered.has(path) ? "updated" : "new");
-        assert.notEqual(this.delivered.get(path), value, `${path} is handed over again as ${String(value)}`);
+        assert.notEqual(this.delivered.get(path), value, `${path} is delivered again as ${String(value)}`);
         if (value === undefined) {
           this.deletes++;
           this.delivered.delete(path);
@@ -192,10 +194,10 @@ class ModelClient {
 }
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
-/** Enough for eight buckets. */
+/** The number of distinct keys, enough to fill eight buckets. */
 const PATHS = 64;
-/** What is there before anything changes. */
-const BEGINNING: readonly Change[] = Array.from({ length: PATHS }, (_, i) => ({
+/** The initial contents of the datastore. */
+const INITIAL_CHANGES: readonly Change[] = Array.from({ length: PATHS }, (_, i) => ({
   path: `/calico/v1/config/${i}`,
   value: 1,
 }));
@@ -215,29 +217,29 @@ const action = fc.oneof(
   fc.record({ type: fc.constant("take" as const), most: fc.nat(4) }),
 );
 
-test("whatever servers a client went through, it ends with what the last one in sync has, and sees each change once", () => {
+test("converges to the last in-sync server's state without duplicate updates after any sequence of failovers", () => {
   fc.assert(
     fc.property(fc.array(action, { maxLength: 120 }), (actions) => {
-      const log: Change[] = [...BEGINNING];
+      const log: Change[] = [...INITIAL_CHANGES];
       const servers = [0, 1, 2].map((n) => new ModelServer(`e${n}`));
-      const at = (n: number): ModelServer => servers[n] as ModelServer;
+      const serverAt = (n: number): ModelServer => servers[n] as ModelServer;
       const client = new ModelClient();
-      let life = 0;
-      for (const one of actions) {
-        if (one.type === "change") log.push({ path: `/calico/v1/config/${one.path}`, value: one.value });
-        else if (one.type === "read") at(one.server).advance(log, Math.ceil(log.length * one.share));
-        else if (one.type === "sync") {
-          at(one.server).advance(log, log.length);
-          at(one.server).isInSync = true;
-        } else if (one.type === "restart") {
-          client.lose();
-          at(one.server).restart(`life-${++life}`);
-        } else if (one.type === "connect") client.connect(at(one.server));
-        else if (one.type === "receive") client.receive(one.most);
-        else if (one.type === "lose") client.lose();
-        else client.take(one.most);
+      let restarts = 0;
+      for (const step of actions) {
+        if (step.type === "change") log.push({ path: `/calico/v1/config/${step.path}`, value: step.value });
+        else if (step.type === "read") serverAt(step.server).advance(log, Math.ceil(log.length * step.share));
+        else if (step.type === "sync") {
+          serverAt(step.server).advance(log, log.length);
+          serverAt(step.server).isInSync = true;
+        } else if (step.type === "restart") {
+          client.disconnect();
+          serverAt(step.server).restart(`restart-${++restarts}`);
+        } else if (step.type === "connect") client.connect(serverAt(step.server));
+        else if (step.type === "receive") client.receive(step.most);
+        else if (step.type === "lose") client.disconnect();
+        else client.take(step.most);
       }
-      const last = at(0);
+      const last = serverAt(0);
       last.advance(log, log.length);
       last.isInSync = true;
       client.connect(last);
@@ -249,10 +251,10 @@ test("whatever servers a client went through, it ends with what the last one in 
   );
 });
 
-test("servers that are not in sync take nothing away, whatever they send and however often they change", () => {
+test("deletes no keys while connecting only to servers that are not in sync", () => {
   fc.assert(
     fc.property(fc.array(action, { maxLength: 80 }), (actions) => {
-      const log: Change[] = [...BEGINNING];
+      const log: Change[] = [...INITIAL_CHANGES];
       const client = new ModelClient();
       const first = new ModelServer("first");
       first.advance(log, log.length);
@@ -262,18 +264,18 @@ test("servers that are not in sync take nothing away, whatever they send and how
       client.take(Infinity);
       assert.equal(client.delivered.size, PATHS);
       const servers = [0, 1, 2].map((n) => new ModelServer(`e${n}`));
-      const at = (n: number): ModelServer => servers[n] as ModelServer;
-      let life = 0;
-      for (const one of actions) {
-        if (one.type === "change") log.push({ path: `/calico/v1/config/${one.path}`, value: one.value });
-        else if (one.type === "read") at(one.server).advance(log, Math.ceil(log.length * one.share));
-        else if (one.type === "restart") {
-          client.lose();
-          at(one.server).restart(`life-${++life}`);
-        } else if (one.type === "connect") client.connect(at(one.server));
-        else if (one.type === "receive") client.receive(one.most);
-        else if (one.type === "lose") client.lose();
-        else if (one.type === "take") client.take(one.most);
+      const serverAt = (n: number): ModelServer => servers[n] as ModelServer;
+      let restarts = 0;
+      for (const step of actions) {
+        if (step.type === "change") log.push({ path: `/calico/v1/config/${step.path}`, value: step.value });
+        else if (step.type === "read") serverAt(step.server).advance(log, Math.ceil(log.length * step.share));
+        else if (step.type === "restart") {
+          client.disconnect();
+          serverAt(step.server).restart(`restart-${++restarts}`);
+        } else if (step.type === "connect") client.connect(serverAt(step.server));
+        else if (step.type === "receive") client.receive(step.most);
+        else if (step.type === "lose") client.disconnect();
+        else if (step.type === "take") client.take(step.most);
       }
       client.take(Infinity);
       assert.equal(client.deletes, 0);

@@ -20,21 +20,21 @@ import type { AckTracker } from "./ack-tracker.ts";
 import type { BucketScope, DedupeBuffer } from "./dedupe-buffer.ts";
 import { SyncClientError } from "./errors.ts";
 
-/** Where the client stands in a server's stream; outlives the connection. */
+/** The client's position in a server's stream, used to resume after a disconnect. */
 interface StreamPosition {
   readonly epoch: string;
   readonly sequence: number;
 }
 
-/** What outlives a session. */
+/** The stream state that persists across sessions. */
 export interface SessionStream {
   readonly buffer: DedupeBuffer;
   readonly acks: AckTracker;
-  /** undefined until a snapshot is complete, and while one is under way. */
+  /** The position to resume from. Undefined before the first snapshot and during any snapshot. */
   position: StreamPosition | undefined;
-  /** A server broke the order: only a whole snapshot is to be trusted next. */
-  isSuspect: boolean;
-  /** The highest revision that any server told, of those that are numbers. */
+  /** Set after a protocol violation, to make the next session request a full snapshot. */
+  needsFullSnapshot: boolean;
+  /** The highest numeric datastore revision received from any server. */
   newestRevision: number | undefined;
 }
 
@@ -45,21 +45,21 @@ export interface SessionOptions {
   readonly info: string;
   readonly clientId: string;
   send(message: ClientMessage): void;
-  /** Before anything that is held changes. May throw: then this server is not followed. */
+  /** Called with a valid welcome before any state changes. Throw to reject the server. */
   onBeforeWelcome(welcome: Welcome): void;
   onWelcome(welcome: Welcome): void;
   onSnapshotEnd(): void;
   onDelta(delta: Delta): void;
   onPing(ping: Ping): void;
-  /** The server will close; what it still sends counts. */
+  /** Called when the server announces that it will close the stream. Later messages are still processed. */
   onGoodbye(error: SyncClientError): void;
 }
 
 type Phase = "handshake" | "snapshot" | "streaming";
 
 /**
- * The protocol as one connection sees it: holds every message to the order that it must come in and fills the buffer.
- * Throws {@link SyncClientError}: PROTOCOL where the server broke the order, REJECTED where it said so.
+ * Implements the client side of the protocol for one connection: validates the message order and fills the buffer.
+ * Throws SYNC_CLIENT_PROTOCOL for a protocol violation and SYNC_CLIENT_REJECTED for a reject message.
  *
  * ```
  *  hello -> handshake --welcome snapshot, buckets--> snapshot --snapshot-end--> streaming
@@ -72,7 +72,7 @@ export class Session {
   #phase: Phase = "handshake";
   #welcome: Welcome | undefined;
   #snapshotKVs = 0;
-  /** Of the digests in the hello; 0: it had none. */
+  /** The number of bucket digests sent in the hello, or 0 if the hello had none. */
   #bucketCount = 0;
 
   constructor(options: SessionOptions) {
@@ -80,14 +80,14 @@ export class Session {
     this.#stream = options.stream;
   }
 
-  /** Call once, when the connection is open. */
+  /** Sends the hello. Call once, when the connection is open. */
   start(): void {
     const { syncer, hostname, info, clientId } = this.#options;
-    const { buffer, position, isSuspect, newestRevision } = this.#stream;
-    const digests = isSuspect ? undefined : buffer.digests();
+    const { buffer, position, needsFullSnapshot, newestRevision } = this.#stream;
+    const digests = needsFullSnapshot ? undefined : buffer.digests();
     this.#bucketCount = digests === undefined ? 0 : bucketCountOf(digests);
     // A hello with neither digests nor a revision may be answered with a cached snapshot, which would roll back our state.
-    const revision = newestRevision ?? (isSuspect && buffer.heldKeys > 0 ? 0 : undefined);
+    const revision = newestRevision ?? (needsFullSnapshot && buffer.keyCount > 0 ? 0 : undefined);
     const hello: Hello = {
       type: "hello",
       version: PROTOCOL_VERSION,
@@ -131,9 +131,9 @@ export class Session {
         return;
       case "reject":
         this.#expect("handshake", message);
-        throw ended("SYNC_CLIENT_REJECTED", "rejected this client", message);
+        throw disconnectError("SYNC_CLIENT_REJECTED", "rejected this client", message);
       default:
-        this.#options.onGoodbye(ended("SYNC_CLIENT_GOODBYE", "ended the stream", message));
+        this.#options.onGoodbye(disconnectError("SYNC_CLIENT_GOODBYE", "ended the stream", message));
     }
   }
 
@@ -141,12 +141,14 @@ export class Session {
     const { stream, syncer } = this.#options;
     const { version, epoch, sequence } = welcome;
     if (version !== PROTOCOL_VERSION)
-      throw broken(`Server uses protocol version ${version}, but this client requires version ${PROTOCOL_VERSION}`);
-    if (welcome.syncer !== syncer) throw broken(`Server serves ${welcome.syncer}, not ${syncer}`);
+      throw protocolError(
+        `Server uses protocol version ${version}, but this client requires version ${PROTOCOL_VERSION}`,
+      );
+    if (welcome.syncer !== syncer) throw protocolError(`Server selected syncer ${welcome.syncer}, expected ${syncer}`);
     if (welcome.resume === "deltas") {
       const { position } = stream;
       if (position?.epoch !== epoch || position.sequence !== sequence)
-        throw broken(`Server resumes at ${sequence}, not at ${position?.sequence ?? "a snapshot"}`);
+        throw protocolError(`Server resumed at sequence ${sequence}, expected ${position?.sequence ?? "a snapshot"}`);
       this.#options.onBeforeWelcome(welcome);
       this.#phase = "streaming";
     } else {
@@ -159,7 +161,7 @@ export class Session {
     this.#welcome = welcome;
     stream.acks.startEpoch(epoch);
     this.#options.onWelcome(welcome);
-    // After a resume the server knows of no ack yet.
+    // The server tracks acks per connection, so repeat the last ack after a resume.
     const ack = stream.acks.message();
     if (ack !== undefined) this.#options.send(ack);
   }
@@ -167,9 +169,10 @@ export class Session {
   #scopeOf({ resume, buckets = [] }: Welcome): BucketScope | undefined {
     if (resume !== "buckets") return undefined;
     const count = this.#bucketCount;
-    if (count === 0) throw broken("Server sends some buckets to a client that told it nothing");
-    const beyond = buckets.find((bucket) => bucket >= count);
-    if (beyond !== undefined) throw broken(`Server names bucket ${beyond} of ${count}`);
+    if (count === 0) throw protocolError("Server sent a partial snapshot, but the client sent no digests");
+    const outOfRange = buckets.find((bucket) => bucket >= count);
+    if (outOfRange !== undefined)
+      throw protocolError(`Server sent bucket index ${outOfRange}, but the bucket count is ${count}`);
     return { buckets, count };
   }
 
@@ -189,32 +192,37 @@ export class Session {
 
   #onSnapshotEnd(end: SnapshotEnd): void {
     if (end.count !== this.#snapshotKVs)
-      throw broken(`Server sent ${this.#snapshotKVs} KVs of a snapshot of ${end.count}`);
+      throw protocolError(`Server sent ${this.#snapshotKVs} snapshot KVs, but reported ${end.count}`);
     if (end.sequence !== this.#welcome?.sequence)
-      throw broken(`Server ends a snapshot of ${end.sequence}, begun as ${this.#welcome?.sequence ?? "none"}`);
+      throw protocolError(
+        `Server ended the snapshot at sequence ${end.sequence}, expected ${this.#welcome?.sequence ?? "none"}`,
+      );
     this.#phase = "streaming";
-    this.#stream.isSuspect = false;
-    this.#moveTo(end.sequence);
+    this.#stream.needsFullSnapshot = false;
+    this.#advanceTo(end.sequence);
     this.#options.onSnapshotEnd();
   }
 
   #onDelta(delta: Delta): void {
-    const at = this.#stream.position?.sequence;
-    if (delta.fromSequence !== at || delta.sequence < at)
-      throw broken(`Server sent the changes from ${delta.fromSequence} to ${delta.sequence} after ${at ?? "nothing"}`);
+    const current = this.#stream.position?.sequence;
+    if (delta.fromSequence !== current || delta.sequence < current)
+      throw protocolError(
+        `Server sent a delta from sequence ${delta.fromSequence} to ${delta.sequence}, but the client is at ${current ?? "none"}`,
+      );
     this.#onKVs(delta.kvs);
-    this.#moveTo(delta.sequence);
+    this.#advanceTo(delta.sequence);
     this.#options.onDelta(delta);
   }
 
   #onStatus(status: Status): void {
-    const at = this.#stream.position?.sequence ?? 0;
-    // A breadcrumb with nothing but a status comes with an empty delta before it.
-    if (status.sequence > at) throw broken(`Server sent the status of ${status.sequence} at ${at}`);
+    const current = this.#stream.position?.sequence ?? 0;
+    // A status is never ahead of the stream, because the server precedes a status-only change with an empty delta.
+    if (status.sequence > current)
+      throw protocolError(`Server sent a status for sequence ${status.sequence}, but the client is at ${current}`);
     this.#stream.buffer.onStatus(status.status);
   }
 
-  #moveTo(sequence: number): void {
+  #advanceTo(sequence: number): void {
     const { stream } = this.#options;
     stream.position = { epoch: this.#welcome?.epoch ?? "", sequence };
     stream.buffer.onMark(stream.acks.mark(sequence));
@@ -226,20 +234,20 @@ export class Session {
 }
 
 function outOfOrder(message: ServerMessage, phase: Phase): SyncClientError {
-  return broken(`Server sent ${message.type} during ${phase}`);
+  return protocolError(`Server sent an unexpected ${message.type} during ${phase}`);
 }
 
-function broken(message: string): SyncClientError {
+function protocolError(message: string): SyncClientError {
   return new SyncClientError("SYNC_CLIENT_PROTOCOL", message);
 }
 
-function ended(
+function disconnectError(
   code: "SYNC_CLIENT_REJECTED" | "SYNC_CLIENT_GOODBYE",
-  what: string,
+  action: string,
   message: Reject | Goodbye,
 ): SyncClientError {
   const { type, retryAfterMs, peers } = message;
-  return new SyncClientError(code, `Server ${what} (${message.code}): ${message.reason}`, {
+  return new SyncClientError(code, `Server ${action} (${message.code}): ${message.reason}`, {
     data: { [type]: message.code, retryAfterMs, peers },
   });
 }

@@ -1,11 +1,11 @@
 import { Backoff, type CancelTimer, type Clock } from "@bulrush/base";
 
-/** If there was no better one, the next try comes after this, doubling, half of it random. */
+/** The initial delay before searching again when no fresher server was found. Doubles each time, with 50% jitter. */
 const RETRY_MS = 30_000;
 const RETRY_MAX_MS = 5 * 60_000;
 
 /**
- * When to look for a better server, while the one that is followed is stale.
+ * Schedules the search for a fresher server while the current server is stale.
  *
  * Invariant: at most one timer runs.
  */
@@ -20,7 +20,7 @@ export class StaleTimer {
   constructor(options: {
     readonly clock: Clock;
     readonly random: () => number;
-    /** A stale server is left at a moment within this time: not by all of its clients at once. */
+    /** The maximum random delay before leaving a stale server, so that its clients do not all leave at once. */
     readonly leaveMs: number;
     readonly onDue: () => void;
   }) {
@@ -31,24 +31,24 @@ export class StaleTimer {
     this.#backoff = new Backoff({ initialMs: RETRY_MS, maxMs: RETRY_MAX_MS }, options.random);
   }
 
-  /** The server says that it is stale. */
+  /** Schedules a search for a fresher server, unless a search is already scheduled. */
   onStale(): void {
     if (this.#cancel === undefined) this.#start(this.#leaveMs * this.#random());
   }
 
-  /** There was no better one. */
+  /** Schedules another search, with backoff, after no fresher server was found. */
   retry(): void {
     this.stop();
     this.#start(this.#backoff.nextMs());
   }
 
-  /** The server is fresh. */
+  /** Cancels the timer and resets the backoff because the server is not stale. */
   onFresh(): void {
     this.#backoff.reset();
     this.stop();
   }
 
-  /** There is nothing to wait for, for the time being. */
+  /** Cancels the timer without resetting the backoff. */
   stop(): void {
     this.#cancel?.();
     this.#cancel = undefined;

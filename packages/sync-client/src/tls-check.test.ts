@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dialError } from "./tls-check.ts";
 
-function failed(code: string, message: string): Error {
+function errorWithCode(code: string, message: string): Error {
   return Object.assign(new Error(message), { code });
 }
 
-const CASES: readonly (readonly [code: string, message: string, isSecured: boolean, wanted: string])[] = [
+const CASES: readonly (readonly [code: string, message: string, isSecured: boolean, expected: string])[] = [
   ["ECONNREFUSED", "connect ECONNREFUSED 10.0.0.1:5473", false, "SYNC_CLIENT_CONNECT"],
   ["CERT_HAS_EXPIRED", "certificate has expired", false, "SYNC_CLIENT_TLS_UNTRUSTED"],
   ["ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED", "SSL alert number 116", true, "SYNC_CLIENT_TLS_REFUSED"],
@@ -25,10 +25,10 @@ const CASES: readonly (readonly [code: string, message: string, isSecured: boole
   ["ERR_OSSL_PEM_NO_START_LINE", "no start line", false, "SYNC_CLIENT_TLS_MATERIAL"],
 ];
 
-for (const [code, message, isSecured, wanted] of CASES) {
-  test(`dialError() puts ${wanted} on ${code || message}${isSecured ? " after the handshake" : ""}`, () => {
-    const error = dialError(failed(code, message), "typha:5473", isSecured);
-    assert.equal(error.code, wanted);
+for (const [code, message, isSecured, expected] of CASES) {
+  test(`dialError() returns ${expected} for ${code || message}${isSecured ? " after the handshake" : ""}`, () => {
+    const error = dialError(errorWithCode(code, message), "typha:5473", isSecured);
+    assert.equal(error.code, expected);
     assert.ok(error.message.includes(`typha:5473: ${message}`), error.message);
   });
 }

@@ -6,8 +6,10 @@ import { SyncClientError } from "./errors.ts";
 import type { TLSMaterial } from "./tls.ts";
 
 /**
- * The options of a mutually authenticated connection: chain against our CA, identity by the rule of the protocol, the
- * host name unchecked. `tls.connect` calls `checkServerIdentity` only after the chain was found good.
+ * Returns `tls.connect` options for mutual TLS. They verify the chain against the configured CA, and then the server's
+ * common name or URI SAN instead of its host name.
+ *
+ * @throws SyncClientError SYNC_CLIENT_TLS_INCOMPLETE if no server identity is configured.
  */
 export function tlsOptions(material: TLSMaterial): ConnectionOptions {
   const { ca, cert, key, serverCN, serverURISAN } = material;
@@ -16,7 +18,10 @@ export function tlsOptions(material: TLSMaterial): ConnectionOptions {
     ...(serverURISAN === undefined ? {} : { uri: serverURISAN }),
   };
   if (rule.commonName === undefined && rule.uri === undefined)
-    throw new SyncClientError("SYNC_CLIENT_TLS_INCOMPLETE", "No identity is required of the server; set a name or URI");
+    throw new SyncClientError(
+      "SYNC_CLIENT_TLS_INCOMPLETE",
+      "TLS requires the server's expected common name or URI SAN",
+    );
   return {
     ca,
     cert,
@@ -27,12 +32,12 @@ export function tlsOptions(material: TLSMaterial): ConnectionOptions {
       const problem = checkIdentity(identityOf(new X509Certificate(certificate.raw)), rule);
       return problem === undefined
         ? undefined
-        : new SyncClientError("SYNC_CLIENT_TLS_IDENTITY", `Server refused: ${problem}`);
+        : new SyncClientError("SYNC_CLIENT_TLS_IDENTITY", `Server identity mismatch: ${problem}`);
     },
   };
 }
 
-/** Verification errors of OpenSSL, as Node names them (X509_V_ERR_...). */
+/** Node's codes for OpenSSL certificate verification errors (X509_V_ERR_*). */
 const UNTRUSTED: ReadonlySet<string> = new Set([
   "UNABLE_TO_GET_ISSUER_CERT",
   "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
@@ -51,32 +56,38 @@ const UNTRUSTED: ReadonlySet<string> = new Set([
   "PATH_LENGTH_EXCEEDED",
 ]);
 
-/** Puts a name on what went wrong while dialling; `isSecured` once the TLS handshake is over. */
-export function dialError(cause: unknown, where: string, isSecured: boolean): SyncClientError {
+/** Classifies a dial failure as a SyncClientError. `isSecured` is true if the TLS handshake had completed. */
+export function dialError(cause: unknown, serverAddress: string, isSecured: boolean): SyncClientError {
   if (cause instanceof SyncClientError) return cause;
   const code = cause instanceof Error && "code" in cause && typeof cause.code === "string" ? cause.code : "";
-  const text = `${where}: ${messageOf(cause)}`;
+  const text = `${serverAddress}: ${messageOf(cause)}`;
   if (UNTRUSTED.has(code))
-    return new SyncClientError("SYNC_CLIENT_TLS_UNTRUSTED", `Server certificate refused, ${text}`, { cause });
-  // An error of OpenSSL: "ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED" and the like, or, where it met a write, EPROTO with
-  // OpenSSL's words.
+    return new SyncClientError("SYNC_CLIENT_TLS_UNTRUSTED", `Cannot verify the certificate of server ${text}`, {
+      cause,
+    });
+  // Node reports OpenSSL errors with an ERR_SSL_* code, or as EPROTO with OpenSSL's message during a write.
   const isSSL = code.startsWith("ERR_SSL_") || code === "EPROTO";
   if (isSSL && /\balert\b/i.test(`${code.replaceAll("_", " ")} ${messageOf(cause)}`))
-    return new SyncClientError("SYNC_CLIENT_TLS_REFUSED", `Server ended the TLS handshake, ${text}`, { cause });
-  // In TLS 1.3 the client's part ends before the server has looked at the client's certificate.
+    return new SyncClientError("SYNC_CLIENT_TLS_REFUSED", `TLS handshake rejected by server ${text}`, { cause });
+  // In TLS 1.3, the client completes its handshake before the server verifies the client certificate.
   if (isSecured && (code === "ECONNRESET" || code === "EPIPE"))
     return new SyncClientError(
       "SYNC_CLIENT_TLS_REFUSED",
-      `Server closed the connection right after the TLS handshake, it may not accept our certificate, ${text}`,
+      `Connection closed right after the TLS handshake; the client certificate may have been rejected by server ${text}`,
       { cause },
     );
   if (code.startsWith("ERR_OSSL_") || code === "ERR_INVALID_ARG_TYPE")
-    return new SyncClientError("SYNC_CLIENT_TLS_MATERIAL", `TLS material cannot be used, ${text}`, { cause });
-  // No TLS ("wrong version number"), no HTTP ("HPE_INVALID_CONSTANT"), or HTTP that refuses the upgrade.
-  const isForeign =
+    return new SyncClientError(
+      "SYNC_CLIENT_TLS_MATERIAL",
+      `Invalid local TLS certificate or key for connecting to ${text}`,
+      { cause },
+    );
+  // The peer does not support TLS ("wrong version number") or HTTP (HPE_*), or it refused the WebSocket upgrade.
+  const isWrongProtocol =
     isSSL ||
     code.startsWith("HPE_") ||
     /^Unexpected server response|subprotocol|^Invalid (Sec-WebSocket|Upgrade)/i.test(messageOf(cause));
-  if (isForeign) return new SyncClientError("SYNC_CLIENT_UPGRADE", `No sync server answers, ${text}`, { cause });
-  return new SyncClientError("SYNC_CLIENT_CONNECT", `Cannot connect, ${text}`, { cause });
+  if (isWrongProtocol)
+    return new SyncClientError("SYNC_CLIENT_UPGRADE", `Cannot negotiate the sync protocol with ${text}`, { cause });
+  return new SyncClientError("SYNC_CLIENT_CONNECT", `Cannot connect to ${text}`, { cause });
 }

@@ -2,9 +2,9 @@ import { readFile } from "node:fs/promises";
 import { messageOf } from "@bulrush/base";
 import { SyncClientError } from "./errors.ts";
 
-/** What mutual TLS needs, as PEM. At least one of `serverCN` and `serverURISAN` is set; either match suffices. */
+/** PEM credentials for mutual TLS. At least one of `serverCN` and `serverURISAN` is set; either match is sufficient. */
 export interface TLSMaterial {
-  /** The only authority that is trusted: the system's are not. */
+  /** The trusted CA certificates. The system trust store is not used. */
   readonly ca: string | Buffer;
   readonly cert: string | Buffer;
   readonly key: string | Buffer;
@@ -14,10 +14,10 @@ export interface TLSMaterial {
   readonly serverURISAN?: string;
 }
 
-/** A function is called before each dial; what it throws fails that dial alone. */
+/** TLS credentials, or a function that loads them before each dial. A load error fails only that dial. */
 export type TLSSource = TLSMaterial | (() => Promise<TLSMaterial>);
 
-/** The parameters as an operator sets them. An empty string counts as not set. */
+/** The TLS settings from the configuration. An empty string counts as unset. */
 export interface TLSParameters {
   readonly caFile?: string | undefined;
   readonly certFile?: string | undefined;
@@ -27,9 +27,10 @@ export interface TLSParameters {
 }
 
 /**
- * Reads the files anew at each call of the result. None set: undefined, plain TCP. Otherwise the three files and at
- * least one identity must be; throws SYNC_CLIENT_TLS_INCOMPLETE naming what is missing, so that a forgotten parameter
- * never turns encryption off.
+ * Returns a function that rereads the TLS files on every call, or undefined (plain TCP) if no parameter is set.
+ *
+ * @throws SyncClientError SYNC_CLIENT_TLS_INCOMPLETE if only some of the three files and the server identity are set,
+ * so that a forgotten parameter never disables encryption.
  */
 export function tlsFromParameters(parameters: TLSParameters): (() => Promise<TLSMaterial>) | undefined {
   const { caFile = "", certFile = "", keyFile = "", serverCN = "", serverURISAN = "" } = parameters;
@@ -43,7 +44,7 @@ export function tlsFromParameters(parameters: TLSParameters): (() => Promise<TLS
   if (missing.length > 0)
     throw new SyncClientError(
       "SYNC_CLIENT_TLS_INCOMPLETE",
-      `TLS is set in part: ${missing.join(", ")} missing; set all of it or none`,
+      `Incomplete TLS configuration: missing ${missing.join(", ")}. Set all TLS parameters or none.`,
       { data: { missing } },
     );
   return async () => {

@@ -18,7 +18,7 @@ export interface BenchRow {
   readonly limit?: number;
 }
 
-/** The upper median; NaN for an empty list. */
+/** Returns the upper median, or NaN for an empty list. */
 export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }
@@ -28,7 +28,7 @@ export function digits(value: number): number {
   return Number(value.toPrecision(4));
 }
 
-/** User and system CPU time of all threads, since the process started or since an earlier `process.cpuUsage()`. */
+/** Returns the process's user and system CPU time in milliseconds, since startup or an earlier `process.cpuUsage()`. */
 export function cpuMs(since?: NodeJS.CpuUsage): number {
   const { user, system } = process.cpuUsage(since);
   return (user + system) / 1000;

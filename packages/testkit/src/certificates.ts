@@ -17,7 +17,7 @@ export interface Identity {
 
 export interface IdentityOptions {
   readonly commonName?: string;
-  /** Default: "bulrush". */
+  /** The certificate subject's organization. Defaults to "bulrush". */
   readonly organization?: string;
   /** Subject alternative names. */
   readonly uri?: string;

@@ -2,11 +2,11 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 interface FaultProxyOptions {
-  /** Default: 127.0.0.1. */
+  /** Address that the proxy listens on. Defaults to 127.0.0.1. */
   readonly listenHost?: string;
-  /** Default: any free port. */
+  /** Port that the proxy listens on. Defaults to any free port. */
   readonly listenPort?: number;
-  /** Connects to the target port. Default: on 127.0.0.1. */
+  /** Opens the upstream connection. By default, connects to the target port on 127.0.0.1. */
   readonly dial?: (port: number) => Socket;
 }
 
@@ -20,7 +20,7 @@ export class FaultProxy {
   readonly #listener = createServer({ noDelay: true });
   readonly #clients = new Set<Socket>();
   readonly #upstreams = new Set<Socket>();
-  /** Neither the data nor the closing of these sockets reaches the other side. */
+  /** Sockets whose data and close events are not forwarded to the peer. */
   readonly #silenced = new WeakSet<Socket>();
 
   static async start(targetPort?: number, options: FaultProxyOptions = {}): Promise<FaultProxy> {
@@ -78,7 +78,7 @@ export class FaultProxy {
     this.resetConnections();
   }
 
-  /** Silences open and new connections until {@link restore}. */
+  /** Discards the traffic of open and new connections until {@link restore}. */
   blackHole(): void {
     this.#mode = "black-hole";
     this.silenceConnections();
@@ -117,7 +117,7 @@ export class FaultProxy {
   #forward(from: Socket, to: Socket, open: Set<Socket>): void {
     open.add(from);
     from.pipe(to);
-    // Every error is followed by a close event.
+    // Ignore socket errors, because the close event that follows does the cleanup.
     from.on("error", () => {});
     from.on("close", () => {
       open.delete(from);

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { tryLock } from "./lock.ts";
 
-/** Below the ports that Linux gives to outgoing connections (32768 on), so that one stays free over a restart. */
-const FIRST = 20_000;
-const LAST = 32_000;
+/** Test ports are below Linux's ephemeral range (32768 and up), so outgoing connections cannot take them. */
+const MIN_PORT = 20_000;
+const MAX_PORT = 32_000;
 
 /**
  * Returns unused ports of 127.0.0.1. Each stays reserved until this process exits, so a parallel test cannot pick it
@@ -14,7 +14,7 @@ const LAST = 32_000;
 export async function freePorts(count: number): Promise<number[]> {
   const ports = new Set<number>();
   while (ports.size < count) {
-    const port = randomInt(FIRST, LAST);
+    const port = randomInt(MIN_PORT, MAX_PORT);
     if ((await tryLock(`port-${port}`)) !== undefined && (await isFree(port))) ports.add(port);
   }
   return [...ports];

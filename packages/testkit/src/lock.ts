@@ -2,10 +2,10 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 
 /**
- * A lock among all processes of the machine: a listening socket without a file (unix(7), "abstract"), which the kernel
- * takes back when its process ends, however it ends.
+ * Tries to acquire a lock shared by all processes in the network namespace. The lock is an abstract Unix socket
+ * (unix(7)), so the kernel releases it when the process exits.
  *
- * @returns a function that gives the lock back; undefined when another process has it.
+ * @returns A function that releases the lock, or undefined if the lock is already held.
  */
 export async function tryLock(name: string): Promise<(() => void) | undefined> {
   const server = createServer((socket) => socket.destroy());

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { sleep } from "@bulrush/base";
 import { ManualClock } from "./manual-clock.ts";
 
-test("ManualClock fires timers in order of due time, nested ones too", async () => {
+test("ManualClock fires timers in deadline order, including timers set by callbacks", async () => {
   const clock = new ManualClock(1000);
   const fired: string[] = [];
   clock.after(20, () => fired.push("b"));
@@ -11,13 +11,13 @@ test("ManualClock fires timers in order of due time, nested ones too", async () 
     fired.push("a");
     clock.after(5, () => fired.push("nested"));
   });
-  clock.after(10, () => fired.push("cancelled"))();
+  clock.after(10, () => fired.push("canceled"))();
   await clock.advance(20);
   assert.deepEqual(fired, ["a", "nested", "b"]);
   assert.equal(clock.nowMs(), 1020);
 });
 
-test("sleep() rejects with the reason of an abort", async () => {
+test("sleep() rejects with the abort reason", async () => {
   const clock = new ManualClock();
   const controller = new AbortController();
   const waiting = sleep(clock, 1000, controller.signal);

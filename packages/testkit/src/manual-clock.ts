@@ -9,10 +9,10 @@ interface Timer {
 /**
  * A clock that moves only when a test calls `advance`.
  *
- * Invariant: no timer that waits is due before `nowMs`.
+ * Invariant: no pending timer is due before `nowMs`.
  */
 export class ManualClock implements Clock {
-  /** The same number as `monotonicMs`. */
+  /** The current time, used for both the wall clock and the monotonic clock. */
   #nowMs: number;
   #order = 0;
   readonly #timers = new Set<Timer>();
@@ -29,7 +29,7 @@ export class ManualClock implements Clock {
     return this.#nowMs;
   }
 
-  /** A delay below 0 counts as 0. Fires only within `advance`. */
+  /** Schedules a callback, which fires only during `advance`. A negative delay is treated as 0. */
   after(delayMs: number, callback: () => void): CancelTimer {
     const timer: Timer = { dueMs: this.#nowMs + Math.max(0, delayMs), order: this.#order++, callback };
     this.#timers.add(timer);
@@ -38,39 +38,43 @@ export class ManualClock implements Clock {
     };
   }
 
-  /** How many timers wait. */
+  /** Number of pending timers. */
   get pending(): number {
     return this.#timers.size;
   }
 
   /**
-   * Moves time forward and fires every timer that falls due, in order of due time, then of creation.
-   * Timers made by a callback fire too when they fall inside the span. Promise callbacks run between timers.
+   * Advances the clock and fires due timers in deadline order, breaking ties by creation order. Timers set by callbacks
+   * also fire if they are due. Promise callbacks run between timers.
    */
   async advance(spanMs: number): Promise<void> {
     const endMs = this.#nowMs + spanMs;
-    await settle();
-    for (let next = this.#next(endMs); next !== undefined; next = this.#next(endMs)) {
+    await flushPromises();
+    for (let next = this.#nextDueTimer(endMs); next !== undefined; next = this.#nextDueTimer(endMs)) {
       this.#timers.delete(next);
       this.#nowMs = Math.max(this.#nowMs, next.dueMs);
       next.callback();
-      await settle();
+      await flushPromises();
     }
     this.#nowMs = endMs;
   }
 
-  #next(endMs: number): Timer | undefined {
-    let best: Timer | undefined;
+  #nextDueTimer(endMs: number): Timer | undefined {
+    let earliest: Timer | undefined;
     for (const timer of this.#timers) {
       if (timer.dueMs > endMs) continue;
-      if (best === undefined || timer.dueMs < best.dueMs || (timer.dueMs === best.dueMs && timer.order < best.order))
-        best = timer;
+      if (
+        earliest === undefined ||
+        timer.dueMs < earliest.dueMs ||
+        (timer.dueMs === earliest.dueMs && timer.order < earliest.order)
+      )
+        earliest = timer;
     }
-    return best;
+    return earliest;
   }
 }
 
-/** Lets everything that is already resolved run. */
-function settle(): Promise<void> {
+/** Yields to the event loop so that pending promise callbacks run. */
+function flushPromises(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test } from "node:test";
 
-const MARK = "BULRUSH_KERNEL_TESTS";
+const REEXEC_ENV = "BULRUSH_KERNEL_TESTS";
 const USER_NAMESPACE = ["--user", "--map-root-user"];
 const NAMESPACES = ["--net", "--mount"];
 const PATH = `${process.env["PATH"] ?? ""}:/usr/sbin:/sbin`;
@@ -45,7 +45,7 @@ interface KernelTestOptions {
 
 /**
  * Runs the tests that `define` registers against the real kernel, in new user, network and mount namespaces. Needs no
- * root and does not touch the machine's network. Reports a skip if {@link skipWithoutNamespaces} gives a reason.
+ * root and does not touch the machine's network. Reports a skip if {@link skipWithoutNamespaces} returns a reason.
  *
  * The process replaces itself with `unshare node FILE` and keeps its output, so results reach the test runner directly.
  * Code above the call runs twice; create files and processes inside `define`.
@@ -53,7 +53,7 @@ interface KernelTestOptions {
  * @param file `import.meta.filename` of the test file.
  */
 export function kernelTests(file: string, define: () => void, options: KernelTestOptions = {}): void {
-  if (process.env[MARK] === file) {
+  if (process.env[REEXEC_ENV] === file) {
     define();
     return;
   }
@@ -66,10 +66,10 @@ export function kernelTests(file: string, define: () => void, options: KernelTes
   const namespaces = [...(asRoot ? [] : USER_NAMESPACE), ...NAMESPACES, ...(options.unshare ?? [])];
   const command = ["unshare", ...namespaces, process.execPath, ...process.execArgv, file];
   assert.ok(process.execve !== undefined, "process.execve() is not available on this platform");
-  process.execve("/usr/bin/env", ["env", ...command], { ...process.env, [MARK]: file, PATH });
+  process.execve("/usr/bin/env", ["env", ...command], { ...process.env, [REEXEC_ENV]: file, PATH });
 }
 
-/** A new network namespace, held by a child process that ends with `done`. Inside `kernelTests` only. */
+/** Creates an additional network namespace that exists until `done` is called. Use only inside {@link kernelTests}. */
 export async function otherNamespace(): Promise<{ readonly path: string; readonly done: () => void }> {
   const child = spawn("unshare", ["-n", "sh", "-c", "echo ready; exec cat"], { stdio: ["pipe", "pipe", "inherit"] });
   await new Promise((resolve) => child.stdout.once("data", resolve));

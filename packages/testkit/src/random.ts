@@ -19,46 +19,46 @@ export class Choices {
     this.#random = random;
   }
 
-  /** True with this probability. */
+  /** Returns true with the given probability. */
   chance(probability: number): boolean {
     return this.#random() < probability;
   }
 
-  /** A whole number from 0 to below `limit`. */
+  /** Returns a random integer in [0, limit). */
   below(limit: number): number {
     return Math.floor(this.#random() * limit);
   }
 
-  /** A whole number, both ends included. */
+  /** Returns a random integer in [first, last]. */
   between(first: number, last: number): number {
     return first + this.below(last - first + 1);
   }
 
   pick<T>(list: readonly T[]): T {
-    assert(list.length > 0, "Nothing to pick from");
+    assert(list.length > 0, "Cannot pick from an empty list");
     return list[this.below(list.length)] as T;
   }
 
-  /** `min` to `max` elements, none twice, in random order; fewer where the list is short. */
+  /** Samples between `min` and `max` elements without replacement. Returns fewer if the list is too short. */
   some<T>(list: readonly T[], min: number, max: number): T[] {
-    const rest = [...list];
-    const out: T[] = [];
-    for (let wanted = this.between(min, max); wanted > 0 && rest.length > 0; wanted--)
-      out.push(...rest.splice(this.below(rest.length), 1));
-    return out;
+    const candidates = [...list];
+    const sample: T[] = [];
+    for (let remaining = this.between(min, max); remaining > 0 && candidates.length > 0; remaining--)
+      sample.push(...candidates.splice(this.below(candidates.length), 1));
+    return sample;
   }
 
-  /** Up to `max` distinct elements. Every possible length is equally likely. */
+  /** Samples up to `max` elements without replacement. Every possible length is equally likely. */
   subset<T>(list: readonly T[], max: number = list.length): T[] {
     return this.some(list, 0, Math.min(max, list.length));
   }
 
-  /** The results of up to `max` calls of `make`. */
+  /** Returns an array of random length, from 0 to `max`, filled by calling `make`. */
   many<T>(max: number, make: () => T): T[] {
     return Array.from({ length: this.between(0, max) }, make);
   }
 
-  /** Calls `make` with this probability. */
+  /** Returns the result of `make` with the given probability, otherwise undefined. */
   maybe<T>(probability: number, make: () => T): T | undefined {
     return this.chance(probability) ? make() : undefined;
   }

@@ -4,11 +4,11 @@ type Fields = Readonly<Record<string, unknown>>;
 interface LogRecord {
   readonly level: Level;
   readonly message: string;
-  /** Includes inherited fields. Secrets are not redacted. */
+  /** The log fields, including fields inherited from parent loggers. Secrets are not redacted. */
   readonly fields: Fields;
 }
 
-/** Satisfies `Logger` structurally. It cannot import that type, because `@bulrush/service` is tested with this kit. */
+/** An in-memory `Logger`. The type is redeclared here to avoid a dependency cycle with `@bulrush/service`. */
 export interface RecordingLogger extends Record<Level, (message: string, fields?: Fields) => void> {
   /** Everything logged by this logger and its children, oldest first. */
   readonly records: readonly LogRecord[];
@@ -18,10 +18,10 @@ export interface RecordingLogger extends Record<Level, (message: string, fields?
 
 /** Returns a logger that keeps the records of all levels in memory. */
 export function recordingLogger(): RecordingLogger {
-  return appendingTo([], {});
+  return createLogger([], {});
 }
 
-function appendingTo(records: LogRecord[], inherited: Fields): RecordingLogger {
+function createLogger(records: LogRecord[], inherited: Fields): RecordingLogger {
   const write = (level: Level) => (message: string, fields?: Fields) => {
     records.push({ level, message, fields: { ...inherited, ...fields } });
   };
@@ -32,7 +32,7 @@ function appendingTo(records: LogRecord[], inherited: Fields): RecordingLogger {
     warn: write("warn"),
     error: write("error"),
     fatal: write("fatal"),
-    child: (fields) => appendingTo(records, { ...inherited, ...fields }),
+    child: (fields) => createLogger(records, { ...inherited, ...fields }),
     isEnabled: () => true,
   };
 }

@@ -7,7 +7,7 @@ import { tempDirectory } from "./files.ts";
 export async function runReadme(sourceDir: string, packageName: string): Promise<void> {
   const readme = readFileSync(join(sourceDir, "../README.md"), "utf8");
   const blocks = [...readme.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code = ""]) => code);
-  if (blocks.length === 0) throw new Error("The README has no code");
+  if (blocks.length === 0) throw new Error("The README has no TypeScript code blocks");
   const index = pathToFileURL(join(sourceDir, "index.ts")).href;
   const directory = tempDirectory();
   const file = join(directory, "readme.ts");

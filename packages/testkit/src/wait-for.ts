@@ -2,7 +2,7 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 import { messageOf } from "@bulrush/base";
 
 export interface WaitOptions {
-  /** Default: two minutes. The timeout only catches hangs, so it leaves room for an overloaded machine. */
+  /** Maximum wait. Defaults to two minutes, which catches hangs but tolerates an overloaded machine. */
   readonly timeoutMs?: number;
   /** Pause between attempts. Default: 5% of the time waited so far, up to 250 ms. */
   readonly intervalMs?: number;
@@ -12,7 +12,10 @@ export interface WaitOptions {
   readonly diagnostics?: () => string;
 }
 
-/** Returns a value or only asserts. The type rejects `T | undefined`, because undefined counts as success. */
+/**
+ * A condition for `waitFor`, which returns a value or only asserts. It may not return `T | undefined`, because
+ * undefined counts as success.
+ */
 export type Check<T extends {} = {}> = (() => T | false | Promise<T | false>) | (() => void | Promise<void>);
 
 /**

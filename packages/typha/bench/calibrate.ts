@@ -1,6 +1,6 @@
 /**
- * Prints the CPU milliseconds for 100,000 writes of 600 bytes over loopback TCP, both ends in this process: the median of
- * five. By it, figures of one machine are scaled to another for work that is mostly small writes.
+ * Calibration process. Prints the CPU milliseconds of 100,000 writes of 600 bytes over loopback TCP (median of five
+ * runs, both ends in this process). The result scales Calico's recorded measurements to the current machine.
  */
 import { connect, createServer, type AddressInfo } from "node:net";
 import { once } from "node:events";

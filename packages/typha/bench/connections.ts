@@ -10,8 +10,8 @@ const KEYS = 100;
 const IDLE_SECONDS = 10;
 
 /**
- * What a client costs that only stays: resident memory, and CPU of the pings. A thousand of them on 100 keys, mutual TLS,
- * server on core 0, clients on core 1. (A connection's beginning is in `benchSnapshot`.)
+ * Measures Typha's resident memory and CPU usage with 1,000 idle mutual TLS clients and 100 keys. `benchSnapshot`
+ * measures the cost of connecting.
  */
 export async function* benchConnections(options: TyphaBenchOptions = {}): AsyncGenerator<BenchRow> {
   const servers = options.quick === true ? 1 : 5;
@@ -27,24 +27,24 @@ export async function* benchConnections(options: TyphaBenchOptions = {}): AsyncG
   );
   const common = { bench: "connections", case: { clients: CLIENTS, keys: KEYS } };
   const kilobytes = result.perClientBytes / 1000;
-  const wanted = reference("residentPerClientKilobytes");
+  const baseline = reference("residentPerClientKilobytes");
   yield {
     ...common,
     metric: "resident memory",
     value: round(kilobytes, 1),
     unit: "KB per idle client",
-    reference: wanted,
-    ratio: round(kilobytes / wanted, 3),
+    reference: baseline,
+    ratio: round(kilobytes / baseline, 3),
     limit: 0.5,
   };
-  const wantedPercent = reference("idlePercent") * scale;
+  const baselinePercent = reference("idlePercent") * scale;
   yield {
     ...common,
     metric: "server CPU of idle clients",
     value: round(result.idlePercent, 2),
     unit: "% of a core",
-    reference: round(wantedPercent, 2),
-    ratio: round(result.idlePercent / wantedPercent, 3),
+    reference: round(baselinePercent, 2),
+    ratio: round(result.idlePercent / baselinePercent, 3),
     limit: 0.3,
   };
 }

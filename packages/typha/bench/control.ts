@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { once } from "node:events";
 
-/** One line of JSON per message between the bench's processes: nothing of it is in a measured path but its parsing. */
+/** Calls `onLine` with each newline-delimited JSON message received on the benchmark's control socket. */
 export function onLines(socket: Socket, onLine: (message: unknown) => void): void {
   let rest = "";
   socket.setEncoding("utf8");
@@ -12,63 +12,63 @@ export function onLines(socket: Socket, onLine: (message: unknown) => void): voi
   });
 }
 
-/** What the driver asks of the server. All but `tick` and `floor` are answered. */
+/** A command from the benchmark driver to the server. The server responds to all commands except `tick` and `floor`. */
 export type Command =
-  /** Publish tick `t`. */
+  /** Publishes the update batch (tick) number `t`. */
   | { readonly do: "tick"; readonly t: number }
-  /** Write the shared buffer to every socket of the floor port. */
+  /** Writes one shared buffer to every raw TLS socket, to measure the minimum cost of a fan-out (the floor). */
   | { readonly do: "floor" }
-  /** Prepare ticks from `from`, `count` of them, and collect garbage. */
+  /** Generates `count` update batches starting at number `from`, then collects garbage. */
   | { readonly do: "prepare"; readonly from: number; readonly count: number }
-  /** Publish tick `t` of every 25th key, so that nothing that was encoded for a snapshot is of use any more. */
+  /** Updates every 25th key, which invalidates all cached snapshot chunks. */
   | { readonly do: "touch"; readonly t: number }
-  /** Nothing but the answer. */
+  /** Requests the server's resource usage. */
   | { readonly do: "cpu" }
-  /** Watch how long the turns of the event loop are, until the next answer. It costs CPU. */
+  /** Measures event loop delay until the next response. The measurement itself uses CPU. */
   | { readonly do: "watch" }
-  /** Publish `count` prepared ticks from `from` on, `perSecond` of them; answered after the last. */
+  /** Publishes `count` prepared update batches at a rate of `perSecond`, and responds after the last batch. */
   | { readonly do: "pace"; readonly from: number; readonly count: number; readonly perSecond: number };
 
-export interface Answer {
-  /** CPU microseconds since the last answer. */
+export interface ServerStats {
+  /** Server CPU time since the previous response, in microseconds. */
   readonly cpuUs: number;
-  /** Of the newest frame. */
+  /** Size of the newest delta frame. */
   readonly frameBytes: number;
-  /** Of the process, as it is. */
+  /** Current resident set size of the server process. */
   readonly residentBytes: number;
-  /** After `watch`: the longest turn of the event loop, and the most CPU of one, in ms. */
-  readonly longestTurnMs: number;
-  readonly longestTurnCpuMs: number;
-  /** Of `pace`: when each tick was published, milliseconds of the monotonic clock that all processes share. */
+  /** Duration of the longest event loop iteration since the `watch` command. */
+  readonly longestIterationMs: number;
+  readonly longestIterationCpuMs: number;
+  /** Publish time of each batch of a `pace` command, on the system-wide monotonic clock. */
   readonly publishedAtMs: readonly number[];
 }
 
-/** The driver's end. */
+/** The benchmark driver's connection to the server's control socket. */
 export interface Control {
-  tell(command: Command): void;
-  ask(command: Command): Promise<Answer>;
+  send(command: Command): void;
+  request(command: Command): Promise<ServerStats>;
 }
 
 export async function dialControl(path: string): Promise<Control> {
   const socket = connect(path);
   await once(socket, "connect");
-  const answers: ((answer: Answer) => void)[] = [];
-  onLines(socket, (message) => answers.shift()?.(message as Answer));
-  const tell = (command: Command): void => void socket.write(`${JSON.stringify(command)}\n`);
-  const ask = (command: Command): Promise<Answer> =>
+  const pendingRequests: ((stats: ServerStats) => void)[] = [];
+  onLines(socket, (message) => pendingRequests.shift()?.(message as ServerStats));
+  const send = (command: Command): void => void socket.write(`${JSON.stringify(command)}\n`);
+  const request = (command: Command): Promise<ServerStats> =>
     new Promise((resolve) => {
-      answers.push(resolve);
-      tell(command);
+      pendingRequests.push(resolve);
+      send(command);
     });
-  return { tell, ask };
+  return { send, request };
 }
 
-/** Milliseconds of the monotonic clock that all processes of a machine share. */
+/** Returns the time in milliseconds on the monotonic clock that all processes on the machine share. */
 export function sharedClockMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** A pause in which kernels send the acknowledgements that they put off after somebody has sent something. */
+/** Waits for delayed TCP acknowledgments, so that they do not count toward the next measurement. */
 export function settle(ms = 150): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }

@@ -4,38 +4,37 @@ import { connect, type ConnectionOptions, createSecureContext, type TLSSocket } 
 import { decodeServerMessage, encodeMessage, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 import { clientTls, testHello } from "../src/testing/websocket-client.ts";
 
-/** What a light client tells of. */
 export interface LightClientHandlers {
-  /** A frame of a delta, or another that is not large. It may be read until the call returns. */
+  /** Receives each frame of at least 64 bytes and less than 16 KiB. The buffer is valid only during the call. */
   onFrame(frame: Buffer): void;
 }
 
 export interface LightClient {
-  /** Bytes that came: of the websocket, without those of TLS. */
+  /** Returns the number of WebSocket bytes received, excluding TLS overhead. */
   readonly received: () => number;
-  /** The snapshot has been read whole. */
+  /** Resolves when the client has received the snapshot and the in-sync status. */
   readonly inSync: Promise<void>;
   close(): void;
 }
 
-/** Pings and statuses are smaller than this, deltas are not. */
+/** Size threshold that separates ping and status frames from the larger delta frames. */
 const SMALL_BYTES = 64;
-/** Frames from this size on are counted and not looked at: chunks of a snapshot. */
+/** Frames of at least this size are snapshot chunks, which the client counts but does not parse. */
 const LARGE_BYTES = 16 * 1024;
 const EMPTY: Buffer = Buffer.alloc(0);
 
-const own = clientTls("client-cn");
-const secureContext = createSecureContext({ ca: own.ca, cert: own.cert, key: own.key });
-/** Every socket of the process reads into it: what has been read is looked at at once. */
+const credentials = clientTls("client-cn");
+const secureContext = createSecureContext({ ca: credentials.ca, cert: credentials.cert, key: credentials.key });
+/** Read buffer shared by all sockets. Sharing is safe because data is processed synchronously. */
 const readBuffer = Buffer.alloc(64 * 1024);
 
-/** A lost connection would leave a lock-step waiting for ever. */
+/** Exits the process, because the benchmark would otherwise wait forever for the disconnected client. */
 function onLost(): void {
   process.stderr.write("A bench connection was lost\n");
   process.exit(1);
 }
 
-/** A connection of a bench's client. `onBytes`: what came; it may be read until the call returns. */
+/** Opens a TLS connection to the benchmark server. The buffer passed to `onBytes` is valid only during the call. */
 export function dialBench(port: number, onBytes: (bytes: Buffer) => void): TLSSocket {
   const options: ConnectionOptions & { readonly onread: OnReadOpts } = {
     port,
@@ -57,8 +56,7 @@ export function dialBench(port: number, onBytes: (bytes: Buffer) => void): TLSSo
 }
 
 /**
- * A websocket client of few words: enough to be served, and to see each frame. It costs its process less than the server
- * spends on it, so that a thousand of them fit on one core. Resolves once the upgrade is answered.
+ * Connects a minimal WebSocket sync client, cheap enough to run 1,000 clients on one core. Resolves after the upgrade.
  */
 export async function dialLight(port: number, name: string, handlers: LightClientHandlers): Promise<LightClient> {
   const ready = Promise.withResolvers<void>();
@@ -68,7 +66,7 @@ export async function dialLight(port: number, name: string, handlers: LightClien
   const socket = dialBench(port, (bytes) => {
     received += bytes.length;
     if (head === undefined) {
-      reader.take(bytes);
+      reader.push(bytes);
       return;
     }
     head = Buffer.concat([head, bytes]);
@@ -77,12 +75,12 @@ export async function dialLight(port: number, name: string, handlers: LightClien
     const rest = head.subarray(end + 4);
     head = undefined;
     upgraded.resolve();
-    reader.take(rest);
+    reader.push(rest);
   });
   const reader = new FrameReader((frame) => {
     if (frame.length >= SMALL_BYTES) handlers.onFrame(frame);
     else if (frame.includes("in-sync")) ready.resolve();
-    else answerPing(socket, frame);
+    else replyToPing(socket, frame);
   });
   await once(socket, "secureConnect");
   socket.write(
@@ -99,59 +97,63 @@ export async function dialLight(port: number, name: string, handlers: LightClien
   return { received: () => received, inSync: ready.promise, close };
 }
 
-function answerPing(socket: TLSSocket, frame: Buffer): void {
+function replyToPing(socket: TLSSocket, frame: Buffer): void {
   const message = decodeServerMessage(frame);
   if (message.type === "ping")
     socket.write(maskedFrame(encodeMessage({ type: "pong", pingSentAtMs: message.sentAtMs })));
 }
 
-/** A client's frame with a mask of zeros (RFC 6455 section 5.3). */
+/** Builds a client WebSocket frame with an all-zero mask (RFC 6455 section 5.3). */
 function maskedFrame(payload: Buffer): Buffer {
   return Buffer.concat([Buffer.from([0x82, 0x80 | payload.length, 0, 0, 0, 0]), payload]);
 }
 
-/** Finds the frames in what comes; large ones are left out without a copy. */
+/** Splits a byte stream into WebSocket frames, skipping large frames without copying them. */
 class FrameReader {
   readonly #onFrame: (frame: Buffer) => void;
-  /** The beginning of a frame. */
+  /** Buffered bytes of an incomplete frame. */
   #rest: Buffer = EMPTY;
-  /** So much of a large frame is still to come. */
+  /** Bytes of a large frame that have yet to arrive and be skipped. */
   #skip = 0;
 
   constructor(onFrame: (frame: Buffer) => void) {
     this.#onFrame = onFrame;
   }
 
-  take(bytes: Buffer): void {
+  push(bytes: Buffer): void {
     const skipped = Math.min(this.#skip, bytes.length);
     this.#skip -= skipped;
     if (skipped === bytes.length) return;
     const data = this.#rest.length > 0 ? Buffer.concat([this.#rest, bytes]) : bytes;
-    let at = skipped;
+    let offset = skipped;
     for (;;) {
-      const taken = this.#frame(data, at);
-      if (taken === 0) break;
-      at += taken;
+      const consumed = this.#readFrame(data, offset);
+      if (consumed === 0) break;
+      offset += consumed;
     }
-    this.#rest = at < data.length ? Buffer.from(data.subarray(at)) : EMPTY;
+    this.#rest = offset < data.length ? Buffer.from(data.subarray(offset)) : EMPTY;
   }
 
-  /** Takes the frame that begins at `at`, if it is there, and gives its size. */
-  #frame(data: Buffer, at: number): number {
-    const left = data.length - at;
-    if (left < 2) return 0;
-    const short = data[at + 1] as number;
-    const header = short < 126 ? 2 : short === 126 ? 4 : 10;
-    if (left < header) return 0;
+  /** Reads the frame at `offset`. Returns the number of bytes consumed, or 0 if more data is needed. */
+  #readFrame(data: Buffer, offset: number): number {
+    const remaining = data.length - offset;
+    if (remaining < 2) return 0;
+    const shortLength = data[offset + 1] as number;
+    const header = shortLength < 126 ? 2 : shortLength === 126 ? 4 : 10;
+    if (remaining < header) return 0;
     const length =
-      short < 126 ? short : short === 126 ? data.readUInt16BE(at + 2) : Number(data.readBigUInt64BE(at + 2));
-    const whole = header + length;
+      shortLength < 126
+        ? shortLength
+        : shortLength === 126
+          ? data.readUInt16BE(offset + 2)
+          : Number(data.readBigUInt64BE(offset + 2));
+    const frameBytes = header + length;
     if (length >= LARGE_BYTES) {
-      this.#skip = Math.max(0, whole - left);
-      return Math.min(whole, left);
+      this.#skip = Math.max(0, frameBytes - remaining);
+      return Math.min(frameBytes, remaining);
     }
-    if (left < whole) return 0;
-    this.#onFrame(data.subarray(at + header, at + whole));
-    return whole;
+    if (remaining < frameBytes) return 0;
+    this.#onFrame(data.subarray(offset + header, offset + frameBytes));
+    return frameBytes;
   }
 }

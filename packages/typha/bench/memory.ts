@@ -9,7 +9,7 @@ const CLIENTS = 1000;
 const PER_SECOND = 100;
 const TRAFFIC_SECONDS = 20;
 
-/** Resident memory of the server's process: what the keys take, what clients add, and what is left after traffic. */
+/** Measures Typha's resident memory with a full cache, with 1,000 clients, and after sustained updates. */
 export async function* benchMemory(options: TyphaBenchOptions = {}): AsyncGenerator<BenchRow> {
   const servers = options.quick === true ? 1 : 3;
   const filled = await medians(servers, async () => {
@@ -27,16 +27,16 @@ export async function* benchMemory(options: TyphaBenchOptions = {}): AsyncGenera
   yield row(traffic, trafficBytes, reference("residentMegabytes", "traffic"), 0.4);
 }
 
-function row(sizes: BenchRow["case"], bytes: number, wanted: number, limit: number): BenchRow {
+function row(sizes: BenchRow["case"], bytes: number, baseline: number, limit: number): BenchRow {
   const megabytes = bytes / 1e6;
-  const ratio = round(megabytes / wanted, 3);
+  const ratio = round(megabytes / baseline, 3);
   return {
     bench: "memory",
     case: sizes,
     metric: "resident memory",
     value: round(megabytes, 1),
     unit: "MB",
-    reference: wanted,
+    reference: baseline,
     ratio,
     limit,
   };

@@ -7,24 +7,24 @@ import { createInterface } from "node:readline";
 import { median } from "@bulrush/testkit/bench";
 import { reference } from "./reference.ts";
 
-/** Certificates of the tests; what is built has none. */
+/** Source directory of the test certificates, which the build output does not include. */
 const CERTIFICATES = join(import.meta.dirname, "../src/testing/certificates");
 const SERVER_CORE = 0;
 const CLIENT_CORE = 1;
 
-/** What a server and its clients are started with. */
+/** Parameters of a benchmark's server process and client process. */
 export interface PairOptions {
-  /** Keys in the cache, and how many of them a tick changes. */
+  /** Number of keys in the cache. */
   readonly keys: number;
   readonly perTick: number;
-  /** The program of the clients, beside this file. It is told the control path and the server's two ports first. */
+  /** File name of the client program in this directory. Its first arguments are the control socket and two ports. */
   readonly clients: string;
   readonly args: readonly number[];
-  /** The server keeps nothing but what is its own: for memory. */
+  /** Generates test endpoints on demand, so that they do not inflate the server's measured memory. */
   readonly isLean?: boolean;
 }
 
-/** Runs the server on one core and the clients on the other, and gives the line of JSON that the clients print. */
+/** Runs the server and the clients on separate cores, and returns the JSON result that the clients print. */
 export async function runPair<T>({ keys, perTick, clients, args, isLean = false }: PairOptions): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "bulrush-bench-"));
   const controlPath = join(directory, "control");
@@ -44,22 +44,22 @@ export async function runPair<T>({ keys, perTick, clients, args, isLean = false 
 }
 
 /**
- * How many times as long as the reference's machine this one takes for small writes, now: on a shared machine that
- * changes from minute to minute. On the server's core.
+ * Returns the current cost of small socket writes, relative to the machine on which Calico was measured. On a shared
+ * machine the ratio varies from minute to minute.
  */
 export async function socketScale(): Promise<number> {
   const child = start(SERVER_CORE, "calibrate.ts", []);
   return Number(await firstLine(child)) / reference("calibrationSocketMs");
 }
 
-/** Runs `work` between two calibrations and gives their mean with its result. */
+/** Runs `work` between two calibrations, and returns its result with the mean scale factor. */
 export async function scaled<T>(work: () => Promise<T>): Promise<{ readonly scale: number; readonly result: T }> {
   const before = await socketScale();
   const result = await work();
   return { scale: (before + (await socketScale())) / 2, result };
 }
 
-/** Runs `work` so many times and gives the median of what each field came to. */
+/** Runs `work` repeatedly and returns the median of each result field. */
 export async function medians<K extends string>(
   times: number,
   work: () => Promise<Readonly<Record<K, number>>>,
@@ -72,23 +72,23 @@ export async function medians<K extends string>(
 
 let isBuilt = false;
 
-/** The server as it ships: built. What Node needs to run TypeScript as it is takes 30 MB, and is in no image. */
+/** Builds and starts the compiled server. Running TypeScript sources would add 30 MB that production does not use. */
 function startServer(args: readonly string[]): ChildProcess {
   const root = join(import.meta.dirname, "../../..");
   if (!isBuilt) {
-    // The standard output is for rows.
+    // Send compiler output to stderr, because stdout is reserved for benchmark results.
     execFileSync(join(root, "node_modules/.bin/tsc"), ["-b", "packages/typha"], { cwd: root, stdio: ["ignore", 2, 2] });
     isBuilt = true;
   }
   return startNode(SERVER_CORE, [join(root, "packages/typha/dist/bench/server.js"), ...args]);
 }
 
-/** A process of this bench, from its source. */
+/** Starts a benchmark process from its TypeScript source. */
 function start(core: number, file: string, args: readonly string[]): ChildProcess {
   return startNode(core, ["--conditions=bulrush-source", join(import.meta.dirname, file), ...args]);
 }
 
-/** On one core, where the machine has several and can pin. */
+/** Starts Node.js, pinned to `core` if the machine has more than one core. */
 function startNode(core: number, args: readonly string[]): ChildProcess {
   const node = [process.execPath, "--expose-gc", ...args];
   const [command = "", ...rest] = availableParallelism() > 1 ? ["taskset", "-c", String(core), ...node] : node;
@@ -96,10 +96,10 @@ function startNode(core: number, args: readonly string[]): ChildProcess {
 }
 
 async function firstLine(child: ChildProcess): Promise<string> {
-  if (child.stdout === null) throw new Error("No output to read");
+  if (child.stdout === null) throw new Error("Benchmark process has no stdout pipe");
   const lines = createInterface(child.stdout);
   const ended = once(child, "exit").then(([code]) => {
-    throw new Error(`A bench process ended with ${String(code)} before its result`);
+    throw new Error(`Benchmark process exited with code ${String(code)} before printing its result`);
   });
   ended.catch(() => {});
   const [line] = (await Promise.race([once(lines, "line"), ended])) as [string];

@@ -1,26 +1,27 @@
 /**
- * The clients of the propagation bench: they note when the last of them has each tick.
- * argv: control socket path, sync port, floor port, clients, ticks a second, ticks. Prints a line of JSON: percentiles of
- * the time from a publish to its last client, in ms, and the server's share of its core.
+ * Client process of the propagation benchmark. Records when the last client receives each update batch (tick).
+ *
+ * Arguments: control socket path, sync port, raw TLS port, clients, ticks per second, ticks.
+ * Prints one JSON line with latency percentiles in milliseconds and the server's CPU utilization.
  */
 import { dialControl, settle, sharedClockMs } from "./control.ts";
 import { dialLight } from "./light-client.ts";
 import { newestTick } from "./newest-tick.ts";
 import type { PropagationFigures } from "./propagation.ts";
 
-/** Ticks that are not counted: they warm the code up. */
+/** Number of warm-up batches, which are excluded from the results. */
 const WARM_UP = 20;
 
 const [controlPath = "", ...rest] = process.argv.slice(2);
-const [syncPort = 0, , clientCount = 0, perSecond = 0, counted = 0] = rest.map(Number);
-const tickCount = WARM_UP + counted;
+const [syncPort = 0, , clientCount = 0, perSecond = 0, measuredTicks = 0] = rest.map(Number);
+const tickCount = WARM_UP + measuredTicks;
 const control = await dialControl(controlPath);
 
-/** By tick: how many clients have it, and when the last one got it. */
+/** Number of clients that have received each update batch. */
 const arrivals = new Uint32Array(tickCount + 1);
 const lastAtMs = new Float64Array(tickCount + 1);
 let messages = 0;
-const all = Promise.withResolvers<void>();
+const allReceived = Promise.withResolvers<void>();
 
 function lightHandlers(): { onFrame(frame: Buffer): void } {
   let seen = 0;
@@ -34,7 +35,7 @@ function lightHandlers(): { onFrame(frame: Buffer): void } {
         arrivals[seen] = (arrivals[seen] ?? 0) + 1;
         if (arrivals[seen] !== clientCount) continue;
         lastAtMs[seen] = sharedClockMs();
-        if (seen === tickCount) all.resolve();
+        if (seen === tickCount) allReceived.resolve();
       }
     },
   };
@@ -49,24 +50,24 @@ for (let i = 0; i < clientCount; i += 32) {
     }),
   );
 }
-await control.ask({ do: "prepare", from: 1, count: tickCount });
-await control.ask({ do: "pace", from: 1, count: WARM_UP, perSecond: Math.min(perSecond, 25) });
+await control.request({ do: "prepare", from: 1, count: tickCount });
+await control.request({ do: "pace", from: 1, count: WARM_UP, perSecond: Math.min(perSecond, 25) });
 await settle(500);
-await control.ask({ do: "cpu" });
+await control.request({ do: "cpu" });
 const startMs = sharedClockMs();
-const paced = await control.ask({ do: "pace", from: WARM_UP + 1, count: counted, perSecond });
-await all.promise;
+const paced = await control.request({ do: "pace", from: WARM_UP + 1, count: measuredTicks, perSecond });
+await allReceived.promise;
 const wallMs = sharedClockMs() - startMs;
-// Since the answer to `pace`: for what was still on its way.
-const { cpuUs } = await control.ask({ do: "cpu" });
+// Include the CPU spent on messages that were still in flight when `pace` returned.
+const { cpuUs } = await control.request({ do: "cpu" });
 const latencies = paced.publishedAtMs
   .map((atMs, index) => (lastAtMs[WARM_UP + 1 + index] ?? Number.NaN) - atMs)
   .toSorted((a, b) => a - b);
-const at = (share: number): number => latencies[Math.ceil(share * latencies.length) - 1] ?? Number.NaN;
+const percentile = (quantile: number): number => latencies[Math.ceil(quantile * latencies.length) - 1] ?? Number.NaN;
 const figures: PropagationFigures = {
-  p50Ms: at(0.5),
-  p99Ms: at(0.99),
-  maxMs: at(1),
+  p50Ms: percentile(0.5),
+  p99Ms: percentile(0.99),
+  maxMs: percentile(1),
   corePercent: (paced.cpuUs + cpuUs) / 10 / wallMs,
   kvsPerMessage: (tickCount * clientCount) / messages,
 };

@@ -4,14 +4,14 @@ import { runPair, scaled } from "./processes.ts";
 import { reference } from "./reference.ts";
 import { round } from "./row.ts";
 
-/** What the clients report. */
+/** Result printed by the client process of the propagation benchmark. */
 export interface PropagationFigures {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
-  /** CPU of the server, in per cent of a core. */
+  /** Server CPU usage, as a percentage of one core. */
   readonly corePercent: number;
-  /** Above 1 where the server brought several ticks in one message. */
+  /** Mean number of KVs per message. Exceeds 1 if the server batched updates. */
   readonly kvsPerMessage: number;
 }
 
@@ -20,7 +20,7 @@ const CLIENTS = 1000;
 const SECONDS = 20;
 const QUICK_SECONDS = 5;
 
-/** Bounds: ratios to the reference, but where that one is saturated. */
+/** Latency limits per update rate: ratios to Calico's latency, or milliseconds at rates that saturate Calico. */
 const RATES = [
   { perSecond: 10, p50: 0.6, p99: 0.4, saturated: false },
   { perSecond: 25, p50: 0.6, p99: 0.4, saturated: false },
@@ -29,8 +29,7 @@ const RATES = [
 const SATURATED_CORE_PERCENT = 70;
 
 /**
- * From a publish to the last of 1,000 clients, one key at a time at a steady rate; the server on core 0, the clients on
- * core 1, mutual TLS. Where the reference is saturated the bounds are of our own value, in ms.
+ * Measures the latency from publishing one key to its arrival at the last of 1,000 mutual TLS clients, at fixed rates.
  */
 export async function* benchPropagation(options: TyphaBenchOptions = {}): AsyncGenerator<BenchRow> {
   const seconds = options.quick === true ? QUICK_SECONDS : SECONDS;
@@ -46,9 +45,9 @@ export async function* benchPropagation(options: TyphaBenchOptions = {}): AsyncG
       ["p99", "p99Ms", rate.p99],
     ] as const) {
       const value = round(result[name], 1);
-      const wanted = round(reference("propagation", perSecond, name) * scale, 1);
-      const ratio = rate.saturated ? {} : { ratio: round(value / wanted, 3) };
-      yield { ...common, metric, value, unit: "ms", reference: wanted, ...ratio, limit };
+      const baseline = round(reference("propagation", perSecond, name) * scale, 1);
+      const ratio = rate.saturated ? {} : { ratio: round(value / baseline, 3) };
+      yield { ...common, metric, value, unit: "ms", reference: baseline, ...ratio, limit };
     }
     yield {
       ...common,
@@ -58,6 +57,6 @@ export async function* benchPropagation(options: TyphaBenchOptions = {}): AsyncG
       reference: reference("propagation", perSecond, "corePercent"),
       ...(rate.saturated && { limit: SATURATED_CORE_PERCENT }),
     };
-    yield { ...common, metric: "KVs in a message", value: round(result.kvsPerMessage, 2), unit: "KVs" };
+    yield { ...common, metric: "KVs per message", value: round(result.kvsPerMessage, 2), unit: "KVs" };
   }
 }

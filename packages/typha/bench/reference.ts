@@ -1,8 +1,8 @@
 import figures from "./reference.json" with { type: "json" };
 
-/** A figure of the reference system: the table's name, and the keys in it. */
+/** Returns a recorded measurement of Calico's Typha from reference.json, by table name and key path. */
 export function reference(table: keyof typeof figures, ...keys: readonly (string | number)[]): number {
-  let at: unknown = figures[table];
-  for (const key of keys) at = (at as Readonly<Record<string, unknown>>)[String(key)];
-  return at as number;
+  let value: unknown = figures[table];
+  for (const key of keys) value = (value as Readonly<Record<string, unknown>>)[String(key)];
+  return value as number;
 }

@@ -1,14 +1,14 @@
 import { runPair } from "./processes.ts";
 
-/** Resident memory of the server's process, and what idle clients cost it. */
+/** Resident memory and idle CPU usage of the server process. */
 export interface ResidentFigures {
-  /** Filled, without clients. */
+  /** Resident memory with a full cache and no clients. */
   readonly emptyBytes: number;
-  /** With all clients in sync for three seconds. */
+  /** Resident memory three seconds after all clients are in sync. */
   readonly clientBytes: number;
-  /** After the ticks. */
+  /** Resident memory after publishing the updates. */
   readonly trafficBytes: number;
-  /** Of a core, while nothing happens but pings. */
+  /** CPU usage while the only traffic is pings, as a percentage of one core. */
   readonly idlePercent: number;
 }
 
@@ -16,12 +16,12 @@ export interface ResidentOptions {
   readonly keys: number;
   readonly clients: number;
   readonly idleSeconds?: number;
-  /** One key each. */
+  /** Number of single-key updates to publish. */
   readonly ticks?: number;
   readonly perSecond?: number;
 }
 
-/** One server, and clients that stay. */
+/** Measures the memory and idle CPU usage of one server with long-lived clients. */
 export function measureResident(options: ResidentOptions): Promise<ResidentFigures> {
   const { keys, clients, idleSeconds = 0, ticks = 0, perSecond = 1 } = options;
   const args = [clients, idleSeconds, ticks, perSecond];

@@ -1,8 +1,8 @@
 /**
- * The server process of the benches: cache, feeder, server and listener as Typha has them, without a datastore.
- * argv: control socket path, directory of the certificates, keys, KVs per tick, and `lean` where the memory of this
- * process is measured: then endpoints are made as they are published and not kept. Prints the sync port and the floor
- * port.
+ * Server process of the benchmarks: Typha's cache, feeder, sync server and listener, without a datastore.
+ *
+ * Arguments: control socket path, certificate directory, keys, KVs per update batch, and optionally `lean`, which
+ * generates endpoints on demand for memory measurements. Prints the sync port and the raw TLS (floor) port.
  */
 import { type AddressInfo, createServer } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
@@ -19,21 +19,27 @@ import { createServerMetrics } from "../src/server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "../src/server/settings.ts";
 import { SyncServer } from "../src/server/sync-server.ts";
 import { readTlsMaterial, tlsServerOptions } from "../src/server/tls-material.ts";
-import { type Answer, type Command, onLines, sharedClockMs } from "./control.ts";
-import { TurnWatch } from "./turn-watch.ts";
+import { type ServerStats, type Command, onLines, sharedClockMs } from "./control.ts";
+import { EventLoopMonitor } from "./event-loop-monitor.ts";
 import { Workload } from "./workload.ts";
 
 const [controlPath = "", certificates = "", keys = "", perTick = "", lean] = process.argv.slice(2);
 keepNurserySmall();
-const workload = new Workload(Number(keys), { isKept: lean !== "lean" });
+const workload = new Workload(Number(keys), { precompute: lean !== "lean" });
 const clock = systemClock();
 const metrics = createServerMetrics(createMetrics());
-const yieldTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const yieldToEventLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const encodeFrame = createFrameEncoder(() => server.connectionCount);
-const cache = new SnapshotCache({ syncer: "felix", epoch: "bench", nowMs: clock.nowMs(), encodeFrame, yieldTurn });
-const feeder = new CacheFeeder({ cache, clock, yieldTurn, maxBatch: 100 });
+const cache = new SnapshotCache({
+  syncer: "felix",
+  epoch: "bench",
+  nowMs: clock.nowMs(),
+  encodeFrame,
+  yieldToEventLoop,
+});
+const feeder = new CacheFeeder({ cache, clock, yieldToEventLoop, maxBatch: 100 });
 const server: SyncServer = new SyncServer({
-  // The machine may be busy with other things: nobody is cut for that.
+  // A long handshake timeout keeps a busy machine from disconnecting clients.
   settings: { ...DEFAULT_SERVER_SETTINGS, handshakeTimeoutMs: 60_000 },
   streams: [{ cache, upstreamAgeMs: () => 0, onFanOut: (durationMs) => feeder.onFanOut(durationMs) }],
   clock,
@@ -69,7 +75,7 @@ async function fill(): Promise<void> {
 }
 await fill();
 
-// The floor: the same TLS, the same bytes, nothing else.
+// A raw TLS server that sends the same bytes establishes the minimum cost of a fan-out (the floor).
 const floorSockets: TLSSocket[] = [];
 const floorServer = createTlsServer({ noDelay: true, ...tlsServerOptions(readTlsMaterial(tls), 60_000) }, (socket) => {
   socket.setNoDelay(true);
@@ -89,37 +95,39 @@ function prepare(from: number, count: number): void {
   globalThis.gc?.();
 }
 
-/** Publishes ticks at even distances and gives when each was. A late one moves no other. */
+/**
+ * Publishes update batches on a fixed schedule and returns their publish times. A late batch does not shift the rest.
+ */
 async function pace(from: number, count: number, perSecond: number): Promise<number[]> {
   const startMs = sharedClockMs();
   const publishedAtMs: number[] = [];
   for (let i = 0; i < count; i++) {
-    const leftMs = startMs + (i * 1000) / perSecond - sharedClockMs();
-    if (leftMs > 0) await new Promise((resolve) => setTimeout(resolve, leftMs));
+    const delayMs = startMs + (i * 1000) / perSecond - sharedClockMs();
+    if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
     publishedAtMs.push(sharedClockMs());
     void feeder.onUpdates(ticks.get(from + i) ?? []);
   }
   return publishedAtMs;
 }
 
-const turns = new TurnWatch();
+const eventLoop = new EventLoopMonitor();
 let cpu = process.cpuUsage();
 
-function makeAnswer(publishedAtMs: readonly number[] = []): Answer {
+function collectStats(publishedAtMs: readonly number[] = []): ServerStats {
   const { user, system } = process.cpuUsage(cpu);
   cpu = process.cpuUsage();
-  const { wallMs, cpuMs } = turns.end();
+  const { wallMs, cpuMs } = eventLoop.stop();
   return {
     cpuUs: user + system,
     frameBytes: cache.head.frame.length,
     residentBytes: process.memoryUsage.rss(),
-    longestTurnMs: wallMs,
-    longestTurnCpuMs: cpuMs,
+    longestIterationMs: wallMs,
+    longestIterationCpuMs: cpuMs,
     publishedAtMs,
   };
 }
 
-async function obey(command: Command): Promise<Answer | undefined> {
+async function handleCommand(command: Command): Promise<ServerStats | undefined> {
   switch (command.do) {
     case "tick":
       void feeder.onUpdates(ticks.get(command.t) ?? []);
@@ -129,31 +137,31 @@ async function obey(command: Command): Promise<Answer | undefined> {
       return undefined;
     case "prepare":
       prepare(command.from, command.count);
-      return makeAnswer();
+      return collectStats();
     case "touch":
       await feeder.onUpdates(workload.touch(command.t));
-      return makeAnswer();
+      return collectStats();
     case "pace":
-      return makeAnswer(await pace(command.from, command.count, command.perSecond));
+      return collectStats(await pace(command.from, command.count, command.perSecond));
     case "cpu":
-      return makeAnswer();
+      return collectStats();
     case "watch": {
-      const answer = makeAnswer();
-      turns.begin();
-      return answer;
+      const stats = collectStats();
+      eventLoop.start();
+      return stats;
     }
   }
 }
 
 const control = createServer((socket) => {
   onLines(socket, (message) => {
-    void obey(message as Command).then((answer) => {
-      if (answer !== undefined) socket.write(`${JSON.stringify(answer)}\n`);
+    void handleCommand(message as Command).then((stats) => {
+      if (stats !== undefined) socket.write(`${JSON.stringify(stats)}\n`);
     });
   });
 });
 control.listen(controlPath);
-// Lets a profiler write its file.
+// Exit normally so that a profiler can write its output.
 process.on("SIGTERM", () => process.exit(0));
 const { port } = await listener.listening;
 process.stdout.write(`${port} ${(floorServer.address() as AddressInfo).port}\n`);

@@ -4,85 +4,89 @@ import { medians, runPair, scaled } from "./processes.ts";
 import { reference } from "./reference.ts";
 import { round } from "./row.ts";
 
-/** What the clients report: per client but for `wallMs` (first dial to last in-sync) and the turns. */
+/** Result of a snapshot run. CPU and bytes are per client; `wallMs` lasts until the last client is in sync. */
 export interface SnapshotFigures {
   readonly cpuMs: number;
   readonly wallMs: number;
-  /** Without those of TLS. */
+  /** Bytes received per client, excluding TLS overhead. */
   readonly bytes: number;
-  /** Only where the turns were watched. */
-  readonly longestTurnMs: number;
-  readonly longestTurnCpuMs: number;
+  /** Longest event loop iteration, or 0 if it was not measured. */
+  readonly longestIterationMs: number;
+  readonly longestIterationCpuMs: number;
 }
 
 const KEYS = 100_000;
-/** Header, content type and tag for each 16 KiB (RFC 8446 section 5.2), and the handshake. */
-const TLS_SHARE = 22 / 16_384;
+/** TLS overhead per payload byte: header, content type and tag of each 16 KiB record (RFC 8446 section 5.2). */
+const TLS_OVERHEAD = 22 / 16_384;
 const HANDSHAKE_BYTES = 3000;
 
-/** What is published before the clients dial. */
-type Before = "nothing" | "one tick" | "a change in every part";
-const BEFORE_NUMBERS: Readonly<Record<Before, number>> = { nothing: 0, "one tick": 1, "a change in every part": 2 };
+/** The update that the server publishes before the clients connect. */
+type PriorUpdate = "nothing" | "one tick" | "a change in every chunk";
+const PRIOR_UPDATE_CODES: Readonly<Record<PriorUpdate, number>> = {
+  nothing: 0,
+  "one tick": 1,
+  "a change in every chunk": 2,
+};
 
 interface Run {
   readonly keys: number;
   readonly clients: number;
   readonly atOnce: number;
   readonly repetitions: number;
-  readonly before: Before;
+  readonly before: PriorUpdate;
   readonly watch?: boolean;
 }
 
 /**
- * Snapshots: of 100,000 keys to 200 clients that dial at once and to the first one after a change, and of 100 keys to a
- * thousand, one handshake after the other. Server on core 0, clients on core 1, mutual TLS, reference scaled.
+ * Measures snapshot delivery over mutual TLS and compares it with Calico: 100,000 keys to 200 concurrent clients,
+ * 100,000 keys to the first client after a change, and 100 keys to 1,000 clients.
  */
 export async function* benchSnapshot(options: TyphaBenchOptions = {}): AsyncGenerator<BenchRow> {
   const repetitions = options.quick === true ? 3 : 5;
-  yield* await manyAtOnce(repetitions);
-  // After one tick of one key nearly all of a snapshot is still there; the reference then makes all of it anew.
-  yield* await firstAfterChange("one tick", repetitions);
-  yield* await firstAfterChange("a change in every part", repetitions);
-  yield* await longestTurn(repetitions);
-  yield* await accepts(options.quick === true ? 1 : 5);
+  yield* await benchConcurrentClients(repetitions);
+  // After a single-key update Bulrush reuses almost all of the encoded snapshot, whereas Calico rebuilds it.
+  yield* await benchFirstClientAfterChange("one tick", repetitions);
+  yield* await benchFirstClientAfterChange("a change in every chunk", repetitions);
+  yield* await benchEventLoopDelay(repetitions);
+  yield* await benchAccepts(options.quick === true ? 1 : 5);
 }
 
-async function manyAtOnce(repetitions: number): Promise<BenchRow[]> {
+async function benchConcurrentClients(repetitions: number): Promise<BenchRow[]> {
   const clients = 200;
   const { scale, result } = await scaled(() =>
     run({ keys: KEYS, clients, atOnce: clients, repetitions, before: "one tick" }),
   );
   const common = { bench: "snapshot", case: { clients, keys: KEYS, before: "one tick" } };
-  const bytes = result.bytes * (1 + TLS_SHARE) + HANDSHAKE_BYTES;
+  const bytes = result.bytes * (1 + TLS_OVERHEAD) + HANDSHAKE_BYTES;
   return [
     row(common, "server CPU", result.cpuMs, "ms CPU per client", reference("snapshotCpuMs", clients) * scale, 0.5),
-    row(common, "wall to the last", result.wallMs, "ms", reference("snapshotWallMs", clients) * scale, 0.6),
+    row(common, "wall time to last client", result.wallMs, "ms", reference("snapshotWallMs", clients) * scale, 0.6),
     row(common, "bytes", bytes / 1e6, "MB per client", reference("snapshotMegabytes"), 0.6),
   ];
 }
 
-async function firstAfterChange(before: Before, repetitions: number): Promise<BenchRow[]> {
+async function benchFirstClientAfterChange(before: PriorUpdate, repetitions: number): Promise<BenchRow[]> {
   const { scale, result } = await scaled(() => run({ keys: KEYS, clients: 1, atOnce: 1, repetitions, before }));
   const common = { bench: "snapshot", case: { clients: 1, keys: KEYS, before } };
   return [
-    row(common, "wall to in-sync", result.wallMs, "ms", reference("snapshotWallMs", 1) * scale, 1),
+    row(common, "wall time to in-sync", result.wallMs, "ms", reference("snapshotWallMs", 1) * scale, 1),
     row(common, "server CPU", result.cpuMs, "ms CPU", reference("snapshotCpuMs", 1) * scale, 1),
   ];
 }
 
-/** In runs of their own: a loop that is watched never sleeps. */
-async function longestTurn(repetitions: number): Promise<BenchRow[]> {
-  const before = "a change in every part";
+/** Measures event loop delay in separate runs, because monitoring keeps the loop busy and would distort CPU results. */
+async function benchEventLoopDelay(repetitions: number): Promise<BenchRow[]> {
+  const before = "a change in every chunk";
   const result = await run({ keys: KEYS, clients: 1, atOnce: 1, repetitions, before, watch: true });
   const common = { bench: "snapshot", case: { clients: 1, keys: KEYS, before } };
   return [
-    { ...common, metric: "longest pause", value: round(result.longestTurnMs, 1), unit: "ms", limit: 20 },
-    // What else runs on the machine does not lengthen this one.
-    { ...common, metric: "longest pause", value: round(result.longestTurnCpuMs, 1), unit: "ms CPU", limit: 20 },
+    { ...common, metric: "longest pause", value: round(result.longestIterationMs, 1), unit: "ms", limit: 20 },
+    // Unlike wall time, CPU time is not affected by other load on the machine.
+    { ...common, metric: "longest pause", value: round(result.longestIterationCpuMs, 1), unit: "ms CPU", limit: 20 },
   ];
 }
 
-async function accepts(servers: number): Promise<BenchRow[]> {
+async function benchAccepts(servers: number): Promise<BenchRow[]> {
   const keys = 100;
   const clients = 1000;
   const { scale, result } = await scaled(() =>
@@ -94,12 +98,12 @@ async function accepts(servers: number): Promise<BenchRow[]> {
 
 type RowStart = Pick<BenchRow, "bench" | "case">;
 
-function row(start: RowStart, metric: string, value: number, unit: string, wanted: number, limit: number): BenchRow {
-  const ratio = round(value / wanted, 3);
-  return { ...start, metric, value: round(value, 2), unit, reference: round(wanted, 2), ratio, limit };
+function row(start: RowStart, metric: string, value: number, unit: string, baseline: number, limit: number): BenchRow {
+  const ratio = round(value / baseline, 3);
+  return { ...start, metric, value: round(value, 2), unit, reference: round(baseline, 2), ratio, limit };
 }
 
 function run({ keys, clients, atOnce, repetitions, before, watch }: Run): Promise<SnapshotFigures> {
-  const args = [clients, atOnce, repetitions, BEFORE_NUMBERS[before], watch === true ? 1 : 0];
+  const args = [clients, atOnce, repetitions, PRIOR_UPDATE_CODES[before], watch === true ? 1 : 0];
   return runPair<SnapshotFigures>({ keys, perTick: 1, isLean: true, clients: "snapshot-clients.ts", args });
 }

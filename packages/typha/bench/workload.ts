@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { formatKey, type Key, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { formatValue } from "@bulrush/model/testing";
 
-/** FNV-1a of 64 bits, then mixed: as the reference's workload makes its names. */
+/** Computes 64-bit FNV-1a with a final mix, to generate the same pod names as the workload used to measure Calico. */
 function hash(text: string): bigint {
   let h = 0xcbf29ce484222325n;
   for (const byte of Buffer.from(text)) h = BigInt.asUintN(64, (h ^ BigInt(byte)) * 0x100000001b3n);
@@ -13,7 +13,7 @@ function hash(text: string): bigint {
 
 const pad = (value: number, digits: number): string => String(value).padStart(digits, "0");
 
-/** What does not change of endpoint `i`. */
+/** The fields of a generated endpoint that stay the same across updates. */
 interface Pod {
   readonly key: Key;
   readonly path: string;
@@ -57,20 +57,20 @@ function makePod(i: number): Pod {
   };
 }
 
-/** The text by which a client tells the tick of an update. */
+/** Returns the label value that identifies an update's batch number (tick) to the clients. */
 export function marker(tick: number): string {
   return `t${pad(tick, 9)}`;
 }
 
-/** The endpoints of the benches: `keys` of them, and the updates of each tick. */
+/** Generates the workload endpoints and update batches of the benchmarks. */
 export class Workload {
   readonly keys: number;
   readonly #pods: readonly Pod[] | undefined;
 
-  /** `isKept`: endpoints are made once, and their memory is kept; else at each use. Default true. */
-  constructor(keys: number, { isKept = true }: { readonly isKept?: boolean } = {}) {
+  /** With `precompute` (the default), endpoints are generated once and cached. Otherwise each use generates them. */
+  constructor(keys: number, { precompute = true }: { readonly precompute?: boolean } = {}) {
     this.keys = keys;
-    this.#pods = isKept ? Array.from({ length: keys }, (_, i) => makePod(i)) : undefined;
+    this.#pods = precompute ? Array.from({ length: keys }, (_, i) => makePod(i)) : undefined;
     checkWorkload();
   }
 
@@ -89,23 +89,23 @@ export class Workload {
     };
   }
 
-  /** The first values of `count` endpoints from `from` on. */
+  /** Returns the initial updates of `count` endpoints, starting at index `from`. */
   fill(from: number, count: number): Update[] {
     return Array.from({ length: Math.min(count, this.keys - from) }, (_, i) => this.update(from + i, 0));
   }
 
-  /** Tick `t` (from 1) changes `perTick` endpoints. */
+  /** Returns update batch number `t` (starting at 1), which changes `perTick` endpoints. */
   tick(t: number, perTick: number): Update[] {
     return Array.from({ length: perTick }, (_, j) => this.update(t * perTick + j, t));
   }
 
-  /** Tick `t` of every 25th key: nothing that was encoded for a snapshot can be handed out any more. */
+  /** Returns updates of every 25th key, enough to invalidate all cached snapshot chunks. */
   touch(t: number): Update[] {
     return Array.from({ length: Math.ceil(this.keys / 25) }, (_, j) => this.update(j * 25, t));
   }
 }
 
-/** The reference's example, field by field: no time is worth anything if the workload is another. */
+/** Asserts that a generated endpoint equals a sample from the Calico measurement, so that results are comparable. */
 function checkWorkload(): void {
   const pod = makePod(777);
   const value = { ...pod.endpoint, labels: new Map([...pod.labels, ["version", marker(0)]]) } as WorkloadEndpoint;

@@ -5,33 +5,33 @@ import { VERSION } from "../src/version.ts";
 
 const HELP = `Usage: bulrush-typha [--config-file PATH]
 
-Reads resources from a datastore once, and fans them out to the agents of many hosts, so that they
-need not all watch the datastore themselves. Agents connect to port 5473 (TYPHA_SERVERPORT).
+Watch a datastore and fan its resources out to the agents on many hosts, so that the agents do not
+each watch the datastore. Agents connect to port 5473 (TYPHA_SERVERPORT).
 
-Settings come from TYPHA_<NAME> variables, then from a file of "Name = value" lines. To begin with:
+Settings come from TYPHA_<NAME> variables, then from a file of "Name = value" lines. Common settings:
   DATASTORE_TYPE=file BULRUSH_DATASTORE_DIR=/etc/bulrush/manifests
-                              serve a directory of YAML or JSON manifests, and watch it
+                              Watch and serve a directory of YAML or JSON manifests
   TYPHA_SERVERKEYFILE, TYPHA_SERVERCERTFILE, TYPHA_CAFILE, and TYPHA_CLIENTCN or TYPHA_CLIENTURISAN
-                              mutual TLS: all of them together, or plain TCP without any
-  TYPHA_HEALTHENABLED=true    /liveness and /readiness, in words, on localhost:9098
+                              Enable mutual TLS. Set all of these, or none for plain TCP
+  TYPHA_HEALTHENABLED=true    Serve /liveness and /readiness on localhost:9098
   TYPHA_PROMETHEUSMETRICSENABLED=true
-                              /metrics on port 9093
-  TYPHA_LOGFILEPATH=none      log to standard output only
+                              Serve /metrics on port 9093
+  TYPHA_LOGFILEPATH=none      Log to standard output only
 
-What is going on:
+Check status:
   curl localhost:9098/readiness
   curl localhost:9097/api/v1/status     also .../clients and .../caches
 
 Options:
-  -c, --config-file PATH  The file. Default: /etc/calico/typha.cfg, which may be missing.
+  -c, --config-file PATH  Settings file. Default: /etc/calico/typha.cfg, which may be missing.
   -h, --help              Show this help.
   -v, --version           Show the version. The argument "version" does the same.
 
 Exit codes:
-  0  stopped by SIGTERM or SIGINT, after a goodbye to every client
-  1  a bug: the reason is on standard error
-  2  the command line is wrong
-Bad settings do not end it: it says what is wrong, and reads them again every second.
+  0  stopped by SIGTERM or SIGINT, after draining all clients
+  1  internal error; see standard error
+  2  invalid command line
+With invalid settings, Typha keeps running, reports the errors and rereads the settings every second.
 `;
 
 interface Arguments {
@@ -50,9 +50,9 @@ function readArguments(): Arguments {
         "config-file": { type: "string", short: "c" },
       },
     });
-    const [word, ...more] = positionals;
-    if (word === "version" && more.length === 0) return { ...values, version: true };
-    if (word !== undefined) throw new Error(`Unexpected argument "${word}"`);
+    const [command, ...rest] = positionals;
+    if (command === "version" && rest.length === 0) return { ...values, version: true };
+    if (command !== undefined) throw new Error(`Unexpected argument "${command}"`);
     return values;
   } catch (error) {
     console.error(`${(error as Error).message}\nTry bulrush-typha --help`);

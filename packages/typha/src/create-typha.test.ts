@@ -21,7 +21,7 @@ metadata: {name: ${name}}
 spec: {order: ${order}, selector: "all()", types: [Ingress], ingress: [{action: Allow}]}
 `;
 
-interface Started {
+interface Fixture {
   readonly typha: Typha;
   readonly directory: string;
   readonly port: number;
@@ -35,7 +35,7 @@ async function start(
   t: TestContext,
   overrides: Partial<TyphaDependencies> = {},
   settings: Readonly<Record<string, string>> = {},
-): Promise<Started> {
+): Promise<Fixture> {
   const directory = tempDirectory();
   writeFileSync(join(directory, "a.yaml"), POLICY("first", 1));
   const clock = systemClock({ keepAlive: true });
@@ -84,7 +84,7 @@ function fetchJson<T>(port: number, path: string): Promise<T> {
   });
 }
 
-test("createTypha() serves a directory over mutual TLS, tells what happens, and ends with a goodbye", async (t) => {
+test("createTypha() serves a directory over mutual TLS, reports client progress and drains on stop", async (t) => {
   const { typha, directory, port, adminPort, health, metrics } = await start(t);
   const client = dial(port, clientTls("client-cn"), testHello("node-1"));
   const welcome = await client.next("welcome");
@@ -118,8 +118,8 @@ test("createTypha() serves a directory over mutual TLS, tells what happens, and 
   assert.equal((await client.next("goodbye")).code, "draining");
   assert.equal((await client.closed).code, 1001);
   await stopped;
-  const again = dial(port, clientTls("client-cn"), testHello("node-1"));
-  assert.match(String((await again.closed).error?.message), /ECONNREFUSED/);
+  const lateClient = dial(port, clientTls("client-cn"), testHello("node-1"));
+  assert.match(String((await lateClient.closed).error?.message), /ECONNREFUSED/);
 });
 
 const POOL = `
@@ -144,7 +144,7 @@ metadata: {name: status}
 spec: {node: node-1, classes: [Agent], updatePeriodSeconds: 10}
 `;
 
-/** What the syncer of each type makes of the manifests of these tests. */
+/** Key paths that each syncer type must and must not produce from the test manifests. */
 const STREAMS: Readonly<Record<SyncerType, { readonly has: RegExp; readonly hasNot: RegExp }>> = {
   felix: { has: /policy\/GlobalNetworkPolicy.*ipam\/v4\/pool/s, hasNot: /bgpfilters|caliconodestatuses/ },
   bgp: { has: /bgpfilters\/filter/, hasNot: /GlobalNetworkPolicy|caliconodestatuses/ },
@@ -152,7 +152,7 @@ const STREAMS: Readonly<Record<SyncerType, { readonly has: RegExp; readonly hasN
   "node-status": { has: /caliconodestatuses\/status/, hasNot: /nodes\/node-1|pool/ },
 };
 
-test("createTypha() serves four streams on one port, each client the one that its hello names", async (t) => {
+test("createTypha() serves each client the syncer type in its hello, all on one port", async (t) => {
   const { directory, port, adminPort, health } = await start(t);
   writeFileSync(join(directory, "pool.yaml"), POOL);
   for (const [syncer, { has, hasNot }] of Object.entries(STREAMS)) {
@@ -178,7 +178,7 @@ test("createTypha() serves four streams on one port, each client the one that it
   );
 });
 
-test("createTypha() resumes a client that comes back with deltas alone", async (t) => {
+test("createTypha() sends only deltas to a resuming client", async (t) => {
   const { directory, port } = await start(t);
   const first = dial(port, clientTls("client-cn"), testHello("node-1"));
   await first.when((message) => message.type === "status" && message.status === "in-sync");
@@ -200,11 +200,11 @@ test("createTypha() resumes a client that comes back with deltas alone", async (
   );
 });
 
-test("createTypha() is up and says why it is not ready while the datastore cannot be opened", async (t) => {
-  let tries = 0;
+test("createTypha() is live but not ready, with a reason, while the datastore cannot be opened", async (t) => {
+  let attempts = 0;
   const { port, adminPort, health, logger } = await start(t, {
     openDatastore: () => {
-      tries++;
+      attempts++;
       return Promise.reject(new DatastoreError("The directory is on fire", { code: "DATASTORE_FAILED" }));
     },
   });
@@ -213,16 +213,16 @@ test("createTypha() is up and says why it is not ready while the datastore canno
   const { live, ready, text } = health.summary();
   assert.deepEqual([live, ready], [true, false]);
   assert.match(text, /felix-cache.*on fire/);
-  while (tries < 2) await new Promise((resolve) => setImmediate(resolve));
+  while (attempts < 2) await new Promise((resolve) => setImmediate(resolve));
   const errors = logger.records.filter(({ level }) => level === "error");
-  assert.equal(errors.length, 1, "the same problem is said once");
+  assert.equal(errors.length, 1, "a repeated error is logged once");
   const status = await fetchJson<StatusView>(adminPort, "/api/v1/status");
   assert.deepEqual([status.state, status.ready], ["starting", false]);
 });
 
-test("createTypha() counts servers and nodes, works the limit out, and knows what other servers have", async (t) => {
+test("createTypha() computes the connection limit from replicas and nodes, and reports peer load", async (t) => {
   const ports: number[] = [];
-  const endpoints = (): SliceFacts[] => [...ports.map((port) => ({ port, ready: true })), { port: 1, ready: false }];
+  const endpoints = (): SliceOptions[] => [...ports.map((port) => ({ port, ready: true })), { port: 1, ready: false }];
   const reader = {
     async *list() {
       yield endpoints().map((endpoint) => ({ resource: sliceOf(endpoint), revision: "1" }));
@@ -234,9 +234,9 @@ test("createTypha() counts servers and nodes, works the limit out, and knows wha
     TYPHA_K8SSERVICEPOLLINTERVALSECS: "0.05",
     TYPHA_MAXCONNECTIONSLOWERLIMIT: "1",
   };
-  const one = (epoch: string): Promise<Started> =>
+  const startReplica = (epoch: string): Promise<Fixture> =>
     start(t, { newEpoch: () => epoch, openServices: () => Promise.resolve(reader as never) }, settings);
-  const [first, second] = [await one("a"), await one("b")];
+  const [first, second] = [await startReplica("a"), await startReplica("b")];
   const yaml = ["n1", "n2", "n3"].map((name) => `apiVersion: v1\nkind: Node\nmetadata: {name: ${name}}\n`);
   writeFileSync(join(first.directory, "nodes.yaml"), yaml.join("---\n"));
   ports.push(first.port, second.port);
@@ -244,24 +244,25 @@ test("createTypha() counts servers and nodes, works the limit out, and knows wha
   await client.next("welcome");
   const status = (): Promise<StatusView> => fetchJson<StatusView>(first.adminPort, "/api/v1/status");
   let { balance } = await status();
-  while (balance?.peers[0]?.streams !== 1 || balance.nodes !== 3) ({ balance } = await status());
-  // floor(1.2 * 3 / 1) = 3, for each stream.
+  while (balance?.peers[0]?.streams !== 1 || !balance.peers[0].acceptsClients || balance.nodes !== 3)
+    ({ balance } = await status());
+  // The limit is 1 + floor(1.2 * 3 / 1) = 4 per syncer type.
   const { caches } = await fetchJson<CachesView>(first.adminPort, "/api/v1/caches");
   assert.equal(balance.limit, 4 * caches.length);
   assert.deepEqual([balance.typhas, balance.reason, balance.problem], [2, "fraction+20%", null]);
   assert.deepEqual(
-    balance.peers.map(({ address, takesClients }) => [address, takesClients]),
+    balance.peers.map(({ address, acceptsClients }) => [address, acceptsClients]),
     [[`127.0.0.1:${second.port}`, true]],
   );
   client.socket.terminate();
 });
 
-interface SliceFacts {
+interface SliceOptions {
   readonly port: number;
   readonly ready: boolean;
 }
 
-function sliceOf({ port, ready }: SliceFacts): object {
+function sliceOf({ port, ready }: SliceOptions): object {
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",

@@ -1,5 +1,5 @@
 import type { AddressInfo } from "node:net";
-import { setImmediate as yieldTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock } from "@bulrush/base";
 import type { DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES } from "@bulrush/proto";
@@ -122,7 +122,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  *       ^                                                                    |
  *       +----------------------------- /v1/load -----------------------------+
  * ```
- * TyphaHealth and the admin views only read from these. Pipelines adapt batching and compression to the server's load.
+ * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's load.
  */
 function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSignal) {
   const { clock, random, newEpoch, logger, metrics } = deps;
@@ -139,7 +139,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
         logger: logger.child({ syncer: type }),
         metrics: pipelineMetrics.cache(type),
         epoch: newEpoch(),
-        yieldTurn,
+        yieldToEventLoop,
         clients: () => server.connectionCount,
         maxBatch: Math.max(1, config.SnapshotCacheMaxBatchSize),
         retainBytes: config.ResumeMaxBytes,
@@ -149,14 +149,14 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
 
   const datastore = new DatastoreConnection({
     ...deps,
-    mode: config.InitialiseDatastore,
+    mode: config.InitializeDatastore,
     newGuid: () => newEpoch().replaceAll("-", ""),
     onProblemChanged: () => health.report(),
     onOpen(driver) {
       const createSource = datastoreSyncer(driver, clock, logger);
       for (const pipeline of pipelines)
         pipeline.start((type, next, observe) =>
-          createSource(type, type === "felix" ? nodes.before(next) : next, observe),
+          createSource(type, type === "felix" ? nodes.wrap(next) : next, observe),
         );
     },
   });
@@ -169,7 +169,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     defer: setImmediate,
     logger,
     metrics: serverMetrics,
-    namePeers: () => balancer?.namePeers() ?? [],
+    suggestPeers: () => balancer?.suggestPeers() ?? [],
   });
 
   const balance = createTyphaBalancer({
@@ -179,9 +179,9 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     instance: newEpoch(),
     sessions: () => server.sessions(),
     syncerTypes: SYNCER_TYPES.length,
-    openServices: deps.openServices ?? (() => Promise.reject(new Error("There is no Kubernetes API"))),
+    openServices: deps.openServices ?? (() => Promise.reject(new Error("No Kubernetes API is configured"))),
     countNodes: () => nodes.count,
-    takesClients: () => !stopping.aborted && deps.health.summary().ready,
+    acceptsClients: () => !stopping.aborted && deps.health.summary().ready,
   });
   const balancer = balance?.balancer;
 
@@ -200,7 +200,10 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     load: balancer && ((reserve) => balancer.load(reserve)),
   });
   metrics.gaugeFrom(
-    { name: "bulrush_typha_certificate_expiry_timestamp_seconds", help: "End of the server certificate; 0: no TLS" },
+    {
+      name: "bulrush_typha_certificate_expiry_timestamp_seconds",
+      help: "Expiry of the server certificate in Unix seconds, or 0 without TLS",
+    },
     () => (listener.certificateExpiresAtMs() ?? 0) / 1000,
   );
 
@@ -210,10 +213,10 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     pipelines,
     staleAfterMs: config.StaleAfterSecs * 1000,
     datastoreProblem: () => datastore.problem,
-    serverProblem: () => (stopping.aborted ? "draining: clients are sent elsewhere" : listener.problem()),
+    serverProblem: () => (stopping.aborted ? "draining: redirecting clients to other replicas" : listener.problem()),
     serverNotices() {
       const problem = listener.certificateProblem();
-      return problem === undefined ? [] : [`new certificates are not used: ${problem}`];
+      return problem === undefined ? [] : [`failed to reload TLS certificates: ${problem}`];
     },
     streams: () => server.sessions().length,
     onReport: () => pipelineMetrics.collect(pipelines.map(({ cache }) => cache)),

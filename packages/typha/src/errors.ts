@@ -1,14 +1,14 @@
 import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
-/** Every code that this package throws, with what it means. The README has the same list; no code is used again. */
+/** The error codes of this package and their meanings. The README has the same list. Never reuse a retired code. */
 export const TYPHA_ERROR_CODES = {
-  TYPHA_TLS_FILE: "A key, certificate or CA file cannot be read or does not fit",
+  TYPHA_TLS_FILE: "A key, certificate or CA file is unreadable or invalid, or the key does not match the certificate",
 } as const;
 
-/** Match on it, not on messages. */
+/** Stable identifier of a TyphaError. Match on the code, not on the message. */
 export type TyphaErrorCode = keyof typeof TYPHA_ERROR_CODES;
 
-/** What goes wrong around the server. What a client does wrong is told to the client, and never thrown. */
+/** A server-side failure. Protocol errors of a client are reported to that client and never thrown. */
 export class TyphaError extends CodedError {
   override readonly name = "TyphaError";
   declare readonly code: TyphaErrorCode;

@@ -59,7 +59,7 @@ async function runServer(batches: Batches, index: number, [hello = "", ...replie
   await received("ping");
   for (const reply of replies) transport.sendBytes(bytesOf(reply));
   const session = must(server.sessions()[0], "the session");
-  const progress = session.stream?.place();
+  const progress = session.stream?.progress();
   if (index === EPOCHS.length - 1) session.goodbye("draining", "Shutting down");
   server.close();
   return { frames: transport.frames.map((frame) => frame.toString("base64")), progress };

@@ -4,12 +4,12 @@ import { readFileSync } from "node:fs";
 export const VERSION: string = readVersion();
 
 function readVersion(): string {
-  // From src and from dist/src alike, package.json is the nearest one above.
-  for (const up of ["../package.json", "../../package.json"]) {
+  // package.json is one level above src, and two levels above dist/src.
+  for (const path of ["../package.json", "../../package.json"]) {
     try {
-      return (JSON.parse(readFileSync(new URL(up, import.meta.url), "utf8")) as { version: string }).version;
+      return (JSON.parse(readFileSync(new URL(path, import.meta.url), "utf8")) as { version: string }).version;
     } catch {
-      // The next one.
+      // Try the next candidate path.
     }
   }
   return "unknown";

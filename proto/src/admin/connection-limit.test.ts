@@ -23,7 +23,7 @@ const rows: readonly [
   [20, 3600, DEFAULTS, 912, "fraction+20%"],
   [0, 3600, DEFAULTS, 10_000, "lone typha"],
   [1, 3600, DEFAULTS, 10_000, "lone typha"],
-  // 83.3 nodes a server beside this one pass the lower limit: floor(1.2 * 83) = 99, floor(1.2 * 84) = 100.
+  // With two replicas, the formula first exceeds the lower limit at 84 nodes: 4 * (1 + floor(1.2 * 84)) = 404.
   [2, 83, DEFAULTS, 400, "configured lower limit"],
   [2, 84, DEFAULTS, 404, "fraction+20%"],
   [2, 0, DEFAULTS, 400, "configured lower limit"],
@@ -39,9 +39,9 @@ const rows: readonly [
   [5, 200, NARROW, 101, "configured upper limit"],
   [undefined, undefined, NARROW, 101, "error"],
   [3, 100, { ...NARROW, lower: 200 }, 101, "configured upper limit"],
-  // 2,000 nodes on 20 servers with fewer streams than there are: below the mean of 400.
+  // Assuming three streams per node instead of four puts the limit below the actual mean of 400 per replica.
   [20, 2000, { ...DEFAULTS, basis: THREE, lower: 1 }, 381, "fraction+20%"],
-  // Observed: 8,000 streams make 4 + floor(1.2 * 8000 / 19), 2.5 a node make 3 + floor(1.2 * 500 / 2).
+  // With the observed basis, the limits are 4 + floor(1.2 * 8000 / 19) and ceil(2.5) + floor(1.2 * 500 / 2).
   [20, 2000, { ...DEFAULTS, basis: { type: "observed", connections: 8000 } }, 509, "fraction+20%"],
   [3, 200, { ...DEFAULTS, lower: 1, basis: { type: "observed", connections: 500 } }, 303, "fraction+20%"],
   [3, 200, { ...DEFAULTS, basis: { type: "observed", connections: 500 } }, 400, "configured lower limit"],
@@ -49,13 +49,13 @@ const rows: readonly [
   [3, 0, { ...DEFAULTS, lower: 1, basis: { type: "observed", connections: 0 } }, 1, "configured lower limit"],
 ];
 for (const [typhas, nodes, settings, limit, reason] of rows) {
-  const shown = `${typhas ?? "?"} servers, ${nodes ?? "?"} nodes, ${JSON.stringify(settings)}`;
-  test(`connectionLimit() is ${limit}, ${reason}, for ${shown}`, () => {
+  const description = `${typhas ?? "?"} servers, ${nodes ?? "?"} nodes, ${JSON.stringify(settings)}`;
+  test(`connectionLimit() is ${limit}, ${reason}, for ${description}`, () => {
     assert.deepEqual(connectionLimit({ typhas, nodes, ...settings }), { limit, reason });
   });
 }
 
-test("connectionLimit() gives each server more than its share, whatever the numbers, unless the upper limit is below it", () => {
+test("connectionLimit() is at least the mean load per replica unless the upper limit applies", () => {
   const count = fc.integer({ min: 0, max: 100_000 });
   fc.assert(
     fc.property(

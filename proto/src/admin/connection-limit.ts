@@ -1,51 +1,51 @@
 import type { ConnectionLimit } from "./schemas.ts";
 
-/** What the limit is worked out from. Counts are whole numbers that are not negative; undefined: not known. */
+/** Inputs of the connection limit. Counts are non-negative integers, or undefined if unknown. */
 export interface LimitInputs {
-  /** Ready servers, this one included. */
+  /** Number of ready Typha replicas, including the local replica. */
   readonly typhas: number | undefined;
   readonly nodes: number | undefined;
-  /** How many streams a node has. */
   readonly basis: LimitBasis;
-  /** Both at least 1. */
+  /** Minimum connection limit, at least 1. */
   readonly lower: number;
+  /** Maximum connection limit, at least 1. */
   readonly upper: number;
 }
 
-/** How many streams a node is taken to have. */
+/** The method for estimating the number of connections per node. */
 export type LimitBasis =
-  /** Every node follows each of the streams that are served. */
+  /** Assumes that every node opens one connection per syncer type. */
   | { readonly type: "formula"; readonly syncerTypes: number }
-  /** What all servers together have at the moment; undefined: one of them did not say. */
+  /** Uses the current connections of all replicas. The count is undefined if a replica did not report its load. */
   | { readonly type: "observed"; readonly connections: number | undefined };
 
-/** Out of 10: what a server may have of its share of the nodes when one server is away. */
-const TENTHS = 12;
+/** A replica's allowance relative to its fair share of connections, in tenths: 20% headroom. */
+const ALLOWANCE_TENTHS = 12;
 
 /**
- * How many connections one server may have before it hands some over: its share of the nodes when one server is away,
- * and a fifth more, for each stream that a node follows; between the lower and the upper limit. The upper one wins over
- * the lower.
+ * Returns the number of connections above which a replica sheds clients: its fair share if one replica is down, plus
+ * 20%.
  *
  * ```
- *   streams * (1 + floor(1.2 * nodes / (typhas - 1)))
+ *   connections per node * (1 + floor(1.2 * nodes / (typhas - 1)))
  * ```
- * A lone server has nobody to hand over to: the upper limit.
+ * The result is clamped to `lower` and `upper`; `upper` wins if they conflict. With a single replica or an unknown
+ * count, the result is `upper`.
  */
 export function connectionLimit({ typhas, nodes, basis, lower, upper }: LimitInputs): ConnectionLimit {
   if (typhas === undefined || nodes === undefined) return { limit: upper, reason: "error" };
   if (basis.type === "observed" && basis.connections === undefined) return { limit: upper, reason: "error" };
   if (typhas <= 1) return { limit: upper, reason: "lone typha" };
-  const candidate = streamsFor(basis, nodes, typhas - 1);
+  const candidate = unclampedLimit(basis, nodes, typhas - 1);
   const [limit, reason]: readonly [number, ConnectionLimit["reason"]] =
     candidate > lower ? [candidate, "fraction+20%"] : [lower, "configured lower limit"];
   return limit > upper ? { limit: upper, reason: "configured upper limit" } : { limit, reason };
 }
 
-function streamsFor(basis: LimitBasis, nodes: number, others: number): number {
-  const share = (count: number): number => Math.floor((TENTHS * count) / (10 * others));
+function unclampedLimit(basis: LimitBasis, nodes: number, otherReplicas: number): number {
+  const share = (count: number): number => Math.floor((ALLOWANCE_TENTHS * count) / (10 * otherReplicas));
   if (basis.type === "formula") return basis.syncerTypes * (1 + share(nodes));
-  // The same with the mean of what nodes have, which need not be a whole number.
+  // Apply the formula with the observed mean of connections per node, which may be fractional.
   const { connections = 0 } = basis;
   return Math.ceil(connections / Math.max(1, nodes)) + share(connections);
 }

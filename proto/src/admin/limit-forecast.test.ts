@@ -6,7 +6,7 @@ import { forecastLimit } from "./limit-forecast.ts";
 
 const DEFAULTS = { basis: { type: "formula", syncerTypes: 4 }, lower: 400, upper: 10_000 } as const;
 
-test("forecastLimit() gives mean and ratio of the published table", () => {
+test("forecastLimit() returns the mean and ratio for typical cluster sizes", () => {
   const table: readonly [typhas: number, nodes: number, mean: number, ratio: number][] = [
     [2, 50, 100, 4],
     [3, 100, 133, 3],
@@ -27,28 +27,28 @@ const rows: readonly [
     Partial<Parameters<typeof forecastLimit>[0]>,
   codes: readonly string[],
 ][] = [
-  ["two servers never balance", { typhas: 2, nodes: 1000 }, ["never-balances"]],
-  ["below a hundred nodes the lower limit is above everything", { typhas: 3, nodes: 100 }, ["never-balances"]],
-  ["a fleet of a good size", { typhas: 7, nodes: 1000 }, []],
-  ["a lone server", { typhas: 1, nodes: 1000 }, []],
-  ["no server", { typhas: 0, nodes: 0 }, ["no-nodes"]],
+  ["two replicas", { typhas: 2, nodes: 1000 }, ["never-balances"]],
+  ["a lower limit that fits all connections", { typhas: 3, nodes: 100 }, ["never-balances"]],
+  ["a well-sized deployment", { typhas: 7, nodes: 1000 }, []],
+  ["a single replica", { typhas: 1, nodes: 1000 }, []],
+  ["no replicas", { typhas: 0, nodes: 0 }, ["no-nodes"]],
   ["no nodes", { typhas: 3, nodes: 0 }, ["no-nodes"]],
   [
-    "more streams than were counted with",
+    "more connections than the formula assumes",
     { typhas: 20, nodes: 2000, basis: { type: "formula", syncerTypes: 3 }, lower: 1, connections: 8000 },
     ["drops-healthy"],
   ],
   ["an upper limit below the mean", { typhas: 3, nodes: 1000, upper: 1000 }, ["rejects"]],
   [
-    "an upper limit that is enough for all servers only",
+    "an upper limit without headroom for a replica failure",
     { typhas: 3, nodes: 1000, upper: 1500 },
     ["drops-healthy-without-one"],
   ],
-  ["limits the wrong way round", { typhas: 7, nodes: 1000, lower: 900, upper: 800 }, ["lower-above-upper"]],
-  ["few real connections", { typhas: 7, nodes: 1000, connections: 800 }, ["never-balances"]],
+  ["a lower limit above the upper limit", { typhas: 7, nodes: 1000, lower: 900, upper: 800 }, ["lower-above-upper"]],
+  ["fewer connections than the limit", { typhas: 7, nodes: 1000, connections: 800 }, ["never-balances"]],
 ];
 for (const [title, inputs, codes] of rows) {
-  test(`forecastLimit() warns: ${title}`, () => {
+  test(`forecastLimit() reports ${codes.join() || "no warning"} for ${title}`, () => {
     assert.deepEqual(
       forecastLimit({ ...DEFAULTS, ...inputs }).warnings.map(({ code }) => code),
       codes,
@@ -56,7 +56,7 @@ for (const [title, inputs, codes] of rows) {
   });
 }
 
-test("forecastLimit() has the limit of connectionLimit()", () => {
+test("forecastLimit() returns the same limit as connectionLimit()", () => {
   const small = fc.integer({ min: 1, max: 10_000 });
   const inputs = fc.record({
     typhas: fc.nat(50),

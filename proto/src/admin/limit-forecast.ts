@@ -1,17 +1,17 @@
 import { connectionLimit, type LimitInputs } from "./connection-limit.ts";
 import type { LimitForecast, LimitWarning } from "./schemas.ts";
 
-/** A fleet, as it is or as it is planned: nothing is unknown. */
+/** The size of an actual or planned cluster. Replica and node counts are required. */
 export interface ForecastInputs extends LimitInputs {
   readonly typhas: number;
   readonly nodes: number;
-  /** Connections that there are in truth, of all nodes. Default: what the basis takes for granted. */
+  /** Actual number of connections from all nodes. Defaults to the number that `basis` implies. */
   readonly connections?: number;
 }
 
 /**
- * Works the limit out, as a server does, and says what would come of it without levelling: with it, servers even out
- * below the limit too, but nothing takes the place of room that is not there.
+ * Computes the connection limit as Typha does, and returns it with sizing warnings. The warnings assume that
+ * ConnectionRebalanceBelowLimit is off. That setting evens out the load but cannot make up for missing capacity.
  */
 export function forecastLimit(inputs: ForecastInputs): LimitForecast {
   const { typhas, nodes, basis } = inputs;
@@ -24,36 +24,42 @@ export function forecastLimit(inputs: ForecastInputs): LimitForecast {
     connections,
     mean,
     ratio: mean === null || mean === 0 ? null : result.limit / mean,
-    warnings: warningsOf(inputs, result.limit, connections),
+    warnings: findWarnings(inputs, result.limit, connections),
   };
 }
 
-function warningsOf(inputs: ForecastInputs, limit: number, connections: number): readonly LimitWarning[] {
+function findWarnings(inputs: ForecastInputs, limit: number, connections: number): readonly LimitWarning[] {
   const { typhas, nodes, lower, upper } = inputs;
   const warnings: LimitWarning[] = [];
   const warn = (code: LimitWarning["code"], message: string): void => void warnings.push({ code, message });
-  if (nodes === 0) warn("no-nodes", "There are no nodes: the servers may not be allowed to list them");
+  if (nodes === 0) warn("no-nodes", "No nodes found. Check that Typha has RBAC permission to list Nodes");
   if (lower > upper) warn("lower-above-upper", `The lower limit of ${lower} is above the upper limit of ${upper}`);
   if (connections > typhas * upper) {
-    const left = connections - typhas * upper;
-    warn("rejects", `${left} of ${connections} connections find no server: ${typhas} servers take ${upper} each`);
+    const rejected = connections - typhas * upper;
+    warn(
+      "rejects",
+      `${rejected} of ${connections} connections would be rejected: ${typhas} replicas accept ${upper} each`,
+    );
   } else if (typhas > 1 && connections > typhas * limit) {
     const mean = Math.ceil(connections / typhas);
     warn(
       "drops-healthy",
-      `The limit of ${limit} is below the mean of ${mean}: every server would shed healthy streams`,
+      `The limit of ${limit} is below the mean of ${mean}: every replica would shed healthy streams`,
     );
   } else if (typhas > 1) {
-    const without = connectionLimit({ ...inputs, typhas: typhas - 1 }).limit;
-    if (connections > (typhas - 1) * without) {
+    const reducedLimit = connectionLimit({ ...inputs, typhas: typhas - 1 }).limit;
+    if (connections > (typhas - 1) * reducedLimit) {
       const mean = Math.ceil(connections / (typhas - 1));
       warn(
         "drops-healthy-without-one",
-        `While one server is away the limit is ${without}, below the mean of ${mean} on the ${typhas - 1} others`,
+        `With one replica down, the limit is ${reducedLimit}, below the mean of ${mean} on the remaining ${typhas - 1}`,
       );
     }
   }
   if (typhas > 1 && connections > 0 && limit >= connections)
-    warn("never-balances", `One server may hold all ${connections} connections and is within the limit of ${limit}`);
+    warn(
+      "never-balances",
+      `One replica can have all ${connections} connections without exceeding the limit of ${limit}`,
+    );
   return warnings;
 }

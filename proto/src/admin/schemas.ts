@@ -35,7 +35,10 @@ const client = v.object({
   clientId: doc(v.string(), "Stable across reconnects of one process."),
   peer: doc(v.string(), "Remote address and port."),
   connectedAt: timestamp,
-  begunWith: doc(v.nullable(v.picklist(["deltas", "buckets", "snapshot"])), "Null before the welcome."),
+  startedWith: doc(
+    v.nullable(v.picklist(["deltas", "buckets", "snapshot"])),
+    "How the initial state was sent. Null before the welcome.",
+  ),
   inSnapshot: doc(v.boolean(), "The client is still receiving its snapshot."),
   serverSequence: doc(count, "Newest sequence in the cache."),
   sentSequence: doc(count, "Last sequence written to the socket."),
@@ -61,7 +64,7 @@ const kind = v.object({
   reason: doc(v.nullable(v.string()), "Why the kind is degraded. Null while it is healthy."),
   code: doc(v.nullable(v.string()), "Code of the last error."),
   since: doc(v.nullable(timestamp), "When the kind became degraded."),
-  unusable: doc(count, "Stored objects that are invalid."),
+  invalid: doc(count, "Stored objects that are invalid."),
   upstreamAgeMs: doc(v.nullable(count), "Time since the last datastore response."),
   keys: count,
 });
@@ -102,7 +105,7 @@ const replica = v.object({
   address: v.string(),
   streams: doc(v.nullable(count), "Null if the replica does not respond."),
   limit: v.nullable(count),
-  takesClients: v.boolean(),
+  acceptsClients: v.boolean(),
 });
 
 const balance = v.object({
@@ -110,7 +113,13 @@ const balance = v.object({
   typhas: doc(v.nullable(count), "Ready replicas. Null if they cannot be counted; see problem."),
   nodes: v.nullable(count),
   problem: v.nullable(v.string()),
-  settings: v.object({ lower: count, upper: count, syncerTypes: count, basis: limitBasis, levelling: v.boolean() }),
+  settings: v.object({
+    lower: count,
+    upper: count,
+    syncerTypes: count,
+    basis: limitBasis,
+    rebalanceBelowLimit: v.boolean(),
+  }),
   peers: v.array(replica),
 });
 export type BalanceView = Infer<typeof balance>;
@@ -193,6 +202,6 @@ export const serverLoad = v.object({
   streams: count,
   types: v.optional(doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Streams by syncer type.")),
   limit: connectionLimit.entries.limit,
-  takesClients: doc(v.boolean(), "The replica is in sync and not shutting down."),
+  acceptsClients: doc(v.boolean(), "The replica is in sync and not shutting down."),
 });
 export type ServerLoad = Infer<typeof serverLoad>;

@@ -2,11 +2,11 @@ import type { PolicyKind } from "@bulrush/model";
 import type { DataplaneRule } from "./rule.ts";
 
 /**
- * Messages from the calculation graph to the dataplane, in the field names of the reference system's felixbackend
- * protocol. They are plain, immutable data that survive structured cloning (worker threads).
+ * A message from the calculation graph to the dataplane. Field names follow Calico's felixbackend protocol. Messages
+ * are plain, immutable data, so they can be passed to worker threads by structured cloning.
  *
- * Guarantees of the sender: nothing refers to an object that was not sent; nothing is removed while it is referred to;
- * no endpoint before the datastore is in sync. The receiver ignores removes of what it does not know.
+ * The sender guarantees that it sends an object before any reference to it, removes an object only after the last
+ * reference, and sends no endpoint before the datastore is in sync. The receiver ignores removals of unknown objects.
  */
 export type ToDataplane =
   | InSync
@@ -43,29 +43,29 @@ export type ToDataplane =
   | ServiceUpdate
   | ServiceRemove;
 
-/** Sent once, after the first flush that followed the datastore's first in-sync. */
+/** Signals that the initial state is complete. Sent once, after the first flush with the datastore in sync. */
 export interface InSync {
   readonly msg: "InSync";
 }
 
-/** The settings of this host, whole, when they are first known and when they change; ahead of all else of a flush. */
+/** This host's complete configuration. Sent initially and on every change, before the other messages of a flush. */
 export interface ConfigUpdate {
   readonly msg: "ConfigUpdate";
-  /** By setting name ("LogSeverityScreen"), as text, merged from all sources. */
+  /** Setting values as strings, merged from all sources and keyed by name, such as "LogSeverityScreen". */
   readonly config: ReadonlyMap<string, string>;
   /** Raw settings by source: "global", "selector", "host". */
   readonly source_to_raw_config: ReadonlyMap<string, ReadonlyMap<string, string>>;
 }
 
-/** Where the graph itself finds the datastore not ready: internal, the process acts on it; never on a wire. */
+/** Notifies the process that the calculation graph found the datastore not ready. Never serialized. */
 export interface DatastoreNotReady {
   readonly msg: "DatastoreNotReady";
 }
 
-/** IP: bare addresses. NET: CIDRs. IP_AND_PORT: "10.0.0.1,tcp:8080". */
+/** The member format of an IP set: addresses (IP), CIDRs (NET) or entries like "10.0.0.1,tcp:8080" (IP_AND_PORT). */
 export type IPSetType = "IP" | "IP_AND_PORT" | "NET";
 
-/** Replaces the set with these members, whatever was there. */
+/** Creates an IP set or replaces all of its members. */
 export interface IPSetUpdate {
   readonly msg: "IPSetUpdate";
   readonly id: string;
@@ -73,7 +73,7 @@ export interface IPSetUpdate {
   readonly type: IPSetType;
 }
 
-/** Only for a set that was sent whole before. */
+/** Adds and removes members of an IP set that an earlier IPSetUpdate created. */
 export interface IPSetDeltaUpdate {
   readonly msg: "IPSetDeltaUpdate";
   readonly id: string;
@@ -81,38 +81,38 @@ export interface IPSetDeltaUpdate {
   readonly removed_members: readonly string[];
 }
 
-/** Comes after the last rule that refers to it has gone. */
+/** Removes an IP set. Sent after the last rule that references the set is removed. */
 export interface IPSetRemove {
   readonly msg: "IPSetRemove";
   readonly id: string;
 }
 
-/** Names one policy: names are unique within kind and namespace alone. */
+/** Identifies a policy. A name is unique only within its kind and namespace. */
 export interface PolicyID {
   readonly name: string;
-  /** "" for the global kinds. */
+  /** The policy's namespace, or "" for cluster-scoped kinds. */
   readonly namespace: string;
   readonly kind: PolicyKind;
 }
 
-/** What one policy says, selectors resolved to IP sets; rules in order of evaluation. */
+/** A policy with its selectors resolved to IP sets and its rules in evaluation order. */
 export interface DataplanePolicy {
   readonly inbound_rules: readonly DataplaneRule[];
   readonly outbound_rules: readonly DataplaneRule[];
   readonly untracked: boolean;
   readonly pre_dnat: boolean;
-  /** "" for the global kinds. */
+  /** The policy's namespace, or "" for cluster-scoped kinds. */
   readonly namespace: string;
   readonly tier: string;
-  /** Canonical text. */
+  /** The policy's endpoint selector in canonical form. */
   readonly original_selector: string;
-  /** As written in the policy: "AssumeNeededOnEveryNode". */
+  /** The policy's performance hints, such as "AssumeNeededOnEveryNode". */
   readonly perf_hints: readonly string[];
 }
 
 /**
- * A policy that some local endpoint uses, or that asks to be on every host. Replaces the one before; sent ahead of
- * endpoints that name it.
+ * Creates or replaces a policy that applies to a local endpoint or has the AssumeNeededOnEveryNode hint. Sent before
+ * the endpoints that reference the policy.
  */
 export interface ActivePolicyUpdate {
   readonly msg: "ActivePolicyUpdate";
@@ -120,81 +120,81 @@ export interface ActivePolicyUpdate {
   readonly policy: DataplanePolicy;
 }
 
-/** Comes after the last endpoint that named it has gone or changed. */
+/** Removes a policy. Sent once no endpoint references it. */
 export interface ActivePolicyRemove {
   readonly msg: "ActivePolicyRemove";
   readonly id: PolicyID;
 }
 
-/** What one profile says; rules in order of evaluation. */
+/** The rules of a profile, in evaluation order. */
 export interface DataplaneProfile {
   readonly inbound_rules: readonly DataplaneRule[];
   readonly outbound_rules: readonly DataplaneRule[];
 }
 
-/** A profile that some local endpoint uses; sent before it, as a policy. `id` is its name. */
+/** Creates or replaces the profile named `id`. Sent before the local endpoints that reference the profile. */
 export interface ActiveProfileUpdate {
   readonly msg: "ActiveProfileUpdate";
   readonly id: string;
   readonly profile: DataplaneProfile;
 }
 
-/** Comes after the last endpoint that named it has gone or changed. */
+/** Removes a profile. Sent once no endpoint references it. */
 export interface ActiveProfileRemove {
   readonly msg: "ActiveProfileRemove";
   readonly id: string;
 }
 
-/** One tier of one endpoint: only tiers with at least one policy for it. Policies in order of evaluation. */
+/** The policies of a tier that apply to an endpoint, in evaluation order. Tiers without any are omitted. */
 export interface TierInfo {
   readonly name: string;
   readonly ingress_policies: readonly PolicyID[];
   readonly egress_policies: readonly PolicyID[];
-  /** What ends the tier where no policy decided; "" when the tier has no resource (then Deny). */
+  /** The action when no policy in the tier reaches a verdict. "" means a missing Tier resource and acts as Deny. */
   readonly default_action: "Deny" | "Pass" | "";
 }
 
-/** Names one endpoint of this host. */
+/** Identifies a workload endpoint on this host. */
 export interface WorkloadEndpointID {
-  /** Only from a graph of all hosts (explain): tells endpoints of one name on two hosts apart. */
+  /** Distinguishes same-named endpoints on different hosts. Set only by the cluster-wide graph that `explain` uses. */
   readonly hostname?: string;
   readonly orchestrator: string;
-  /** For Kubernetes: `namespace/pod`. */
+  /** The workload name, which is `namespace/pod` on Kubernetes. */
   readonly workload: string;
   readonly endpoint: string;
 }
 
-/** A one-to-one mapping of addresses, both ways. */
+/** A bidirectional one-to-one NAT mapping between an external and an internal address. */
 export interface NatInfo {
   readonly ext_ip: string;
   readonly int_ip: string;
 }
 
-/** A workload endpoint of this host. Its tiers and then its profiles are in order of evaluation. */
+/** A workload endpoint on this host. Its tiers are evaluated in order, followed by its profiles. */
 export interface DataplaneWorkloadEndpoint {
-  /** "active"; anything else drops all its traffic. */
+  /** The endpoint state. Any value other than "active" drops all of the endpoint's traffic. */
   readonly state: string;
-  /** Interface on the host's side. */
+  /** The name of the host-side interface. */
   readonly name: string;
-  /** "" when unknown. */
+  /** The MAC address, or "" if unknown. */
   readonly mac: string;
   readonly profile_ids: readonly string[];
-  /** CIDR text, one address each. */
+  /** The endpoint's addresses as single-address CIDRs. */
   readonly ipv4_nets: readonly string[];
   readonly ipv6_nets: readonly string[];
   readonly tiers: readonly TierInfo[];
   readonly ipv4_nat: readonly NatInfo[];
   readonly ipv6_nat: readonly NatInfo[];
-  /** CIDR text: source addresses that it may use beside its own. */
+  /** CIDRs that the workload may use as source addresses in addition to its own. */
   readonly allow_spoofed_source_prefixes: readonly string[];
   readonly annotations: ReadonlyMap<string, string>;
-  /** Limits by name (`ingressBandwidth` ...), without the DSCP; absent where there are none. */
+  /** QoS limits by name, such as `ingressBandwidth`, excluding DSCP. Absent if no limit is set. */
   readonly qos_controls?: Readonly<Record<string, number | undefined>>;
-  /** Present where a BGPPeer's selector picks it. */
+  /** The BGPPeer whose selector matches this endpoint, if any. */
   readonly local_bgp_peer?: { readonly bgp_peer_name: string };
-  /** Directions in which packets may not be redirected past the interface; absent: in none. */
+  /** Directions in which packets must not be redirected to bypass the interface. Absent if there is no restriction. */
   readonly skip_redir?: { readonly egress: boolean; readonly ingress: boolean };
-  /** The DSCP (0 to 63) of packets that leave it; `destination` "" is all of them. */
+  /** DSCP values (0 to 63) for egress packets. An empty `destination` matches all packets. */
   readonly qos_policies: readonly { readonly destination: string; readonly dscp: number }[];
   readonly is_istio_ambient?: boolean;
   readonly live_migration_role?: "none" | "source" | "target";
@@ -202,7 +202,7 @@ export interface DataplaneWorkloadEndpoint {
   readonly live_migration_vmi_name?: string;
 }
 
-/** Replaces what was sent under its id. All policies, profiles and IP sets that it needs were sent before. */
+/** Creates or replaces a workload endpoint. Sent after the policies, profiles and IP sets that it needs. */
 export interface WorkloadEndpointUpdate {
   readonly msg: "WorkloadEndpointUpdate";
   readonly id: WorkloadEndpointID;
@@ -214,14 +214,14 @@ export interface WorkloadEndpointRemove {
   readonly id: WorkloadEndpointID;
 }
 
-/** A host endpoint of this host. A list of tiers is in order of evaluation, for one kind of policy each. */
+/** A host endpoint on this host. It has one tier list per policy category, each in evaluation order. */
 export interface DataplaneHostEndpoint {
-  /** Interface name, "*" or "". */
+  /** The interface name, "*" for all interfaces, or "" to find the interface by its expected addresses. */
   readonly name: string;
-  /** In order of evaluation, behind `tiers`. */
+  /** Profile names in evaluation order. Profiles are evaluated after `tiers`. */
   readonly profile_ids: readonly string[];
   readonly tiers: readonly TierInfo[];
-  /** Policies with `doNotTrack`, before conntrack. */
+  /** Policies with `doNotTrack`, which are evaluated before connection tracking. */
   readonly untracked_tiers: readonly TierInfo[];
   /** Policies with `preDNAT`, ingress only. */
   readonly pre_dnat_tiers: readonly TierInfo[];
@@ -229,11 +229,11 @@ export interface DataplaneHostEndpoint {
   readonly forward_tiers: readonly TierInfo[];
   readonly expected_ipv4_addrs: readonly string[];
   readonly expected_ipv6_addrs: readonly string[];
-  /** The DSCP (0 to 63) of packets that leave; `destination` "" is all of them. */
+  /** DSCP values (0 to 63) for egress packets. An empty `destination` matches all packets. */
   readonly qos_policies: readonly { readonly destination: string; readonly dscp: number }[];
 }
 
-/** Replaces what was sent under its id, the name in its key. */
+/** Creates or replaces the host endpoint named `id`. */
 export interface HostEndpointUpdate {
   readonly msg: "HostEndpointUpdate";
   readonly id: string;
@@ -245,30 +245,30 @@ export interface HostEndpointRemove {
   readonly id: string;
 }
 
-/** A node and its addresses, this host's among them. */
+/** The addresses and labels of a node. Also sent for the local node. */
 export interface HostMetadataUpdate {
   readonly msg: "HostMetadataUpdate";
   readonly hostname: string;
-  /** CIDR text or "". */
+  /** The node's IPv4 address in CIDR notation, or "" if it has none. */
   readonly ipv4_addr: string;
   readonly ipv6_addr: string;
-  /** As text; "" for the cluster's default. */
+  /** The node's BGP AS number, or "" to use the cluster default. */
   readonly asnumber: string;
   readonly labels: ReadonlyMap<string, string>;
   /** Canonical CIDRs from the Kubernetes Node's `spec.podCIDRs`. Absent if the Node has none. */
   readonly pod_cidrs?: readonly string[];
 }
 
-/** The node is gone, or nothing is to be told of it any more. */
+/** Sent when a node is deleted or no longer has any metadata. */
 export interface HostMetadataRemove {
   readonly msg: "HostMetadataRemove";
   readonly hostname: string;
 }
 
-/** A pool, as far as NAT and tunnels go by it. `ipip_mode` and `vxlan_mode` are "" where they are off. */
+/** The NAT and encapsulation settings of an IP pool. `ipip_mode` and `vxlan_mode` are "" when disabled. */
 export interface IPAMPoolUpdate {
   readonly msg: "IPAMPoolUpdate";
-  /** "10.0.0.0-16". */
+  /** The pool's CIDR with a hyphen instead of the slash, such as "10.0.0.0-16". */
   readonly id: string;
   readonly pool: {
     readonly cidr: string;
@@ -284,7 +284,7 @@ export interface IPAMPoolRemove {
   readonly id: string;
 }
 
-/** A service account and its labels, out of its profile. */
+/** A ServiceAccount and its labels, extracted from the Profile that represents it. */
 export interface ServiceAccountUpdate {
   readonly msg: "ServiceAccountUpdate";
   readonly id: { readonly namespace: string; readonly name: string };
@@ -308,9 +308,7 @@ export interface NamespaceRemove {
   readonly id: string;
 }
 
-/**
- * What is at the network: a workload, a host's own address or an end of a tunnel, here (LOCAL) or elsewhere (REMOTE).
- */
+/** The kind of route destination: a workload, host address or tunnel endpoint, on the local or a remote node. */
 export type RouteType =
   | "REMOTE_WORKLOAD"
   | "REMOTE_HOST"
@@ -319,49 +317,49 @@ export type RouteType =
   | "REMOTE_TUNNEL"
   | "LOCAL_TUNNEL";
 
-/** All that is known of one network, for whoever writes routes or decides on NAT. Replaces what was said of `dst`. */
+/** The routing and NAT attributes of a destination CIDR. Replaces any earlier update for `dst`. */
 export interface RouteUpdate {
   readonly msg: "RouteUpdate";
-  /** Masked CIDR text. */
+  /** The destination CIDR, with the host bits cleared. */
   readonly dst: string;
-  /** Empty: CIDR info only. */
+  /** The kinds of destination at this CIDR. Empty if the update only describes the CIDR, as for an IP pool. */
   readonly types: readonly RouteType[];
-  /** Of the pool around it; "NONE": in no pool for workloads. */
+  /** The encapsulation of the enclosing IP pool, or "NONE" if no workload pool contains the destination. */
   readonly ip_pool_type: "NONE" | "NO_ENCAP" | "VXLAN" | "IPIP";
-  /** Where it leads; "" where it leads nowhere, as a pool by itself. */
+  /** The node that hosts the destination, or "" if there is none, as for an IP pool. */
   readonly dst_node_name: string;
-  /** That node's own address in the family of `dst`; "" when unknown. */
+  /** The destination node's address in the IP family of `dst`, or "" if unknown. */
   readonly dst_node_ip: string;
-  /** Its pool is "cross-subnet", and that node is in this host's subnet: no tunnel is needed. */
+  /** True if the pool is in cross-subnet mode and the destination node is in this host's subnet, so needs no tunnel. */
   readonly same_subnet: boolean;
-  /** Its pool masquerades what leaves all pools. */
+  /** True if the enclosing pool masquerades traffic to destinations outside all IP pools. */
   readonly nat_outgoing: boolean;
-  /** A workload of this host has the address. */
+  /** True if the destination address belongs to a workload on this host. */
   readonly local_workload: boolean;
-  /** Which tunnels of that node end at the address. */
+  /** The tunnel devices on the destination node that use this address. */
   readonly tunnel_type: { readonly ipip: boolean; readonly vxlan: boolean; readonly wireguard: boolean };
-  /** It lies in the block of another node than the one that uses it. */
+  /** True if the address is borrowed from another node's IPAM block. */
   readonly borrowed: boolean;
 }
 
-/** `dst` as in the update. */
+/** Removes the route that a RouteUpdate with the same `dst` created. */
 export interface RouteRemove {
   readonly msg: "RouteRemove";
   readonly dst: string;
 }
 
 /**
- * A node's end of the VXLAN tunnels, this host's own among them. A family that is not complete has "" in all three
- * fields.
+ * A node's VXLAN tunnel endpoint (VTEP). Also sent for the local node. If the data for an IP family is incomplete, its
+ * MAC, tunnel address and parent address are all "".
  */
 export interface VXLANTunnelEndpointUpdate {
   readonly msg: "VXLANTunnelEndpointUpdate";
   readonly node: string;
-  /** As stored, else derived from the node's name, alike on every host. */
+  /** The VTEP's MAC address, from the datastore or else derived deterministically from the node name. */
   readonly mac: string;
-  /** Of the tunnel's device. */
+  /** The IPv4 address of the VXLAN device. */
   readonly ipv4_addr: string;
-  /** The node's own, to which the outer packets go. */
+  /** The node address to which encapsulated packets are sent. */
   readonly parent_device_ip: string;
   readonly mac_v6: string;
   readonly ipv6_addr: string;
@@ -373,11 +371,11 @@ export interface VXLANTunnelEndpointRemove {
   readonly node: string;
 }
 
-/** A node that has a WireGuard key for IPv4, this host among them. */
+/** A node's WireGuard public key and interface address for IPv4. Also sent for the local node. */
 export interface WireguardEndpointUpdate {
   readonly msg: "WireguardEndpointUpdate";
   readonly hostname: string;
-  /** Base64 of 32 bytes. */
+  /** The 32-byte public key, base64-encoded. */
   readonly public_key: string;
   readonly interface_ipv4_addr: string;
 }
@@ -387,7 +385,7 @@ export interface WireguardEndpointRemove {
   readonly hostname: string;
 }
 
-/** As {@link WireguardEndpointUpdate}, of the key for IPv6. */
+/** The IPv6 counterpart of {@link WireguardEndpointUpdate}. */
 export interface WireguardEndpointV6Update {
   readonly msg: "WireguardEndpointV6Update";
   readonly hostname: string;
@@ -400,7 +398,7 @@ export interface WireguardEndpointV6Remove {
   readonly hostname: string;
 }
 
-/** The BGPConfiguration `default`, when it is there; all lists empty and all texts "" once it is gone. */
+/** Settings from the BGPConfiguration named `default`. All fields are empty after that resource is deleted. */
 export interface GlobalBGPConfigUpdate {
   readonly msg: "GlobalBGPConfigUpdate";
   readonly service_cluster_cidrs: readonly string[];
@@ -410,35 +408,34 @@ export interface GlobalBGPConfigUpdate {
   readonly local_workload_peering_ip_v6: string;
 }
 
-/** What the pools ask for; first sent when the datastore is in sync, then on a change. */
+/** The encapsulations that the IP pools require. Sent when the datastore is first in sync and on every change. */
 export interface Encapsulation {
   readonly msg: "Encapsulation";
-  /** A setting of the host has the last word, here and in `vxlan_enabled`. */
+  /** Whether IP-in-IP is enabled. An explicit Felix setting overrides the IP pools, as it does for `vxlan_enabled`. */
   readonly ipip_enabled: boolean;
   readonly vxlan_enabled: boolean;
   readonly vxlan_enabled_v6: boolean;
-  /** Some pool has no encapsulation, and its routes are the dataplane's to write. */
+  /** True if the dataplane must program routes for at least one unencapsulated IP pool. */
   readonly no_encap_needed: boolean;
 }
 
-/** One port of a Service. */
 export interface ServicePort {
-  /** "TCP" where the Service says none. */
+  /** The port's protocol. Defaults to "TCP". */
   readonly protocol: string;
   readonly port: number;
-  /** 0: none. */
+  /** The node port, or 0 if none is allocated. */
   readonly node_port: number;
 }
 
-/** A Service of Kubernetes. Replaces what was sent of its name. */
+/** Creates or replaces a Kubernetes Service. */
 export interface ServiceUpdate {
   readonly msg: "ServiceUpdate";
   readonly name: string;
   readonly namespace: string;
-  /** "ClusterIP" where the Service says none. */
+  /** The Service type. Defaults to "ClusterIP". */
   readonly type: string;
   readonly cluster_ips: readonly string[];
-  /** "" for none: what was asked for. What was given stands in `loadbalancer_ingress_ips`. */
+  /** The requested load balancer address, or "". Assigned addresses are in `loadbalancer_ingress_ips`. */
   readonly loadbalancer_ip: string;
   readonly external_ips: readonly string[];
   readonly ports: readonly ServicePort[];

@@ -4,28 +4,30 @@ export interface PortRange {
   readonly last: number;
 }
 
-/** A number from 0 to 255, or a name in lower case ("tcp"). */
+/** An IP protocol, as a number from 0 to 255 or a lowercase name such as "tcp". */
 export type RuleProtocol = { readonly number: number } | { readonly name: string };
 
-/** ICMP type alone or with a code. */
+/** Matches an ICMP type and, optionally, a code. */
 export interface IcmpMatch {
   readonly type: number;
   readonly code?: number;
 }
 
-/** "ANY" holds for both families. */
+/** The IP family that a rule applies to. "ANY" means both IPv4 and IPv6. */
 export type IPVersion = "ANY" | 4 | 6;
 
 /**
- * A rule as the dataplane gets it. Absent fields (and empty lists) are no condition; present ones must all hold; a list
- * of nets or ports holds when one entry does; several IP set ids in one field must all hold; for a negative field none
- * of its entries may hold. Numeric ports and named-port sets of one side are alternatives.
+ * A policy rule in the form that the dataplane receives. A packet must match every field that is set and not empty:
+ * - A list of CIDRs or ports matches if any entry matches.
+ * - A list of IP set IDs matches if all of the sets match.
+ * - A `not_` field matches if none of its entries matches.
+ * - The numeric ports and named-port sets of the source (or destination) are alternatives.
  */
 export interface DataplaneRule {
   readonly action: "allow" | "deny" | "log" | "pass";
   readonly ip_version: IPVersion;
   readonly protocol?: RuleProtocol;
-  /** CIDR text. */
+  /** Source networks in CIDR notation. */
   readonly src_net?: readonly string[];
   readonly src_ports?: readonly PortRange[];
   readonly dst_net?: readonly string[];
@@ -35,7 +37,7 @@ export interface DataplaneRule {
   readonly dst_ip_set_ids?: readonly string[];
   readonly src_named_port_ip_set_ids?: readonly string[];
   readonly dst_named_port_ip_set_ids?: readonly string[];
-  /** Sets of (address, protocol, port): services. */
+  /** IDs of (address, protocol, port) sets, which implement destination Service matches. */
   readonly dst_ip_port_set_ids?: readonly string[];
   readonly not_protocol?: RuleProtocol;
   readonly not_src_net?: readonly string[];
@@ -47,7 +49,7 @@ export interface DataplaneRule {
   readonly not_dst_ip_set_ids?: readonly string[];
   readonly not_src_named_port_ip_set_ids?: readonly string[];
   readonly not_dst_named_port_ip_set_ids?: readonly string[];
-  /** As written, here and in the fields that follow, to show the rule: no condition. */
+  /** The source selector as the user wrote it. This and the following fields are for display and are not matched. */
   readonly original_src_selector?: string;
   readonly original_dst_selector?: string;
   readonly original_src_namespace_selector?: string;
@@ -65,11 +67,11 @@ export interface DataplaneRule {
     readonly paths: readonly ({ readonly exact: string } | { readonly prefix: string })[];
   };
   readonly metadata?: { readonly annotations: ReadonlyMap<string, string> };
-  /** Content hash over this rule and all before it in its list (spec of the reference system, section 3). */
+  /** A content hash of this rule and all preceding rules in its list, as in Calico. */
   readonly rule_id: string;
 }
 
-/** Of the rule as written, to show it: what matches stands in the IP sets. */
+/** A rule's ServiceAccount match as the user wrote it, for display only. IP sets implement the match. */
 export interface ServiceAccountMatch {
   readonly selector: string;
   readonly names: readonly string[];

@@ -4,12 +4,12 @@ import fc from "fast-check";
 import { BucketDigests, bucketCountFor, bucketCountOf, bucketOf, decodeDigests, sumHashes } from "./bucket-digests.ts";
 import { hashValue } from "./value-hash.ts";
 
-/** Bytes 1 to 16, and 255 sixteen times. */
+/** Sample hashes: the bytes 1 to 16, and sixteen bytes of 255. */
 const ONE_TO_16 = String.fromCharCode(...Array.from({ length: 16 }, (_, i) => i + 1));
 const ALL_255 = "\xff".repeat(16);
 
-/** The documented hash in BigInt, where nothing can be lost. */
-function wantedBucket(path: string, count: number): number {
+/** Computes the bucket as the README specifies, using BigInt to rule out overflow errors. */
+function expectedBucket(path: string, count: number): number {
   const mod = 1n << 32n;
   let h = 0x811c9dc5n;
   for (let i = 0; i < path.length; i++) h = ((h ^ BigInt(path.charCodeAt(i))) * 0x01000193n) % mod;
@@ -21,23 +21,23 @@ function wantedBucket(path: string, count: number): number {
   return Number(h >> BigInt(32 - Math.log2(count)));
 }
 
-test("bucketOf() takes the first bits of the documented hash", () => {
+test("bucketOf() uses the high bits of the documented hash", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary" }), fc.integer({ min: 0, max: 10 }), (path, bits) => {
-      assert.equal(bucketOf(path, 2 ** bits), wantedBucket(path, 2 ** bits));
+      assert.equal(bucketOf(path, 2 ** bits), expectedBucket(path, 2 ** bits));
     }),
   );
 });
 
-test("bucketOf() spreads paths that differ in their last characters alone", () => {
+test("bucketOf() spreads paths that differ only in their last characters", () => {
   const used = new Set<number>();
   for (let i = 0; i < 8192; i++) used.add(bucketOf(`/calico/v1/netset/n-${i}`, 1024));
-  // Of 8192 balls in 1024 bins, chance leaves 0.3 empty on average.
+  // With 8,192 uniformly distributed keys, 0.3 of the 1,024 buckets are empty on average.
   assert.ok(used.size > 1010, `${used.size} buckets`);
 });
 
-test("bucketCountFor() aims at 8 keys a bucket, up to 1,024 buckets", () => {
-  const wanted: readonly (readonly [number, number])[] = [
+test("bucketCountFor() targets 8 keys per bucket, up to 1,024 buckets", () => {
+  const cases: readonly (readonly [number, number])[] = [
     [0, 1],
     [8, 1],
     [9, 2],
@@ -45,10 +45,10 @@ test("bucketCountFor() aims at 8 keys a bucket, up to 1,024 buckets", () => {
     [8192, 1024],
     [1_000_000, 1024],
   ];
-  for (const [keys, count] of wanted) assert.equal(bucketCountFor(keys), count, `${keys} keys`);
+  for (const [keys, count] of cases) assert.equal(bucketCountFor(keys), count, `${keys} keys`);
 });
 
-test("encode() gives sums of 32-bit words, little endian, each for itself", () => {
+test("encode() sums hashes as independent little-endian 32-bit words", () => {
   const digests = new BucketDigests(1);
   assert.equal(digests.encode(), Buffer.alloc(16).toString("base64"));
   digests.add("/a", ONE_TO_16);
@@ -60,16 +60,16 @@ test("encode() gives sums of 32-bit words, little endian, each for itself", () =
   assert.equal(Buffer.from(digests.encode(), "base64").toString("latin1"), ALL_255);
 });
 
-test("encode() gives fewer buckets as sums of finer ones", () => {
+test("encode() merges buckets when fewer are requested", () => {
   const fine = new BucketDigests(1024);
   const coarse = new BucketDigests(4);
   for (let i = 0; i < 100; i++) for (const digests of [fine, coarse]) digests.add(`/a/${i}`, hashValue(`/a/${i}`, i));
   assert.equal(fine.encode(4), coarse.encode());
-  assert.throws(() => coarse.encode(8), /There are no 8 buckets/);
-  assert.throws(() => fine.encode(3), /There are no 3 buckets/);
+  assert.throws(() => coarse.encode(8), /Cannot encode 8 buckets/);
+  assert.throws(() => fine.encode(3), /Cannot encode 3 buckets/);
 });
 
-test("bucketCountOf() reads what encode() gives", () => {
+test("bucketCountOf() returns the bucket count of encoded digests", () => {
   for (let count = 1; count <= 1024; count *= 2) assert.equal(bucketCountOf(new BucketDigests(count).encode()), count);
 });
 

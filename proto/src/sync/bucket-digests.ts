@@ -1,20 +1,20 @@
 import { assert } from "@bulrush/base";
 
-/** The most buckets that a client may name. */
+/** The maximum number of bucket digests in a hello message. */
 export const MAX_BUCKETS = 1024;
-/** Keys for each bucket that `bucketCountFor` aims at. */
+/** The average bucket size that `bucketCountFor` targets. */
 const KEYS_PER_BUCKET = 8;
-/** 128 bits in words of 32. */
+/** A 128-bit digest consists of four 32-bit words. */
 const WORDS = 4;
 const BYTES = WORDS * 4;
 
-/** FNV-1a over the code units, then the last steps of MurmurHash3: the first bits must depend on all of the path. */
+/** Paths are hashed with FNV-1a and then the MurmurHash3 finalizer, so that the high bits depend on the whole path. */
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 const MIX_1 = 0x85ebca6b;
 const MIX_2 = 0xc2b2ae35;
 
-/** The bucket of a path among `bucketCount`, a power of two: the first bits of its 32-bit hash. */
+/** Returns a path's bucket index: the high bits of its 32-bit hash. `bucketCount` must be a power of two. */
 export function bucketOf(path: string, bucketCount: number): number {
   let hash = FNV_OFFSET;
   for (let i = 0; i < path.length; i++) hash = Math.imul(hash ^ path.charCodeAt(i), FNV_PRIME);
@@ -24,14 +24,14 @@ export function bucketOf(path: string, bucketCount: number): number {
   return Math.floor((hash / 0x1_0000_0000) * bucketCount);
 }
 
-/** How many buckets a client with so many keys does well to name: some 8 keys each. */
+/** Returns the bucket count for a client with this many keys: a power of two that targets 8 keys per bucket. */
 export function bucketCountFor(keys: number): number {
   let count = 1;
   while (count < MAX_BUCKETS && count * KEYS_PER_BUCKET < keys) count *= 2;
   return count;
 }
 
-/** True for what {@link BucketDigests.encode} may give. */
+/** Returns whether `text` has the length and base64 alphabet of a {@link BucketDigests.encode} result. */
 export function isDigestText(text: string): boolean {
   const bytes = Math.floor((text.length * 3) / 4 / BYTES) * BYTES;
   const count = bytes / BYTES;
@@ -39,11 +39,11 @@ export function isDigestText(text: string): boolean {
 }
 
 /**
- * A digest for each bucket of a set of KVs: equal on both sides exactly when the bucket holds the same KVs. It is the
- * sum of the KVs' hashes (`hashValue`), each 32 bits of them for themselves, so that a change costs two additions,
- * order does not count, and coarser buckets are sums of finer ones.
+ * Maintains one digest per bucket of a KV set, so that a client and a server can find the buckets in which they differ.
+ * A digest is the word-by-word sum of the KV hashes (`hashValue`). Updates therefore take constant time, order is
+ * irrelevant, and buckets can be merged by adding their digests.
  *
- * Invariant: words `4 * b` to `4 * b + 3` are the sum, modulo 2^32 each, of the hashes added to bucket b and not removed.
+ * Invariant: words `4 * b` to `4 * b + 3` are the sums, modulo 2^32, of the hashes currently in bucket b.
  */
 export class BucketDigests {
   readonly bucketCount: number;
@@ -51,39 +51,39 @@ export class BucketDigests {
 
   /** `bucketCount` is a power of two up to 1,024. */
   constructor(bucketCount: number = MAX_BUCKETS) {
-    assert(isBucketCount(bucketCount), () => `There cannot be ${bucketCount} buckets`);
+    assert(isBucketCount(bucketCount), () => `Invalid bucket count: ${bucketCount}`);
     this.bucketCount = bucketCount;
     this.#words = new Uint32Array(bucketCount * WORDS);
   }
 
-  /** `hash` is `hashValue(path, value)`. */
+  /** Adds a KV to its bucket's digest. `hash` must be `hashValue(path, value)`. */
   add(path: string, hash: string): void {
-    const at = bucketOf(path, this.bucketCount) * WORDS;
-    for (let i = 0; i < WORDS; i++) this.#words[at + i] = (this.#words[at + i] as number) + wordOf(hash, i);
+    const offset = bucketOf(path, this.bucketCount) * WORDS;
+    for (let i = 0; i < WORDS; i++) this.#words[offset + i] = (this.#words[offset + i] as number) + wordOf(hash, i);
   }
 
-  /** Takes back an `add` of the same path and hash. */
+  /** Reverts an `add` call with the same path and hash. */
   remove(path: string, hash: string): void {
-    const at = bucketOf(path, this.bucketCount) * WORDS;
-    for (let i = 0; i < WORDS; i++) this.#words[at + i] = (this.#words[at + i] as number) - wordOf(hash, i);
+    const offset = bucketOf(path, this.bucketCount) * WORDS;
+    for (let i = 0; i < WORDS; i++) this.#words[offset + i] = (this.#words[offset + i] as number) - wordOf(hash, i);
   }
 
-  /** The digests for a hello, of this many buckets: a power of two, at most as many as these. Default: as many. */
+  /** Returns base64 digests for a hello message, merged into `bucketCount` (a power of two up to the current count). */
   encode(bucketCount: number = this.bucketCount): string {
-    assert(isBucketCount(bucketCount) && bucketCount <= this.bucketCount, () => `There are no ${bucketCount} buckets`);
-    const words = this.#folded(bucketCount);
+    assert(isBucketCount(bucketCount) && bucketCount <= this.bucketCount, () => `Cannot encode ${bucketCount} buckets`);
+    const words = this.#fold(bucketCount);
     const bytes = Buffer.allocUnsafe(words.length * 4);
     for (const [i, word] of words.entries()) bytes.writeUInt32LE(word, i * 4);
     return bytes.toString("base64");
   }
 
-  #folded(count: number): Uint32Array {
-    const finer = this.bucketCount / count;
-    if (finer === 1) return this.#words;
+  #fold(count: number): Uint32Array {
+    const foldFactor = this.bucketCount / count;
+    if (foldFactor === 1) return this.#words;
     const folded = new Uint32Array(count * WORDS);
     for (const [i, word] of this.#words.entries()) {
-      const at = Math.floor(i / WORDS / finer) * WORDS + (i % WORDS);
-      folded[at] = (folded[at] as number) + word;
+      const offset = Math.floor(i / WORDS / foldFactor) * WORDS + (i % WORDS);
+      folded[offset] = (folded[offset] as number) + word;
     }
     return folded;
   }
@@ -105,7 +105,7 @@ export function sumHashes(hashes: readonly string[]): string {
   return bytes.toString("latin1");
 }
 
-/** How many buckets checked digests have. */
+/** Returns the number of buckets in the validated `digests` field of a hello message. */
 export function bucketCountOf(text: string): number {
   return Math.floor((text.length * 3) / 4 / BYTES);
 }
@@ -114,14 +114,14 @@ function isBucketCount(count: number): boolean {
   return Number.isInteger(count) && count >= 1 && count <= MAX_BUCKETS && (count & (count - 1)) === 0;
 }
 
-/** Bits `32 * i` and following of a hash, its first byte lowest. */
+/** Returns the little-endian 32-bit word at index `i` of a hash. */
 function wordOf(hash: string, i: number): number {
-  const at = i * 4;
+  const offset = i * 4;
   return (
-    (hash.charCodeAt(at) |
-      (hash.charCodeAt(at + 1) << 8) |
-      (hash.charCodeAt(at + 2) << 16) |
-      (hash.charCodeAt(at + 3) << 24)) >>>
+    (hash.charCodeAt(offset) |
+      (hash.charCodeAt(offset + 1) << 8) |
+      (hash.charCodeAt(offset + 2) << 16) |
+      (hash.charCodeAt(offset + 3) << 24)) >>>
     0
   );
 }

@@ -1,6 +1,6 @@
 import { compareStrings } from "@bulrush/base";
 
-/** What follows: first byte of each item. */
+/** Type tags. Each encoded item starts with its tag. */
 const NIL = 0;
 const FALSE = 1;
 const TRUE = 2;
@@ -11,90 +11,91 @@ const LIST = 6;
 const MAP = 7;
 const END = 8;
 
-/** A tag and a count. */
-const HEAD_BYTES = 5;
+/** Header size: a 1-byte tag and a 4-byte count. */
+const HEADER_BYTES = 5;
 const INITIAL_BYTES = 16 * 1024;
-/** A buffer that one huge value made larger than this is not kept. */
-const MAX_KEPT_BYTES = 1024 * 1024;
-/** Field lists whose sorted order is remembered, for each number of fields. */
+/** The buffer is released if a large value grows it beyond this size. */
+const MAX_RETAINED_BYTES = 1024 * 1024;
+/** The maximum number of cached key orders per key count. */
 const MAX_ORDERS = 8;
 
-interface Order {
+interface KeyOrder {
   readonly keys: readonly string[];
   readonly sorted: readonly string[];
 }
 
 /**
- * Writes values in a form that is the same exactly when they are: every string, list and number carries its length, maps
- * and objects are written alike, sorted by key, without absent fields. Written by hand as it runs for every KV that an
- * agent receives; `JSON.stringify` with sorted copies costs three times as much.
+ * Serializes values to a canonical form, so that equal values produce equal bytes. Strings, lists and numbers are
+ * length-prefixed. Maps and objects share one encoding, sorted by key and without undefined fields.
  *
- * Invariant: `#length <= #buffer.length`; what lies behind is left from earlier values.
+ * This runs for every KV that an agent receives. `JSON.stringify` with sorted copies is three times slower.
+ *
+ * Invariant: `#length <= #buffer.length`. Bytes past `#length` are left over from earlier values.
  */
 export class CanonicalWriter {
   #buffer: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   #length = 0;
-  readonly #orders = new Map<number, Order[]>();
+  readonly #orders = new Map<number, KeyOrder[]>();
 
-  /** The canonical form. Valid until the next call. */
+  /** Returns the canonical form of `value`. The result is valid until the next call. */
   write(value: unknown): Buffer {
-    if (this.#buffer.length > MAX_KEPT_BYTES) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
+    if (this.#buffer.length > MAX_RETAINED_BYTES) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
     this.#length = 0;
-    this.#value(value);
+    this.#writeValue(value);
     return this.#buffer.subarray(0, this.#length);
   }
 
-  #value(value: unknown): void {
+  #writeValue(value: unknown): void {
     switch (typeof value) {
       case "string":
-        this.#string(value);
+        this.#writeString(value);
         return;
       case "number":
-        this.#tag(NUMBER);
-        // -0 is 0: it is on the wire.
-        this.#string(String(value));
+        this.#writeTag(NUMBER);
+        // String() converts -0 to "0", which matches the wire encoding.
+        this.#writeString(String(value));
         return;
       case "boolean":
-        this.#tag(value ? TRUE : FALSE);
+        this.#writeTag(value ? TRUE : FALSE);
         return;
       case "object":
-        if (value === null) this.#tag(NIL);
+        if (value === null) this.#writeTag(NIL);
         else if (Array.isArray(value)) {
-          this.#head(LIST, value.length);
-          for (const item of value) this.#value(item);
-        } else if (value instanceof Map) this.#map(value as ReadonlyMap<string, unknown>);
-        else this.#record(value as Readonly<Record<string, unknown>>);
+          this.#writeHeader(LIST, value.length);
+          for (const item of value) this.#writeValue(item);
+        } else if (value instanceof Map) this.#writeMap(value as ReadonlyMap<string, unknown>);
+        else this.#writeRecord(value as Readonly<Record<string, unknown>>);
         return;
       default:
-        // A value that no datastore holds: undefined in a list.
-        this.#tag(NIL);
+        // Encode values that a datastore cannot contain, such as undefined in a list, as nil.
+        this.#writeTag(NIL);
     }
   }
 
-  #map(map: ReadonlyMap<string, unknown>): void {
-    this.#tag(MAP);
-    for (const key of this.#sorted([...map.keys()])) {
+  #writeMap(map: ReadonlyMap<string, unknown>): void {
+    this.#writeTag(MAP);
+    for (const key of this.#sortKeys([...map.keys()])) {
       const field = map.get(key);
       if (field === undefined) continue;
-      this.#string(key);
-      this.#value(field);
+      this.#writeString(key);
+      this.#writeValue(field);
     }
-    this.#tag(END);
+    this.#writeTag(END);
   }
 
-  #record(record: Readonly<Record<string, unknown>>): void {
-    this.#tag(MAP);
-    for (const key of this.#sorted(Object.keys(record))) {
+  #writeRecord(record: Readonly<Record<string, unknown>>): void {
+    this.#writeTag(MAP);
+    for (const key of this.#sortKeys(Object.keys(record))) {
       const field = record[key];
       if (field === undefined) continue;
-      this.#string(key);
-      this.#value(field);
+      this.#writeString(key);
+      this.#writeValue(field);
     }
-    this.#tag(END);
+    this.#writeTag(END);
   }
 
-  /** Values of one kind have their fields in one order nearly always: it is sorted once. */
-  #sorted(keys: readonly string[]): readonly string[] {
+  /** Returns the keys sorted. Results are cached because values of the same kind usually have the same key order. */
+  #sortKeys(keys: readonly string[]): readonly string[] {
     if (isSorted(keys)) return keys;
     let orders = this.#orders.get(keys.length);
     if (orders === undefined) {
@@ -104,21 +105,21 @@ export class CanonicalWriter {
     for (const order of orders) if (areEqual(order.keys, keys)) return order.sorted;
     const sorted = keys.toSorted(compareStrings);
     if (orders.length === MAX_ORDERS) orders.shift();
-    // Lists of user-chosen labels would only push the others out.
+    // Long key lists are user-defined labels, which rarely repeat and are not worth caching.
     if (keys.length <= 64) orders.push({ keys, sorted });
     return sorted;
   }
 
-  #string(text: string): void {
+  #writeString(text: string): void {
     const { length } = text;
-    this.#head(ASCII, length);
+    this.#writeHeader(ASCII, length);
     this.#reserve(length);
     const start = this.#length;
     const buffer = this.#buffer;
     for (let i = 0; i < length; i++) {
       const unit = text.charCodeAt(i);
       if (unit > 0x7f) {
-        this.#wide(text, start);
+        this.#writeUtf16(text, start);
         return;
       }
       buffer[start + i] = unit;
@@ -126,26 +127,26 @@ export class CanonicalWriter {
     this.#length = start + length;
   }
 
-  /** In place of ASCII that was begun at `start`: two bytes for each code unit. */
-  #wide(text: string, start: number): void {
-    this.#buffer[start - HEAD_BYTES] = WIDE;
+  /** Rewrites the string that begins at `start` as UTF-16 after a non-ASCII character is found. */
+  #writeUtf16(text: string, start: number): void {
+    this.#buffer[start - HEADER_BYTES] = WIDE;
     this.#reserve(text.length * 2);
     this.#length = start + this.#buffer.write(text, start, "utf16le");
   }
 
-  #head(tag: number, count: number): void {
-    this.#reserve(HEAD_BYTES);
+  #writeHeader(tag: number, count: number): void {
+    this.#reserve(HEADER_BYTES);
     const buffer = this.#buffer;
-    let at = this.#length;
-    buffer[at++] = tag;
-    buffer[at++] = count & 0xff;
-    buffer[at++] = (count >>> 8) & 0xff;
-    buffer[at++] = (count >>> 16) & 0xff;
-    buffer[at++] = count >>> 24;
-    this.#length = at;
+    let offset = this.#length;
+    buffer[offset++] = tag;
+    buffer[offset++] = count & 0xff;
+    buffer[offset++] = (count >>> 8) & 0xff;
+    buffer[offset++] = (count >>> 16) & 0xff;
+    buffer[offset++] = count >>> 24;
+    this.#length = offset;
   }
 
-  #tag(tag: number): void {
+  #writeTag(tag: number): void {
     this.#reserve(1);
     this.#buffer[this.#length++] = tag;
   }

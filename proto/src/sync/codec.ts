@@ -1,6 +1,6 @@
 import { ProtoError } from "./errors.ts";
 import { decodeFields, encodeFields } from "./field.ts";
-import { bodyOf, CODEC_PLAIN, CODEC_ZSTD, compressBody } from "./frame.ts";
+import { readFrameBody, CODEC_PLAIN, CODEC_ZSTD, compressBody } from "./frame.ts";
 import { checkKVCount } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import type { ClientMessage, ServerMessage, SyncMessage } from "./message.ts";
@@ -9,6 +9,8 @@ import { MESSAGE_TABLES, type MessageTable } from "./tables.ts";
 import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 
 /**
+ * Options for encoding a message. The wire layout is:
+ *
  * ```
  *  frame     = codec byte (0 plain, 1 zstd) | body
  *  body      = MessagePack array: message number, then the fields by position
@@ -16,7 +18,7 @@ import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
  * ```
  */
 export interface EncodeOptions {
-  /** Bodies of this many bytes and more are compressed, if that makes them smaller. Default: never. */
+  /** Compress bodies of at least this many bytes if that shrinks them. By default, nothing is compressed. */
   readonly compressFromBytes?: number;
 }
 
@@ -26,7 +28,7 @@ const TABLES_BY_TYPE = MESSAGE_TABLES as unknown as Readonly<Record<string, AnyT
 const TABLES_BY_ID: ReadonlyMap<unknown, AnyTable> = new Map(
   Object.values(TABLES_BY_TYPE).map((table) => [table.id, table]),
 );
-/** Where the KVs stand in the messages that have them: element of the array. */
+/** The array index of the `kvs` field, by message ID, for messages that carry KVs. */
 const KV_POSITIONS: ReadonlyMap<unknown, number> = new Map(
   Object.values(TABLES_BY_TYPE).flatMap((table): [number, number][] => {
     const index = Object.keys(table.fields).indexOf("kvs");
@@ -35,28 +37,29 @@ const KV_POSITIONS: ReadonlyMap<unknown, number> = new Map(
 );
 
 /**
- * A frame in a Buffer of its own, for `ws.send` and the like. The message is trusted, but for its KVs: they come from
- * outside, and one that no client can read would end every client's stream, again and again. Throws {@link ProtoError}
- * for those, and PROTO_TOO_BIG when no client would take the frame (SERVER_MESSAGE_LIMITS).
+ * Encodes a message into a new Buffer, ready for `ws.send`. KVs are validated because they come from the datastore, and
+ * an undecodable KV would repeatedly disconnect every client. Other fields are trusted.
+ *
+ * @throws ProtoError if a KV is invalid or the frame exceeds SERVER_MESSAGE_LIMITS.
  */
 export function encodeMessage(message: SyncMessage, options: EncodeOptions = {}): Buffer {
-  return encodeAfter(message, options, false);
+  return encodeFrame(message, options, false);
 }
 
 /**
- * A frame with the header of a server's websocket message before it, in one Buffer: ready for the socket's own `write`,
- * the same bytes for every client.
+ * Encodes a server message together with its WebSocket header. The same Buffer can be written directly to every
+ * client's socket. Throws like {@link encodeMessage}.
  */
 export function frameMessage(message: ServerMessage, options: EncodeOptions = {}): Buffer {
-  return encodeAfter(message, options, true);
+  return encodeFrame(message, options, true);
 }
 
-function encodeAfter(message: SyncMessage, options: EncodeOptions, withHeader: boolean): Buffer {
+function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: boolean): Buffer {
   const table = TABLES_BY_TYPE[message.type] as AnyTable;
   if ("kvs" in message) checkKVCount(message.kvs, SERVER_MESSAGE_LIMITS.maxKVs, `${message.type}.kvs`);
   const packed = packBody(encodeFields(table.fields, message, [table.id]));
   if (1 + packed.length > SERVER_MESSAGE_LIMITS.maxFrameBytes)
-    throw new ProtoError("PROTO_TOO_BIG", `A ${message.type} message has ${packed.length} bytes`, {
+    throw new ProtoError("PROTO_TOO_BIG", `The ${message.type} message is too large: ${packed.length} bytes`, {
       data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxFrameBytes },
     });
   let codec = CODEC_PLAIN;
@@ -70,7 +73,7 @@ function encodeAfter(message: SyncMessage, options: EncodeOptions, withHeader: b
   }
   const frameBytes = 1 + body.length;
   const headerBytes = withHeader ? websocketHeaderBytes(frameBytes) : 0;
-  // Not from the pool: frames are kept, and one kept slice would hold a whole pool block.
+  // Bypass Node's Buffer pool: frames are cached, and a cached slice would retain its whole pool block.
   const out = Buffer.allocUnsafeSlow(headerBytes + frameBytes);
   if (withHeader) writeWebsocketHeader(out, frameBytes);
   out[headerBytes] = codec;
@@ -79,34 +82,34 @@ function encodeAfter(message: SyncMessage, options: EncodeOptions, withHeader: b
 }
 
 /**
- * Reads one frame and checks every field; elements after the known fields are ignored. The result shares no bytes with
+ * Decodes a frame and validates every field. Unknown trailing fields are ignored. The result shares no memory with
  * `frame`. Throws {@link ProtoError}.
  */
 export function decodeMessage(frame: Uint8Array, limits: DecodeLimits): SyncMessage {
-  const raw = unpackBody(bodyOf(frame, limits));
-  if (!Array.isArray(raw)) throw new ProtoError("PROTO_MALFORMED", "The body is not an array");
+  const raw = unpackBody(readFrameBody(frame, limits));
+  if (!Array.isArray(raw)) throw new ProtoError("PROTO_MALFORMED", "The message body is not an array");
   const items = raw as readonly unknown[];
   const table = TABLES_BY_ID.get(items[0]);
   if (table === undefined)
-    throw new ProtoError("PROTO_UNKNOWN_TYPE", `Message number ${printable(items[0])} is not known`);
+    throw new ProtoError("PROTO_UNKNOWN_TYPE", `Unknown message number ${formatMessageId(items[0])}`);
   if (limits.from !== "either" && table.from !== limits.from)
-    throw new ProtoError("PROTO_WRONG_DIRECTION", `A ${limits.from} may not send a ${table.type} message`);
+    throw new ProtoError("PROTO_WRONG_DIRECTION", `A ${limits.from} must not send ${table.type} messages`);
   const kvPosition = KV_POSITIONS.get(table.id);
   if (kvPosition !== undefined) checkKVCount(items[kvPosition], limits.maxKVs, `${table.type}.kvs`);
   const fields = decodeFields(table.fields, items, 1, `${table.type}.`);
   return { type: table.type, ...fields } as SyncMessage;
 }
 
-/** What a server reads: {@link decodeMessage} with its limits. */
+/** Decodes a frame received from a client. Throws {@link ProtoError}. */
 export function decodeClientMessage(frame: Uint8Array, limits: DecodeLimits = CLIENT_MESSAGE_LIMITS): ClientMessage {
   return decodeMessage(frame, { ...limits, from: "client" }) as ClientMessage;
 }
 
-/** What a client reads: {@link decodeMessage} with its limits. */
+/** Decodes a frame received from a server. Throws {@link ProtoError}. */
 export function decodeServerMessage(frame: Uint8Array, limits: DecodeLimits = SERVER_MESSAGE_LIMITS): ServerMessage {
   return decodeMessage(frame, { ...limits, from: "server" }) as ServerMessage;
 }
 
-function printable(raw: unknown): string {
+function formatMessageId(raw: unknown): string {
   return typeof raw === "number" ? String(raw) : `of type ${typeof raw}`;
 }

@@ -1,21 +1,21 @@
 import { CodedError } from "@bulrush/base";
 
-/** Every code of {@link ProtoError}, with what it means. A code is never used again for something else. */
+/** Describes each {@link ProtoError} code. Codes are never reused with another meaning. */
 export const PROTO_ERROR_CODES = {
-  PROTO_TRUNCATED: "The frame ends inside a value",
-  PROTO_TOO_BIG: "The frame, its decoded form, its nesting or a list in it is over its bound",
-  PROTO_MALFORMED: "The body is not MessagePack of the kind that the protocol uses",
-  PROTO_UNKNOWN_CODEC: "The first byte of the frame names no codec",
-  PROTO_BAD_COMPRESSION: "The compressed body cannot be decoded, or carries no checksum",
-  PROTO_UNKNOWN_TYPE: "The message number names no message",
-  PROTO_WRONG_DIRECTION: "The message is one that only the other side may send",
+  PROTO_TRUNCATED: "The frame ends in the middle of a value",
+  PROTO_TOO_BIG: "The frame size, decompressed size, nesting depth or a list length exceeds its limit",
+  PROTO_MALFORMED: "The body is not valid in the protocol's subset of MessagePack",
+  PROTO_UNKNOWN_CODEC: "The first byte of the frame is not a known codec",
+  PROTO_BAD_COMPRESSION: "The compressed body is corrupt or has no checksum",
+  PROTO_UNKNOWN_TYPE: "The message number is unknown",
+  PROTO_WRONG_DIRECTION: "A client sent a server message, or a server sent a client message",
   PROTO_BAD_FIELD: "A field is missing, of the wrong type or out of bounds; `data.field` names it",
 } as const;
 
-/** Match on it, not on messages. */
+/** A stable error code. Match on codes rather than on message text. */
 export type ProtoErrorCode = keyof typeof PROTO_ERROR_CODES;
 
-/** What is wrong with bytes from a peer. The connection that they came on is of no more use; nothing else is harmed. */
+/** A sync message is invalid. If it came from a peer, close that connection; other connections are unaffected. */
 export class ProtoError extends CodedError {
   override readonly name = "ProtoError";
   declare readonly code: ProtoErrorCode;

@@ -1,16 +1,18 @@
 import { ProtoError } from "./errors.ts";
 
-/** How one field stands on the wire. `decode` throws PROTO_BAD_FIELD naming the field. */
+/** The wire encoding of a message field. `decode` throws PROTO_BAD_FIELD with the field's name. */
 export interface FieldType<T> {
-  /** The type in the words of the README's tables. */
+  /** The type description used in error messages and in the README's message tables. */
   readonly spec: string;
   readonly optional: boolean;
   encode(value: T): unknown;
   decode(raw: unknown, field: string): T;
 }
 
-export function badField(field: string, wanted: string, raw: unknown): ProtoError {
-  return new ProtoError("PROTO_BAD_FIELD", `Field ${field} is ${describe(raw)}, not ${wanted}`, { data: { field } });
+export function badField(field: string, expected: string, raw: unknown): ProtoError {
+  return new ProtoError("PROTO_BAD_FIELD", `Field ${field} is ${describe(raw)}, expected ${expected}`, {
+    data: { field },
+  });
 }
 
 function describe(raw: unknown): string {
@@ -20,7 +22,7 @@ function describe(raw: unknown): string {
   return Array.isArray(raw) ? "an array" : "a map or record";
 }
 
-/** A field that has the same form in memory and on the wire. */
+/** Defines a field that has the same form in memory and on the wire. */
 export function plain<T>(spec: string, isValid: (raw: unknown) => boolean): FieldType<T> {
   return {
     spec,
@@ -33,7 +35,7 @@ export function plain<T>(spec: string, isValid: (raw: unknown) => boolean): Fiel
   };
 }
 
-/** A whole number from `min` to `max`; by default any that a double holds exactly. */
+/** Defines an integer field from `min` to `max`. The default range is all non-negative safe integers. */
 export function uint(min = 0, max: number = Number.MAX_SAFE_INTEGER): FieldType<number> {
   const upper = max === Number.MAX_SAFE_INTEGER ? "2^53-1" : String(max);
   return plain(
@@ -42,29 +44,29 @@ export function uint(min = 0, max: number = Number.MAX_SAFE_INTEGER): FieldType<
   );
 }
 
-/** A finite number of milliseconds, not negative, fractions allowed. */
+/** Defines a field of finite, non-negative milliseconds. Fractions are allowed. */
 export function milliseconds(): FieldType<number> {
-  return plain("number from 0", (raw) => typeof raw === "number" && Number.isFinite(raw) && raw >= 0);
+  return plain("non-negative number", (raw) => typeof raw === "number" && Number.isFinite(raw) && raw >= 0);
 }
 
-/** A string of `min` to `max` UTF-16 code units. */
+/** Defines a string field of `min` to `max` UTF-16 code units. */
 export function text(min: number, max: number): FieldType<string> {
   return plain(
-    `string of ${min} to ${max}`,
+    `string of length ${min} to ${max}`,
     (raw) => typeof raw === "string" && raw.length >= min && raw.length <= max,
   );
 }
 
-/** One of a closed list of words. */
-export function oneOf<T extends string>(words: readonly T[]): FieldType<T> {
-  const known: ReadonlySet<unknown> = new Set(words);
-  return plain(`one of ${words.join(", ")}`, (raw) => known.has(raw));
+/** Defines a string enum field that rejects unknown values. */
+export function oneOf<T extends string>(values: readonly T[]): FieldType<T> {
+  const known: ReadonlySet<unknown> = new Set(values);
+  return plain(`one of ${values.join(", ")}`, (raw) => known.has(raw));
 }
 
-/** A word of a list that may grow: what is not known reads as `fallback`. */
-export function openOneOf<T extends string>(words: readonly T[], fallback: T): FieldType<T> {
-  const known: ReadonlySet<unknown> = new Set(words);
-  const spec = `one of ${words.join(", ")}; any other string reads as ${fallback}`;
+/** Defines an extensible string enum field that decodes unknown values as `fallback`. */
+export function openOneOf<T extends string>(values: readonly T[], fallback: T): FieldType<T> {
+  const known: ReadonlySet<unknown> = new Set(values);
+  const spec = `one of ${values.join(", ")}; any other string reads as ${fallback}`;
   return {
     spec,
     optional: false,
@@ -76,7 +78,7 @@ export function openOneOf<T extends string>(words: readonly T[], fallback: T): F
   };
 }
 
-/** An array of at most `max` items. */
+/** Defines an array field of at most `max` items. */
 export function list<T>(item: FieldType<T>, max: number): FieldType<readonly T[]> {
   const spec = `array of at most ${max}: ${item.spec}`;
   return {
@@ -86,7 +88,7 @@ export function list<T>(item: FieldType<T>, max: number): FieldType<readonly T[]
     decode(raw, field) {
       if (!Array.isArray(raw)) throw badField(field, spec, raw);
       if (raw.length > max)
-        throw new ProtoError("PROTO_TOO_BIG", `Field ${field} has ${raw.length} items, over the bound of ${max}`, {
+        throw new ProtoError("PROTO_TOO_BIG", `Field ${field} has ${raw.length} items, exceeding the limit of ${max}`, {
           data: { field, limit: max },
         });
       return raw.map((value, index) => item.decode(value, `${field}[${index}]`));
@@ -94,15 +96,15 @@ export function list<T>(item: FieldType<T>, max: number): FieldType<readonly T[]
   };
 }
 
-/** An advisory string or list. The encoder cuts it to `max` so that the peer can still decode the message. */
+/** Defines an advisory string or list that the encoder truncates to `max`, so that the peer can still decode it. */
 export function truncated<T extends string | readonly unknown[]>(type: FieldType<T>, max: number): FieldType<T> {
   return { ...type, encode: (value) => type.encode(value.slice(0, max) as T) };
 }
 
-/** The fields of `T` in wire order: one element of an array each. Order is position; see {@link encodeFields}. */
+/** The field types of `T`. Property order determines each field's position in the wire array. */
 export type FieldTable<T> = { readonly [Name in keyof T]-?: FieldType<Exclude<T[Name], undefined>> };
 
-/** A group of fields as a nested array. */
+/** Defines a group of fields that is encoded as a nested array. */
 export function group<T extends object>(table: FieldTable<T>): FieldType<T> {
   const spec = `[${Object.entries<FieldType<unknown>>(table)
     .map(([name, type]) => `${name}: ${type.spec}`)
@@ -118,12 +120,12 @@ export function group<T extends object>(table: FieldTable<T>): FieldType<T> {
   };
 }
 
-/** A field that may be nil, or missing at the end. */
+/** Makes a field optional: it may be nil, or omitted at the end of the array. */
 export function optional<T>(type: FieldType<T>): FieldType<T> {
   return { ...type, spec: `optional ${type.spec}`, optional: true };
 }
 
-/** Appends the fields of `value` to `out`, nil where one is absent. */
+/** Appends the fields of `value` to `out`, writing nil for absent fields. */
 export function encodeFields<T extends object>(table: FieldTable<T>, value: T, out: unknown[]): unknown[] {
   for (const name of Object.keys(table) as (keyof T)[]) {
     const field = value[name];
@@ -132,7 +134,7 @@ export function encodeFields<T extends object>(table: FieldTable<T>, value: T, o
   return out;
 }
 
-/** Reads the fields of `table` from `raw`, from `start` on. What follows them is of a newer version, and ignored. */
+/** Decodes the fields of `table` from `raw`, starting at index `start`. Ignores extra fields from newer versions. */
 export function decodeFields<T extends object>(
   table: FieldTable<T>,
   raw: readonly unknown[],

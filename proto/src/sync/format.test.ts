@@ -24,7 +24,7 @@ function describeMessages(): string {
     .join("\n");
 }
 
-/** The tables of the README's section on messages, in the words of `describeMessages`. */
+/** Converts the README's message tables to the format of `describeMessages`. */
 function readmeSchema(): string {
   const section = /\n## Messages\n([\s\S]*?)\n## /.exec(README)?.[1] ?? "";
   const lines: string[] = [];
@@ -92,7 +92,7 @@ test("message numbers are unique", () => {
   assert.equal(new Set(ids).size, ids.length);
 });
 
-test("the README's tables are the code's", () => {
+test("the README's message and error tables match the code", () => {
   assert.equal(readmeSchema(), describeMessages());
   assert.deepEqual(readmeTable("Errors"), Object.entries(PROTO_ERROR_CODES));
 });

@@ -2,11 +2,11 @@ import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { ProtoError } from "./errors.ts";
 import type { DecodeLimits } from "./limits.ts";
 
-/** First byte of a frame: how the rest is encoded. Every other value is free for later codecs. */
+/** The first byte of a frame identifies the codec of the body. Other values are reserved. */
 export const CODEC_PLAIN = 0;
 export const CODEC_ZSTD = 1;
 
-/** Largest window that a decoder sets aside for a frame: 2^24 bytes, the largest body. */
+/** Limits the zstd decoder's window to 2^24 bytes, the maximum body size. */
 const MAX_WINDOW_LOG = 24;
 
 /** Zstandard frame header (RFC 8878 section 3.1.1): magic number, then a descriptor with the checksum flag in bit 2. */
@@ -18,29 +18,29 @@ const COMPRESS_OPTIONS = {
   params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 },
 };
 
-/** Bounds of what is set aside for compressed output at a time; most bodies shrink to less than a third. */
+/** Limits on the compressor's output chunk size. Most bodies shrink to less than a third. */
 const MIN_CHUNK_BYTES = 1024;
 const MAX_CHUNK_BYTES = 64 * 1024;
 
-/** By default 64 KiB are set aside for each call: for a frame of 2 KiB that is what it costs. */
+/** Compresses with zstd. Sizes output chunks to the body, because allocation dominates the cost for small frames. */
 export function compressBody(body: Uint8Array): Buffer {
   const chunkSize = Math.min(MAX_CHUNK_BYTES, Math.max(MIN_CHUNK_BYTES, body.length >> 1));
   return zstdCompressSync(body, { ...COMPRESS_OPTIONS, chunkSize });
 }
 
-/** The body of a frame, decompressed where it has to be. A plain body is a view of `frame`. */
-export function bodyOf(frame: Uint8Array, limits: DecodeLimits): Uint8Array {
+/** Returns the body of a frame, decompressed if necessary. An uncompressed body is a view of `frame`. */
+export function readFrameBody(frame: Uint8Array, limits: DecodeLimits): Uint8Array {
   if (frame.length > limits.maxFrameBytes) throw tooBig("The frame", frame.length, limits.maxFrameBytes);
   if (frame.length === 0) throw new ProtoError("PROTO_TRUNCATED", "The frame is empty");
   const body = frame.subarray(1);
   switch (frame[0]) {
     case CODEC_PLAIN:
-      if (body.length > limits.maxBodyBytes) throw tooBig("The body", body.length, limits.maxBodyBytes);
+      if (body.length > limits.maxBodyBytes) throw tooBig("The message body", body.length, limits.maxBodyBytes);
       return body;
     case CODEC_ZSTD:
       return decompressBody(body, limits.maxBodyBytes);
     default:
-      throw new ProtoError("PROTO_UNKNOWN_CODEC", `Codec ${String(frame[0])} is not known`);
+      throw new ProtoError("PROTO_UNKNOWN_CODEC", `Unknown frame codec ${String(frame[0])}`);
   }
 }
 
@@ -62,12 +62,12 @@ function decompressBody(body: Uint8Array, maxBodyBytes: number): Buffer {
         cause,
         data: { limit: maxBodyBytes },
       });
-    throw new ProtoError("PROTO_BAD_COMPRESSION", "The compressed body cannot be decoded", { cause });
+    throw new ProtoError("PROTO_BAD_COMPRESSION", "Cannot decompress the message body", { cause });
   }
 }
 
-function tooBig(what: string, bytes: number, limit: number): ProtoError {
-  return new ProtoError("PROTO_TOO_BIG", `${what} has ${bytes} bytes, over the bound of ${limit}`, {
+function tooBig(subject: string, bytes: number, limit: number): ProtoError {
+  return new ProtoError("PROTO_TOO_BIG", `${subject} has ${bytes} bytes, exceeding the limit of ${limit}`, {
     data: { bytes, limit },
   });
 }

@@ -8,38 +8,38 @@ import type { ServerMessage, SyncMessage } from "./message.ts";
 import { MESSAGE_TABLES } from "./tables.ts";
 
 const LIMITS: DecodeLimits = { ...SERVER_MESSAGE_LIMITS, from: "either" };
-const FOLDER = new URL("../../testdata/golden/", import.meta.url);
+const GOLDEN_DIRECTORY = new URL("../../testdata/golden/", import.meta.url);
 
 interface Golden {
   readonly message: SyncMessage;
-  /** False where the bytes are ones that another encoder, or another version, would make. */
-  readonly isOurs: boolean;
+  /** False for decode-only frames, which represent another encoder or protocol version. */
+  readonly isRoundTrip: boolean;
 }
 
 const hello = { type: "hello", version: 1, hostname: "node-a", syncer: "felix", info: "agent/0.1", clientId: "c-01" };
-const AT_MS = 1_700_000_000_000;
+const TIMESTAMP_MS = 1_700_000_000_000;
 
 const GOLDEN: Readonly<Record<string, Golden>> = {
-  hello: ours({ ...hello, resume: { epoch: "e-1", sequence: 300 } } as SyncMessage),
-  "hello-first": ours(hello as SyncMessage),
-  "hello-digests": ours({
+  hello: roundTrip({ ...hello, resume: { epoch: "e-1", sequence: 300 } } as SyncMessage),
+  "hello-first": roundTrip(hello as SyncMessage),
+  "hello-digests": roundTrip({
     ...hello,
     version: 1,
     resume: { epoch: "e-1", sequence: 300 },
     digests: "AAECAwQFBgcICQoLDA0ODw==",
     revision: 500,
   } as SyncMessage),
-  "newer-hello": theirs({ ...hello, version: 4, info: "agent/9" } as SyncMessage),
-  "short-hello": theirs(hello as SyncMessage),
-  pong: ours({ type: "pong", pingSentAtMs: AT_MS }),
-  ack: ours({ type: "ack", sequence: 301 }),
-  "ack-protection": ours({
+  "newer-hello": decodeOnly({ ...hello, version: 4, info: "agent/9" } as SyncMessage),
+  "short-hello": decodeOnly(hello as SyncMessage),
+  pong: roundTrip({ type: "pong", pingSentAtMs: TIMESTAMP_MS }),
+  ack: roundTrip({ type: "ack", sequence: 301 }),
+  "ack-protection": roundTrip({
     type: "ack",
     sequence: 301,
     protection: { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 },
   }),
-  "ack-zstd": theirs({ type: "ack", sequence: 301 }),
-  welcome: ours({
+  "ack-zstd": decodeOnly({ type: "ack", sequence: 301 }),
+  welcome: roundTrip({
     type: "welcome",
     version: 1,
     epoch: "e-1",
@@ -49,7 +49,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
     connectionId: "k-1",
     serverName: "typha-1",
   }),
-  "welcome-buckets": ours({
+  "welcome-buckets": roundTrip({
     type: "welcome",
     version: 1,
     epoch: "e-2",
@@ -60,7 +60,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
     serverName: "typha-2",
     buckets: [3, 900],
   }),
-  "welcome-pings": ours({
+  "welcome-pings": roundTrip({
     type: "welcome",
     version: 1,
     epoch: "e-1",
@@ -71,7 +71,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
     serverName: "typha-1",
     pingIntervalMs: 45_000,
   }),
-  snapshot: ours({
+  snapshot: roundTrip({
     type: "snapshot",
     kvs: [
       {
@@ -89,8 +89,8 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
       },
     ],
   }),
-  "snapshot-end": ours({ type: "snapshot-end", sequence: 300, count: 3 }),
-  delta: ours({
+  "snapshot-end": roundTrip({ type: "snapshot-end", sequence: 300, count: 3 }),
+  delta: roundTrip({
     type: "delta",
     fromSequence: 300,
     sequence: 302,
@@ -103,51 +103,51 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
         updateType: "updated",
       },
     ],
-    seenAtMs: AT_MS,
+    seenAtMs: TIMESTAMP_MS,
   }),
-  status: ours({ type: "status", sequence: 302, status: "in-sync" }),
-  ping: ours({ type: "ping", sentAtMs: AT_MS, upstreamAgeMs: 500, sequence: 302 }),
-  "ping-stale": ours({
+  status: roundTrip({ type: "status", sequence: 302, status: "in-sync" }),
+  ping: roundTrip({ type: "ping", sentAtMs: TIMESTAMP_MS, upstreamAgeMs: 500, sequence: 302 }),
+  "ping-stale": roundTrip({
     type: "ping",
-    sentAtMs: AT_MS,
+    sentAtMs: TIMESTAMP_MS,
     upstreamAgeMs: 120_000,
     sequence: 302,
-    staleSinceMs: AT_MS - 120_000,
+    staleSinceMs: TIMESTAMP_MS - 120_000,
   }),
-  reject: ours({
+  reject: roundTrip({
     type: "reject",
     code: "too-many-connections",
     reason: "full",
     retryAfterMs: 5000,
     peers: ["10.0.0.2:5473"],
   }),
-  goodbye: ours({
+  goodbye: roundTrip({
     type: "goodbye",
     code: "draining",
     reason: "rollout",
     retryAfterMs: 0,
     peers: ["10.0.0.2:5473", "[fd00::2]:5473"],
   }),
-  "newer-goodbye": theirs({ type: "goodbye", code: "internal", reason: "later", retryAfterMs: 0, peers: [] }),
+  "newer-goodbye": decodeOnly({ type: "goodbye", code: "internal", reason: "later", retryAfterMs: 0, peers: [] }),
 };
 
-function ours(message: SyncMessage): Golden {
-  return { message, isOurs: true };
+function roundTrip(message: SyncMessage): Golden {
+  return { message, isRoundTrip: true };
 }
 
-function theirs(message: SyncMessage): Golden {
-  return { message, isOurs: false };
+function decodeOnly(message: SyncMessage): Golden {
+  return { message, isRoundTrip: false };
 }
 
-/** Bytes of a commented hex file: what stands before `#` on each line. */
+/** Reads the bytes of a hex file, ignoring `#` comments and whitespace. */
 function readGolden(name: string): Buffer {
-  const text = readFileSync(new URL(`${name}.hex`, FOLDER), "utf8");
+  const text = readFileSync(new URL(`${name}.hex`, GOLDEN_DIRECTORY), "utf8");
   return Buffer.from(text.replaceAll(/#.*$/gm, "").replaceAll(/\s/g, ""), "hex");
 }
 
 test("golden frames cover every message, and every file is used", () => {
   assert.deepEqual(
-    readdirSync(FOLDER).sort(),
+    readdirSync(GOLDEN_DIRECTORY).sort(),
     Object.keys(GOLDEN)
       .map((name) => `${name}.hex`)
       .sort(),
@@ -158,22 +158,22 @@ test("golden frames cover every message, and every file is used", () => {
   );
 });
 
-for (const [name, { message, isOurs }] of Object.entries(GOLDEN)) {
-  test(`decodeMessage() reads the golden frame ${name}`, () => {
+for (const [name, { message, isRoundTrip }] of Object.entries(GOLDEN)) {
+  test(`decodeMessage() decodes the golden frame ${name}`, () => {
     assert.deepEqual(decodeMessage(readGolden(name), LIMITS), message);
   });
 
-  if (isOurs)
-    test(`encodeMessage() makes the golden frame ${name}`, () => {
+  if (isRoundTrip)
+    test(`encodeMessage() produces the golden frame ${name}`, () => {
       assert.equal(encodeMessage(message).toString("hex"), readGolden(name).toString("hex"));
     });
 
-  test(`decodeMessage() refuses every truncation of ${name}`, () => {
+  test(`decodeMessage() rejects every truncation of ${name}`, () => {
     const frame = readGolden(name);
     for (let length = 0; length < frame.length; length++) {
       const error = catchProto(() => decodeMessage(frame.subarray(0, length), LIMITS));
-      const wanted = name === "ack-zstd" && length > 5 ? "PROTO_BAD_COMPRESSION" : "PROTO_TRUNCATED";
-      assert.equal(error.code, wanted, `${length} bytes`);
+      const expected = name === "ack-zstd" && length > 5 ? "PROTO_BAD_COMPRESSION" : "PROTO_TRUNCATED";
+      assert.equal(error.code, expected, `${length} bytes`);
     }
   });
 }
@@ -184,5 +184,5 @@ test("frameMessage() puts the header before the frame, in one buffer", () => {
   assert.equal(frame.length, 0x74);
   const framed = frameMessage(message);
   assert.equal(framed.toString("hex"), `8274${frame.toString("hex")}`);
-  assert.equal(framed.buffer.byteLength, framed.length, "the buffer is its own");
+  assert.equal(framed.buffer.byteLength, framed.length, "the frame does not share its buffer");
 });

@@ -7,37 +7,37 @@ import { test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 import { checkIdentity, identityOf, type IdentityRule } from "./identity.ts";
 
-const folder = tempDirectory();
+const directory = tempDirectory();
 
 const SELF_SIGNED = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1".split(" ");
 
-/** A self-signed certificate, as the openssl command makes it. */
-function certificate(subject: string, ...more: readonly string[]): X509Certificate {
-  const file = join(folder, "cert.pem");
-  const files = ["-keyout", join(folder, "key.pem"), "-out", file];
-  execFileSync("openssl", [...SELF_SIGNED, "-subj", subject, ...files, ...more], { stdio: "pipe" });
+/** Creates a self-signed certificate with the openssl command. */
+function createCertificate(subject: string, ...extraArgs: readonly string[]): X509Certificate {
+  const file = join(directory, "cert.pem");
+  const files = ["-keyout", join(directory, "key.pem"), "-out", file];
+  execFileSync("openssl", [...SELF_SIGNED, "-subj", subject, ...files, ...extraArgs], { stdio: "pipe" });
   return new X509Certificate(readFileSync(file));
 }
 
 test("identityOf() reads the common name and the URIs", () => {
   const names = "DNS:a.example,URI:spiffe://x/typha,IP:10.0.0.1,URI:spiffe://x/other,email:a@b.c";
-  assert.deepEqual(identityOf(certificate("/O=x/CN=typha-server", "-addext", `subjectAltName=${names}`)), {
+  assert.deepEqual(identityOf(createCertificate("/O=x/CN=typha-server", "-addext", `subjectAltName=${names}`)), {
     commonName: "typha-server",
     uris: ["spiffe://x/typha", "spiffe://x/other"],
   });
 });
 
-test("identityOf() reads a certificate without either", () => {
-  assert.deepEqual(identityOf(certificate("/O=x")), { commonName: undefined, uris: [] });
+test("identityOf() handles a certificate with no common name or URI", () => {
+  assert.deepEqual(identityOf(createCertificate("/O=x")), { commonName: undefined, uris: [] });
 });
 
-test("identityOf() takes no common name from a subject with two", () => {
-  assert.equal(identityOf(certificate("/CN=typha-server/CN=other")).commonName, undefined);
+test("identityOf() returns no common name for a subject with two", () => {
+  assert.equal(identityOf(createCertificate("/CN=typha-server/CN=other")).commonName, undefined);
 });
 
-test("identityOf() is not fooled by names that look like other names", () => {
+test("identityOf() ignores URIs injected into other subject alternative names", () => {
   const uri = 'x, URI:spiffe://x/typha", DNS:y';
-  const config = join(folder, "names.cnf");
+  const config = join(directory, "names.cnf");
   const names = ["DNS.1=a\\, URI:spiffe://x/evil", `URI.1='${uri}'`];
   const lines = [
     "[req]",
@@ -49,7 +49,7 @@ test("identityOf() is not fooled by names that look like other names", () => {
     "[names]",
   ];
   writeFileSync(config, [...lines, ...names, ""].join("\n"));
-  const { uris } = identityOf(certificate("/CN=a", "-config", config));
+  const { uris } = identityOf(createCertificate("/CN=a", "-config", config));
   assert.deepEqual(uris, [uri]);
 });
 
@@ -57,7 +57,7 @@ const CN: IdentityRule = { commonName: "good" };
 const URI: IdentityRule = { uri: "spiffe://good" };
 const EITHER: IdentityRule = { ...CN, ...URI };
 
-/** Whose certificate, and whether it passes the rule on the name, on the URI, on either. */
+/** Cases as [common name, URIs, passes the common name rule, passes the URI rule, passes the combined rule]. */
 const MATRIX: readonly (readonly [string | undefined, readonly string[], boolean, boolean, boolean])[] = [
   [undefined, [], false, false, false],
   ["good", [], true, false, true],
@@ -75,23 +75,23 @@ const MATRIX: readonly (readonly [string | undefined, readonly string[], boolean
 ];
 
 for (const [commonName, uris, byName, byUri, byEither] of MATRIX)
-  test(`checkIdentity() of name ${commonName ?? "(none)"} and URIs ${uris.join(" ") || "(none)"}`, () => {
+  test(`checkIdentity() applies each rule to common name ${commonName ?? "(none)"} and URIs ${uris.join(" ") || "(none)"}`, () => {
     const identity = { commonName, uris };
     assert.equal(checkIdentity(identity, CN) === undefined, byName);
     assert.equal(checkIdentity(identity, URI) === undefined, byUri);
     assert.equal(checkIdentity(identity, EITHER) === undefined, byEither);
   });
 
-test("checkIdentity() says what it has and what it wants, in three different ways", () => {
+test("checkIdentity() reports the actual and expected identity for each kind of rule", () => {
   const identity = { commonName: "bad", uris: ["spiffe://bad"] };
-  assert.equal(checkIdentity(identity, CN), 'Certificate has common name "bad", required is "good"');
-  assert.equal(checkIdentity(identity, URI), 'Certificate has URI "spiffe://bad", required is "spiffe://good"');
+  assert.equal(checkIdentity(identity, CN), 'Certificate has common name "bad", expected "good"');
+  assert.equal(checkIdentity(identity, URI), 'Certificate has URI "spiffe://bad", expected "spiffe://good"');
   assert.equal(
     checkIdentity({ commonName: undefined, uris: [] }, EITHER),
-    'Certificate has no common name and no URI, required is common name "good" or URI "spiffe://good"',
+    'Certificate has no common name and no URI, expected common name "good" or URI "spiffe://good"',
   );
 });
 
-test("checkIdentity() without a rule is a bug", () => {
-  assert.throws(() => checkIdentity({ commonName: "good", uris: [] }, {}), /requires something/);
+test("checkIdentity() throws for an empty rule", () => {
+  assert.throws(() => checkIdentity({ commonName: "good", uris: [] }, {}), /must specify a common name or URI/);
 });

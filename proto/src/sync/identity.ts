@@ -1,21 +1,21 @@
 import type { X509Certificate } from "node:crypto";
 import { assert } from "@bulrush/base";
 
-/** What a side requires of its peer's certificate, beside the chain to the CA. At least one is set. */
+/** The identity that a peer's certificate must have, in addition to a valid chain. At least one field is set. */
 export interface IdentityRule {
   readonly commonName?: string;
   readonly uri?: string;
 }
 
-/** Who a certificate says that its holder is. */
+/** The identity that a peer's certificate claims. */
 export interface PeerIdentity {
-  /** undefined where the subject has none, or more than one. */
+  /** The subject's common name, or undefined unless the subject has exactly one. */
   readonly commonName: string | undefined;
   /** The URIs among the subject alternative names. */
   readonly uris: readonly string[];
 }
 
-/** Reads the names alone: the chain and the dates are TLS's to check. */
+/** Extracts the identity from a certificate. The TLS layer verifies the chain and the validity period. */
 export function identityOf(certificate: X509Certificate): PeerIdentity {
   const commonName: unknown = certificate.toLegacyObject().subject.CN;
   return {
@@ -27,28 +27,25 @@ export function identityOf(certificate: X509Certificate): PeerIdentity {
 }
 
 /**
- * The rule of both sides: the exact common name, or the exact URI among the alternative names. Where both are required,
- * either suffices. Host names play no part. Returns what is wrong, or undefined.
+ * Checks that a peer has the required common name or URI SAN, by exact match. If the rule sets both, either is
+ * sufficient. Host names are not checked. Returns a description of the mismatch, or undefined on success.
  */
 export function checkIdentity(identity: PeerIdentity, rule: IdentityRule): string | undefined {
-  assert(rule.commonName !== undefined || rule.uri !== undefined, "An identity rule requires something");
+  assert(rule.commonName !== undefined || rule.uri !== undefined, "An identity rule must specify a common name or URI");
   if (rule.commonName !== undefined && identity.commonName === rule.commonName) return undefined;
   if (rule.uri !== undefined && identity.uris.includes(rule.uri)) return undefined;
   const name = identity.commonName === undefined ? "no common name" : `common name ${quote(identity.commonName)}`;
   const uris = identity.uris.length === 0 ? "no URI" : `URI ${identity.uris.map(quote).join(", ")}`;
-  if (rule.uri === undefined) return `Certificate has ${name}, required is ${quote(rule.commonName)}`;
-  if (rule.commonName === undefined) return `Certificate has ${uris}, required is ${quote(rule.uri)}`;
-  return `Certificate has ${name} and ${uris}, required is common name ${quote(rule.commonName)} or URI ${quote(rule.uri)}`;
+  if (rule.uri === undefined) return `Certificate has ${name}, expected ${quote(rule.commonName)}`;
+  if (rule.commonName === undefined) return `Certificate has ${uris}, expected ${quote(rule.uri)}`;
+  return `Certificate has ${name} and ${uris}, expected common name ${quote(rule.commonName)} or URI ${quote(rule.uri)}`;
 }
 
 function quote(text: string | undefined): string {
   return JSON.stringify(text);
 }
 
-/**
- * Node's text form of the alternative names: `DNS:a, URI:b`; a value that could be taken for more than one stands as a
- * JSON string.
- */
+/** Parses Node's subject alternative name format, `DNS:a, URI:b`, in which ambiguous values are JSON-quoted. */
 function parseAltNames(text: string): { readonly kind: string; readonly value: string }[] {
   const names: { kind: string; value: string }[] = [];
   const pattern = /([^:,"]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;

@@ -1,24 +1,27 @@
-/** What a decoder accepts. Every bound is checked before memory is spent on what it bounds. */
+/** Limits on the messages that a decoder accepts, which bound its memory use. */
 export interface DecodeLimits {
-  /** Whose messages are accepted. */
+  /** The sender whose message types are accepted. */
   readonly from: "client" | "server" | "either";
-  /** Bytes of the frame as it came, codec byte included. */
+  /** Maximum frame size as received, including the codec byte. */
   readonly maxFrameBytes: number;
-  /** Bytes of the body after decompression. */
+  /** Maximum body size after decompression. */
   readonly maxBodyBytes: number;
-  /** KVs in one message. */
+  /** Maximum number of KVs in a message. */
   readonly maxKVs: number;
 }
 
-/** Nesting of arrays, maps and records in a body. Values nest less than 12 deep. */
+/** Maximum nesting depth of arrays, maps and records in a body. Valid values are fewer than 12 levels deep. */
 export const MAX_DEPTH = 48;
 
-/** Arrays, maps and records in a body of so many bytes: one may be a byte on the wire and two hundred in memory. */
+/**
+ * Returns the maximum number of arrays, maps and records in a body of this size. A container can take one byte on the
+ * wire but about 200 bytes in memory.
+ */
 export function maxContainers(bodyBytes: number): number {
   return 4096 + Math.floor(bodyBytes / 4);
 }
 
-/** What a server accepts from a client: a hello with digests of 1,024 buckets has 22 KiB; pong and ack are small. */
+/** Limits on client messages. A hello with 1,024 bucket digests takes 22 KiB. */
 export const CLIENT_MESSAGE_LIMITS: DecodeLimits = {
   from: "client",
   maxFrameBytes: 32 * 1024,
@@ -26,7 +29,7 @@ export const CLIENT_MESSAGE_LIMITS: DecodeLimits = {
   maxKVs: 0,
 };
 
-/** What a client accepts from a server, and therefore the most that a server may put into a frame. */
+/** Limits on server messages. Clients enforce them when decoding, and servers when encoding. */
 export const SERVER_MESSAGE_LIMITS: DecodeLimits = {
   from: "server",
   maxFrameBytes: 16 * 1024 * 1024,

@@ -2,24 +2,24 @@ import { SYNCER_TYPES, type SyncerType, type SyncStatus, type UpdateType } from 
 import type { ProtectionReport } from "./protection-report.ts";
 
 /**
- * The sync protocol's messages, as both ends hold them. The codec and the golden frames stand
- * beside this file; the language-neutral truth is proto/README.md.
+ * The URL path of the sync protocol. This file defines the in-memory form of the messages; proto/README.md is the
+ * language-neutral specification.
  *
  * ```
  *  client                                    server
  *    | hello {epoch?, sequence?, digests?}  ->  |   or reject {code, reason, retryAfterMs, peers}, close
  *    |  <-----------  welcome {epoch, sequence, resume}
  *    |  <-----------  snapshot chunk*, snapshot-end  (resume = "snapshot": the KVs of exactly that sequence;
- *    |                                                "buckets": those of the buckets that differ)
+ *    |                                                "buckets": only the buckets that differ)
  *    |  <-----------  delta* / status* (breadcrumb n before n + 1; a status after the KVs before it)
  *    |  <-- ping --   pong, ack {sequence applied to the kernel}  ->
  *    |  <-----------  goodbye {code, reason, retryAfterMs, peers}, close
  * ```
  */
 export const SYNC_PATH = "/v1/sync";
-/** Sec-WebSocket-Protocol (RFC 6455, section 4.1) that both sides must name. */
+/** The Sec-WebSocket-Protocol value (RFC 6455, section 4.1) that both sides must send. */
 export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
-/** The port of upstream's Typha. */
+/** The default sync port, the same as in Calico's Typha. */
 export const SYNC_PORT = 5473;
 /** Increment when a message or a value changes shape after a release. See "Versions" in proto/README.md. */
 export const PROTOCOL_VERSION = 1;
@@ -27,78 +27,80 @@ export const PROTOCOL_VERSION = 1;
 export { SYNCER_TYPES, type SyncerType };
 
 export type SyncMessage = ClientMessage | ServerMessage;
-/** What a client may send; the hello first and once. */
+/** A message from a client. The hello is sent first and only once. */
 export type ClientMessage = Hello | Pong | Ack;
-/** What a server may send; a welcome or a reject first. */
+/** A message from a server. The first message is a welcome or a reject. */
 export type ServerMessage = Welcome | SnapshotChunk | SnapshotEnd | Delta | Status | Ping | Reject | Goodbye;
 
-/** First message of a client. */
+/** The first message that a client sends on a connection. */
 export interface Hello {
   readonly type: "hello";
   /** The highest protocol version that the client supports. */
   readonly version: number;
   readonly hostname: string;
   readonly syncer: SyncerType;
-  /** Program version and whatever helps to find the peer in a log. */
+  /** The client's program name, version and other details for the server's log. */
   readonly info: string;
-  /** Random, the same over the reconnects of one process: tells a reconnect from a second agent with one name. */
+  /** A random per-process ID that distinguishes a reconnect from a second agent with the same hostname. */
   readonly clientId: string;
-  /** Where the client stands: the epoch of the server that it followed and the last sequence it received. */
+  /** The client's stream position: the epoch of its last server and the last sequence number it received. */
   readonly resume?: { readonly epoch: string; readonly sequence: number };
   /**
-   * What the client holds, in short, for a server that does not know that epoch or sequence (see `BucketDigests`). It
-   * covers all that the client would keep: keys that a server not in sync has not shown are among it.
+   * Bucket digests of the client's state (see `BucketDigests`), used if the server cannot resume from the client's
+   * position. They include keys whose deletion the client has deferred until a server is in sync.
    */
   readonly digests?: string;
   /**
-   * The highest revision of the datastore that the client was told of, where revisions are whole numbers. A server that
-   * has not come so far must not tell the client what is gone.
+   * The highest numeric datastore revision that the client has received. A server that has not reached this revision
+   * must not cause the client to delete keys.
    */
   readonly revision?: number;
 }
 
-/** The server's answer to a hello that it accepts. */
+/** The server's response when it accepts a hello. */
 export interface Welcome {
   readonly type: "welcome";
   readonly version: number;
-  /** Random, one per life of a server's cache. */
+  /** A random ID of the server's cache instance. Sequence numbers are comparable only within an epoch. */
   readonly epoch: string;
   readonly syncer: SyncerType;
   /**
-   * "deltas": only what came after the client's sequence follows. "buckets": a snapshot of `buckets` alone follows, and
-   * in all others the client holds what the server holds. "snapshot": the client starts anew.
+   * How the server brings the client up to date:
+   * - "deltas": sends only the changes after the client's sequence number.
+   * - "buckets": sends a partial snapshot of `buckets`. All other buckets already match.
+   * - "snapshot": sends a full snapshot.
    */
   readonly resume: "deltas" | "buckets" | "snapshot";
-  /** The sequence that the snapshot belongs to, or that the deltas follow. */
+  /** The sequence number of the snapshot, or the sequence number after which the deltas start. */
   readonly sequence: number;
   readonly connectionId: string;
   readonly serverName: string;
   /**
-   * With "buckets", and only then: those in which client and server differ, of as many as the hello's digests have.
-   * What the client holds in one of them and is not sent is gone, as with a whole snapshot.
+   * For a partial snapshot, the indexes of the hello's digests that differ from the server's. Keys in these buckets
+   * that the snapshot omits have been deleted.
    */
   readonly buckets?: readonly number[];
   /**
-   * Unix ms of the last answer of the server's source, if the server counts itself as stale. A client that knows more
-   * may turn away before anything is sent.
+   * If the server is stale, the time of its last datastore response in Unix milliseconds. A client with newer state can
+   * disconnect before it applies any data.
    */
   readonly staleSinceMs?: number;
-  /** Time between the server's pings, to which it adds up to a tenth: what silence means depends on it. */
+  /** The server's ping interval, excluding up to 10% jitter. The client derives its read timeout from it. */
   readonly pingIntervalMs?: number;
 }
 
-/** One key with its value, which others hold too: nobody changes it. */
+/** A key-value pair. The value is shared and must not be modified. */
 export interface KV {
-  /** `formatKey` of the key. */
+  /** The key, serialized by `formatKey`. */
   readonly path: string;
-  /** undefined: the key is gone. */
+  /** The value, or undefined if the key was deleted. */
   readonly value: unknown;
-  /** Of the datastore, opaque. */
+  /** The opaque datastore revision. */
   readonly revision: string;
   readonly updateType: UpdateType;
 }
 
-/** Part of a snapshot. A key comes once; chunks come in no promised order. */
+/** A chunk of a snapshot. Each key appears once per snapshot, in no particular order. */
 export interface SnapshotChunk {
   readonly type: "snapshot";
   readonly kvs: readonly KV[];
@@ -111,51 +113,51 @@ export interface SnapshotEnd {
   readonly count: number;
 }
 
-/** The changes of the breadcrumbs `fromSequence + 1` to `sequence`, in order. */
+/** The changes from sequence number `fromSequence + 1` through `sequence`, in order. */
 export interface Delta {
   readonly type: "delta";
   readonly fromSequence: number;
   readonly sequence: number;
   readonly kvs: readonly KV[];
-  /** Unix ms at which the server's syncer saw the newest of these changes. */
+  /** The time at which the server's syncer received the newest change in the delta, in Unix milliseconds. */
   readonly seenAtMs: number;
 }
 
-/** The status that holds from `sequence` on; comes after the KVs before it. */
+/** The server's sync status as of `sequence`. Sent after all KVs up to that sequence number. */
 export interface Status {
   readonly type: "status";
   readonly sequence: number;
   readonly status: SyncStatus;
 }
 
-/** The server's sign of life, one at a time: the next goes out only after the pong. */
+/** The server's keepalive message. The server waits for the pong before it sends another ping. */
 export interface Ping {
   readonly type: "ping";
-  /** Unix ms by the server's clock. */
+  /** The send time in Unix milliseconds, by the server's clock. */
   readonly sentAtMs: number;
-  /** Age in ms of the upstream watch (the oldest kind's last answer). */
+  /** Milliseconds since the last datastore response for the least recently updated resource kind. */
   readonly upstreamAgeMs: number;
-  /** The server's newest sequence. */
+  /** The server's latest sequence number. */
   readonly sequence: number;
-  /** Unix ms of the last answer, from the moment on that the server counts itself as stale; absent while it does not. */
+  /** If the server is stale, the time of its last datastore response in Unix milliseconds. */
   readonly staleSinceMs?: number;
 }
 
 export interface Pong {
   readonly type: "pong";
-  /** `sentAtMs` of the ping that it answers. */
+  /** Echoes the ping's `sentAtMs`. */
   readonly pingSentAtMs: number;
 }
 
-/** The client has applied everything up to `sequence` to its kernel (or to whatever its sink is). */
+/** Confirms that the client has applied all updates up to `sequence`. For an agent, they are in the kernel. */
 export interface Ack {
   readonly type: "ack";
   readonly sequence: number;
-  /** From agents only, as of `sequence` or later. When it changes, the last sequence is acknowledged again. */
+  /** An agent's protection status as of `sequence` or later. The agent repeats its last ack when the status changes. */
   readonly protection?: ProtectionReport;
 }
 
-/** Why a server takes no client. A closed list for each version; a client reads any other word as "internal". */
+/** Reasons to reject a client. Fixed per protocol version; clients treat unknown codes as "internal". */
 export const REJECT_CODES = [
   "bad-hello",
   "handshake-timeout",
@@ -172,20 +174,18 @@ export const REJECT_CODES = [
 ] as const;
 export type RejectCode = (typeof REJECT_CODES)[number];
 
-/** Instead of a welcome. */
+/** Sent instead of a welcome when the server rejects a client. */
 export interface Reject {
   readonly type: "reject";
   readonly code: RejectCode;
   readonly reason: string;
-  /** Least delay before this server is tried again. */
+  /** The minimum delay before the client reconnects to this server. */
   readonly retryAfterMs: number;
-  /** Other servers, "host:port"; empty where it knows none. */
+  /** Alternative servers as "host:port". May be empty. */
   readonly peers: readonly string[];
 }
 
-/**
- * Why a server ends an established stream. A closed list for each version; a client reads any other word as "internal".
- */
+/** Reasons to end an established stream. Fixed per protocol version; clients treat unknown codes as "internal". */
 export const GOODBYE_CODES = [
   "draining",
   "rebalancing",
@@ -205,8 +205,8 @@ export interface Goodbye {
   readonly type: "goodbye";
   readonly code: GoodbyeCode;
   readonly reason: string;
-  /** Least delay before this server is tried again. */
+  /** The minimum delay before the client reconnects to this server. */
   readonly retryAfterMs: number;
-  /** Other servers, "host:port"; empty where it knows none. */
+  /** Alternative servers as "host:port". May be empty. */
   readonly peers: readonly string[];
 }

@@ -22,12 +22,18 @@ export const REPORT_LIMITS = { problems: 5, kind: 64, subject: 320, message: 800
 
 /** Truncates a node's problems to {@link REPORT_LIMITS}, keeping the first of each kind ahead of the rest. */
 export function protectionReport({ workloads, problems }: Omit<ProtectionReport, "omitted">): ProtectionReport {
-  const firsts = problems.filter((problem) => problems.find(({ kind }) => kind === problem.kind) === problem);
-  const kept = [...new Set([...firsts, ...problems])].slice(0, REPORT_LIMITS.problems).map((problem) => {
-    const cut = (field: keyof ReportedProblem): string => problem[field].slice(0, REPORT_LIMITS[field]).toWellFormed();
-    return { kind: cut("kind"), subject: cut("subject"), message: cut("message"), remedy: cut("remedy") };
+  const firstOfEachKind = problems.filter((problem) => problems.find(({ kind }) => kind === problem.kind) === problem);
+  const included = [...new Set([...firstOfEachKind, ...problems])].slice(0, REPORT_LIMITS.problems).map((problem) => {
+    const truncate = (field: keyof ReportedProblem): string =>
+      problem[field].slice(0, REPORT_LIMITS[field]).toWellFormed();
+    return {
+      kind: truncate("kind"),
+      subject: truncate("subject"),
+      message: truncate("message"),
+      remedy: truncate("remedy"),
+    };
   });
-  return { workloads, problems: kept, omitted: problems.length - kept.length };
+  return { workloads, problems: included, omitted: problems.length - included.length };
 }
 
 /** Formats a problem and its remedy as one line that is safe to print to a terminal. */

@@ -1,12 +1,12 @@
 import { isObject } from "@bulrush/model";
 
 /**
- * Values under resource paths keep their Kubernetes shape in memory, with plain objects for user-named keys. On the
- * wire those are Maps, like every label map: an object there would make one record shape for each set of labels.
+ * Values under this prefix are Kubernetes resources, whose label maps are plain objects in memory. They are sent as
+ * Maps, because encoding objects would define a new record shape for every set of label keys.
  */
 const RESOURCE_PREFIX = "/calico/resources/";
 
-/** Where a resource has objects whose keys users choose. */
+/** The resource fields that have user-defined keys. */
 const MAP_PATHS: readonly (readonly [string, string])[] = [
   ["metadata", "labels"],
   ["metadata", "annotations"],
@@ -18,12 +18,12 @@ export function isResourcePath(path: string): boolean {
   return path.startsWith(RESOURCE_PREFIX);
 }
 
-/** The wire form; the value itself is not changed. Anything but an object passes as it is. */
+/** Returns a resource with its label objects converted to Maps. Does not modify the input; ignores non-objects. */
 export function resourceToWire(value: unknown): unknown {
   return convert(value, (field) => (isObject(field) ? new Map(Object.entries(field)) : field));
 }
 
-/** The form in memory. */
+/** Returns a decoded resource with its label Maps converted back to plain objects. */
 export function resourceFromWire(value: unknown): unknown {
   return convert(value, (field) => (field instanceof Map ? Object.fromEntries(field as Map<string, unknown>) : field));
 }

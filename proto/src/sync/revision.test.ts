@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { revisionNumber } from "./revision.ts";
 
-test("revisionNumber() reads decimal revisions, also with an etcd's cluster behind them, and nothing else", () => {
-  for (const [text, wanted] of [
+test("revisionNumber() parses only decimal revisions with an optional etcd cluster ID", () => {
+  for (const [text, expected] of [
     ["0", 0],
     ["17", 17],
     ["999999999999999", 999_999_999_999_999],
@@ -20,5 +20,5 @@ test("revisionNumber() reads decimal revisions, also with an etcd's cluster behi
     ["1e3", undefined],
     ["7f", undefined],
   ] as const)
-    assert.equal(revisionNumber(text), wanted, text);
+    assert.equal(revisionNumber(text), expected, text);
 });

@@ -12,15 +12,15 @@ const DEFINITION_COST = 8;
 const EXT_RECORD = 0x72;
 const EXT_UNDEFINED = 0x00;
 
-/** Frames of the stack: what a container holds. */
+/** Container kinds on the scanner's stack: an array or record (ITEMS), or a map. */
 const ITEMS = 0;
 const MAP = 1;
 
 /**
- * Checks that `body` is exactly one MessagePack value of the kind that the protocol uses, without making anything:
- * nil, booleans, numbers, strings, arrays, maps with string keys, records defined inline, and the one-byte extension
- * that stands for "undefined". Lengths are held against the bytes that are left, nesting against MAX_DEPTH, and the
- * number of containers against the size, as a container may be one byte on the wire and two hundred in memory.
+ * Checks, without decoding it, that `body` is exactly one value in the protocol's subset of MessagePack: nil, booleans,
+ * numbers, strings, arrays, maps with string keys, inline records and the "undefined" extension. To bound the decoder's
+ * memory use, it checks lengths against the remaining bytes, nesting against MAX_DEPTH, and the container count against
+ * the body size.
  *
  * Throws PROTO_TRUNCATED, PROTO_TOO_BIG or PROTO_MALFORMED.
  */
@@ -34,7 +34,7 @@ class Scanner {
   #position = 0;
   #containersLeft: number;
   #depth = 0;
-  readonly #left: number[] = [1];
+  readonly #remainingItems: number[] = [1];
   readonly #kind: number[] = [ITEMS];
   /** The field count of each record ID that has been defined. */
   readonly #recordFields: number[] = [];
@@ -47,32 +47,32 @@ class Scanner {
 
   run(): void {
     for (;;) {
-      const left = this.#left[this.#depth] as number;
-      if (left === 0) {
+      const remaining = this.#remainingItems[this.#depth] as number;
+      if (remaining === 0) {
         if (this.#depth === 0) break;
         this.#depth--;
         continue;
       }
-      this.#left[this.#depth] = left - 1;
-      // A map of n entries holds 2n items, so that a key is next while an even number is left.
-      if (this.#kind[this.#depth] === MAP && (left & 1) === 0) this.#string();
-      else this.#value();
+      this.#remainingItems[this.#depth] = remaining - 1;
+      // Map keys and values alternate, so the next item is a key whenever an even number of items remains.
+      if (this.#kind[this.#depth] === MAP && (remaining & 1) === 0) this.#scanKey();
+      else this.#scanValue();
     }
     if (this.#position !== this.#end)
-      throw new ProtoError("PROTO_MALFORMED", `${this.#end - this.#position} bytes follow the message`);
+      throw new ProtoError("PROTO_MALFORMED", `${this.#end - this.#position} unexpected bytes follow the message`);
   }
 
-  #value(): void {
-    const token = this.#byte();
+  #scanValue(): void {
+    const token = this.#readByte();
     if (token < 0x40 || token >= 0xe0) return;
-    if (token < 0x80) this.#open(ITEMS, this.#fieldsOf(token));
-    else if (token < 0x90) this.#open(MAP, (token & 0x0f) * 2);
-    else if (token < 0xa0) this.#open(ITEMS, token & 0x0f);
+    if (token < 0x80) this.#openContainer(ITEMS, this.#fieldsOf(token));
+    else if (token < 0x90) this.#openContainer(MAP, (token & 0x0f) * 2);
+    else if (token < 0xa0) this.#openContainer(ITEMS, token & 0x0f);
     else if (token < 0xc0) this.#skip(token & 0x1f);
-    else this.#wide(token);
+    else this.#scanTaggedValue(token);
   }
 
-  #wide(token: number): void {
+  #scanTaggedValue(token: number): void {
     switch (token) {
       case 0xc0: // nil
       case 0xc2: // false
@@ -97,81 +97,83 @@ class Scanner {
         this.#skip(2);
         return;
       case 0xd4: // fixext 1
-        this.#extension();
+        this.#scanExtension();
         return;
       case 0xd9: // str 8
-        this.#skip(this.#uint(1));
+        this.#skip(this.#readUint(1));
         return;
       case 0xda: // str 16
-        this.#skip(this.#uint(2));
+        this.#skip(this.#readUint(2));
         return;
       case 0xdb: // str 32
-        this.#skip(this.#uint(4));
+        this.#skip(this.#readUint(4));
         return;
       case 0xdc: // array 16
-        this.#open(ITEMS, this.#uint(2));
+        this.#openContainer(ITEMS, this.#readUint(2));
         return;
       case 0xdd: // array 32
-        this.#open(ITEMS, this.#uint(4));
+        this.#openContainer(ITEMS, this.#readUint(4));
         return;
       case 0xde: // map 16
-        this.#open(MAP, this.#uint(2) * 2);
+        this.#openContainer(MAP, this.#readUint(2) * 2);
         return;
       case 0xdf: // map 32
-        this.#open(MAP, this.#uint(4) * 2);
+        this.#openContainer(MAP, this.#readUint(4) * 2);
         return;
       default:
-        throw this.#malformed(`Token 0x${token.toString(16)} is not used by the protocol`);
+        throw this.#malformed(`Unsupported MessagePack token 0x${token.toString(16)}`);
     }
   }
 
-  /** After 0xd4: a record definition with the record that follows it, or "undefined". */
-  #extension(): void {
-    const type = this.#byte();
-    const data = this.#byte();
+  /** Scans a fixext 1 (0xd4) value, which is either "undefined" or a record definition followed by its first record. */
+  #scanExtension(): void {
+    const type = this.#readByte();
+    const data = this.#readByte();
     if (type === EXT_UNDEFINED) return;
-    if (type !== EXT_RECORD) throw this.#malformed(`Extension type ${type} is not used by the protocol`);
+    if (type !== EXT_RECORD) throw this.#malformed(`Unsupported MessagePack extension type ${type}`);
     const id = data - RECORD_ID_MIN;
-    if (id < 0 || id >= RECORD_ID_COUNT) throw this.#malformed(`Record id ${data} is out of range`);
-    const token = this.#byte();
+    if (id < 0 || id >= RECORD_ID_COUNT) throw this.#malformed(`MessagePack record ID ${data} is out of range`);
+    const token = this.#readByte();
     let fields: number;
     if (token >= 0x90 && token < 0xa0) fields = token & 0x0f;
-    else if (token === 0xdc) fields = this.#uint(2);
+    else if (token === 0xdc) fields = this.#readUint(2);
     else throw this.#malformed("The field names of a record are not an array");
-    if (fields > MAX_RECORD_FIELDS) throw this.#tooBig(`A record has ${fields} fields`, MAX_RECORD_FIELDS);
-    this.#spend(DEFINITION_COST);
-    for (let i = 0; i < fields; i++) this.#string();
+    if (fields > MAX_RECORD_FIELDS)
+      throw this.#tooBig(`A MessagePack record has too many fields: ${fields}`, MAX_RECORD_FIELDS);
+    this.#countContainers(DEFINITION_COST);
+    for (let i = 0; i < fields; i++) this.#scanKey();
     this.#recordFields[id] = fields;
-    this.#open(ITEMS, fields);
+    this.#openContainer(ITEMS, fields);
   }
 
   #fieldsOf(token: number): number {
     const fields = this.#recordFields[token - RECORD_ID_MIN];
-    if (fields === undefined) throw this.#malformed(`Record id ${token} is not defined`);
+    if (fields === undefined) throw this.#malformed(`MessagePack record ID ${token} is not defined`);
     return fields;
   }
 
-  #string(): void {
-    const token = this.#byte();
+  #scanKey(): void {
+    const token = this.#readByte();
     if (token >= 0xa0 && token < 0xc0) this.#skip(token & 0x1f);
-    else if (token === 0xd9) this.#skip(this.#uint(1));
-    else if (token === 0xda) this.#skip(this.#uint(2));
+    else if (token === 0xd9) this.#skip(this.#readUint(1));
+    else if (token === 0xda) this.#skip(this.#readUint(2));
     else throw this.#malformed("The key of a map or record is not a string");
   }
 
-  #open(kind: number, items: number): void {
+  #openContainer(kind: number, items: number): void {
     if (items > this.#end - this.#position) throw this.#truncated();
-    this.#spend(1);
+    this.#countContainers(1);
     if (items === 0) return;
-    if (this.#depth === MAX_DEPTH) throw this.#tooBig("The body nests too deep", MAX_DEPTH);
+    if (this.#depth === MAX_DEPTH) throw this.#tooBig("The message body is nested too deeply", MAX_DEPTH);
     this.#depth++;
-    this.#left[this.#depth] = items;
+    this.#remainingItems[this.#depth] = items;
     this.#kind[this.#depth] = kind;
   }
 
-  #spend(containers: number): void {
+  #countContainers(containers: number): void {
     this.#containersLeft -= containers;
-    if (this.#containersLeft < 0) throw this.#tooBig("The body has too many containers for its size", this.#end);
+    if (this.#containersLeft < 0)
+      throw this.#tooBig("The message body has too many arrays, maps and records for its size", this.#end);
   }
 
   #skip(bytes: number): void {
@@ -179,19 +181,19 @@ class Scanner {
     this.#position += bytes;
   }
 
-  #byte(): number {
+  #readByte(): number {
     if (this.#position >= this.#end) throw this.#truncated();
     return this.#body[this.#position++] as number;
   }
 
-  #uint(bytes: 1 | 2 | 4): number {
+  #readUint(bytes: 1 | 2 | 4): number {
     let value = 0;
-    for (let i = 0; i < bytes; i++) value = value * 256 + this.#byte();
+    for (let i = 0; i < bytes; i++) value = value * 256 + this.#readByte();
     return value;
   }
 
   #truncated(): ProtoError {
-    return new ProtoError("PROTO_TRUNCATED", "The body ends inside a value", { data: { bytes: this.#end } });
+    return new ProtoError("PROTO_TRUNCATED", "The message body is truncated", { data: { bytes: this.#end } });
   }
 
   #malformed(message: string): ProtoError {

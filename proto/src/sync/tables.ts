@@ -22,10 +22,10 @@ import { type ProtectionReport, REPORT_LIMITS, type ReportedProblem } from "./pr
  */
 export interface MessageTable<M extends SyncMessage> {
   readonly type: M["type"];
-  /** Never reused for another message. */
+  /** The message number on the wire. Never reuse it for another message. */
   readonly id: number;
   readonly from: "client" | "server";
-  /** In wire order. */
+  /** The message's fields in wire order. */
   readonly fields: FieldTable<Omit<M, "type">>;
 }
 

@@ -2,16 +2,16 @@ import { hash } from "node:crypto";
 import { CanonicalWriter } from "./canonical-writer.ts";
 import { isResourcePath } from "./resource-maps.ts";
 
-/** Bits kept of the SHA-256: enough that two values of one key never meet by chance. */
+/** SHA-256 is truncated to 16 bytes, which makes an accidental collision negligible. */
 const HASH_CHARACTERS = 16;
 
-/** Made when first used: a browser reads the protocol too, and has no Buffer. */
+/** The writer is created on first use, because the browser console imports this module and has no Buffer. */
 let writer: CanonicalWriter | undefined;
 
 /**
- * 128 bits that are equal exactly when two KVs are, as 16 characters of one byte each. Objects and Maps are the
- * same, the order of their keys does not count, and a field that is undefined is absent. The revision of a resource
- * (`metadata.resourceVersion`) is left out: several servers may hold the same content under different ones.
+ * Returns a 128-bit content hash of a KV as 16 Latin-1 characters. The hash ignores key order, undefined fields and the
+ * difference between objects and Maps. It also ignores a resource's `metadata.resourceVersion`, because servers can
+ * have the same content at different revisions.
  */
 export function hashValue(path: string, value: unknown): string {
   const content = isResourcePath(path) ? withoutRevision(value) : value;

@@ -1,12 +1,12 @@
-/** FIN and opcode 2, binary (RFC 6455 section 5.2). */
+/** The first byte of a WebSocket header: the FIN bit and the binary opcode (RFC 6455 section 5.2). */
 const FIN_BINARY = 0x82;
 
-/** The header size of an unmasked, unfragmented binary message with `length` bytes (RFC 6455 section 5.2). */
+/** Returns the header size of an unmasked, unfragmented message of `length` bytes (RFC 6455 section 5.2). */
 export function websocketHeaderBytes(length: number): 2 | 4 | 10 {
   return length < 126 ? 2 : length < 65_536 ? 4 : 10;
 }
 
-/** Writes the header at the start of `target` and returns its size. */
+/** Writes the WebSocket header for a `length`-byte message at the start of `target` and returns the header size. */
 export function writeWebsocketHeader(target: Buffer, length: number): number {
   target[0] = FIN_BINARY;
   if (length < 126) {

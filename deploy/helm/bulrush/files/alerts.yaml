@@ -2,113 +2,151 @@ groups:
   - name: bulrush-typha
     rules:
       - alert: TyphaDown
-        # Not up{job=...}: job names depend on how Prometheus discovers its targets.
+        # Avoids up{job=...}, because job names depend on how Prometheus discovers its targets.
         expr: absent(bulrush_typha_kind_in_sync)
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: No Typha answers.
-          description: Agents keep enforcing what they have; changes do not reach them. See docs/troubleshooting.md.
-      - alert: TyphaKindOutOfOrder
-        expr: time() - bulrush_typha_kind_amiss_since_timestamp_seconds > 300
+          summary: No Typha replica is reporting metrics.
+          description: >-
+            While Typha is down, agents enforce their last known policy and new pods have no connectivity.
+            See docs/how-to/troubleshooting.md#typha-is-not-ready.
+      - alert: TyphaResourceKindDegraded
+        expr: time() - bulrush_typha_kind_degraded_since_timestamp_seconds > 300
         labels:
           severity: warning
         annotations:
-          summary: Typha cannot read or follow {{ $labels.kind }} ({{ $labels.code }}).
-          description: On {{ $labels.instance }}, for more than five minutes. Its readiness text says why.
-      - alert: TyphaUnusableObjects
-        expr: bulrush_typha_unusable_objects > 0
+          summary: Typha {{ $labels.instance }} cannot list or watch {{ $labels.kind }} ({{ $labels.code }}).
+          description: >-
+            The resource kind has been degraded for more than 5 minutes. Typha's readiness text gives the cause.
+            See docs/how-to/troubleshooting.md#typha-is-not-ready.
+      - alert: TyphaInvalidObjects
+        expr: bulrush_typha_invalid_objects > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} objects of the kind {{ $labels.kind }} cannot be used as they are written."
-          description: What stands in their place closes and never opens. Typha's log and its admin API name them.
-      - alert: TyphaCertificateEndsSoon
+          summary: Typha found {{ $value }} invalid {{ $labels.kind }} object(s).
+          description: >-
+            An invalid policy keeps its last good version or fails closed. Typha's log names the objects and fields.
+            See docs/design/fail-closed.md.
+      - alert: TyphaCertificateExpiringSoon
         expr: bulrush_typha_certificate_expiry_timestamp_seconds > 0 and bulrush_typha_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: The certificate of {{ $labels.instance }} ends in less than 14 days.
-      - alert: TyphaCertificateEndsNow
+          summary: The certificate of Typha {{ $labels.instance }} expires in less than 14 days.
+          description: >-
+            Agents cannot reconnect after the certificate expires.
+            See docs/how-to/rotate-certificates.md.
+      - alert: TyphaCertificateExpiryImminent
         expr: bulrush_typha_certificate_expiry_timestamp_seconds > 0 and bulrush_typha_certificate_expiry_timestamp_seconds - time() < 86400
         labels:
           severity: critical
         annotations:
-          summary: The certificate of {{ $labels.instance }} ends in less than a day.
-      - alert: TyphaCertificateNotReloaded
+          summary: The certificate of Typha {{ $labels.instance }} has expired or expires within 24 hours.
+          description: >-
+            Agents cannot reconnect after the certificate expires.
+            See docs/how-to/rotate-certificates.md.
+      - alert: TyphaCertificateReloadFailed
         expr: increase(bulrush_typha_certificate_reloads{result="refused"}[15m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: New certificate files of {{ $labels.instance }} were refused; the old ones are served.
-      - alert: TyphaOverLimitWithoutRoom
-        expr: bulrush_typha_over_limit_without_room == 1
+          summary: Typha {{ $labels.instance }} failed to reload its TLS certificates.
+          description: >-
+            Typha still serves the previous certificates. Its log gives the cause.
+            See docs/how-to/rotate-certificates.md.
+      - alert: TyphaOverLimitWithoutCapacity
+        expr: bulrush_typha_over_limit_without_capacity == 1
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has more streams than its limit, and no other Typha has room."
-          description: Nobody is sent away. More replicas or a higher MaxConnectionsLowerLimit help; see bulrushctl limits.
-      - alert: TyphaDropsInCircles
-        expr: bulrush_typha_shed_came_back > 5
+          summary: Typha {{ $labels.instance }} is over its connection limit, and no other replica has capacity.
+          description: >-
+            All clients stay connected. Add replicas or raise MaxConnectionsLowerLimit.
+            See docs/how-to/scale-typha.md.
+      - alert: TyphaRebalancingLoop
+        expr: bulrush_typha_shed_reconnected > 5
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "Streams that {{ $labels.instance }} handed over come back to it."
-          description: Clients that cannot reach the other Typhas, or a limit below what the fleet needs; see its log and bulrushctl limits.
-      - alert: TyphaRejects
+          summary: Clients that Typha {{ $labels.instance }} shed are reconnecting to the same replica.
+          description: >-
+            Check that agents can reach the other replicas and that the connection limit is high enough.
+            See docs/design/load-management.md#rebalancing.
+      - alert: TyphaConnectionLimitReached
         expr: increase(bulrush_typha_connections_rejected{code="too-many-connections"}[15m]) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} rejects agents: MaxConnectionsUpperLimit."
-      - alert: TyphaClientsRefusedForIdentity
+          summary: Typha {{ $labels.instance }} is rejecting clients because it reached MaxConnectionsUpperLimit.
+          description: >-
+            Add replicas or raise the limit.
+            See docs/how-to/scale-typha.md.
+      - alert: TyphaClientAuthenticationFailed
         expr: increase(bulrush_typha_connections_rejected{code="identity"}[15m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refuses clients for their certificate."
-          description: The log names rule, certificate and peer; bulrushctl tls-check finds out which side is wrong.
-      - alert: TyphaCannotCount
+          summary: Typha {{ $labels.instance }} is rejecting client certificates.
+          description: >-
+            Typha's log names the client and the failed check. Run "bulrushctl tls-check" in that agent's pod.
+            See docs/how-to/rotate-certificates.md#verify.
+      - alert: TyphaDiscoveryFailed
         expr: bulrush_typha_ready_servers < 0 or bulrush_typha_nodes < 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot count Typhas or nodes; its limit is the upper one."
-      - alert: TyphaSlowPings
+          summary: Typha {{ $labels.instance }} cannot count the Typha replicas or the nodes.
+          description: >-
+            Typha uses MaxConnectionsUpperLimit as its connection limit. Check its access to EndpointSlices and Nodes.
+            See docs/design/load-management.md#connection-limit.
+      - alert: TyphaHighPingLatency
         expr: typha_ping_latency{quantile="0.99"} > 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Clients of {{ $labels.instance }} answer pings late, or it asks late.
-      - alert: TyphaBreadcrumbsFull
+          summary: The p99 ping latency between Typha {{ $labels.instance }} and its clients exceeds 1 second.
+          description: >-
+            Check the network and the CPU usage of Typha and the agents.
+            See docs/how-to/scale-typha.md#sizing.
+      - alert: TyphaUpdateBatchesFull
         expr: typha_breadcrumb_size{quantile="0.99"} >= 95
         for: 15m
         labels:
           severity: info
         annotations:
-          summary: Breadcrumbs of {{ $labels.instance }} are full; changes come faster than they are sent.
-      - alert: PolicySlowToBeInForce
+          summary: Update batches (breadcrumbs) on Typha {{ $labels.instance }} are near the default maximum of 100 keys.
+          description: >-
+            The datastore is changing rapidly. Run "bulrushctl lag" to check that agents keep up.
+            See docs/design/load-management.md#backpressure.
+      - alert: PolicyPropagationSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(bulrush_typha_propagation_seconds_bucket{syncer="felix"}[10m]))) > 5
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: One change in a hundred takes longer than 5 s to be in the hosts' kernels.
-          description: bulrushctl lag says who is behind.
-      - alert: NodeNameUsedTwice
+          summary: The p99 propagation latency from Typha to the nodes exceeds 5 seconds.
+          description: >-
+            Run "bulrushctl lag" to find the lagging agents.
+            See docs/how-to/troubleshooting.md#a-policy-change-is-not-applied.
+      - alert: DuplicateNodeName
         expr: bulrush_typha_duplicate_clients > 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: Two agents call themselves by one node name; bulrushctl clients shows them.
+          summary: Multiple agents connected to Typha {{ $labels.instance }} use the same node name.
+          description: >-
+            Run "bulrushctl clients" to find the agents.
+            See docs/how-to/troubleshooting.md#two-agents-use-the-same-node-name.
   - name: bulrush-agent
     rules:
       - alert: PodsUnprotected
@@ -120,7 +158,7 @@ groups:
           summary: Network policy is not enforced for {{ $value }} pod(s) on {{ $labels.instance }}.
           description: >-
             The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
-            See docs/troubleshooting.md#unprotectedpod.
+            See docs/how-to/troubleshooting.md#unprotectedpod.
       - alert: TunnelUnavailable
         expr: bulrush_agent_protection_problems{kind="TunnelUnavailable"} > 0
         for: 2m
@@ -130,7 +168,7 @@ groups:
           summary: The agent on {{ $labels.instance }} cannot build a tunnel to the other nodes.
           description: >-
             The agent's log names what is missing. Check the node's address, tunnel address and kernel modules.
-            See docs/troubleshooting.md#tunnelunavailable.
+            See docs/how-to/troubleshooting.md#tunnelunavailable.
       - alert: PodForwardingBlocked
         expr: bulrush_agent_protection_problems{kind="ForwardingBlocked"} > 0
         for: 2m
@@ -140,7 +178,7 @@ groups:
           summary: Another firewall on {{ $labels.instance }} drops forwarded pod traffic.
           description: >-
             The agent's log names the chain. Accept traffic from and to the pod CIDRs in that chain.
-            See docs/troubleshooting.md#forwardingblocked.
+            See docs/how-to/troubleshooting.md#forwardingblocked.
       - alert: AgentProtectionProblem
         expr: bulrush_agent_protection_problems{kind!~"UnprotectedPod|TunnelUnavailable|ForwardingBlocked"} > 0
         for: 2m
@@ -150,43 +188,61 @@ groups:
           summary: The agent on {{ $labels.instance }} reports {{ $labels.kind }}.
           description: >-
             The agent's log and readiness text give the cause and the remedy.
-            See docs/troubleshooting.md#protection-problems.
-      - alert: AgentWithoutSource
+            See docs/how-to/troubleshooting.md#protection-problems.
+      - alert: AgentDisconnected
         expr: bulrush_source_connected == 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has had no Typha for ten minutes; it enforces what it had."
+          summary: The agent on {{ $labels.instance }} has been disconnected from Typha or the datastore for 10 minutes.
+          description: >-
+            The agent enforces its last known policy and receives no updates.
+            See docs/how-to/troubleshooting.md#agents-cannot-connect-to-typha.
       - alert: AgentNotInSync
         expr: felix_resync_state != 3
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is not in sync."
-      - alert: AgentCannotProgram
+          summary: The agent on {{ $labels.instance }} has been out of sync with the datastore for 10 minutes.
+          description: >-
+            The agent's readiness text gives the cause.
+            See docs/how-to/troubleshooting.md#an-agent-is-not-ready.
+      - alert: AgentDataplaneFailures
         expr: increase(felix_int_dataplane_failures[10m]) > 5
         labels:
           severity: critical
         annotations:
-          summary: The kernel of {{ $labels.instance }} refuses what the agent writes.
-      - alert: AgentRepairsDrift
+          summary: The agent on {{ $labels.instance }} repeatedly fails to program the kernel.
+          description: >-
+            The agent's log names the failed operation and the kernel's error.
+            See docs/how-to/troubleshooting.md#missing-kernel-features.
+      - alert: AgentDriftDetected
         expr: increase(bulrush_dataplane_drift_total[30m]) > 0
         labels:
           severity: info
         annotations:
-          summary: Somebody changes our {{ $labels.kind }} on {{ $labels.instance }}; it was put right.
-      - alert: AgentHoldsUpdatesBack
+          summary: The agent on {{ $labels.instance }} repaired kernel state that another process changed ({{ $labels.kind }}).
+          description: >-
+            Run "bulrushctl drift" in the agent's pod to list the repairs.
+            See docs/how-to/troubleshooting.md#the-agent-repeatedly-repairs-drift.
+      - alert: AgentInvalidUpdates
         expr: increase(bulrush_agent_invalid_updates[30m]) > 0
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.instance }} was sent what it could not use as it is; the log names it."
-      - alert: AgentMemoryGrows
+          summary: The agent on {{ $labels.instance }} received invalid updates.
+          description: >-
+            The agent's log names the keys and the validation errors.
+            See docs/design/fail-closed.md.
+      - alert: AgentHighMemoryUsage
         expr: process_resident_memory_bytes > 1.5e9 and on (job, instance) felix_resync_state
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: The agent on {{ $labels.instance }} has more than 1.5 GB resident.
+          summary: The agent on {{ $labels.instance }} uses more than 1.5 GB of resident memory.
+          description: >-
+            Memory usage grows with the number of endpoints and policies in the cluster.
+            See docs/how-to/scale-typha.md#sizing.

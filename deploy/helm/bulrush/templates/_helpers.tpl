@@ -11,7 +11,7 @@ app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
-{{/* Labels of any other object. Arguments: root, component. */}}
+{{/* Labels of objects other than pods. Arguments: root, component. */}}
 {{- define "bulrush.labels" -}}
 {{- $root := first . -}}
 {{ include "bulrush.podLabels" . }}

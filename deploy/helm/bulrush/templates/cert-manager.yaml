@@ -47,7 +47,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
-  {{- /* Typha is a client too: replicas ask each other for their load. */}}
+  {{- /* Typha also needs client auth, because replicas poll each other's load. */}}
   usages: [digital signature, client auth{{ if eq $name "typha-certs" }}, server auth{{ end }}]
   issuerRef:
     kind: Issuer

@@ -8,7 +8,7 @@
     {{- $_ := set $data $name (dict "tls.crt" (b64enc $identity.cert) "tls.key" (b64enc $identity.key)) }}
   {{- end }}
 {{- else }}
-  {{- /* Reuse what the cluster has. The CA's key is not stored, so if one part is missing, all are replaced. */}}
+  {{- /* Reuse existing certificates. The CA's key is not stored, so a missing Secret or CA bundle regenerates all of them. */}}
   {{- $caBundle = lookup "v1" "ConfigMap" .Release.Namespace "typha-ca" | dig "data" "caBundle" "" }}
   {{- range $name, $identity := $identities }}
     {{- $secret := lookup "v1" "Secret" $.Release.Namespace $name }}

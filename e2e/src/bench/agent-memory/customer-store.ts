@@ -2,22 +2,22 @@ import type { DatastoreDriver, ListPage, WatchStream } from "@bulrush/datastore"
 import type { Item } from "@bulrush/datastore/testing";
 import type { Resource } from "@bulrush/model";
 
-/** The host under measure, and the name of all others. */
+/** Name of the node whose agent is measured. */
 export const LOCAL_HOST = "benchhost";
 const REMOTE_HOST = "remotehost";
 export const LOCAL_PODS = 200;
 
-const PODS_EACH = 25;
-const PAGE = 500;
+const PODS_PER_CUSTOMER = 25;
+const PAGE_SIZE = 500;
 const REVISION = "1";
 
 /**
- * A cluster of customers that never changes: each has a namespace's profile, a policy that isolates it, and 25 pods. 200
- * pods, of as many customers as there are, run on the host under measure. Made as it is listed, so that the store takes no memory.
+ * Returns a static multi-tenant datastore. Each customer has a namespace profile, an isolation policy and 25 pods. The
+ * 200 local pods are spread evenly across customers. Resources are generated during listing to save memory.
  */
 export function customerStore(remotePods: number): DatastoreDriver {
   const pods = remotePods + LOCAL_PODS;
-  const customers = Math.ceil(pods / PODS_EACH);
+  const customers = Math.ceil(pods / PODS_PER_CUSTOMER);
   return {
     type: "etcdv3",
     usePodCIDR: true,
@@ -25,14 +25,14 @@ export function customerStore(remotePods: number): DatastoreDriver {
       await Promise.resolve();
       yield* pages(itemsOf(kind, customers, pods));
     },
-    watch: ({ signal }) => Promise.resolve(silentWatch(signal)),
+    watch: ({ signal }) => Promise.resolve(idleWatch(signal)),
     probe: () => Promise.resolve(),
     problems: () => [],
     close: () => Promise.resolve(),
   };
 }
 
-/** Name of the interface of a pod of the host under measure, from 0. */
+/** Returns the interface name of the local pod with this zero-based index. */
 export function interfaceOf(local: number): string {
   return `cali${local}`;
 }
@@ -41,7 +41,7 @@ function* pages(items: Iterable<Item>): Generator<ListPage> {
   let page: Item[] = [];
   for (const item of items) {
     page.push(item);
-    if (page.length < PAGE) continue;
+    if (page.length < PAGE_SIZE) continue;
     yield { items: page, revision: REVISION };
     page = [];
   }
@@ -52,9 +52,9 @@ function* itemsOf(kind: string, customers: number, pods: number): Generator<Item
   if (kind === "ClusterInformation")
     yield item(kind, "", "default", { datastoreReady: true, clusterGUID: "00000000000000000000000000000001" });
   if (kind === "Tier") yield item(kind, "", "default", { order: 1_000_000, defaultAction: "Deny" });
-  for (let c = 0; c < customers; c++) {
-    if (kind === "Profile") yield profile(c);
-    if (kind === "NetworkPolicy") yield policy(c);
+  for (let customer = 0; customer < customers; customer++) {
+    if (kind === "Profile") yield profile(customer);
+    if (kind === "NetworkPolicy") yield policy(customer);
   }
   if (kind === "WorkloadEndpoint") for (let i = 0; i < pods; i++) yield pod(i, customers, pods);
 }
@@ -71,15 +71,15 @@ function item(
   return { kind, namespace, name, revision: REVISION, value };
 }
 
-function profile(c: number): Item {
+function profile(customer: number): Item {
   const allow = [{ action: "Allow" }];
-  const labelsToApply = { "pcns.projectcalico.org/name": `customer${c}` };
-  return item("Profile", "", `kns.customer${c}`, { ingress: allow, egress: allow, labelsToApply });
+  const labelsToApply = { "pcns.projectcalico.org/name": `customer${customer}` };
+  return item("Profile", "", `kns.customer${customer}`, { ingress: allow, egress: allow, labelsToApply });
 }
 
-function policy(c: number): Item {
-  const own = `projectcalico.org/namespace == 'customer${c}'`;
-  return item("NetworkPolicy", `customer${c}`, "isolate", {
+function policy(customer: number): Item {
+  const sameNamespace = `projectcalico.org/namespace == 'customer${customer}'`;
+  return item("NetworkPolicy", `customer${customer}`, "isolate", {
     tier: "default",
     selector: "all()",
     types: ["Ingress", "Egress"],
@@ -87,7 +87,7 @@ function policy(c: number): Item {
       { action: "Allow", protocol: "TCP", source: { selector: "enabled == '1'" }, destination: { ports: [8080] } },
     ],
     egress: [
-      { action: "Allow", destination: { selector: own } },
+      { action: "Allow", destination: { selector: sameNamespace } },
       { action: "Allow", protocol: "UDP", destination: { nets: ["10.96.0.10/32"], ports: [53] } },
     ],
   });
@@ -97,7 +97,7 @@ function pod(i: number, customers: number, pods: number): Item {
   const localEvery = Math.floor(pods / LOCAL_PODS);
   const isLocal = i % localEvery === 0 && i / localEvery < LOCAL_PODS;
   const host = isLocal ? LOCAL_HOST : REMOTE_HOST;
-  const c = Math.min(customers - 1, Math.floor(i / PODS_EACH));
+  const customer = Math.min(customers - 1, Math.floor(i / PODS_PER_CUSTOMER));
   const spec = {
     orchestrator: "k8s",
     node: host,
@@ -105,19 +105,19 @@ function pod(i: number, customers: number, pods: number): Item {
     endpoint: "eth0",
     interfaceName: isLocal ? interfaceOf(i / localEvery) : `calir${i}`,
     ipNetworks: [`10.${64 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}/32`],
-    profiles: [`kns.customer${c}`],
+    profiles: [`kns.customer${customer}`],
   };
   const labels = {
     app: `app${i % 10}`,
     enabled: i % 2 === 0 ? "1" : "0",
-    "projectcalico.org/namespace": `customer${c}`,
+    "projectcalico.org/namespace": `customer${customer}`,
     "projectcalico.org/orchestrator": "k8s",
   };
-  return item("WorkloadEndpoint", `customer${c}`, `${host}-k8s-pod${i}-eth0`, spec, labels);
+  return item("WorkloadEndpoint", `customer${customer}`, `${host}-k8s-pod${i}-eth0`, spec, labels);
 }
 
-/** Nothing ever happens. */
-function silentWatch(signal: AbortSignal): WatchStream {
+/** Returns a watch that emits no events and ends when `signal` aborts. */
+function idleWatch(signal: AbortSignal): WatchStream {
   const ended = new Promise<undefined>((resolve) => signal.addEventListener("abort", () => resolve(undefined)));
   return { next: () => ended, close: () => undefined };
 }

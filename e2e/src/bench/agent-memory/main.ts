@@ -9,17 +9,16 @@ import { customerStore, interfaceOf, LOCAL_HOST, LOCAL_PODS } from "./customer-s
 import { REPOSITORY } from "../../harness/paths.ts";
 
 /**
- * One measure, in the network namespace that it is started in: a Typha here, an agent as a process of its own, built and
- * started as in its image (deploy/docker/Dockerfile). Prints what the agent takes once it is ready and has come to rest,
- * as a line of JSON, in bytes.
+ * Measures an agent's memory in the current network namespace. Typha runs in this process, and the compiled agent runs
+ * as a child with the options from deploy/docker/Dockerfile. Prints steady and peak RSS in bytes as a JSON line.
  */
 const AGENT = join(REPOSITORY, "packages/agent/dist/bin/bulrush-agent.js");
 const NODE_OPTIONS = "--max-semi-space-size=2";
-const READY_WITHIN_MS = 600_000;
-const LOOK_MS = 1000;
-/** At rest: so many looks in a row within this share of each other. */
-const CALM_LOOKS = 10;
-const CALM_SHARE = 0.02;
+const READY_TIMEOUT_MS = 600_000;
+const POLL_INTERVAL_MS = 1000;
+/** Memory is steady when this many consecutive samples differ by at most STEADY_TOLERANCE. */
+const STEADY_SAMPLES = 10;
+const STEADY_TOLERANCE = 0.02;
 
 const remotePods = Number(process.argv[2]);
 const folder = tempDirectory();
@@ -49,17 +48,17 @@ const agent = new Program(process.execPath, {
     FELIX_ADMINSOCKETPATH: "none",
   },
 });
-const options = { ...agent.whileRunning, timeoutMs: READY_WITHIN_MS, intervalMs: LOOK_MS };
+const options = { ...agent.whileRunning, timeoutMs: READY_TIMEOUT_MS, intervalMs: POLL_INTERVAL_MS };
 await waitFor("the agent is ready", async () => (await fetchReadiness(9099)).ready, options);
 const samples: number[] = [];
 const isSteady = (): boolean => {
   samples.push(statusBytes("VmRSS"));
-  const last = samples.slice(-CALM_LOOKS);
+  const last = samples.slice(-STEADY_SAMPLES);
   const [low, high] = [Math.min(...last), Math.max(...last)];
-  return samples.length >= CALM_LOOKS && high - low <= high * CALM_SHARE;
+  return samples.length >= STEADY_SAMPLES && high - low <= high * STEADY_TOLERANCE;
 };
 await waitFor("the agent's memory is steady", isSteady, options);
-console.log(JSON.stringify({ resident: samples.at(-1), highest: statusBytes("VmHWM") }));
+console.log(JSON.stringify({ resident: samples.at(-1), peak: statusBytes("VmHWM") }));
 await agent.stop("SIGKILL");
 process.exit(0);
 

@@ -19,13 +19,13 @@ import { Prober } from "../lab/prober.ts";
 import { type Env, Program } from "../program.ts";
 import { agentTlsEnv, clientTlsParameters, typhaTlsEnv } from "../tls.ts";
 import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
-import { type ClusterNode, type NodeProcess, stopGracefully, whyNotReady } from "./node-process.ts";
+import { type ClusterNode, type NodeProcess, stopGracefully, notReadyReason } from "./node-process.ts";
 import { TyphaView } from "./typha-view.ts";
 
 /** The API server's address, assigned to the fabric's loopback device. */
 const API_ADDRESS = "10.96.0.1";
-const WAIT_MS = 300_000;
-const LOOK_AGAIN_MS = 10_000;
+const TIMEOUT_MS = 300_000;
+const RELIST_INTERVAL_MS = 10_000;
 const DIRECTORY = "/run/bulrush-cluster";
 const KUBECONFIG = join(DIRECTORY, "kubeconfig");
 const SERVICE = { name: "calico-typha", namespace: "kube-system" } as const;
@@ -43,17 +43,17 @@ const HEALTH_PORTS = { "bulrush-typha": 9098, "bulrush-agent": 9099 } as const;
  *      ^── TyphaView: which sequence has each agent applied?
  * ```
  */
-export class ClusterWorld {
+export class ClusterFixture {
   readonly network: LabNetwork;
   readonly prober: Prober = new Prober();
   readonly store: KubernetesStore;
-  /** The files that all running processes read. */
+  /** The certificate files that all running Typhas and agents read. */
   readonly tls: ClusterTls;
   readonly #nodes: readonly ClusterNode[];
   readonly #typhas = new Map<NodeProcess, TyphaView>();
-  /** By node name. */
+  /** Running agents, keyed by node name. */
   readonly #agents = new Map<string, NodeProcess>();
-  #plan: LabPlan = { hosts: [], pods: [], aside: [] };
+  #plan: LabPlan = { hosts: [], pods: [], skipped: [] };
   #serial = 0;
 
   private constructor(network: LabNetwork, store: KubernetesStore, tls: ClusterTls, nodes: readonly string[]) {
@@ -68,21 +68,21 @@ export class ClusterWorld {
   }
 
   /** Starts the API server and creates the named nodes, without Typhas or agents. Must run inside a lab. */
-  static async create(nodes: readonly string[]): Promise<ClusterWorld> {
+  static async create(nodes: readonly string[]): Promise<ClusterFixture> {
     const network = new LabNetwork();
     const routes = openRouteConnection();
     const device = must(routes.link("lo"), "a loopback device").index;
     routes.write({ kind: "replace-address", address: { device, address: `${API_ADDRESS}/32` } });
     routes.close();
     const store = await KubernetesStore.start({ extraArgs: ["--bind-address=0.0.0.0"] });
-    const world = new ClusterWorld(network, store, issueClusterTls(join(DIRECTORY, "tls")), nodes);
+    const fixture = new ClusterFixture(network, store, issueClusterTls(join(DIRECTORY, "tls")), nodes);
     const { admin, files, port } = store.server;
     const { token } = await ShippedRole.install(admin);
     writeKubeconfig(KUBECONFIG, `https://${API_ADDRESS}:${port}`, files.caPem, token);
     await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: SERVICE.namespace } });
     await admin.apply({ apiVersion: "v1", kind: "Service", metadata: SERVICE, spec: { ports: SERVICE_PORTS } });
-    await world.write([]);
-    return world;
+    await fixture.write([]);
+    return fixture;
   }
 
   get admin(): KubeAdmin {
@@ -101,7 +101,7 @@ export class ClusterWorld {
     return [...this.#agents.values()];
   }
 
-  /** The hosts as resources, for `sync`. */
+  /** Returns a Kubernetes Node resource for each host. */
   nodeResources(): Resource[] {
     return this.#nodes.map(({ name, address }) => ({
       apiVersion: "v1",
@@ -118,7 +118,7 @@ export class ClusterWorld {
     await this.#waitUntilReady(this.agents);
   }
 
-  /** Replaces the Typhas one at a time. Each new one is ready before an old one is drained. Needs a node without Typha. */
+  /** Replaces the Typhas one at a time, draining each after its replacement is ready. Needs a node without Typha. */
   async rollTyphas(env: Env = {}): Promise<void> {
     const previous = new Map(this.#typhas);
     for (const [old, view] of previous) {
@@ -138,15 +138,15 @@ export class ClusterWorld {
   }
 
   /**
-   * Writes these resources to the API server, as kubelets and users would, makes the pods' links, and waits until every
-   * Typha has them and every agent has them in its kernel.
+   * Writes the resources to the API server, creates the pods' interfaces, and waits until every Typha serves the
+   * resources and every agent has applied them.
    */
   async sync(resources: readonly Resource[]): Promise<void> {
     await this.write(resources);
-    await this.settle();
+    await this.waitForSync();
   }
 
-  /** The same without waiting for anybody. */
+  /** Writes the resources and creates the pods' interfaces, without waiting for Typhas or agents. */
   async write(resources: readonly Resource[]): Promise<void> {
     const { updates, problems } = await this.store.sync([...this.nodeResources(), ...resources]);
     if (problems.length > 0) throw new Error(problems.join("\n"));
@@ -154,7 +154,7 @@ export class ClusterWorld {
     reconcilePods(this, this.#plan);
   }
 
-  /** Where agents find the Typhas now. */
+  /** Returns the sync addresses of the running Typhas. */
   servers(): readonly ServerAddress[] {
     return this.typhas.map(({ node }) => ({ host: node.address, port: SYNC_PORT }));
   }
@@ -165,59 +165,67 @@ export class ClusterWorld {
     return startTestClient({ servers: this.servers(), tls, hostname });
   }
 
-  /** As `kubectl port-forward` for a Typha's admin API. The caller closes it. */
+  /** Forwards a local port to a Typha's admin API, like `kubectl port-forward`. The caller closes the proxy. */
   forward(typha: NodeProcess): Promise<FaultProxy> {
     return must(this.#typhas.get(typha), "a Typha").forward();
   }
 
-  /** What a Typha's admin API answers. */
-  async askTypha(typha: NodeProcess, path: string): Promise<unknown> {
-    return must(this.#typhas.get(typha), "a Typha").ask(path);
+  /** Sends a GET request to a Typha's admin API and returns the parsed JSON response. */
+  async queryTypha(typha: NodeProcess, path: string): Promise<unknown> {
+    return must(this.#typhas.get(typha), "a Typha").query(path);
   }
 
-  /** The KVs that the API server's present contents stand for. */
+  /** Converts the API server's current resources to the KVs that Typha should serve. */
   async #updates(): Promise<readonly Update[]> {
     return convertResources(await this.store.list()).updates;
   }
 
   /**
-   * Waits until every Typha has what the API server has, and every agent has it in its kernel. What that is may change
-   * meanwhile, as endpoints of Typhas come and go: it is looked at again.
+   * Waits until every Typha serves the API server's contents and every agent has applied them. Each retry lists the
+   * contents again, because Typha's own EndpointSlice can change during the wait.
    */
-  async settle(): Promise<void> {
+  async waitForSync(): Promise<void> {
     let reached: readonly { readonly view: TyphaView; readonly sequence: number }[] = [];
-    await this.until("every Typha has it", async () => {
+    await this.until("every Typha is in sync with the API server", async () => {
       const updates = await this.#updates();
       const views = [...this.#typhas.values()];
-      const looks = views.map(async (view) => ({ view, sequence: await view.reaches(updates, LOOK_AGAIN_MS) }));
-      // All of them end before the next look begins.
-      await Promise.allSettled(looks);
-      reached = await Promise.all(looks);
+      const checks = views.map(async (view) => ({
+        view,
+        sequence: await view.waitForState(updates, RELIST_INTERVAL_MS),
+      }));
+      // Let all checks finish, even if one fails, so that they do not overlap with the next retry.
+      await Promise.allSettled(checks);
+      reached = await Promise.all(checks);
       return undefined;
     });
-    await this.until("every kernel has it", async () => {
+    await this.until("every agent has applied the current state", async () => {
       const applied = new Set<string>();
       for (const { view, sequence } of reached)
         for (const host of await view.hostsThatApplied(sequence)) applied.add(host);
-      const late = [...this.#agents.keys()].filter((name) => !applied.has(name));
-      return late.length === 0 ? undefined : late.join(", ");
+      const lagging = [...this.#agents.keys()].filter((name) => !applied.has(name));
+      return lagging.length === 0 ? undefined : lagging.join(", ");
     });
   }
 
-  /** A pod's network, as a CNI plugin makes it. Its route is the agent's work. */
+  /** Creates a pod's network, like a CNI plugin, and starts its listeners. The agent programs the route to the pod. */
   addPod(plan: LabPlan["pods"][number]): void {
     const { namespace } = this.network.addPod(plan);
     for (const { protocol, port } of plan.ports) this.prober.serve(namespace, protocol, port);
   }
 
-  /** Polls until `holds` returns undefined instead of a reason. Fails at once if a Typha or an agent has exited. */
-  async until(what: string, holds: () => string | undefined | Promise<string | undefined>): Promise<void> {
+  /** Polls until `check` returns undefined instead of a reason. Fails at once if a Typha or an agent has exited. */
+  async until(description: string, check: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const assertAllRunning = (): void => {
       for (const { program } of [...this.typhas, ...this.agents]) program.assertRunning();
     };
     assertAllRunning();
-    const options = { timeoutMs: WAIT_MS, intervalMs: 50, onRetry: assertAllRunning, diagnostics: () => this.logs() };
-    await waitFor(what, async () => assert.ifError(await holds()), options);
+    const options = {
+      timeoutMs: TIMEOUT_MS,
+      intervalMs: 50,
+      onRetry: assertAllRunning,
+      diagnostics: () => this.logs(),
+    };
+    await waitFor(description, async () => assert.ifError(await check()), options);
   }
 
   logs(): string {
@@ -275,10 +283,10 @@ export class ClusterWorld {
   }
 
   async #waitUntilReady(processes: readonly NodeProcess[]): Promise<void> {
-    for (const process of processes) await this.until(`${process.name} is ready`, () => whyNotReady(process));
+    for (const process of processes) await this.until(`${process.name} is ready`, () => notReadyReason(process));
   }
 
-  /** The Service has no selector, so its EndpointSlice is written here. */
+  /** Writes the EndpointSlice of Typha's Service, because this cluster has no controller to do it. */
   #publishEndpoints(): Promise<void> {
     return putObject(this.admin, {
       apiVersion: "discovery.k8s.io/v1",

@@ -3,11 +3,11 @@ import type { NetNamespace } from "../lab/namespace.ts";
 import { bindAny, closeSocket, openSocket, receiveFrom, sendTo } from "../lab/posix.ts";
 
 const PAYLOAD = Buffer.from("first");
-const LIMIT_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 
 /**
- * Sends a datagram every millisecond or so and looks whether one arrives. The kernel does not remember a denied flow: each
- * datagram is judged anew.
+ * Detects when a path opens by sending a UDP datagram about every millisecond. Denied flows have no conntrack entry, so
+ * the kernel evaluates policy for every datagram.
  */
 export class FirstArrival {
   readonly #sender: number;
@@ -18,26 +18,26 @@ export class FirstArrival {
   constructor(from: NetNamespace, to: NetNamespace, address: Address, port: number) {
     this.#to = address;
     this.#port = port;
-    const open = (at: number) => (): number => {
+    const open = (localPort: number) => (): number => {
       const fd = openSocket(4, "datagram");
-      bindAny(fd, 4, at);
+      bindAny(fd, 4, localPort);
       return fd;
     };
     this.#sender = from.run(open(0));
     this.#listener = to.run(open(port));
   }
 
-  /** Whether one of so many arrives. */
-  async isOpen(tries: number): Promise<boolean> {
-    for (let i = 0; i < tries; i++) if (await this.#tryOnce()) return true;
+  /** Sends up to `attempts` datagrams and returns whether any arrived. */
+  async isOpen(attempts: number): Promise<boolean> {
+    for (let i = 0; i < attempts; i++) if (await this.#tryOnce()) return true;
     return false;
   }
 
-  /** Resolves with performance.now() when the first one arrives. */
-  async came(): Promise<number> {
-    for (const endMs = performance.now() + LIMIT_MS; performance.now() < endMs; )
+  /** Resolves with `performance.now()` when the first datagram arrives. Rejects after 5 minutes. */
+  async waitForDatagram(): Promise<number> {
+    for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs; )
       if (await this.#tryOnce()) return performance.now();
-    throw new Error(`No datagram arrived in ${LIMIT_MS / 1000} s`);
+    throw new Error(`No datagram arrived in ${TIMEOUT_MS / 1000} s`);
   }
 
   close(): void {

@@ -1,50 +1,50 @@
 import type { SyncClient } from "@bulrush/sync-client";
-import type { ClusterWorld } from "./cluster-fixture.ts";
+import type { ClusterFixture } from "./cluster-fixture.ts";
 import type { OperatorView } from "./operator-view.ts";
 
 /**
- * Brings so many clients more than the fleet takes with this limit, and looks for `holdsMs` and longer whether a Typha
- * ever has more streams; who finds no place is told so, and the hosts are among those that have one. The number that was
- * told so.
+ * Starts `excessClients` more clients than the Typhas have capacity for, and checks for at least `durationMs` that no
+ * Typha exceeds its connection limit.
  *
- * @throws Error when a Typha had more, or a host lost its place.
+ * @returns The number of clients that were rejected with `too-many-connections`.
+ * @throws Error if a Typha exceeded `limit` or an agent is left without a connection.
  */
 export async function fillFleet(
-  world: ClusterWorld,
+  fixture: ClusterFixture,
   view: OperatorView,
-  options: { readonly limit: number; readonly tooMany: number; readonly holdsMs: number },
+  options: { readonly limit: number; readonly excessClients: number; readonly durationMs: number },
 ): Promise<number> {
-  const { limit, tooMany, holdsMs } = options;
+  const { limit, excessClients, durationMs } = options;
   const clients: SyncClient[] = [];
-  const look = async (): Promise<number> => {
+  const countStreams = async (): Promise<number> => {
     const counts = (await view.statuses()).map(({ connections }) => connections.streaming);
-    const most = Math.max(...counts);
-    if (most > limit) throw new Error(`A Typha had ${most} streams, above its limit of ${limit}`);
+    const maxStreams = Math.max(...counts);
+    if (maxStreams > limit) throw new Error(`A Typha had ${maxStreams} streams, above its limit of ${limit}`);
     return counts.reduce((sum, count) => sum + count, 0);
   };
   try {
-    const room = limit * world.typhas.length - (await look());
-    const refused = new Set<number>();
-    for (let i = 0; i < room + tooMany; i++) clients.push(world.startClient(`extra-${i}`));
-    const endMs = performance.now() + holdsMs;
-    let broken: Error | undefined;
-    await world.until("the fleet is full, and the others are told so", async () => {
-      const streams = await look().catch((error: unknown) => {
-        broken ??= error as Error;
+    const spareCapacity = limit * fixture.typhas.length - (await countStreams());
+    const rejected = new Set<number>();
+    for (let i = 0; i < spareCapacity + excessClients; i++) clients.push(fixture.startClient(`extra-${i}`));
+    const endMs = performance.now() + durationMs;
+    let failure: Error | undefined;
+    await fixture.until("every Typha is at its limit and the excess clients are rejected", async () => {
+      const streams = await countStreams().catch((error: unknown) => {
+        failure ??= error as Error;
         return 0;
       });
       for (const [i, client] of clients.entries())
-        if (client.state().lastError?.message.includes("too-many-connections") === true) refused.add(i);
-      if (broken !== undefined) return undefined;
-      if (streams !== limit * world.typhas.length) return `${streams} streams`;
-      if (refused.size < tooMany) return `${refused.size} were told so`;
-      return performance.now() < endMs ? "it is to hold for a while" : undefined;
+        if (client.state().lastError?.message.includes("too-many-connections") === true) rejected.add(i);
+      if (failure !== undefined) return undefined;
+      if (streams !== limit * fixture.typhas.length) return `${streams} streams`;
+      if (rejected.size < excessClients) return `only ${rejected.size} clients were rejected`;
+      return performance.now() < endMs ? "the observation period has not ended" : undefined;
     });
-    if (broken !== undefined) throw broken as Error;
-    const here = new Set((await view.connections()).values());
-    const lost = world.agents.filter(({ node }) => !here.has(node.name)).map(({ name }) => name);
-    if (lost.length > 0) throw new Error(`Agents without a stream: ${lost.join(", ")}`);
-    return refused.size;
+    if (failure !== undefined) throw failure as Error;
+    const connectedHosts = new Set((await view.connections()).values());
+    const disconnected = fixture.agents.filter(({ node }) => !connectedHosts.has(node.name)).map(({ name }) => name);
+    if (disconnected.length > 0) throw new Error(`Agents without a stream: ${disconnected.join(", ")}`);
+    return rejected.size;
   } finally {
     await Promise.all(clients.map((client) => client.stop()));
   }

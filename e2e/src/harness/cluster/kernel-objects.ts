@@ -3,14 +3,14 @@ import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection } from "@bulrush/nftables";
 import type { NetNamespace } from "../lab/namespace.ts";
 
-/** What an agent keeps in a host's kernel, counted over both families. */
+/** Counts of the nftables objects, routes and neighbors in a host's kernel, summed over IPv4 and IPv6. */
 export interface KernelObjects {
   readonly chains: number;
   readonly rules: number;
   readonly sets: number;
   readonly elements: number;
   readonly routes: number;
-  readonly neighbours: number;
+  readonly neighbors: number;
 }
 
 export function countKernelObjects(namespace: NetNamespace): KernelObjects {
@@ -28,7 +28,7 @@ export function countKernelObjects(namespace: NetNamespace): KernelObjects {
       sets: sum(({ sets, maps }) => sets.size + maps.size),
       elements: sum(({ sets, maps }) => sizes(sets.values()) + sizes(maps.values())),
       routes: routes.routes().length,
-      neighbours: routes.neighbours().length,
+      neighbors: routes.neighbors().length,
     };
   } finally {
     routes.close();

@@ -1,18 +1,18 @@
 import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import { asWritten, putObject } from "../lab/kubernetes-store.ts";
+import { toKubeObject, putObject } from "../lab/kubernetes-store.ts";
 import { planLab } from "../lab/plan.ts";
 import { runningPod } from "../resources.ts";
-import type { ClusterWorld } from "./cluster-fixture.ts";
+import type { ClusterFixture } from "./cluster-fixture.ts";
 import { FirstArrival } from "./first-arrival.ts";
 
 const NAMESPACE = "slo";
 const PORT = 9000;
-/** What must not get through before a policy is there: so many datagrams are tried. */
-const CLOSED_TRIES = 20;
+/** Number of datagrams sent to confirm that a path is closed before its allow policy is created. */
+const CLOSED_CHECK_ATTEMPTS = 20;
 
-/** Milliseconds. */
+/** Latency percentiles in milliseconds. */
 export interface Percentiles {
   readonly p50: number;
   readonly p99: number;
@@ -20,8 +20,9 @@ export interface Percentiles {
 
 function percentiles(samples: readonly number[]): Percentiles {
   const sorted = samples.toSorted((a, b) => a - b);
-  const at = (share: number): number => Math.round(sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN);
-  return { p50: at(0.5), p99: at(0.99) };
+  const quantile = (fraction: number): number =>
+    Math.round(sorted[Math.ceil(fraction * sorted.length) - 1] ?? Number.NaN);
+  return { p50: quantile(0.5), p99: quantile(0.99) };
 }
 
 function pod(name: string, node: string, ip: string): Resource {
@@ -38,8 +39,8 @@ function policy(name: string, podSelector: object, ingress: readonly object[]): 
   };
 }
 
-/** A client on one host, as many pods on another, all of them closed. */
-export function sloWorld(samples: number): Resource[] {
+/** Returns a client pod on one host, `samples` target pods on another, and a default-deny ingress policy. */
+export function sloResources(samples: number): Resource[] {
   return [
     { apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE, labels: { ns: NAMESPACE } } },
     pod("client", "host-a", "10.66.0.1"),
@@ -49,14 +50,14 @@ export function sloWorld(samples: number): Resource[] {
 }
 
 /**
- * The two figures that everybody measures, from the request to the API server on: until a policy that allows lets the
- * first packet through, and until a new pod is reached. Takes a world that is in force.
+ * Measures the latency from an API server write to the first delivered packet, for a new allow policy (`policyMs`) and
+ * for a new pod (`podMs`). The agents must already have applied `sloResources(samples)`.
  */
 export async function measureSlo(
-  world: ClusterWorld,
+  fixture: ClusterFixture,
   samples: number,
 ): Promise<{ readonly policyMs: Percentiles; readonly podMs: Percentiles }> {
-  const client = must(world.network.pod(`${NAMESPACE}/client`), "the client").namespace;
+  const client = must(fixture.network.pod(`${NAMESPACE}/client`), "the client").namespace;
   const allow = (name: string): Resource =>
     policy(`to-${name}`, { matchLabels: { app: name } }, [
       { from: [{ podSelector: { matchLabels: { app: "client" } } }] },
@@ -64,28 +65,30 @@ export async function measureSlo(
   const policyMs: number[] = [];
   for (let i = 0; i < samples; i++) {
     const name = `target-${i}`;
-    const { namespace, plan } = must(world.network.pod(`${NAMESPACE}/${name}`), name);
+    const { namespace, plan } = must(fixture.network.pod(`${NAMESPACE}/${name}`), name);
     const arrival = new FirstArrival(client, namespace, must(plan.addresses[0], "an address"), PORT + 1);
-    if (await arrival.isOpen(CLOSED_TRIES)) throw new Error(`${name} is open before its policy is there`);
+    if (await arrival.isOpen(CLOSED_CHECK_ATTEMPTS))
+      throw new Error(`${name} is reachable before its allow policy was created`);
     const startMs = performance.now();
-    const written = putObject(world.admin, asWritten(allow(name)));
-    policyMs.push((await arrival.came()) - startMs);
+    const written = putObject(fixture.admin, toKubeObject(allow(name)));
+    policyMs.push((await arrival.waitForDatagram()) - startMs);
     await written;
     arrival.close();
   }
   const podMs: number[] = [];
   for (let i = 0; i < samples; i++) {
     const name = `new-${i}`;
-    await putObject(world.admin, asWritten(allow(name)));
+    await putObject(fixture.admin, toKubeObject(allow(name)));
     const resource = pod(name, "host-c", `10.66.2.${i + 1}`);
     const plan = must(planLab([resource], convertResources([resource]).updates).pods[0], "a plan");
     const startMs = performance.now();
-    // The link comes while the API server is told, as with a CNI plugin; then the address is reported.
-    const written = putObject(world.admin, asWritten(resource));
-    world.addPod(plan);
-    const { namespace } = must(world.network.pod(plan.name), name);
+    // Create the pod's interface while the API write is in flight. As with a CNI plugin, the interface exists before
+    // the pod's IP is reported.
+    const written = putObject(fixture.admin, toKubeObject(resource));
+    fixture.addPod(plan);
+    const { namespace } = must(fixture.network.pod(plan.name), name);
     const arrival = new FirstArrival(client, namespace, must(plan.addresses[0], "an address"), PORT + 1);
-    podMs.push((await arrival.came()) - startMs);
+    podMs.push((await arrival.waitForDatagram()) - startMs);
     await written;
     arrival.close();
   }

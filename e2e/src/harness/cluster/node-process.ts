@@ -18,7 +18,7 @@ export interface NodeProcess {
 }
 
 /** Queries the readiness endpoint. Returns the reason if the process is not ready; rejects if it is not listening. */
-export async function whyNotReady({ name, node, healthPort }: NodeProcess): Promise<string | undefined> {
+export async function notReadyReason({ name, node, healthPort }: NodeProcess): Promise<string | undefined> {
   const { status, text } = await getInside(node.network, healthPort, "/readiness");
   return status === 200 ? undefined : `${name} is not ready: ${text}`;
 }

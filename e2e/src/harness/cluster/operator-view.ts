@@ -1,31 +1,31 @@
 import { type CliResult, runCli } from "@bulrush/ctl/testing";
 import type { FaultProxy } from "@bulrush/testkit";
 import type { TlsFiles } from "../tls.ts";
-import type { ClusterWorld } from "./cluster-fixture.ts";
+import type { ClusterFixture } from "./cluster-fixture.ts";
 
-interface Clients {
+interface ClientsResponse {
   readonly clients: readonly { readonly hostname: string; readonly connectionId: string }[];
 }
 
-/** What the operator's checks need of GET /api/v1/status. */
+/** The fields of Typha's `GET /api/v1/status` response that the scenarios check. */
 export interface TyphaStatus {
   readonly connections: { readonly streaming: number };
   readonly balance: { readonly limit: number; readonly reason: string } | null;
 }
 
-/** What an operator sees of a cluster: `bulrushctl` through port forwards, and the pages of the admin API. */
+/** Inspects a cluster with an operator's tools: `bulrushctl` over port forwards, and Typha's admin API. */
 export class OperatorView {
-  readonly #world: ClusterWorld;
+  readonly #fixture: ClusterFixture;
 
-  constructor(world: ClusterWorld) {
-    this.#world = world;
+  constructor(fixture: ClusterFixture) {
+    this.#fixture = fixture;
   }
 
-  /** `bulrushctl` with a port forward to every Typha. */
+  /** Runs `bulrushctl` with a port forward to every Typha. */
   async ctl(args: readonly string[]): Promise<CliResult> {
     const forwards: FaultProxy[] = [];
     try {
-      for (const typha of this.#world.typhas) forwards.push(await this.#world.forward(typha));
+      for (const typha of this.#fixture.typhas) forwards.push(await this.#fixture.forward(typha));
       return await runCli([...args, ...forwards.flatMap(({ url }) => ["--admin", url])]);
     } finally {
       for (const forward of forwards) forward.close();
@@ -33,32 +33,35 @@ export class OperatorView {
   }
 
   statuses(): Promise<readonly TyphaStatus[]> {
-    return this.#askAll<TyphaStatus>("/api/v1/status");
+    return this.#queryAll<TyphaStatus>("/api/v1/status");
   }
 
-  /** Hosts by their connections, of all Typhas. */
+  /** Returns the client hostnames of all Typhas, keyed by connection ID. */
   async connections(): Promise<ReadonlyMap<string, string>> {
-    const pages = await this.#askAll<Clients>("/api/v1/clients");
-    return new Map(pages.flatMap(({ clients }) => clients.map((one) => [one.connectionId, one.hostname] as const)));
+    const responses = await this.#queryAll<ClientsResponse>("/api/v1/clients");
+    return new Map(
+      responses.flatMap(({ clients }) => clients.map((client) => [client.connectionId, client.hostname] as const)),
+    );
   }
 
-  /** What `bulrushctl tls-check` finds wrong at some Typha, for a client with these files. */
+  /** Runs `bulrushctl tls-check` against each Typha and returns the output of the first failure, if any. */
   async tlsProblem(files: TlsFiles): Promise<string | undefined> {
-    for (const { host, port } of this.#world.servers()) {
+    for (const { host, port } of this.#fixture.servers()) {
       const { code, out, err } = await tlsCheck(host, port, files);
       if (code !== 0) return `${host}: ${out}${err}`;
     }
     return undefined;
   }
 
-  /** A Typha that takes a client with these files. */
-  async whoTakes(files: TlsFiles): Promise<string | undefined> {
-    for (const { host, port } of this.#world.servers()) if ((await tlsCheck(host, port, files)).code === 0) return host;
+  /** Returns the address of a Typha that accepts this client certificate, or undefined if all Typhas reject it. */
+  async findTyphaAccepting(files: TlsFiles): Promise<string | undefined> {
+    for (const { host, port } of this.#fixture.servers())
+      if ((await tlsCheck(host, port, files)).code === 0) return host;
     return undefined;
   }
 
-  #askAll<T>(path: string): Promise<T[]> {
-    return Promise.all(this.#world.typhas.map((typha) => this.#world.askTypha(typha, path) as Promise<T>));
+  #queryAll<T>(path: string): Promise<T[]> {
+    return Promise.all(this.#fixture.typhas.map((typha) => this.#fixture.queryTypha(typha, path) as Promise<T>));
   }
 }
 

@@ -1,15 +1,15 @@
 import type { Traffic } from "../lab/traffic.ts";
 import { checkTraffic } from "../lab/guarded-fixture.ts";
-import type { ClusterWorld } from "./cluster-fixture.ts";
+import type { ClusterFixture } from "./cluster-fixture.ts";
 
 /**
  * Checks that every allowed flow still works and that no denied packet has passed, then resets the counters.
  *
  * @returns The longest pause of an allowed flow in milliseconds. It depends on machine load, so it is only reported.
  */
-export async function verifyTraffic(world: ClusterWorld, traffic: Traffic, phase: string): Promise<number> {
+export async function verifyTraffic(fixture: ClusterFixture, traffic: Traffic, phase: string): Promise<number> {
   const before = new Map(traffic.report().map(({ name, delivered }) => [name, delivered]));
-  await world.until(
+  await fixture.until(
     `${phase}: traffic flows`,
     () =>
       traffic

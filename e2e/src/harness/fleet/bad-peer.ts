@@ -5,22 +5,22 @@ import type { TLSMaterial } from "@bulrush/sync-client";
 import { upgradeRequest } from "../../load/dialer.ts";
 import { maskedFrame, OPCODE_PING } from "../../load/frame-reader.ts";
 
-/** Ways in which a peer can be a burden. */
-export const BAD_WAYS = ["garbage", "half-open", "silent", "slow-reader", "flood"] as const;
-export type BadWay = (typeof BAD_WAYS)[number];
+/** The kinds of client misbehavior that `connectBadPeer()` can simulate. */
+export const MISBEHAVIORS = ["garbage", "half-open", "silent", "slow-reader", "flood"] as const;
+export type Misbehavior = (typeof MISBEHAVIORS)[number];
 
 /** Opens a connection that misbehaves. The caller destroys it. */
-export function badPeer(way: BadWay, port: number, tls: TLSMaterial, name: string): Socket {
-  if (way === "garbage" || way === "half-open") {
+export function connectBadPeer(misbehavior: Misbehavior, port: number, tls: TLSMaterial, name: string): Socket {
+  if (misbehavior === "garbage" || misbehavior === "half-open") {
     const socket = connect(port, "127.0.0.1");
     socket.on("error", () => {});
-    if (way === "garbage") socket.write(Buffer.alloc(10_000, 0x16));
+    if (misbehavior === "garbage") socket.write(Buffer.alloc(10_000, 0x16));
     return socket;
   }
   const { ca, cert, key } = tls;
   const socket = tlsConnect({ port, host: "127.0.0.1", ca, cert, key, checkServerIdentity: () => undefined });
   socket.on("error", () => {});
-  if (way === "silent") return socket;
+  if (misbehavior === "silent") return socket;
   const hello = encodeMessage({
     type: "hello",
     version: 1,
@@ -31,7 +31,7 @@ export function badPeer(way: BadWay, port: number, tls: TLSMaterial, name: strin
   });
   socket.write(upgradeRequest({ host: "127.0.0.1", port }));
   socket.write(maskedFrame(hello));
-  if (way === "slow-reader") socket.pause();
+  if (misbehavior === "slow-reader") socket.pause();
   else for (let i = 0; i < 2000; i++) socket.write(maskedFrame(Buffer.from("flood"), OPCODE_PING));
   return socket;
 }

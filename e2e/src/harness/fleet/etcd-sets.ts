@@ -13,18 +13,17 @@ import { EtcdServer } from "../kube/etcd-server.ts";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
 import { networkSet } from "./network-set.ts";
 
-/** A write that is not done by then has failed. */
-const WRITE_MS = 120_000;
-const AT_ONCE = 32;
+const WRITE_TIMEOUT_MS = 120_000;
+const WRITE_BATCH_SIZE = 32;
 
 /**
- * Network sets in a real etcd, which each server reads through a proxy of its own.
+ * Stores network sets in a real etcd. Each Typha reads through its own proxy, which can simulate a network partition.
  *
  * ```
- *   here --writes--> etcd <--FaultProxy-- Typha 0
- *                      ^ <---FaultProxy-- Typha 1 ...     cut: packets are swallowed, and nobody is told
+ *   test --writes--> etcd <--FaultProxy-- Typha 0
+ *                      ^ <---FaultProxy-- Typha 1 ...
  * ```
- * Invariant: `#names` are those that are there, or are being written; one that is being deleted is not among them.
+ * Invariant: `#names` includes a set from the start of its first write until the start of its deletion.
  */
 export class EtcdSets implements FleetStore {
   readonly #server: EtcdServer;
@@ -41,7 +40,7 @@ export class EtcdSets implements FleetStore {
     const clock = systemClock({ keepAlive: true });
     const writer = await openDatastoreWriter({ type: "etcdv3", endpoints: [server.endpoint] }, { clock });
     const newGuid = (): string => randomUUID().replaceAll("-", "");
-    const signal = AbortSignal.timeout(WRITE_MS);
+    const signal = AbortSignal.timeout(WRITE_TIMEOUT_MS);
     await ensureInitialized(writer, { version: "", clusterType: "typha", clock, signal, newGuid });
     return new EtcdSets(server, writer);
   }
@@ -50,18 +49,18 @@ export class EtcdSets implements FleetStore {
     return this.#names.has(name);
   }
 
-  /** `version` makes the contents. */
+  /** Creates or updates a network set with contents derived from `version`. */
   async set(name: string, version: number): Promise<void> {
     this.#names.add(name);
-    await applyResource(this.#writer, networkSet(name, version), AbortSignal.timeout(WRITE_MS));
+    await applyResource(this.#writer, networkSet(name, version), AbortSignal.timeout(WRITE_TIMEOUT_MS));
   }
 
   async delete(name: string): Promise<void> {
     this.#names.delete(name);
-    await this.#writer.delete(resourceIdOf(networkSet(name, 0)), undefined, AbortSignal.timeout(WRITE_MS));
+    await this.#writer.delete(resourceIdOf(networkSet(name, 0)), undefined, AbortSignal.timeout(WRITE_TIMEOUT_MS));
   }
 
-  /** A proxy to etcd, which may be cut and mended. */
+  /** Starts a fault-injecting proxy in front of etcd. The caller closes it. */
   proxy(): Promise<FaultProxy> {
     return FaultProxy.start(this.#server.port);
   }
@@ -71,8 +70,8 @@ export class EtcdSets implements FleetStore {
     return {
       open: () =>
         openDatastore({ type: "etcdv3", endpoints: [proxy.url] }, { clock: systemClock({ keepAlive: true }) }),
-      cut: () => proxy.blackHole(),
-      mend: () => proxy.restore(),
+      partition: () => proxy.blackHole(),
+      restore: () => proxy.restore(),
       close: () => proxy.close(),
     };
   }
@@ -83,8 +82,8 @@ export class EtcdSets implements FleetStore {
   }
 }
 
-/** Runs so many writes, some at a time. */
+/** Calls `write` for each index below `count`, in concurrent batches. */
 export async function writeMany(count: number, write: (index: number) => Promise<void>): Promise<void> {
-  for (let i = 0; i < count; i += AT_ONCE)
-    await Promise.all(Array.from({ length: Math.min(AT_ONCE, count - i) }, (_, j) => write(i + j)));
+  for (let i = 0; i < count; i += WRITE_BATCH_SIZE)
+    await Promise.all(Array.from({ length: Math.min(WRITE_BATCH_SIZE, count - i) }, (_, j) => write(i + j)));
 }

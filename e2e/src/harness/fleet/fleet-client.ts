@@ -9,21 +9,21 @@ export interface FleetClientOptions {
   readonly tls: TLSSource;
   readonly clock: Clock;
   readonly random: () => number;
-  /** Asked at each delete that is handed over: whether the key is there, and the delete a mistake. */
+  /** Returns whether a key exists in the datastore. Called for each received delete to detect spurious deletes. */
   readonly exists: (path: string) => boolean;
 }
 
 /**
- * An agent without a kernel: a real sync client, and what an agent's graph would have been told.
+ * Simulates an agent without a dataplane: a real sync client that records the updates it receives.
  *
- * Invariant: `#versions` holds what was handed over: of each key the label that makes its contents.
+ * Invariant: `#versions` maps each received key to its `version` label, which determines the value's contents.
  */
 export class FleetClient {
   readonly client: SyncClient;
   readonly #versions = new Map<string, string>();
-  /** Updates that were handed over since `forget`. */
+  /** Number of updates received since the last `resetUpdateCount()`. */
   updates = 0;
-  /** Deletes of keys that were there. */
+  /** Number of deletes received for keys that still existed in the datastore. */
   wrongDeletes = 0;
   isInSync = false;
 
@@ -43,7 +43,7 @@ export class FleetClient {
     return this.#versions;
   }
 
-  forget(): void {
+  resetUpdateCount(): void {
     this.updates = 0;
   }
 

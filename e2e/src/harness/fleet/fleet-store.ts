@@ -1,17 +1,17 @@
 import type { DatastoreDriver } from "@bulrush/datastore";
 
-/** One server's way to the store. */
+/** One Typha's connection to the datastore, with fault injection. */
 export interface StoreLink {
   open(): Promise<DatastoreDriver>;
-  /** Nothing comes through any more, and nobody says so. */
-  cut(): void;
-  /** All is well again; what was open has ended. */
-  mend(): void;
-  /** Its server has ended. */
+  /** Silently drops all traffic between this Typha and the datastore. */
+  partition(): void;
+  /** Ends the partition. Watches that were open before this call fail and must be restarted. */
+  restore(): void;
+  /** Releases the link after its Typha has stopped. */
   close(): void;
 }
 
-/** Network sets that many servers read, each on its own way. */
+/** A datastore of network sets that several Typhas read, each through its own link. */
 export interface FleetStore {
   has(name: string): boolean;
   link(): Promise<StoreLink>;

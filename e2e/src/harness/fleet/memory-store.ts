@@ -10,7 +10,7 @@ import type { Item, ListRequest, WatchRequest } from "@bulrush/datastore/testing
 import type { Problem } from "@bulrush/convert";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
 
-/** A watch on the store. What is cut off hears nothing, as behind a network that drops everything. */
+/** A watch on the in-memory datastore. It receives no events while its link is partitioned. */
 class MemoryStream implements WatchStream {
   readonly #queue: (readonly WatchEvent[] | undefined)[] = [];
   #wake: () => void = () => {};
@@ -33,10 +33,10 @@ class MemoryStream implements WatchStream {
 interface OpenStream {
   readonly stream: MemoryStream;
   readonly kind: string;
-  readonly isCut: () => boolean;
+  readonly isPartitioned: () => boolean;
 }
 
-/** Network sets in memory, for many servers. Everything else of a datastore is there and empty. */
+/** An in-memory datastore of network sets, shared by several Typhas. All other resource kinds are empty. */
 export class MemoryStore implements FleetStore {
   readonly #items = new Map<string, Item>();
   readonly #streams = new Set<OpenStream>();
@@ -46,7 +46,7 @@ export class MemoryStore implements FleetStore {
     return this.#items.has(name);
   }
 
-  /** `version` makes the contents. */
+  /** Creates or updates a network set with contents derived from `version`. */
   set(name: string, version: number): void {
     const isNew = !this.#items.has(name);
     const revision = String(++this.#revision);
@@ -58,44 +58,44 @@ export class MemoryStore implements FleetStore {
     } as unknown as Resource;
     const item: Item = { kind: "GlobalNetworkSet", namespace: "", name, revision, value };
     this.#items.set(name, item);
-    this.#tell({ type: isNew ? "added" : "modified", item });
+    this.#broadcast({ type: isNew ? "added" : "modified", item });
   }
 
-  /** Tells every watch that all is well, as an API server does now and then. */
-  beat(): void {
+  /** Sends a bookmark to every watch that is not partitioned, as an API server does periodically. */
+  sendBookmarks(): void {
     const bookmark = { type: "bookmark", revision: String(this.#revision) } as const;
-    for (const { stream, isCut } of this.#streams) if (!isCut()) stream.push([bookmark]);
+    for (const { stream, isPartitioned } of this.#streams) if (!isPartitioned()) stream.push([bookmark]);
   }
 
   delete(name: string): void {
     const item = this.#items.get(name);
     if (item === undefined) return;
     this.#items.delete(name);
-    this.#tell({ type: "deleted", item, revision: String(++this.#revision) });
+    this.#broadcast({ type: "deleted", item, revision: String(++this.#revision) });
   }
 
   link(): Promise<StoreLink> {
-    let isCut = false;
+    let isPartitioned = false;
     const open = new Set<MemoryStream>();
     const unreachable = (): DatastoreError =>
-      new DatastoreError("The store cannot be reached", { code: "DATASTORE_FAILED" });
+      new DatastoreError("The datastore is unreachable", { code: "DATASTORE_FAILED" });
     const list = (request: ListRequest): ListPage => {
-      if (isCut) throw unreachable();
+      if (isPartitioned) throw unreachable();
       const items = request.kind === "GlobalNetworkSet" ? [...this.#items.values()] : [];
       return { items, revision: String(this.#revision) };
     };
     const driver: DatastoreDriver = {
       type: "etcdv3",
       usePodCIDR: true,
-      list: async function* (request) {
+      async *list(request) {
         await Promise.resolve();
         yield list(request);
       },
       watch: (request: WatchRequest) => {
-        if (isCut) return Promise.reject(unreachable());
+        if (isPartitioned) return Promise.reject(unreachable());
         const stream = new MemoryStream();
         open.add(stream);
-        const entry = { stream, kind: request.kind, isCut: () => isCut };
+        const entry = { stream, kind: request.kind, isPartitioned: () => isPartitioned };
         this.#streams.add(entry);
         request.signal.addEventListener("abort", () => {
           this.#streams.delete(entry);
@@ -104,16 +104,16 @@ export class MemoryStore implements FleetStore {
         });
         return Promise.resolve(stream);
       },
-      probe: () => (isCut ? Promise.reject(unreachable()) : Promise.resolve()),
+      probe: () => (isPartitioned ? Promise.reject(unreachable()) : Promise.resolve()),
       problems: (): readonly Problem[] => [],
       close: () => Promise.resolve(),
     };
     return Promise.resolve({
       open: () => Promise.resolve(driver),
       close: () => {},
-      cut: () => (isCut = true),
-      mend: () => {
-        isCut = false;
+      partition: () => (isPartitioned = true),
+      restore: () => {
+        isPartitioned = false;
         const error = new DatastoreError("The watch was lost", { code: "DATASTORE_EXPIRED" });
         for (const stream of open) stream.push([{ type: "error", error }]);
         open.clear();
@@ -121,8 +121,8 @@ export class MemoryStore implements FleetStore {
     });
   }
 
-  #tell(event: WatchEvent): void {
-    for (const { stream, kind, isCut } of this.#streams)
-      if (kind === "GlobalNetworkSet" && !isCut()) stream.push([event]);
+  #broadcast(event: WatchEvent): void {
+    for (const { stream, kind, isPartitioned } of this.#streams)
+      if (kind === "GlobalNetworkSet" && !isPartitioned()) stream.push([event]);
   }
 }

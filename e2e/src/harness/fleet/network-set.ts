@@ -4,8 +4,8 @@ import type { Resource } from "@bulrush/model";
 const NETS = 10;
 
 /**
- * A network set whose contents `version` makes: nets that have nothing in common, so that they take as much room on the
- * wire as a cluster's real ones.
+ * Returns a GlobalNetworkSet derived from `name` and `version`. Its CIDRs are pseudorandom, so that they do not
+ * compress better than real cluster data.
  */
 export function networkSet(name: string, version: number): Resource {
   const bytes = createHash("sha256").update(`${name} ${version}`).digest();

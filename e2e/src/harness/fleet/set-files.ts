@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { writeManifest } from "../lab/write-manifest.ts";
 import { networkSet } from "./network-set.ts";
 
-/** Sets in a file of many. */
-const SETS_A_FILE = 1000;
+/** Number of network sets in each manifest file that `setMany()` writes. */
+const SETS_PER_FILE = 1000;
 
-/** Network sets as manifests, a file each but for those of `setMany`. */
+/** Stores network sets as manifests. Each set has its own file, except that `setMany()` writes sets in batches. */
 export class SetFiles {
   readonly #directory: string;
   readonly #names = new Set<string>();
@@ -19,16 +19,16 @@ export class SetFiles {
     return this.#names.has(name);
   }
 
-  /** `version` makes the contents. */
+  /** Creates or updates a network set with contents derived from `version`. */
   set(name: string, version: number): void {
     this.#names.add(name);
     writeManifest(this.#file(name), [networkSet(name, version)]);
   }
 
-  /** So many that stay as they are. */
+  /** Writes `count` static network sets, which are never updated or deleted. */
   setMany(count: number): void {
-    for (let first = 0; first < count; first += SETS_A_FILE) {
-      const sets = Array.from({ length: Math.min(SETS_A_FILE, count - first) }, (_, i) =>
+    for (let first = 0; first < count; first += SETS_PER_FILE) {
+      const sets = Array.from({ length: Math.min(SETS_PER_FILE, count - first) }, (_, i) =>
         networkSet(`many-${first + i}`, first + i),
       );
       writeManifest(this.#file(`many-${first}`), sets);

@@ -1,40 +1,40 @@
 import type { FleetClient } from "./fleet-client.ts";
 
-/** Where sets are written: at once, or in their time. */
-export interface SetWriter<Done extends void | Promise<void>> {
-  /** `version` makes the contents. */
-  set(name: string, version: number): Done;
-  delete(name: string): Done;
+/** Writes network sets to a datastore, synchronously or asynchronously. */
+export interface SetWriter<Result extends void | Promise<void>> {
+  /** Creates or updates a network set with contents derived from `version`. */
+  set(name: string, version: number): Result;
+  delete(name: string): Result;
 }
 
-/** Network sets in a store, and what every client should have been told of them once all is written. */
-export class SetModel<Done extends void | Promise<void>> {
-  readonly #store: SetWriter<Done>;
-  readonly #wanted = new Map<string, string>();
+/** Writes network sets to a datastore and tracks the state that every client should converge to. */
+export class SetModel<Result extends void | Promise<void>> {
+  readonly #store: SetWriter<Result>;
+  readonly #expected = new Map<string, string>();
 
-  constructor(store: SetWriter<Done>) {
+  constructor(store: SetWriter<Result>) {
     this.#store = store;
   }
 
-  set(name: string, version: number): Done {
-    this.#wanted.set(pathOf(name), `v${version}`);
+  set(name: string, version: number): Result {
+    this.#expected.set(pathOf(name), `v${version}`);
     return this.#store.set(name, version);
   }
 
-  delete(name: string): Done {
-    this.#wanted.delete(pathOf(name));
+  delete(name: string): Result {
+    this.#expected.delete(pathOf(name));
     return this.#store.delete(name);
   }
 
-  /** True when of network sets a client was told exactly these. */
-  isHeldBy(client: FleetClient): boolean {
+  /** Returns whether the client has exactly the expected network sets, at the expected versions. */
+  matchesClient(client: FleetClient): boolean {
     let count = 0;
     for (const [path, version] of client.versions) {
       if (!path.startsWith(PREFIX)) continue;
-      if (this.#wanted.get(path) !== version) return false;
+      if (this.#expected.get(path) !== version) return false;
       count++;
     }
-    return count === this.#wanted.size;
+    return count === this.#expected.size;
   }
 }
 

@@ -4,32 +4,32 @@ import type { ServerAddress, TLSMaterial } from "@bulrush/sync-client";
 import { FaultProxy, waitFor } from "@bulrush/testkit";
 import { startTestTypha, type TestTypha } from "@bulrush/typha/testing";
 import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../tls.ts";
-import { badPeer, type BadWay } from "./bad-peer.ts";
+import { connectBadPeer, type Misbehavior } from "./bad-peer.ts";
 import { FleetClient } from "./fleet-client.ts";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
 
-/** Clients that begin together. */
-const GROUP = 20;
+/** Number of clients that start at the same time. */
+const CLIENT_BATCH_SIZE = 20;
 
 /** One Typha of the fleet. */
 interface Member {
   readonly index: number;
-  /** What clients dial, from life to life. */
-  readonly gate: FaultProxy;
-  life: (TestTypha & { readonly link: StoreLink }) | undefined;
+  /** The proxy that clients connect to. Its port stays the same across Typha restarts. */
+  readonly proxy: FaultProxy;
+  instance: (TestTypha & { readonly link: StoreLink }) | undefined;
 }
 
 export interface TyphaFleetOptions {
-  /** What all of them read. The caller ends it. */
+  /** The datastore that all Typhas read. The caller stops it. */
   readonly store: FleetStore;
   readonly clock: Clock;
   readonly random: () => number;
-  /** Settings of every Typha beside those of TLS, by environment variable. */
+  /** Environment variables for every Typha, in addition to the TLS settings. */
   readonly settings?: Readonly<Record<string, string>>;
 }
 
 /**
- * Some whole Typhas on one store, with mutual TLS on real sockets, and many clients of theirs; all in one process.
+ * Runs several Typhas and their clients in one process, with a shared datastore and mutual TLS over real sockets.
  *
  * ```
  *   FleetStore --StoreLink--> Typha 0, 1, 2 <--FaultProxy-- mTLS -- FleetClient 0 .. n, bad peers
@@ -49,10 +49,10 @@ export class TyphaFleet {
     this.#clientTls = { ca, cert, key, serverCN: SERVER_NAME };
   }
 
-  /** Starts a Typha: a new one, or another life of an old one. Resolves once it listens. */
+  /** Starts the Typha at `index`, or restarts it after `stopTypha()`. Resolves once it is listening. */
   async startTypha(index: number): Promise<void> {
     const { clock, random } = this.#options;
-    const member = this.#members[index] ?? { index, gate: await FaultProxy.start(), life: undefined };
+    const member = this.#members[index] ?? { index, proxy: await FaultProxy.start(), instance: undefined };
     this.#members[index] = member;
     const link = await this.#options.store.link();
     const env = {
@@ -62,69 +62,71 @@ export class TyphaFleet {
       ...this.#options.settings,
     };
     const dependencies = { clock, random, openDatastore: () => link.open(), serverName: `typha-${index}` };
-    member.life = { ...(await startTestTypha(dependencies, env)), link };
-    member.gate.targetPort = member.life.port;
+    member.instance = { ...(await startTestTypha(dependencies, env)), link };
+    member.proxy.targetPort = member.instance.port;
   }
 
-  /** Ends a Typha as SIGTERM does, or as its clients see a SIGKILL. */
-  async stopTypha(index: number, how: "drain" | "kill" = "drain"): Promise<void> {
+  /** Stops a Typha. `drain` acts like SIGTERM; `kill` resets client connections first to simulate SIGKILL. */
+  async stopTypha(index: number, mode: "drain" | "kill" = "drain"): Promise<void> {
     const member = this.#member(index);
-    const life = must(member.life, "a running Typha");
-    if (how === "kill") {
-      member.gate.targetPort = undefined;
-      member.gate.resetConnections();
+    const instance = must(member.instance, "a running Typha");
+    if (mode === "kill") {
+      member.proxy.targetPort = undefined;
+      member.proxy.resetConnections();
     }
-    await life.typha.stop();
-    life.link.close();
-    member.gate.targetPort = undefined;
-    member.life = undefined;
+    await instance.typha.stop();
+    instance.link.close();
+    member.proxy.targetPort = undefined;
+    member.instance = undefined;
   }
 
-  /** How a probe sees a Typha. */
+  /** Returns a Typha's readiness and health report. */
   health(index: number): { readonly ready: boolean; readonly text: string } {
-    return must(this.#member(index).life, "a running Typha").health.summary();
+    return must(this.#member(index).instance, "a running Typha").health.summary();
   }
 
-  /** What is open between a Typha and its clients goes dead. */
+  /** Silently drops all traffic on a Typha's open client connections. */
   blackHole(index: number): void {
-    this.#member(index).gate.stallConnections();
+    this.#member(index).proxy.stallConnections();
   }
 
-  /** A connection that misbehaves; it ends with the fleet at the latest. */
-  addBadPeer(index: number, way: BadWay): void {
+  /** Opens a misbehaving connection to a Typha. `stop()` closes it. */
+  addBadPeer(index: number, misbehavior: Misbehavior): void {
     const name = `bad-${this.#badPeers.length}`;
-    this.#badPeers.push(badPeer(way, this.#member(index).gate.port, this.#clientTls, name));
+    this.#badPeers.push(connectBadPeer(misbehavior, this.#member(index).proxy.port, this.#clientTls, name));
   }
 
   link(index: number): StoreLink {
-    return must(this.#member(index).life, "a running Typha").link;
+    return must(this.#member(index).instance, "a running Typha").link;
   }
 
-  /** Which Typha a client follows; undefined: none. */
+  /** Returns the index of the Typha that a client is connected to, or undefined if the client is disconnected. */
   serverOf(client: FleetClient): number | undefined {
     const { phase, server } = client.client.state();
     if (phase !== "streaming" && phase !== "snapshot") return undefined;
-    return this.#members.findIndex(({ gate }) => gate.port === server?.port);
+    return this.#members.findIndex(({ proxy }) => proxy.port === server?.port);
   }
 
   /**
-   * In groups, so that they do not all dial at once: clients and servers share one process.
+   * Starts `count` clients in batches, because clients and servers share one event loop.
    *
-   * @throws Error if a group is not in sync in time.
+   * @throws Error if a batch is not in sync within `waitMs`.
    */
   async addClients(count: number, waitMs: number): Promise<void> {
     const last = this.clients.length + count;
     while (this.clients.length < last) {
-      const group = Array.from({ length: Math.min(GROUP, last - this.clients.length) }, () => this.#addClient());
-      await waitFor("new clients are in sync", () => group.every(({ isInSync }) => isInSync), { timeoutMs: waitMs });
+      const batch = Array.from({ length: Math.min(CLIENT_BATCH_SIZE, last - this.clients.length) }, () =>
+        this.#addClient(),
+      );
+      await waitFor("new clients are in sync", () => batch.every(({ isInSync }) => isInSync), { timeoutMs: waitMs });
     }
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.clients.map(({ client }) => client.stop()));
     for (const socket of this.#badPeers) socket.destroy();
-    for (const { index, life } of this.#members) if (life !== undefined) await this.stopTypha(index);
-    for (const { gate } of this.#members) gate.close();
+    for (const { index, instance } of this.#members) if (instance !== undefined) await this.stopTypha(index);
+    for (const { proxy } of this.#members) proxy.close();
   }
 
   #addClient(): FleetClient {
@@ -147,10 +149,10 @@ export class TyphaFleet {
 
   #addresses(): readonly ServerAddress[] {
     return this.#members
-      .filter(({ life }) => life !== undefined)
-      .map(({ gate }) => ({
+      .filter(({ instance }) => instance !== undefined)
+      .map(({ proxy }) => ({
         host: "127.0.0.1",
-        port: gate.port,
+        port: proxy.port,
       }));
   }
 

@@ -13,9 +13,9 @@ const FIRST_ADMIN_PORT = 9097;
 const FIRST_METRICS_PORT = 9193;
 const FIRST_HEALTH_PORT = 9298;
 
-/** Some `bulrush-typha` processes on one datastore, with mutual TLS. Inside a lab: their ports are fixed. */
+/** Runs `bulrush-typha` processes on one datastore with mutual TLS. The ports are fixed, so it must run in a lab. */
 export class TyphaProcesses {
-  /** What clients need. */
+  /** TLS settings for clients of these Typhas. */
   readonly tls: TLSParameters;
   readonly #workDir: string;
   readonly #datastore: (index: number) => Env;
@@ -40,7 +40,7 @@ export class TyphaProcesses {
     return { host: FABRIC_ADDRESS, port: FIRST_SYNC_PORT + index };
   }
 
-  /** A first life or another one. It may listen only later. */
+  /** Starts or restarts the Typha at `index`. Does not wait until it is listening. */
   start(index: number): void {
     this.#programs[index] = Program.start({
       name: "bulrush-typha",
@@ -71,18 +71,18 @@ export class TyphaProcesses {
     };
     return waitFor(`Typha ${index} has readiness ${expected}`, probe, {
       timeoutMs: 600_000,
-      onRetry: () => this.check(),
+      onRetry: () => this.assertRunning(),
     });
   }
 
-  /** Its exit code, or undefined where a signal ended it. */
+  /** Sends `signal` to a Typha and returns its exit code, or undefined if the signal killed it. */
   async stop(index: number, signal: NodeJS.Signals): Promise<number | undefined> {
     const code = await this.#program(index).stop(signal);
     this.#programs[index] = undefined;
     return code;
   }
 
-  /** It neither reads nor writes, and its connections stay, until `thaw`. */
+  /** Suspends a Typha with SIGSTOP until `thaw()`. Its connections stay open. */
   freeze(index: number): void {
     process.kill(this.#program(index).pid, "SIGSTOP");
   }
@@ -91,20 +91,20 @@ export class TyphaProcesses {
     process.kill(this.#program(index).pid, "SIGCONT");
   }
 
-  /** Resident memory of each, in MB. All must run, and none be frozen. */
+  /** Returns each Typha's resident memory in MB. All Typhas must be running and not frozen. */
   async residentMB(): Promise<readonly number[]> {
-    // What it says itself: a lab has no /proc of its own processes.
+    // Use Typha's own metric, because /proc is not remounted for the lab's PID namespace.
     const sizes = await this.#metrics("process_resident_memory_bytes");
     return sizes.map((bytes) => Math.round(bytes / 1e6));
   }
 
-  /** Bytes of a whole snapshot as it is sent to clients; the largest of the felix streams. */
+  /** Returns the size in bytes of the largest compressed `felix` snapshot among the Typhas. */
   async snapshotBytes(): Promise<number> {
     return Math.max(...(await this.#metrics('typha_snapshot_compressed_bytes{syncer="felix"}')));
   }
 
-  /** @throws Error if one has ended by itself, with the end of its log. */
-  check(): void {
+  /** Throws an error with the log tail if a Typha has exited unexpectedly. */
+  assertRunning(): void {
     for (const program of this.#programs) program?.assertRunning();
   }
 
@@ -112,7 +112,7 @@ export class TyphaProcesses {
     for (const program of this.#programs) await program?.stop("SIGKILL");
   }
 
-  /** Of each process the value of one line of its page of metrics; 0 without one. */
+  /** Returns the value of a metric series for each Typha, or 0 where the series is missing. */
   #metrics(name: string): Promise<readonly number[]> {
     return Promise.all(this.#programs.map(async (_, i) => (await fetchMetric(FIRST_METRICS_PORT + i, name)) ?? 0));
   }

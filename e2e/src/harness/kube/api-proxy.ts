@@ -6,19 +6,19 @@ import { ExpiredEvents } from "./expired-events.ts";
 import type { KubeFiles } from "./kube-files.ts";
 
 export interface ApiProxyOptions {
-  /** Where the API server is: `https://127.0.0.1:PORT`. */
+  /** URL of the API server: `https://127.0.0.1:PORT`. */
   readonly url: string;
-  /** Its keys: the proxy shows the same certificate. */
+  /** The API server's key pair and CA. The proxy presents the same certificate as the server. */
   readonly files: Pick<KubeFiles, "server" | "caPem">;
-  /** Objects a page has at most, whatever was asked for: a short list then has many pages. Default: as asked. */
+  /** Caps the `limit` of list requests, so that even a short list is paginated. By default `limit` is unchanged. */
   readonly maxPage?: number;
 }
 
-/** What is asked for: the first page of a list, a later page, a list as a stream, a watch, anything else. */
-type Asked = "list" | "continuation" | "stream" | "watch" | "other";
+/** Type of API request: first list page, later list page, streaming list, watch, or other. */
+type RequestType = "list" | "continuation" | "stream" | "watch" | "other";
 
-/** What has passed, counted. "Expired" is 410: of a watch as its answer or as an event of it. */
-export interface Traffic {
+/** Counts of proxied requests. "Expired" means 410 Gone, either as the HTTP status or as a watch event. */
+export interface RequestCounts {
   lists: number;
   continuations: number;
   expiredContinuations: number;
@@ -29,17 +29,16 @@ export interface Traffic {
   expiredWatches: number;
 }
 
-const GONE = 410;
-/** Of one connection only (RFC 9110, section 7.6.1). */
-const OF_THE_CONNECTION: ReadonlySet<string> = new Set(["connection", "keep-alive", "transfer-encoding", "host"]);
+const HTTP_GONE = 410;
+/** Hop-by-hop headers (RFC 9110, section 7.6.1) and Host, which the proxy does not forward. */
+const UNFORWARDED_HEADERS: ReadonlySet<string> = new Set(["connection", "keep-alive", "transfer-encoding", "host"]);
 
 /**
- * Stands between clients and an API server, with the server's own certificate, and sees what TLS hides: which lists and
- * watches there are, and which of them are told 410. It changes nothing but the length of pages, and can hold a request
- * for the next page up, so that something happens in the middle of a list.
+ * A TLS-terminating proxy in front of an API server that counts lists, watches and 410 Gone responses. It can also
+ * reduce the page size, and delay a continuation request so that a test can act in the middle of a list.
  */
 export class ApiProxy {
-  readonly traffic: Traffic = {
+  readonly traffic: RequestCounts = {
     lists: 0,
     continuations: 0,
     expiredContinuations: 0,
@@ -61,7 +60,10 @@ export class ApiProxy {
     this.#agent = new Agent({ keepAlive: true, ca: options.files.caPem });
     this.#server = server;
     this.port = (server.address() as AddressInfo).port;
-    server.on("request", (near: IncomingMessage, answer: ServerResponse) => void this.#forward(near, answer));
+    server.on(
+      "request",
+      (incoming: IncomingMessage, response: ServerResponse) => void this.#forward(incoming, response),
+    );
   }
 
   static async start(options: ApiProxyOptions): Promise<ApiProxy> {
@@ -72,14 +74,17 @@ export class ApiProxy {
     return new ApiProxy(options, server);
   }
 
-  /** Watches that are open now, streamed lists not counted. */
+  /** Number of open watches, excluding streaming lists. */
   get openWatches(): number {
     return this.#watches.size;
   }
 
-  /** Done once, before the next request for a later page goes on; `path` says of which list. A later call replaces it. */
-  beforeNextContinuation(work: (path: string) => Promise<void>): void {
-    this.#beforeContinuation = work;
+  /**
+   * Sets a hook that runs once, with the list's URL path, before the next continuation request is forwarded. Replaces
+   * any pending hook.
+   */
+  beforeNextContinuation(hook: (path: string) => Promise<void>): void {
+    this.#beforeContinuation = hook;
   }
 
   stop(): void {
@@ -88,74 +93,76 @@ export class ApiProxy {
     this.#agent.destroy();
   }
 
-  async #forward(near: IncomingMessage, answer: ServerResponse): Promise<void> {
-    const url = new URL(near.url ?? "/", this.#options.url);
-    const asked = askedOf(near.method ?? "", url.searchParams);
-    this.#shorten(url.searchParams);
-    if (asked === "continuation") {
-      const work = this.#beforeContinuation;
+  async #forward(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
+    const url = new URL(incoming.url ?? "/", this.#options.url);
+    const type = classifyRequest(incoming.method ?? "", url.searchParams);
+    this.#capPageSize(url.searchParams);
+    if (type === "continuation") {
+      const hook = this.#beforeContinuation;
       this.#beforeContinuation = undefined;
-      // Whoever waits for the work sees its failure; the request goes on.
-      await work?.(url.pathname).catch(() => undefined);
+      // Forward the request even if the hook fails. The test that set the hook handles the failure.
+      await hook?.(url.pathname).catch(() => undefined);
     }
-    const headers = Object.fromEntries(Object.entries(near.headers).filter(([name]) => !OF_THE_CONNECTION.has(name)));
-    const sent = request(url, { method: near.method, headers, agent: this.#agent });
-    answer.on("close", () => {
-      this.#watches.delete(answer);
-      sent.destroy();
+    const headers = Object.fromEntries(
+      Object.entries(incoming.headers).filter(([name]) => !UNFORWARDED_HEADERS.has(name)),
+    );
+    const upstreamRequest = request(url, { method: incoming.method, headers, agent: this.#agent });
+    response.on("close", () => {
+      this.#watches.delete(response);
+      upstreamRequest.destroy();
     });
-    // What the client sees of a server that is not there.
-    sent.on("error", () => answer.destroy());
-    sent.on("response", (far) => this.#answer(asked, far, answer));
-    near.pipe(sent);
+    // Close the client's connection if the API server is unreachable.
+    upstreamRequest.on("error", () => response.destroy());
+    upstreamRequest.on("response", (upstreamResponse) => this.#relayResponse(type, upstreamResponse, response));
+    incoming.pipe(upstreamRequest);
   }
 
-  #answer(asked: Asked, far: IncomingMessage, answer: ServerResponse): void {
-    const status = far.statusCode ?? 0;
-    this.#count(asked, status);
-    if (asked === "watch" && status === 200) this.#watches.add(answer);
-    const headers = Object.entries(far.headers).filter(([name]) => !OF_THE_CONNECTION.has(name));
-    answer.writeHead(status, Object.fromEntries(headers));
-    // A watch may be silent for long after it was opened.
-    answer.flushHeaders();
-    if ((asked === "watch" || asked === "stream") && status === 200) {
+  #relayResponse(type: RequestType, upstreamResponse: IncomingMessage, response: ServerResponse): void {
+    const status = upstreamResponse.statusCode ?? 0;
+    this.#count(type, status);
+    if (type === "watch" && status === 200) this.#watches.add(response);
+    const headers = Object.entries(upstreamResponse.headers).filter(([name]) => !UNFORWARDED_HEADERS.has(name));
+    response.writeHead(status, Object.fromEntries(headers));
+    // Send the headers now, because a watch may have no events for a long time.
+    response.flushHeaders();
+    if ((type === "watch" || type === "stream") && status === 200) {
       const events = new ExpiredEvents(() => {
-        if (asked === "watch") this.traffic.expiredWatches++;
+        if (type === "watch") this.traffic.expiredWatches++;
         else this.traffic.expiredStreams++;
       });
-      far.on("data", (chunk: Buffer) => events.push(chunk));
+      upstreamResponse.on("data", (chunk: Buffer) => events.push(chunk));
     }
-    far.on("error", () => answer.destroy());
-    far.on("close", () => {
-      if (!far.complete) answer.destroy();
+    upstreamResponse.on("error", () => response.destroy());
+    upstreamResponse.on("close", () => {
+      if (!upstreamResponse.complete) response.destroy();
     });
-    far.pipe(answer);
+    upstreamResponse.pipe(response);
   }
 
-  #shorten(query: URLSearchParams): void {
+  #capPageSize(query: URLSearchParams): void {
     const { maxPage } = this.#options;
     const limit = query.get("limit");
     if (maxPage !== undefined && limit !== null) query.set("limit", String(Math.min(maxPage, Number(limit))));
   }
 
-  #count(asked: Asked, status: number): void {
+  #count(type: RequestType, status: number): void {
     const { traffic } = this;
-    const isGone = status === GONE;
-    switch (asked) {
+    const isExpired = status === HTTP_GONE;
+    switch (type) {
       case "list":
         traffic.lists++;
         return;
       case "continuation":
         traffic.continuations++;
-        if (isGone) traffic.expiredContinuations++;
+        if (isExpired) traffic.expiredContinuations++;
         return;
       case "stream":
-        if (isGone) traffic.expiredStreams++;
+        if (isExpired) traffic.expiredStreams++;
         else if (status === 200) traffic.streams++;
         else if (status < 500) traffic.refusedStreams++;
         return;
       case "watch":
-        if (isGone) traffic.expiredWatches++;
+        if (isExpired) traffic.expiredWatches++;
         else if (status === 200) traffic.watches++;
         return;
       case "other":
@@ -163,11 +170,11 @@ export class ApiProxy {
   }
 }
 
-function askedOf(method: string, query: URLSearchParams): Asked {
+function classifyRequest(method: string, query: URLSearchParams): RequestType {
   if (method !== "GET") return "other";
   if (query.get("sendInitialEvents") === "true") return "stream";
   if (query.get("watch") === "true") return "watch";
   if (query.has("continue")) return "continuation";
-  // A look at one object is no list; nor is the sign of life, which asks for one.
+  // Do not count single-object GETs or the driver's health probe (`limit=1`) as lists.
   return query.has("limit") && query.get("limit") !== "1" ? "list" : "other";
 }

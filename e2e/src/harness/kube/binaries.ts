@@ -5,10 +5,10 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { REPOSITORY } from "../paths.ts";
 
-/** The Go module that names kube-apiserver, etcd and etcdctl with their versions. */
+/** Directory of the Go module that pins the versions of kube-apiserver, etcd and etcdctl. */
 export const TOOLS_DIRECTORY: string = join(REPOSITORY, "e2e/tools");
 
-/** What is built: the name of the binary, and its package. */
+/** The Go package of each binary to build, keyed by binary name. */
 export const KUBE_PROGRAMS = {
   etcd: "go.etcd.io/etcd/server/v3",
   etcdctl: "go.etcd.io/etcd/etcdctl/v3",
@@ -17,7 +17,7 @@ export const KUBE_PROGRAMS = {
 
 type KubeProgram = keyof typeof KUBE_PROGRAMS;
 
-/** Flags of `go build`. The version is what a kube-apiserver would otherwise not know about itself. */
+/** Flags for `go build`. kube-apiserver reports its real version only if the linker sets it. */
 export const BUILD_FLAGS: readonly string[] = [
   "-trimpath",
   `-ldflags=${[
@@ -28,17 +28,17 @@ export const BUILD_FLAGS: readonly string[] = [
   ].join(" ")}`,
 ];
 
-/** Environment of every `go` call: nothing of the machine's own flags, no C compiler. */
+/** Returns the environment for `go` commands. It overrides the machine's GOFLAGS and disables cgo. */
 export function goEnvironment(): NodeJS.ProcessEnv {
   return { ...process.env, CGO_ENABLED: "0", GOFLAGS: "-buildvcs=false -mod=readonly", GOWORK: "off" };
 }
 
-/** Where each binary lies. */
+/** The path of each built binary. */
 export type KubeBinaries = Readonly<Record<KubeProgram, string>>;
 
-const HOW = "run `npm run setup:kube` once";
+const SETUP_HINT = "run `npm run setup:kube` once";
 
-/** Undefined when there is no Go. */
+/** Returns the Go version, or undefined if Go is not installed. */
 function goVersion(): string | undefined {
   try {
     const options = { cwd: TOOLS_DIRECTORY, env: goEnvironment(), encoding: "utf8", stdio: "pipe" } as const;
@@ -49,8 +49,8 @@ function goVersion(): string | undefined {
 }
 
 /**
- * Where the binaries of this checkout belong: outside of it, so that a fresh clone finds them. Undefined when there is
- * no Go to build them with.
+ * Returns the cache directory for the binaries, or undefined if Go is not installed. The directory is outside the
+ * checkout, so that a fresh clone reuses it.
  */
 export function kubeCacheDirectory(): string | undefined {
   const version = goVersion();
@@ -62,7 +62,7 @@ export function kubeCacheDirectory(): string | undefined {
   return join(cache === "" ? join(homedir(), ".cache") : cache, "bulrush-e2e", key.digest("hex").slice(0, 32));
 }
 
-/** The binaries in `directory`; undefined unless all are there. */
+/** Returns the paths of the binaries in `directory`, or undefined if any binary is missing. */
 export function binariesIn(directory: string): KubeBinaries | undefined {
   const binaries = {
     etcd: join(directory, "etcd"),
@@ -77,32 +77,32 @@ export function binariesIn(directory: string): KubeBinaries | undefined {
   }
 }
 
-let known: KubeBinaries | undefined;
+let cachedBinaries: KubeBinaries | undefined;
 
-/** The binaries that were built for this checkout; undefined where they were not. */
+/** Returns the paths of the cached binaries, or undefined if they have not been built. */
 function findKubeBinaries(): KubeBinaries | undefined {
-  if (known !== undefined) return known;
+  if (cachedBinaries !== undefined) return cachedBinaries;
   const directory = kubeCacheDirectory();
-  if (directory !== undefined) known = binariesIn(directory);
-  return known;
+  if (directory !== undefined) cachedBinaries = binariesIn(directory);
+  return cachedBinaries;
 }
 
 /**
- * The binaries that were built for this checkout.
+ * Returns the paths of the cached kube-apiserver, etcd and etcdctl binaries.
  *
- * @throws Error that says how to get them.
+ * @throws Error with build instructions if the binaries are missing.
  */
 export function kubeBinaries(): KubeBinaries {
   const binaries = findKubeBinaries();
-  if (binaries === undefined) throw new Error(`kube-apiserver and etcd are not built; ${HOW}`);
+  if (binaries === undefined) throw new Error(`kube-apiserver and etcd are not built; ${SETUP_HINT}`);
   return binaries;
 }
 
 /**
- * The `skip` of a test that needs a real kube-apiserver or etcd: false where they are there, else the reason.
- * With CI=true nothing is skipped, so that such a test fails where the binaries are missing.
+ * Returns the `skip` option for a test that needs kube-apiserver or etcd: false if the binaries exist, otherwise the
+ * reason. With CI=true it always returns false, so that missing binaries fail the test.
  */
 export function skipWithoutKube(): string | false {
   if (process.env["CI"] === "true" || findKubeBinaries() !== undefined) return false;
-  return `kube-apiserver and etcd are not built; ${HOW} (needs Go, about 5 minutes)`;
+  return `kube-apiserver and etcd are not built; ${SETUP_HINT} (needs Go, about 5 minutes)`;
 }

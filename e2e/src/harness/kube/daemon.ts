@@ -6,7 +6,7 @@ interface DaemonOptions {
   readonly args: readonly string[];
   readonly env?: Env;
   readonly logFile: string;
-  /** An error counts as not ready. */
+  /** Readiness check. A rejection counts as not ready. */
   readonly isReady: () => Promise<boolean>;
 }
 
@@ -26,7 +26,7 @@ export class Daemon {
     return daemon;
   }
 
-  /** 0 if the server is not running. */
+  /** The server's process ID, or 0 if it is not running. */
   get pid(): number {
     return this.#process?.isRunning === true ? this.#process.pid : 0;
   }

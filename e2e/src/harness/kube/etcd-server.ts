@@ -7,43 +7,43 @@ import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
 
 export interface EtcdOptions {
-  /** Serve TLS and ask each client for a certificate of {@link EtcdServer.tls}'s CA. Default: plain. */
+  /** Serves TLS and requires client certificates from the CA in {@link EtcdServer.tls}. Plaintext by default. */
   readonly tls?: boolean;
-  /** Users must log in; "root" may do everything. Default: anybody may. */
+  /** Enables authentication, with this password for the `root` user. Authentication is off by default. */
   readonly rootPassword?: string;
   readonly extraArgs?: readonly string[];
 }
 
 /**
- * A real etcd of one member on 127.0.0.1, in a temporary directory. It ends with this process; {@link EtcdServer.stop}
- * also takes the directory away.
+ * A real single-member etcd on 127.0.0.1 with a temporary data directory. It is killed when this process exits; {@link
+ * EtcdServer.stop} also removes the directory.
  */
 export class EtcdServer {
-  /** `http://127.0.0.1:PORT` or `https://...`. */
+  /** Client URL: `http://127.0.0.1:PORT`, or `https://...` with TLS. */
   readonly endpoint: string;
   readonly port: number;
   readonly directory: string;
-  /** The CA, and a client's certificate and key, where it serves TLS. */
+  /** The CA, client certificate and client key files. Undefined without TLS. */
   readonly tls: TlsFiles | undefined;
   readonly daemon: Daemon;
-  readonly #login: readonly string[];
+  readonly #authArgs: readonly string[];
 
   private constructor(fields: {
     readonly port: number;
     readonly directory: string;
     readonly tls: TlsFiles | undefined;
     readonly daemon: Daemon;
-    readonly login: readonly string[];
+    readonly authArgs: readonly string[];
   }) {
     this.port = fields.port;
     this.endpoint = `${fields.tls === undefined ? "http" : "https"}://127.0.0.1:${fields.port}`;
     this.directory = fields.directory;
     this.tls = fields.tls;
     this.daemon = fields.daemon;
-    this.#login = fields.login;
+    this.#authArgs = fields.authArgs;
   }
 
-  /** Starts one and waits until it serves (0.1 to 1 s). */
+  /** Starts etcd and waits until it serves requests (0.1 to 1 s). */
   static async start(options: EtcdOptions = {}): Promise<EtcdServer> {
     const { etcd } = kubeBinaries();
     const directory = tempDirectory();
@@ -78,32 +78,32 @@ export class EtcdServer {
       ],
       logFile: join(directory, "etcd.log"),
       isReady: async () => {
-        await etcdctl(client, files?.client, [], ["get", "x", "--command-timeout=2s"], { lenient: true });
+        await etcdctl(client, files?.client, [], ["get", "x", "--command-timeout=2s"], { ignoreAuthErrors: true });
         return true;
       },
     });
-    const make = (login: readonly string[]): EtcdServer =>
-      new EtcdServer({ port, directory, tls: files?.client, daemon, login });
+    const createServer = (authArgs: readonly string[]): EtcdServer =>
+      new EtcdServer({ port, directory, tls: files?.client, daemon, authArgs });
     const { rootPassword } = options;
-    if (rootPassword === undefined) return make([]);
-    const open = make([]);
-    await open.ctl("user", "add", `root:${rootPassword}`);
-    await open.ctl("user", "grant-role", "root", "root");
-    await open.ctl("auth", "enable");
-    return make([`--user=root:${rootPassword}`]);
+    if (rootPassword === undefined) return createServer([]);
+    const anonymous = createServer([]);
+    await anonymous.ctl("user", "add", `root:${rootPassword}`);
+    await anonymous.ctl("user", "grant-role", "root", "root");
+    await anonymous.ctl("auth", "enable");
+    return createServer([`--user=root:${rootPassword}`]);
   }
 
-  /** Runs `etcdctl ARGS` against it, as root where users log in. Its standard output. */
+  /** Runs `etcdctl ARGS`, as `root` if authentication is enabled, and returns its standard output. */
   ctl(...args: readonly string[]): Promise<string> {
-    return etcdctl(this.endpoint, this.tls, this.#login, args);
+    return etcdctl(this.endpoint, this.tls, this.#authArgs, args);
   }
 
-  /** Runs `etcdctl txn` with its input: comparisons, an empty line, puts for success, an empty line, for failure. */
+  /** Runs `etcdctl txn`. `input` has comparisons, success requests and failure requests, separated by blank lines. */
   transaction(input: string): Promise<string> {
-    return etcdctl(this.endpoint, this.tls, this.#login, ["txn"], { input });
+    return etcdctl(this.endpoint, this.tls, this.#authArgs, ["txn"], { input });
   }
 
-  /** The newest revision. */
+  /** Returns etcd's current revision. */
   async revision(): Promise<number> {
     const [status] = JSON.parse(await this.ctl("endpoint", "status", "-w", "json")) as {
       Status: { header: { revision: number } };
@@ -111,14 +111,14 @@ export class EtcdServer {
     return status?.Status.header.revision ?? 0;
   }
 
-  /** Forgets everything before a revision, the newest one by default. Returns it. */
+  /** Compacts etcd's history up to `revision` (by default the current revision) and returns that revision. */
   async compact(revision?: number): Promise<number> {
-    const at = revision ?? (await this.revision());
-    await this.ctl("compact", String(at));
-    return at;
+    const target = revision ?? (await this.revision());
+    await this.ctl("compact", String(target));
+    return target;
   }
 
-  /** Ends it for good. */
+  /** Kills etcd and deletes its data. */
   async stop(): Promise<void> {
     await this.daemon.kill();
     rmSync(this.directory, { recursive: true, force: true });
@@ -140,14 +140,14 @@ function issueTls(): { readonly server: TlsFiles; readonly client: TlsFiles } {
 async function etcdctl(
   endpoint: string,
   tls: TlsFiles | undefined,
-  login: readonly string[],
+  authArgs: readonly string[],
   args: readonly string[],
-  options: { readonly input?: string /** "permission denied" counts as an answer. */; readonly lenient?: boolean } = {},
+  options: { readonly input?: string; readonly ignoreAuthErrors?: boolean } = {},
 ): Promise<string> {
   const tlsArgs = tls === undefined ? [] : [`--cacert=${tls.caFile}`, `--cert=${tls.certFile}`, `--key=${tls.keyFile}`];
   const run = execa({ extendEnv: false, env: {}, input: options.input ?? "", stripFinalNewline: false, reject: false });
-  const result = await run`${kubeBinaries().etcdctl} --endpoints=${endpoint} ${tlsArgs} ${login} ${args}`;
-  const isTolerated = options.lenient === true && /user name is empty|permission denied/.test(result.stderr);
+  const result = await run`${kubeBinaries().etcdctl} --endpoints=${endpoint} ${tlsArgs} ${authArgs} ${args}`;
+  const isTolerated = options.ignoreAuthErrors === true && /user name is empty|permission denied/.test(result.stderr);
   if (result.failed && !isTolerated) throw new Error(result.message);
   return result.stdout;
 }

@@ -2,17 +2,17 @@ const ERROR_EVENT = '{"type":"ERROR"';
 const CODE_GONE = /"code":410\b/;
 const NEWLINE = "\n";
 
-/** Looks for the events of a watch that say 410 Gone (k8s.io/apimachinery, meta/v1 `WatchEvent`), one a line. */
+/** Detects 410 Gone errors in a watch response, which has one meta/v1 `WatchEvent` (k8s.io/apimachinery) per line. */
 export class ExpiredEvents {
   readonly #onExpired: () => void;
-  /** The beginning of the line that is not over; all of it while it may be an error. */
+  /** The current incomplete line. Buffering stops once its prefix shows that it is not an ERROR event. */
   #line = "";
 
   constructor(onExpired: () => void) {
     this.#onExpired = onExpired;
   }
 
-  /** More of the body, cut anywhere. */
+  /** Scans the next chunk of the response body. A chunk may end in the middle of an event. */
   push(chunk: Buffer): void {
     const text = chunk.toString("latin1");
     for (let from = 0; ; ) {

@@ -9,7 +9,7 @@ import { waitFor } from "@bulrush/testkit";
 const TIMEOUT_MS = 120_000;
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/** A Kubernetes object as it travels. */
+/** A Kubernetes object in its JSON wire format. */
 export interface KubeObject {
   readonly apiVersion: string;
   readonly kind: string;
@@ -21,9 +21,9 @@ export interface KubeObject {
   readonly [field: string]: unknown;
 }
 
-export interface KubeAnswer {
+export interface KubeAdminResponse {
   readonly status: number;
-  /** Parsed where it is JSON, else the text: the events of a watch are. */
+  /** The parsed JSON body, or the raw text if the body is not one JSON value (for example, several watch events). */
   readonly body: unknown;
 }
 
@@ -33,19 +33,19 @@ export interface KubeAdminOptions {
   readonly token: string;
 }
 
-/** The server said no. `status` is HTTP's. */
-export class KubeRefusal extends Error {
-  override readonly name = "KubeRefusal";
+/** An error response from the API server. `status` is the HTTP status code. */
+export class KubeResponseError extends Error {
+  override readonly name = "KubeResponseError";
   readonly status: number;
 
-  constructor(op: string, answer: KubeAnswer) {
-    const { message } = answer.body as { readonly message?: string };
-    super(`${op}: ${answer.status} ${message ?? JSON.stringify(answer.body)}`);
-    this.status = answer.status;
+  constructor(op: string, response: KubeAdminResponse) {
+    const { message } = response.body as { readonly message?: string };
+    super(`${op}: ${response.status} ${message ?? JSON.stringify(response.body)}`);
+    this.status = response.status;
   }
 }
 
-function jsonOf(body: string): unknown {
+function parseJsonOrText(body: string): unknown {
   try {
     return JSON.parse(body) as unknown;
   } catch {
@@ -53,8 +53,8 @@ function jsonOf(body: string): unknown {
   }
 }
 
-/** True for a 404 that names the object: without that it is the kind which is not there. */
-function namesMissing({ status, body }: KubeAnswer): boolean {
+/** Returns true for a 404 that names an object. A 404 without a name means that the kind is not served. */
+function isObjectNotFound({ status, body }: KubeAdminResponse): boolean {
   const { details } = (typeof body === "object" && body !== null ? body : {}) as {
     readonly details?: { readonly name?: string };
   };
@@ -79,7 +79,12 @@ export class KubeAdmin {
   }
 
   /** Sends any request. Rejects only if there is no response. */
-  async request(method: string, path: string, body?: unknown, contentType = "application/json"): Promise<KubeAnswer> {
+  async request(
+    method: string,
+    path: string,
+    body?: unknown,
+    contentType = "application/json",
+  ): Promise<KubeAdminResponse> {
     const response = await this.#transport.send({
       op: `${method} ${path}`,
       method,
@@ -87,72 +92,74 @@ export class KubeAdmin {
       headers: { "content-type": contentType, "user-agent": "e2e" },
       body: typeof body === "string" ? body : JSON.stringify(body),
     });
-    return { status: response.status, body: jsonOf(await text(response.body)) };
+    return { status: response.status, body: parseJsonOrText(await text(response.body)) };
   }
 
-  /** @throws KubeRefusal with its status (409 when it is there). */
+  /** Creates an object. Throws `KubeResponseError` on failure, with status 409 if the object already exists. */
   async create(object: KubeObject): Promise<KubeObject> {
-    return this.#mustDo("POST", await this.#collection(object), object);
+    return this.#requestOrThrow("POST", await this.#collection(object), object);
   }
 
   async get(object: KubeObject): Promise<KubeObject> {
-    return this.#mustDo("GET", await this.#path(object));
+    return this.#requestOrThrow("GET", await this.#path(object));
   }
 
-  /** Replaces it. With a `metadata.resourceVersion` only if that is still its own. */
+  /** Replaces an object. If `metadata.resourceVersion` is set, it must match the stored version. */
   async replace(object: KubeObject): Promise<KubeObject> {
-    return this.#mustDo("PUT", await this.#path(object), object);
+    return this.#requestOrThrow("PUT", await this.#path(object), object);
   }
 
-  /** A JSON merge patch (RFC 7396): of the object, or of a subresource such as "status". */
+  /** Applies a JSON merge patch (RFC 7396) to an object or to a subresource such as "status". */
   async patch(object: KubeObject, patch: unknown, subresource = ""): Promise<KubeObject> {
     const path = `${await this.#path(object)}${subresource === "" ? "" : `/${subresource}`}`;
-    return this.#mustDo("PATCH", path, patch, "application/merge-patch+json");
+    return this.#requestOrThrow("PATCH", path, patch, "application/merge-patch+json");
   }
 
-  /** Creates it or sets the fields that it names (server-side apply). */
+  /** Creates or updates an object with server-side apply. */
   async apply(object: KubeObject): Promise<KubeObject> {
     const path = `${await this.#path(object)}?fieldManager=lab&force=true`;
-    return this.#mustDo("PATCH", path, object, "application/apply-patch+yaml");
+    return this.#requestOrThrow("PATCH", path, object, "application/apply-patch+yaml");
   }
 
-  /** The same without any effect: what the server would make of it. Fields that it does not know are refused. */
+  /** Returns the result of a dry-run server-side apply. Unknown fields are rejected. */
   async dryRun(object: KubeObject): Promise<KubeObject> {
     const path = `${await this.#path(object)}?fieldManager=lab&force=true&dryRun=All&fieldValidation=Strict`;
-    return this.#mustDo("PATCH", path, object, "application/apply-patch+yaml");
+    return this.#requestOrThrow("PATCH", path, object, "application/apply-patch+yaml");
   }
 
   /**
-   * At once: there is no kubelet that would end a pod. Returns whether it was there.
+   * Deletes an object and returns whether it existed. The grace period is zero, because no kubelet runs to terminate
+   * pods.
    *
-   * @throws KubeRefusal, also with 404 where the server does not serve the kind (yet).
+   * @throws KubeResponseError on failure, including a 404 for a kind that the server does not serve.
    */
   async delete(object: KubeObject): Promise<boolean> {
     const path = `${await this.#path(object)}?gracePeriodSeconds=0`;
-    const answer = await this.request("DELETE", path);
-    if (namesMissing(answer)) return false;
-    if (answer.status >= 300) throw new KubeRefusal(`DELETE ${path}`, answer);
+    const response = await this.request("DELETE", path);
+    if (isObjectNotFound(response)) return false;
+    if (response.status >= 300) throw new KubeResponseError(`DELETE ${path}`, response);
     return true;
   }
 
-  /** All objects of a kind, in all namespaces. */
+  /** Lists all objects of a kind, in all namespaces. */
   async list(apiVersion: string, kind: string): Promise<KubeObject[]> {
     const path = await this.#collection({ apiVersion, kind, metadata: {} });
-    const list = (await this.#mustDo("GET", path)) as unknown as { readonly items: KubeObject[] };
+    const list = (await this.#requestOrThrow("GET", path)) as unknown as { readonly items: KubeObject[] };
     return list.items;
   }
 
-  /** A namespace of a test's own. */
   createNamespace(name: string): Promise<KubeObject> {
     return this.create({ apiVersion: "v1", kind: "Namespace", metadata: { name } });
   }
 
-  /** A token of a service account, good for an hour. */
-  async tokenOf(namespace: string, serviceAccount: string): Promise<string> {
+  /** Creates a ServiceAccount token that is valid for one hour. */
+  async createToken(namespace: string, serviceAccount: string): Promise<string> {
     const path = `/api/v1/namespaces/${namespace}/serviceaccounts/${serviceAccount}/token`;
     const request = { apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest", spec: { expirationSeconds: 3600 } };
-    const answer = (await this.#mustDo("POST", path, request)) as unknown as { readonly status: { token: string } };
-    return answer.status.token;
+    const response = (await this.#requestOrThrow("POST", path, request)) as unknown as {
+      readonly status: { token: string };
+    };
+    return response.status.token;
   }
 
   /**
@@ -162,20 +169,20 @@ export class KubeAdmin {
   async installCrds(directory: string): Promise<string[]> {
     const files = readdirSync(directory).filter((file) => /\.(?:ya?ml|json)$/.test(file));
     const documents = files.sort().flatMap((file) => readFileSync(join(directory, file), "utf8").split(/^---.*$/m));
-    const made: KubeObject[] = [];
+    const created: KubeObject[] = [];
     for (const document of documents) {
       if (document.split("\n").every((line) => /^\s*(?:#.*)?$/.test(line))) continue;
-      made.push(await this.#mustDo("POST", CRDS, document, "application/yaml"));
+      created.push(await this.#requestOrThrow("POST", CRDS, document, "application/yaml"));
     }
-    for (const crd of made) await this.#untilServed(crd);
-    return made.map((crd) => crd.metadata.name ?? "");
+    for (const crd of created) await this.#waitUntilServed(crd);
+    return created.map((crd) => crd.metadata.name ?? "");
   }
 
   close(): void {
     this.#agent.destroy();
   }
 
-  async #untilServed(crd: KubeObject): Promise<void> {
+  async #waitUntilServed(crd: KubeObject): Promise<void> {
     const { group, names, versions } = crd["spec"] as {
       readonly group: string;
       readonly names: { readonly plural: string };
@@ -189,25 +196,27 @@ export class KubeAdmin {
     }
   }
 
-  async #mustDo(method: string, path: string, body?: unknown, contentType?: string): Promise<KubeObject> {
-    const answer = await this.request(method, path, body, contentType);
-    if (answer.status >= 300) throw new KubeRefusal(`${method} ${path}`, answer);
-    return answer.body as KubeObject;
+  async #requestOrThrow(method: string, path: string, body?: unknown, contentType?: string): Promise<KubeObject> {
+    const response = await this.request(method, path, body, contentType);
+    if (response.status >= 300) throw new KubeResponseError(`${method} ${path}`, response);
+    return response.body as KubeObject;
   }
 
   async #path(object: KubeObject): Promise<string> {
     return `${await this.#collection(object)}/${object.metadata.name ?? ""}`;
   }
 
-  /** Where the objects of its kind and namespace are. */
+  /** Returns the collection's URL path for the object's kind and namespace, using API discovery. */
   async #collection({ apiVersion, kind, metadata }: KubeObject): Promise<string> {
     const root = apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
     const id = `${apiVersion} ${kind}`;
     let resource = this.#resources.get(id);
     if (resource === undefined) {
-      const { resources } = (await this.#mustDo("GET", root)) as unknown as { readonly resources: ApiResource[] };
-      resource = resources.find((one) => one.kind === kind && !one.name.includes("/"));
-      if (resource === undefined) throw new Error(`The server has no kind ${id}`);
+      const { resources } = (await this.#requestOrThrow("GET", root)) as unknown as {
+        readonly resources: ApiResource[];
+      };
+      resource = resources.find((candidate) => candidate.kind === kind && !candidate.name.includes("/"));
+      if (resource === undefined) throw new Error(`The API server does not serve ${id}`);
       this.#resources.set(id, resource);
     }
     const namespace = metadata.namespace;

@@ -5,10 +5,10 @@ import { CertificateAuthority, type Identity } from "@bulrush/testkit";
 
 export const ADMIN_TOKEN = "admin-token";
 
-/** The keys of a kube-apiserver. */
+/** The certificates, keys and token file of a kube-apiserver. */
 export interface KubeFiles {
   readonly server: Identity;
-  /** A client of the group system:masters. */
+  /** A client certificate in the group system:masters. */
   readonly admin: Identity;
   readonly caPem: string;
   readonly serviceAccountKey: string;
@@ -43,7 +43,7 @@ export function writeKubeFiles(directory: string): KubeFiles {
   return files;
 }
 
-/** Writes a kubeconfig with one context, for `KUBECONFIG`. JSON is YAML. */
+/** Writes a kubeconfig with one context. The file is JSON, which YAML parsers also accept. */
 export function writeKubeconfig(file: string, server: string, caPem: string, token: string): void {
   const config = {
     apiVersion: "v1",

@@ -8,12 +8,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { kubeBinaries, skipWithoutKube } from "./binaries.ts";
 import { EtcdServer } from "./etcd-server.ts";
 import { ApiProxy } from "./api-proxy.ts";
-import { KubeAdmin, type KubeRefusal } from "./kube-admin.ts";
+import { KubeAdmin, type KubeResponseError } from "./kube-admin.ts";
 import { ADMIN_TOKEN } from "./kube-files.ts";
 import { KubeServer } from "./kube-server.ts";
 
 const CRD = `
-# A comment, and an empty document before.
+# installCrds() must skip this comment-only document.
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -49,21 +49,21 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
     await kube.admin.patch(pod("a"), { status: { podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }] } }, "status");
     const stored = await kube.admin.get(pod("a"));
     assert.equal((stored["status"] as { podIP: string }).podIP, "10.0.0.1");
-    await assert.rejects(kube.admin.create(pod("a")), (error: KubeRefusal) => error.status === 409);
+    await assert.rejects(kube.admin.create(pod("a")), (error: KubeResponseError) => error.status === 409);
     await kube.admin.apply({ ...pod("b"), metadata: { ...pod("b").metadata, labels: { app: "db" } } });
     assert.deepEqual(
-      new Set((await kube.admin.list("v1", "Pod")).map((one) => one.metadata.name)),
+      new Set((await kube.admin.list("v1", "Pod")).map((item) => item.metadata.name)),
       new Set(["a", "b"]),
     );
     assert.equal(await kube.admin.delete(pod("b")), true);
     assert.equal(await kube.admin.delete(pod("b")), false);
   });
 
-  test("tokenOf() gives a token that may do what its role says", async () => {
+  test("createToken() returns a token with only the permissions of its Role", async () => {
     await kube.admin.createNamespace("t2");
     const account = { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: "reader", namespace: "t2" } };
     await kube.admin.create(account);
-    const token = await kube.admin.tokenOf("t2", "reader");
+    const token = await kube.admin.createToken("t2", "reader");
     const reader = kube.clientFor(token);
     assert.equal((await reader.request("GET", "/api/v1/namespaces/t2/pods")).status, 403);
     await kube.admin.create({
@@ -93,7 +93,7 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
     assert.equal(config.users[0]?.user.token, token);
   });
 
-  test("installCrds() returns when they are served", async () => {
+  test("installCrds() waits until the CRDs are served", async () => {
     const directory = join(kube.directory, "crds");
     mkdirSync(directory);
     writeFileSync(join(directory, "reeds.yaml"), CRD);
@@ -103,19 +103,19 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
     assert.deepEqual((await kube.admin.get(reed))["spec"], { tall: true });
   });
 
-  test("etcd.compact() makes an old revision 410 where there is no watch cache", async () => {
+  test("etcd.compact() makes a list at an old revision return 410 when the watch cache is off", async () => {
     const { metadata } = await kube.admin.create(pod("old"));
     await kube.admin.create(pod("newer"));
     await kube.etcd.compact();
-    const at = String(metadata["resourceVersion"]);
-    const answer = await kube.admin.request(
+    const revision = String(metadata["resourceVersion"]);
+    const response = await kube.admin.request(
       "GET",
-      `/api/v1/pods?limit=1&resourceVersion=${at}&resourceVersionMatch=Exact`,
+      `/api/v1/pods?limit=1&resourceVersion=${revision}&resourceVersionMatch=Exact`,
     );
-    assert.equal(answer.status, 410);
+    assert.equal(response.status, 410);
   });
 
-  test("ApiProxy shortens pages, sees what gets 410, and holds a list up in its middle", async (t) => {
+  test("ApiProxy caps the page size, counts 410 responses, and delays a continuation request", async (t) => {
     await kube.admin.createNamespace("t3");
     for (const name of ["a", "b", "c"]) await kube.admin.create({ ...pod(name), metadata: { name, namespace: "t3" } });
     const proxy = await ApiProxy.start({ url: kube.url, files: kube.files, maxPage: 2 });
@@ -140,15 +140,15 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
     const first = await page("limit=500");
     assert.deepEqual([first.status, first.items], [200, 2]);
     assert.equal((await page(`limit=500&continue=${first.continue ?? ""}`)).items, 1);
-    const held: string[] = [];
-    proxy.beforeNextContinuation(async (of) => {
-      held.push(of);
-      // One is not enough for the watch: the revision after its own would still be there.
+    const delayedPaths: string[] = [];
+    proxy.beforeNextContinuation(async (listPath) => {
+      delayedPaths.push(listPath);
+      // Two writes are needed to expire the watch. After only one, its next revision would survive compaction.
       for (const name of ["d", "e"]) await kube.admin.create({ ...pod(name), metadata: { name, namespace: "t3" } });
       await kube.etcd.compact();
     });
     assert.equal((await page(`limit=500&continue=${first.continue ?? ""}`)).status, 410);
-    assert.deepEqual(held, [path]);
+    assert.deepEqual(delayedPaths, [path]);
     const watch = await admin.request(
       "GET",
       `${path}?watch=true&resourceVersion=${first.resourceVersion}&timeoutSeconds=1`,
@@ -167,13 +167,13 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
     );
   });
 
-  test("restart() takes other options: a server without a feature", async () => {
+  test("restart() applies new options, such as a disabled feature gate", async () => {
     const query =
       "watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true&timeoutSeconds=1";
-    const ask = async () => (await kube.admin.request("GET", `/api/v1/pods?${query}`)).status;
-    assert.equal(await ask(), 200);
+    const streamingListStatus = async () => (await kube.admin.request("GET", `/api/v1/pods?${query}`)).status;
+    assert.equal(await streamingListStatus(), 200);
     await kube.restart({ featureGates: { WatchList: false } });
-    assert.equal(await ask(), 422);
+    assert.equal(await streamingListStatus(), 422);
   });
 
   test("apiserver.restart() and etcd.daemon.restart() keep port and data", async () => {
@@ -187,20 +187,20 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
 });
 
 describe("EtcdServer", { skip: skipWithoutKube() }, () => {
-  test("serves TLS to those with a certificate", async () => {
+  test("serves TLS to a client with a certificate", async () => {
     await using etcd = await EtcdServer.start({ tls: true });
     await etcd.ctl("put", "a", "1");
     assert.equal(await etcd.ctl("get", "a", "--print-value-only"), "1\n");
     assert.match(etcd.endpoint, /^https:/);
   });
 
-  test("lets nobody in without a password where there is one", async () => {
+  test("rejects a wrong password when authentication is enabled", async () => {
     await using etcd = await EtcdServer.start({ rootPassword: "secret" });
     await etcd.ctl("put", "a", "1");
     await assert.rejects(etcd.ctl("get", "a", "--user=root:wrong"), /authentication failed/);
   });
 
-  test("ends with the process that started it, even if that one is killed", async () => {
+  test("exits when its parent process is killed", async () => {
     const script = `
       import { EtcdServer } from ${JSON.stringify(join(import.meta.dirname, "etcd-server.ts"))};
       const etcd = await EtcdServer.start();
@@ -219,7 +219,7 @@ describe("EtcdServer", { skip: skipWithoutKube() }, () => {
   });
 });
 
-/** A process that ended and that nobody has waited for yet is not alive. */
+/** Returns whether the process exists and is not a zombie. */
 function isAlive(pid: number): boolean {
   if (!existsSync(`/proc/${pid}/stat`)) return false;
   try {

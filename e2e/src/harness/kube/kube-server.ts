@@ -9,29 +9,29 @@ import { ADMIN_TOKEN, type KubeFiles, writeKubeconfig, writeKubeFiles } from "./
 
 export interface KubeOptions {
   /**
-   * Plural names without a watch cache (`pods`, `networkpolicies.crd.projectcalico.org`): after
-   * {@link EtcdServer.compact} their watches, continued lists and exact lists get 410.
+   * Plural names of resources whose watch cache is disabled (`pods`, `networkpolicies.crd.projectcalico.org`). After
+   * {@link EtcdServer.compact}, their watches, continued lists and exact-revision lists return 410.
    */
   readonly uncached?: readonly string[];
-  /** `ListFromCacheSnapshot: false`: after a compaction only lists get 410. */
+  /** API server feature gates. With `ListFromCacheSnapshot: false`, a compaction expires lists but not watches. */
   readonly featureGates?: Readonly<Record<string, boolean>>;
   readonly extraArgs?: readonly string[];
 }
 
 /**
- * A real kube-apiserver on 127.0.0.1 with an etcd of its own, and nothing else: no controllers run, no kubelet, no
- * scheduler. One a suite (it takes about 4 s and 350 MB), a namespace a test.
+ * A real kube-apiserver and its etcd on 127.0.0.1, without controllers, kubelet or scheduler. It needs about 4 s to
+ * start and 350 MB, so use one server per suite and one namespace per test. To inject faults:
  *
- *     apiserver.kill() / restart() / pause() / resume()   the API server, on the same port
- *     etcd.daemon.kill() / restart() / ...                the store behind it, on the same data
- *     etcd.compact()                                      410 Gone, see KubeOptions
+ *     apiserver.kill() / restart() / pause() / resume()   the API server keeps its port
+ *     etcd.daemon.kill() / restart() / ...                etcd keeps its data
+ *     etcd.compact()                                      causes 410 Gone; see KubeOptions
  */
 export class KubeServer {
   readonly url: string;
   readonly port: number;
   readonly directory: string;
   readonly files: KubeFiles;
-  /** The admin's, for `KUBECONFIG`. */
+  /** Path of the administrator's kubeconfig. */
   readonly kubeconfig: string;
   readonly admin: KubeAdmin;
   readonly etcd: EtcdServer;
@@ -54,7 +54,7 @@ export class KubeServer {
     this.#options = fields.options;
   }
 
-  /** Starts both and waits until the API server is ready. */
+  /** Starts etcd and the API server, and waits until the API server is ready. */
   static async start(options: KubeOptions = {}): Promise<KubeServer> {
     const program = kubeBinaries()["kube-apiserver"];
     const directory = tempDirectory();
@@ -81,24 +81,24 @@ export class KubeServer {
     return new KubeServer({ port, directory, files, kubeconfig, admin, etcd, apiserver, options });
   }
 
-  /** Kills the API server and starts it again, with these options instead of those that it was started with. */
+  /** Kills and restarts the API server. `changes` override its original options. */
   async restart(changes: KubeOptions = {}): Promise<void> {
     await this.apiserver.restart(apiserverArgs(this, { ...this.#options, ...changes }));
   }
 
-  /** The same hands for a bearer of `token`. The caller closes them. */
+  /** Returns an API client that authenticates with `token`. The caller closes it. */
   clientFor(token: string): KubeAdmin {
     return new KubeAdmin({ url: this.url, caPem: this.files.caPem, token });
   }
 
-  /** A kubeconfig of a bearer of `token` (a service account's, say), in the server's directory. */
+  /** Writes a kubeconfig that authenticates with `token`, and returns its path. */
   kubeconfigFor(name: string, token: string): string {
     const file = join(this.directory, `${name}.kubeconfig`);
     writeKubeconfig(file, this.url, this.files.caPem, token);
     return file;
   }
 
-  /** Ends both for good. */
+  /** Kills the API server and etcd, and deletes their files. */
   async stop(): Promise<void> {
     this.admin.close();
     await this.apiserver.kill();

@@ -2,17 +2,17 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import type { KubeAdmin, KubeObject } from "./kube-admin.ts";
-import { KubeRefusal } from "./kube-admin.ts";
+import { KubeResponseError } from "./kube-admin.ts";
 import { REPOSITORY } from "../paths.ts";
 
-/** Typha's role as it is shipped. */
+/** The ClusterRole that the Helm chart installs for Typha. */
 const TYPHA_ROLE_FILE: string = join(REPOSITORY, "deploy/helm/bulrush/files/typha-role.yaml");
 
 const RBAC = "rbac.authorization.k8s.io";
 const NAMESPACE = "default";
 const ACCOUNT = "bulrush-typha";
 
-/** A rule of a ClusterRole (rbac/v1 `PolicyRule`), as far as it is there. */
+/** The fields of a ClusterRole rule (rbac/v1 `PolicyRule`) that tests use. */
 export interface RoleRule {
   readonly apiGroups?: readonly string[];
   readonly resources?: readonly string[];
@@ -20,9 +20,9 @@ export interface RoleRule {
   readonly verbs: readonly string[];
 }
 
-/** The shipped role on a server, and a service account that has it and nothing else. */
+/** The chart's ClusterRole for Typha, installed on a test API server with a ServiceAccount bound only to that role. */
 export class ShippedRole {
-  /** Of the service account. */
+  /** The ServiceAccount's bearer token. */
   readonly token: string;
   readonly #admin: KubeAdmin;
   readonly #role: KubeObject;
@@ -33,12 +33,14 @@ export class ShippedRole {
     this.token = token;
   }
 
-  /** Installs the file as it is: the server reads it, as it would from a user. */
+  /**
+   * Posts the chart's ClusterRole file unmodified, binds a new ServiceAccount, and waits until the role is in effect.
+   */
   static async install(admin: KubeAdmin): Promise<ShippedRole> {
     const path = `/apis/${RBAC}/v1/clusterroles`;
-    const answer = await admin.request("POST", path, readFileSync(TYPHA_ROLE_FILE, "utf8"), "application/yaml");
-    if (answer.status !== 201) throw new KubeRefusal(`POST ${path}`, answer);
-    const role = answer.body as KubeObject;
+    const response = await admin.request("POST", path, readFileSync(TYPHA_ROLE_FILE, "utf8"), "application/yaml");
+    if (response.status !== 201) throw new KubeResponseError(`POST ${path}`, response);
+    const role = response.body as KubeObject;
     await admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { name: ACCOUNT, namespace: NAMESPACE } });
     await admin.create({
       apiVersion: `${RBAC}/v1`,
@@ -47,19 +49,19 @@ export class ShippedRole {
       roleRef: { apiGroup: RBAC, kind: "ClusterRole", name: role.metadata.name },
       subjects: [{ kind: "ServiceAccount", name: ACCOUNT, namespace: NAMESPACE }],
     });
-    const shipped = new ShippedRole(admin, role, await admin.tokenOf(NAMESPACE, ACCOUNT));
-    await shipped.#untilInForce([]);
+    const shipped = new ShippedRole(admin, role, await admin.createToken(NAMESPACE, ACCOUNT));
+    await shipped.#waitUntilEffective([]);
     return shipped;
   }
 
-  /** As they were shipped. */
+  /** The ClusterRole's original rules, unaffected by `without()`. */
   get rules(): readonly RoleRule[] {
     return this.#role["rules"] as readonly RoleRule[];
   }
 
   /**
-   * From now on these resources may not be read, whatever their group; with none, the role is as it was shipped. Resolves
-   * when the server goes by it.
+   * Revokes the role's access to the named resources in all API groups, and waits until the API server enforces the
+   * change. With no arguments, restores the original role.
    */
   async without(...plurals: readonly string[]): Promise<void> {
     const rules = this.rules.map((rule) => ({
@@ -68,24 +70,24 @@ export class ShippedRole {
     }));
     const { name } = this.#role.metadata;
     await this.#admin.replace({ ...this.#role, metadata: { ...(name !== undefined && { name }) }, rules });
-    await this.#untilInForce(plurals);
+    await this.#waitUntilEffective(plurals);
   }
 
-  /** A server reads its own roles by a watch. */
-  async #untilInForce(without: readonly string[]): Promise<void> {
+  /** Waits until the API server enforces the role. Its authorizer receives RBAC changes asynchronously. */
+  async #waitUntilEffective(revoked: readonly string[]): Promise<void> {
     for (const { apiGroups = [], resources = [] } of this.rules) {
       const [group = ""] = apiGroups;
       for (const resource of resources) {
-        const wanted = !without.includes(resource);
+        const expected = !revoked.includes(resource);
         await waitFor(
           `the role is in effect for ${resource}`,
-          async () => (await this.#mayList(group, resource)) === wanted,
+          async () => (await this.#canList(group, resource)) === expected,
         );
       }
     }
   }
 
-  async #mayList(group: string, resource: string): Promise<boolean> {
+  async #canList(group: string, resource: string): Promise<boolean> {
     const user = `system:serviceaccount:${NAMESPACE}:${ACCOUNT}`;
     const review = await this.#admin.request("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {
       apiVersion: "authorization.k8s.io/v1",

@@ -1,6 +1,6 @@
 import { BUILT_IN_TIERS, CALICO_V3, type Resource } from "@bulrush/model";
 
-/** What an initialised datastore has before anybody writes to it, unless `resources` say otherwise. */
+/** Adds the built-in Tiers and ClusterInformation of an initialized datastore, unless `resources` defines them. */
 export function withBuiltIn(resources: readonly Resource[]): Resource[] {
   const known = new Set(resources.map(({ apiVersion, kind, metadata }) => `${apiVersion} ${kind} ${metadata.name}`));
   const tiers = Object.entries(BUILT_IN_TIERS).map(

@@ -16,36 +16,40 @@ export interface Cell {
 }
 
 /** A probe with its expected result, and a description for failure messages. */
-export interface Expected extends Probe {
-  readonly what: string;
+export interface ExpectedProbe extends Probe {
+  readonly description: string;
   readonly connects: boolean;
 }
 
 /** Returns one probe per cell and destination address in `families`. Throws if a cell has no such address. */
-export function probesFor(network: LabNetwork, cells: readonly Cell[], families: readonly (4 | 6)[] = [4]): Expected[] {
+export function probesFor(
+  network: LabNetwork,
+  cells: readonly Cell[],
+  families: readonly (4 | 6)[] = [4],
+): ExpectedProbe[] {
   return cells.flatMap(({ from, to, ...flow }) => {
     const { namespace } = must(network.pod(from), from);
     const addresses = must(network.pod(to), to).plan.addresses.filter(({ family }) => families.includes(family));
     assert.ok(addresses.length > 0, `${to} has no address to probe`);
     return addresses.map((address) => {
-      const what = `${from} -> ${to} (${formatAddress(address)}) ${flow.protocol}/${flow.port}`;
-      return { ...flow, what, from: namespace, to: address };
+      const description = `${from} -> ${to} (${formatAddress(address)}) ${flow.protocol}/${flow.port}`;
+      return { ...flow, description, from: namespace, to: address };
     });
   });
 }
 
 /** Sends real packets, and describes each probe whose result is not the expected one. */
-export async function mismatches(prober: Prober, probes: readonly Expected[]): Promise<string[]> {
+export async function mismatches(prober: Prober, probes: readonly ExpectedProbe[]): Promise<string[]> {
   const results = await prober.run(probes.map((probe) => ({ ...probe, expect: probe.connects })));
   const wrong = probes.filter(({ connects }, i) => results[i] !== connects);
-  return wrong.map(({ what, connects }) => `${what} should ${connects ? "" : "not "}connect`);
+  return wrong.map(({ description, connects }) => `${description} should ${connects ? "" : "not "}connect`);
 }
 
 /** Waits until all probes have their expected results twice in a row, which excludes a transient state. */
 export async function waitForVerdicts(
   step: string,
   prober: Prober,
-  probes: readonly Expected[],
+  probes: readonly ExpectedProbe[],
   options?: WaitOptions,
 ): Promise<void> {
   const matchTwice = async (): Promise<void> => {

@@ -14,21 +14,19 @@ export const ADMIN_PORT = 9097;
 export const ADMIN_URL: string = `http://127.0.0.1:${ADMIN_PORT}`;
 
 export interface ClusterOptions {
-  /** Where the lab keeps logs and agents' state. Made when missing. */
+  /** Directory for logs and agent state. Created if missing. */
   readonly workDir: string;
-  /** A directory of manifests. */
+  /** Directory of the manifests that define the cluster. */
   readonly manifestDir: string;
-  /**
-   * Opens the datastore once the wires are there; the cluster stops it. Default: the directory, which Typha watches.
-   */
+  /** Opens the datastore after the lab network exists; the cluster stops it. By default Typha watches `manifestDir`. */
   readonly openStore?: () => Promise<LabStore>;
-  /** More settings for the programs. */
+  /** Additional environment variables for Typha and for the agents. */
   readonly typhaEnv?: Readonly<Record<string, string>>;
   readonly agentEnv?: Readonly<Record<string, string>>;
 }
 
 /**
- * A whole cluster in one lab: the wires, one Typha in the fabric, an agent on each host, listening pods.
+ * A cluster in network namespaces: one Typha in the router ("fabric"), an agent on each host, and listening pods.
  *
  * ```
  *   manifests ─watch─> Typha (fabric, 198.18.255.1:5473) ─mTLS─> agent (host oak) ─netlink─> kernel of host oak
@@ -50,7 +48,7 @@ export class LabCluster {
     this.store = store;
   }
 
-  /** Certificates and wires; no program runs yet. Call it inside the lab. */
+  /** Creates the certificates, network and datastore, without starting Typha or agents. Must run inside a lab. */
   static async create(options: ClusterOptions): Promise<LabCluster> {
     mkdirSync(options.workDir, { recursive: true });
     const network = new LabNetwork();
@@ -73,7 +71,7 @@ export class LabCluster {
     return agent;
   }
 
-  /** `env`: more settings for this one. */
+  /** Starts Typha. `env` overrides environment variables for this process only. */
   startTypha(env: Readonly<Record<string, string>> = {}): void {
     this.#typha = Program.start({
       name: "bulrush-typha",
@@ -93,7 +91,7 @@ export class LabCluster {
     });
   }
 
-  /** `env`: more settings for this one, such as another name than the host's. */
+  /** Starts an agent on `host`. `env` overrides environment variables for this process only. */
   startAgent(host: string, env: Readonly<Record<string, string>> = {}): Program {
     const { namespace } = must(this.network.host(host), host);
     const stateDir = join(this.#options.workDir, `state-${host}`);
@@ -109,7 +107,7 @@ export class LabCluster {
         FELIX_HEALTHENABLED: "true",
         FELIX_STATEDIR: stateDir,
         FELIX_ADMINSOCKETPATH: join(stateDir, "agent.sock"),
-        // Files of one machine: the hosts of a lab would share them.
+        // Disable these per-host files, because all lab hosts share one file system.
         FELIX_ENDPOINTSTATUSPATHPREFIX: "none",
         FELIX_MTUFILE: "none",
         ...this.#options.agentEnv,
@@ -120,18 +118,15 @@ export class LabCluster {
     return agent;
   }
 
-  /**
-   * Makes hosts and pods as these resources ask for, and takes away what they no longer have. Agents start on new
-   * hosts once `startTypha` was called.
-   */
-  reshape(resources: readonly Resource[], updates: readonly Update[]): LabPlan {
+  /** Creates the hosts and pods that the resources define, and removes all other pods. Does not start agents. */
+  reconcile(resources: readonly Resource[], updates: readonly Update[]): LabPlan {
     const plan = planLab(resources, updates);
     for (const host of plan.hosts) if (this.network.host(host.name) === undefined) this.network.addHost(host);
     reconcilePods(this, plan);
     return plan;
   }
 
-  /** Ends the programs, each by its own process id, and takes the wires down. */
+  /** Stops the agents, Typha and the datastore, and removes the network. */
   async stop(): Promise<void> {
     await Promise.all([...this.#agents.values()].map((agent) => agent.stop()));
     await this.#typha?.stop();
@@ -140,7 +135,7 @@ export class LabCluster {
     this.network.close();
   }
 
-  /** What the programs said last, for a failure's message. */
+  /** Returns the last log lines of Typha and each agent, for failure messages. */
   logs(): string {
     const parts = [...this.#agents].map(([host, agent]) => `--- agent ${host}\n${agent.logTail()}`);
     if (this.#typha !== undefined) parts.push(`--- typha\n${this.#typha.logTail()}`);
@@ -150,9 +145,9 @@ export class LabCluster {
 
 /** Creates, replaces and removes pods and their listeners to match the plan. */
 export function reconcilePods({ network, prober }: Pick<LabCluster, "network" | "prober">, plan: LabPlan): void {
-  const wanted = new Map(plan.pods.map((pod) => [pod.name, pod]));
+  const desired = new Map(plan.pods.map((pod) => [pod.name, pod]));
   for (const { plan: old, namespace } of network.pods) {
-    if (JSON.stringify(wanted.get(old.name)) === JSON.stringify(old)) continue;
+    if (JSON.stringify(desired.get(old.name)) === JSON.stringify(old)) continue;
     prober.remove(namespace);
     network.removePod(old.name);
   }

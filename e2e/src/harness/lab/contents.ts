@@ -1,7 +1,7 @@
 import { isObject } from "@bulrush/model";
 
-/** What a store says of an object beside what it was given. */
-const OF_THE_STORE: ReadonlySet<string> = new Set([
+/** Metadata fields that the datastore assigns. */
+const STORE_ASSIGNED_FIELDS: ReadonlySet<string> = new Set([
   "uid",
   "creationTimestamp",
   "resourceVersion",
@@ -9,7 +9,7 @@ const OF_THE_STORE: ReadonlySet<string> = new Set([
   "managedFields",
 ]);
 
-/** A value without what only a store can know: in metadata, who wrote it when. Two stores with one content agree on it. */
+/** Returns a copy without datastore-assigned metadata, so that values from different datastores can be compared. */
 export function contentsOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(contentsOf);
   if (!isObject(value)) return value;
@@ -23,5 +23,5 @@ export function contentsOf(value: unknown): unknown {
 
 function withoutStoreFields(metadata: unknown): unknown {
   if (!isObject(metadata)) return metadata;
-  return Object.fromEntries(Object.entries(metadata).filter(([key]) => !OF_THE_STORE.has(key)));
+  return Object.fromEntries(Object.entries(metadata).filter(([key]) => !STORE_ASSIGNED_FIELDS.has(key)));
 }

@@ -1,11 +1,11 @@
-/** CRC-32C (Castagnoli), reflected, as SCTP uses it (RFC 9260 appendix A). */
+/** Lookup table for the reflected CRC-32C (Castagnoli) that SCTP uses (RFC 9260 appendix A). */
 const TABLE: Uint32Array = new Uint32Array(256).map((_, index) => {
   let value = index;
   for (let bit = 0; bit < 8; bit++) value = value & 1 ? (value >>> 1) ^ 0x82f63b78 : value >>> 1;
   return value >>> 0;
 });
 
-/** The checksum of `bytes` as an unsigned 32-bit number. */
+/** Returns the CRC-32C of `bytes` as an unsigned 32-bit number. */
 export function crc32c(bytes: Uint8Array): number {
   let crc = 0xffffffff;
   for (const byte of bytes) crc = (TABLE[(crc ^ byte) & 0xff] ?? 0) ^ (crc >>> 8);

@@ -5,67 +5,68 @@ import { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { mountTmpfs } from "./posix.ts";
 
-const MARK = "BULRUSH_LAB";
+const LAB_ENV_VARIABLE = "BULRUSH_LAB";
 
-/** True inside the lab's own user, network and mount namespaces. */
+/** Returns whether this process runs in a lab: private user, network, mount and PID namespaces for a test. */
 export function isInsideLab(): boolean {
-  return process.env[MARK] === "1";
+  return process.env[LAB_ENV_VARIABLE] === "1";
 }
 
-/** The lab's end of a pipe whose other end the process outside holds: it closes when that one ends or says stop. */
-const LIFELINE_FD = 3;
+/** The lab's end of a pipe to the parent process. The pipe closes when the parent exits or requests a shutdown. */
+const CONTROL_PIPE_FD = 3;
 
-/** Options of unshare(1) for a PID namespace whose processes all end with the first one. */
+/** Options of unshare(1) for a PID namespace whose processes are all killed when its PID 1 exits. */
 export const PID_NAMESPACE: readonly string[] = ["--pid", "--fork", "--kill-child=SIGKILL"];
 
 /**
- * Runs a Node program inside user, network, mount and process namespaces of its own. The machine's network, mounts and
- * /run stay untouched whatever happens inside; no root is needed where the kernel lets users make namespaces; and
- * nothing that was started inside outlives it. `unshare` itself ignores signals while it waits: {@link stopLab}.
+ * Runs a Node program in new user, network, mount and PID namespaces. The machine's network and mounts are unaffected,
+ * and no descendant outlives the program. Root is not needed if the kernel allows unprivileged user namespaces.
+ *
+ * `unshare` ignores signals while it waits, so use {@link stopLab} to stop the program.
  */
 function spawnInsideLab(args: readonly string[]): ChildProcess {
   const namespaces = ["--user", "--map-root-user", "--net", "--mount", ...PID_NAMESPACE];
   const child = spawn("unshare", [...namespaces, process.execPath, ...args], {
     stdio: ["inherit", "inherit", "inherit", "pipe"],
-    env: { ...process.env, [MARK]: "1" },
+    env: { ...process.env, [LAB_ENV_VARIABLE]: "1" },
   });
-  lifelineOf(child).on("error", () => {}); // the lab ended first
+  controlPipeOf(child).on("error", () => {}); // The lab process may already have exited.
   return child;
 }
 
-/** Asks the lab to end. */
+/** Requests a shutdown of the lab process by closing its control pipe. */
 function stopLab(child: ChildProcess): void {
-  lifelineOf(child).end();
+  controlPipeOf(child).end();
 }
 
-function lifelineOf(child: ChildProcess): Writable {
-  return child.stdio[LIFELINE_FD] as Writable;
+function controlPipeOf(child: ChildProcess): Writable {
+  return child.stdio[CONTROL_PIPE_FD] as Writable;
 }
 
-/** Runs this very program again inside a lab ({@link spawnInsideLab}), and returns its exit code. */
+/** Re-executes the current program inside a lab ({@link spawnInsideLab}) and returns its exit code. */
 export async function runInsideLab(): Promise<number> {
   const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)]);
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => stopLab(child));
   const failed = once(child, "error").then(([error]) => {
-    const why = (error as Error).message;
-    process.stderr.write(`Cannot make namespaces: ${why}. 'unshare' (util-linux) is needed.\n`);
+    const reason = (error as Error).message;
+    process.stderr.write(`Cannot create namespaces: ${reason}. Install 'unshare' (util-linux).\n`);
     return 1;
   });
-  const ended = once(child, "exit").then(([code]) => (code as number | null) ?? 1);
-  return Promise.race([failed, ended]);
+  const exited = once(child, "exit").then(([code]) => (code as number | null) ?? 1);
+  return Promise.race([failed, exited]);
 }
 
-/** Inside: aborts when the process outside ends, or passes a signal on. */
+/** Returns a signal that aborts on SIGTERM or SIGINT, or when the lab's parent process exits or requests a shutdown. */
 export function labSignal(): AbortSignal {
   const controller = new AbortController();
   const stop = (): void => controller.abort(new Error("stopped"));
-  const lifeline = new Socket({ fd: LIFELINE_FD, readable: true, writable: false });
-  lifeline.on("error", stop).on("close", stop).resume().unref();
+  const controlPipe = new Socket({ fd: CONTROL_PIPE_FD, readable: true, writable: false });
+  controlPipe.on("error", stop).on("close", stop).resume().unref();
   for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, stop);
   return controller.signal;
 }
 
-/** The first step inside: a private /run, so that sockets and namespace files of the lab are nobody else's. */
+/** Mounts a private /run for the lab's sockets and namespace files. Call it first inside the lab. */
 export function prepareLab(): void {
   mountTmpfs("/run");
   mkdirSync("/run/netns");

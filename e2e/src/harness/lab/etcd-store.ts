@@ -11,30 +11,30 @@ import { convertResources, type ResourceId, resourceIdOf, toItem } from "@bulrus
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { EtcdServer } from "../kube/etcd-server.ts";
 import { withBuiltIn } from "./built-in.ts";
-import type { LabStore, Stored } from "./store.ts";
+import type { LabStore, StoreSyncResult } from "./store.ts";
 
 const TIMEOUT_MS = 60_000;
 
-/** How a controller names its copy of a Kubernetes NetworkPolicy. */
-const COPIED_POLICY = "knp.default.";
+/** Name prefix that Calico's kube-controllers uses for its etcd copy of a Kubernetes NetworkPolicy. */
+const KUBERNETES_POLICY_PREFIX = "knp.default.";
 
 /**
- * A real etcd as the store. What a controller would copy from Kubernetes into it is copied here:
+ * A lab datastore backed by a real etcd. It converts Kubernetes resources as Calico does in etcd mode:
  *
  *     Kubernetes NetworkPolicy   -> NetworkPolicy knp.default.NAME
  *     Namespace, ServiceAccount  -> Profile
  *     Pod                        -> WorkloadEndpoint
  *     Node                       -> Node
  *
- * Services, their slices and ClusterNetworkPolicies have no copy: nobody makes one.
+ * Services, EndpointSlices and ClusterNetworkPolicies have no etcd equivalent and are skipped.
  *
- * Invariant: `#held` is what was written and not taken away since, by identity.
+ * Invariant: `#written` has the ID of every resource that was written and not yet deleted.
  */
 export class EtcdStore implements LabStore {
   readonly server: EtcdServer;
   readonly typhaEnv: Readonly<Record<string, string>>;
   readonly #writer: DatastoreWriter;
-  readonly #held = new Map<string, ResourceId>();
+  readonly #written = new Map<string, ResourceId>();
 
   private constructor(server: EtcdServer, writer: DatastoreWriter) {
     this.server = server;
@@ -42,42 +42,42 @@ export class EtcdStore implements LabStore {
     this.typhaEnv = { DATASTORE_TYPE: "etcdv3", ETCD_ENDPOINTS: server.endpoint };
   }
 
-  /** @throws Error that says how to get the binaries. */
+  /** Starts and initializes etcd. Throws with build instructions if the binaries are missing. */
   static async start(): Promise<EtcdStore> {
     const server = await EtcdServer.start();
     const clock = systemClock({ keepAlive: true });
     const config = { type: "etcdv3", endpoints: [server.endpoint] } as const;
     const writer = await openDatastoreWriter(config, { clock });
-    // As Typha would, so that it finds nothing to add.
+    // Initialize the datastore now, so that Typha adds no resources when it starts.
     const newGuid = (): string => randomBytes(16).toString("hex");
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     await ensureInitialized(writer, { version: "", clusterType: "typha", clock, signal, newGuid });
     return new EtcdStore(server, writer);
   }
 
-  async sync(resources: readonly Resource[]): Promise<Stored> {
-    const aside: string[] = [];
-    const wanted = new Map<string, Resource>();
+  async sync(resources: readonly Resource[]): Promise<StoreSyncResult> {
+    const warnings: string[] = [];
+    const desired = new Map<string, Resource>();
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     const information = await this.#writer.get(CLUSTER_INFORMATION_ID, signal);
     const present = information === undefined ? [] : [information.resource];
     for (const resource of withBuiltIn([...resources, ...present])) {
-      const copy = etcdCopyOf(resource, aside);
+      const copy = toEtcdResource(resource, warnings);
       if (copy === undefined) continue;
       const id = identityOf(resourceIdOf(copy));
-      if (!wanted.has(id)) wanted.set(id, copy);
+      if (!desired.has(id)) desired.set(id, copy);
     }
-    for (const [identity, id] of this.#held) {
-      if (wanted.has(identity)) continue;
+    for (const [identity, id] of this.#written) {
+      if (desired.has(identity)) continue;
       await this.#writer.delete(id, undefined, signal);
-      this.#held.delete(identity);
+      this.#written.delete(identity);
     }
-    for (const [identity, resource] of wanted) {
+    for (const [identity, resource] of desired) {
       await applyResource(this.#writer, resource, signal);
-      this.#held.set(identity, resourceIdOf(resource));
+      this.#written.set(identity, resourceIdOf(resource));
     }
-    const { updates, problems } = convertResources([...wanted.values()]);
-    return { updates, problems: [...aside, ...problems.map(({ message }) => message)] };
+    const { updates, problems } = convertResources([...desired.values()]);
+    return { updates, problems: [...warnings, ...problems.map(({ message }) => message)] };
   }
 
   async stop(): Promise<void> {
@@ -91,25 +91,25 @@ function identityOf({ apiVersion, kind, namespace, name }: ResourceId): string {
 }
 
 /**
- * What stands in etcd for a resource: itself if it is Calico's. Undefined for what has no copy there, and for a pod that
- * is on no host. What could not be read of it goes into `aside`.
+ * Converts a resource to its etcd form; Calico resources are unchanged. Returns undefined for an unscheduled pod or a
+ * kind that etcd does not store. Appends conversion problems to `warnings`.
  */
-export function etcdCopyOf(resource: Resource, aside: string[]): Resource | undefined {
+export function toEtcdResource(resource: Resource, warnings: string[]): Resource | undefined {
   if (resource.apiVersion === CALICO_V3) return resource;
   const item = toItem(resource, { usePodCIDR: false });
   if (item === undefined) return undefined;
   const { name, namespace } = item.subject ?? item;
-  for (const issue of item.issues ?? []) aside.push(`${resource.kind} ${namespace}/${name}: ${issue.message}`);
+  for (const issue of item.issues ?? []) warnings.push(`${resource.kind} ${namespace}/${name}: ${issue.message}`);
   if (item.kind === "KubernetesNetworkPolicy" && item.value !== undefined) {
     const { metadata } = item.value;
     const labels = metadata.labels ?? {};
     return {
       ...item.value,
       kind: "NetworkPolicy",
-      metadata: { name: COPIED_POLICY + name, namespace, ...(Object.keys(labels).length > 0 && { labels }) },
+      metadata: { name: KUBERNETES_POLICY_PREFIX + name, namespace, ...(Object.keys(labels).length > 0 && { labels }) },
     };
   }
   if (item.kind === "Profile" || item.kind === "WorkloadEndpoint" || item.kind === "Node") return item.value;
-  aside.push(`${resource.kind} ${namespace}/${name} is left aside: etcd has no such kind`);
+  warnings.push(`${resource.kind} ${namespace}/${name} was skipped: the etcd datastore does not support this kind`);
   return undefined;
 }

@@ -1,3 +1,7 @@
+/**
+ * Fixture for crash and restart scenarios: a server pod whose NetworkPolicy allows the `friend-*` pods and denies the
+ * `stranger-*` pods, with continuous traffic from all of them.
+ */
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
@@ -8,24 +12,21 @@ import { LabSession } from "./session.ts";
 import { Traffic, type TrafficFlow, type TrafficKind, type TrafficReport } from "./traffic.ts";
 import { writeManifest } from "./write-manifest.ts";
 
-/**
- * A server on one host that one client may reach and another may not, with traffic of every kind between them: what the
- * scenarios about dying processes stand on.
- */
+/** Directory for manifests, logs and agent state, in the lab's private /run. */
 export const WORK_DIR = "/run/bulrush";
 
-/** A session, or whatever else has its wires. */
+/** A `LabSession`, or any other object that exposes a lab network. */
 interface HasNetwork {
   readonly cluster: { readonly network: LabNetwork };
 }
 
-const PORTS: Readonly<Record<Exclude<TrafficKind, "clings">, number>> = {
+const PORTS: Readonly<Record<Exclude<TrafficKind, "persistent">, number>> = {
   established: 7001,
   connects: 7002,
   datagrams: 7003,
 };
-/** On a machine that does much else. */
-const START_MS = 240_000;
+/** Deadline for allowed traffic to start flowing. Generous, because the machine may be busy. */
+const START_TIMEOUT_MS = 240_000;
 const CLIENTS = [
   { name: "friend-near", node: "host-a", ip: "10.65.1.11", label: "friend" },
   { name: "friend-far", node: "host-b", ip: "10.65.2.11", label: "friend" },
@@ -40,7 +41,8 @@ function pod(name: string, node: string, ip: string, role: string): Resource {
   return runningPod({ namespace: "world", name, labels: { role }, node, ips: [ip], ports: served });
 }
 
-export function guardedWorld(): Resource[] {
+/** Returns two Nodes, the server and client pods, and the NetworkPolicy that protects the server. */
+export function guardedResources(): Resource[] {
   return [
     ...["host-a", "host-b"].map(
       (name, i): Resource => ({
@@ -66,69 +68,75 @@ export function guardedWorld(): Resource[] {
   ];
 }
 
-export async function startGuardedWorld(): Promise<LabSession> {
+/** Starts a lab with `guardedResources()` and waits until every agent has applied them. */
+export async function startGuardedSession(): Promise<LabSession> {
   const manifestDir = join(WORK_DIR, "manifests");
   const file = join(manifestDir, "world.json");
   // The policy is added after Typha has cached a snapshot, so an agent that trusts the snapshot alone leaks.
   writeManifest(
     file,
-    guardedWorld().filter(({ kind }) => kind !== "NetworkPolicy"),
+    guardedResources().filter(({ kind }) => kind !== "NetworkPolicy"),
   );
   const session = await LabSession.start({ workDir: WORK_DIR, manifestDir });
   await session.refresh();
-  writeManifest(file, guardedWorld());
+  writeManifest(file, guardedResources());
   await session.refresh();
   return session;
 }
 
 /**
- * Traffic of each kind from each client to the server, and `more`. Names begin with `friend` for what must get through,
- * with `stranger` for what must not. `isOpen`: it returns when all friends get through; else at once. Default true.
+ * Starts TCP and UDP traffic from each client to the server, plus `extraFlows`. Names of allowed flows begin with
+ * `friend`, and names of denied flows with `stranger`. Unless `waitForAllowed` is false, waits until the allowed
+ * clients' flows deliver.
  */
 export async function startGuardedTraffic(
   session: HasNetwork,
-  more: readonly TrafficFlow[] = [],
-  { isOpen = true }: { readonly isOpen?: boolean } = {},
+  extraFlows: readonly TrafficFlow[] = [],
+  { waitForAllowed = true }: { readonly waitForAllowed?: boolean } = {},
 ): Promise<Traffic> {
   const { network } = session.cluster;
   const server = network.pod("world/server");
   const address = server?.plan.addresses[0];
-  if (server === undefined || address === undefined) throw new Error("The lab lacks the server");
+  if (server === undefined || address === undefined) throw new Error("The lab has no server pod");
   const flows = CLIENTS.flatMap(({ name, label }, i) =>
     (["established", "connects", "datagrams"] as const).map((kind): TrafficFlow => {
       const client = network.pod(`world/${name}`);
-      if (client === undefined) throw new Error(`The lab lacks ${name}`);
+      if (client === undefined) throw new Error(`The lab has no pod ${name}`);
       const port = PORTS[kind] + i * 10;
       return { name: `${label} ${name} ${kind}`, kind, from: client.namespace, to: server.namespace, address, port };
     }),
   );
-  const traffic = new Traffic([...flows, ...more]);
-  const friends = flows.map(({ name }) => name).filter((name) => name.startsWith("friend"));
-  await traffic.start(isOpen ? friends : [], START_MS);
+  const traffic = new Traffic([...flows, ...extraFlows]);
+  const allowedFlows = flows.map(({ name }) => name).filter((name) => name.startsWith("friend"));
+  await traffic.start(waitForAllowed ? allowedFlows : [], START_TIMEOUT_MS);
   traffic.reset();
   return traffic;
 }
 
-/** Throws when something passed that must not, or when allowed traffic paused for longer than `gapMs`. */
-export function checkTraffic(reports: readonly TrafficReport[], what: string, gapMs: number): { longestGapMs: number } {
+/** Throws if a denied flow delivered anything or was never exercised, or an allowed flow paused for over `gapMs`. */
+export function checkTraffic(
+  reports: readonly TrafficReport[],
+  phase: string,
+  gapMs: number,
+): { longestGapMs: number } {
   let longestGapMs = 0;
   for (const { name, delivered, sent, longestGapMs: gap } of reports) {
     if (name.startsWith("stranger")) {
-      if (delivered > 0) throw new Error(`${what}: ${delivered} of ${sent} got through on '${name}', which is denied`);
-      if (sent === 0) throw new Error(`${what}: nothing was sent on '${name}', so nothing is proved`);
+      if (delivered > 0) throw new Error(`${phase}: denied flow '${name}' delivered ${delivered} of ${sent}`);
+      if (sent === 0) throw new Error(`${phase}: denied flow '${name}' sent nothing, so it was not tested`);
       continue;
     }
     longestGapMs = Math.max(longestGapMs, gap);
     if (delivered === 0 || gap > gapMs)
-      throw new Error(`${what}: '${name}' paused for ${gap} ms (${delivered} of ${sent} arrived)`);
+      throw new Error(`${phase}: allowed flow '${name}' paused for ${gap} ms (${delivered} of ${sent} delivered)`);
   }
   return { longestGapMs };
 }
 
-/** The generation of nf_tables on a host: it grows by one with every commit. */
+/** Returns a host's nftables generation ID, which increases by one with every committed transaction. */
 export function nftGeneration(session: HasNetwork, host: string): number {
   const namespace = session.cluster.network.host(host)?.namespace;
-  if (namespace === undefined) throw new Error(`The lab lacks ${host}`);
+  if (namespace === undefined) throw new Error(`The lab has no host ${host}`);
   const nft = withNetworkNamespace(namespace.path, openNftConnection);
   try {
     return nft.generation();

@@ -1,12 +1,14 @@
-/** The echo request of a probe and its answer (RFC 792 page 14, RFC 4443 section 4). Pods' kernels answer by themselves. */
+/** ICMP echo request type for each IP version (RFC 792 page 14, RFC 4443 section 4). */
 export const ECHO_REQUEST: Readonly<Record<4 | 6, number>> = { 4: 8, 6: 128 };
 const ECHO_REPLY: Readonly<Record<4 | 6, number>> = { 4: 0, 6: 129 };
 
 const HEADER_BYTES = 8;
 
 /**
- * `tag`: 32 bits by which the answer is known, the lower half as the identifier and the upper one as the sequence number:
- * to conntrack, requests of one identifier are one flow.
+ * Encodes an ICMP echo request.
+ *
+ * @param tag A 32-bit value that identifies the reply. The low half is the ICMP identifier, so that conntrack treats
+ * consecutive tags as separate flows. The high half is the sequence number.
  */
 export function encodeEcho(family: 4 | 6, tag: number, payload: Buffer): Buffer {
   const bytes = Buffer.alloc(HEADER_BYTES + payload.length);
@@ -14,12 +16,12 @@ export function encodeEcho(family: 4 | 6, tag: number, payload: Buffer): Buffer 
   bytes.writeUInt16BE(tag & 0xffff, 4);
   bytes.writeUInt16BE(tag >>> 16, 6);
   payload.copy(bytes, HEADER_BYTES);
-  // The kernel sums up what raw ICMPv6 sockets send, as the sum takes in the addresses.
+  // The kernel computes the ICMPv6 checksum for raw sockets, because it covers the IP addresses.
   if (family === 4) bytes.writeUInt16BE(internetChecksum(bytes), 2);
   return bytes;
 }
 
-/** True when the packet answers the request of that tag and payload. */
+/** Returns whether the packet is the reply to the echo request with this tag and payload. */
 export function isEchoReply(family: 4 | 6, bytes: Buffer, tag: number, payload: Buffer): boolean {
   return (
     bytes.length === HEADER_BYTES + payload.length &&
@@ -30,7 +32,7 @@ export function isEchoReply(family: 4 | 6, bytes: Buffer, tag: number, payload: 
   );
 }
 
-/** RFC 1071: of bytes whose own checksum field is 0. */
+/** Computes the Internet checksum (RFC 1071). The checksum field in `bytes` must be zero. */
 export function internetChecksum(bytes: Buffer): number {
   let sum = 0;
   for (let i = 0; i + 1 < bytes.length; i += 2) sum += bytes.readUInt16BE(i);

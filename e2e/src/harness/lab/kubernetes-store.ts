@@ -1,14 +1,14 @@
 import { join } from "node:path";
 import { convertResources } from "@bulrush/convert";
 import { CALICO_V3, isObject, type Resource } from "@bulrush/model";
-import { KubeRefusal, type KubeAdmin, type KubeObject } from "../kube/kube-admin.ts";
+import { KubeResponseError, type KubeAdmin, type KubeObject } from "../kube/kube-admin.ts";
 import { KubeServer, type KubeOptions } from "../kube/kube-server.ts";
 import { withBuiltIn } from "./built-in.ts";
-import type { LabStore, Stored } from "./store.ts";
+import type { LabStore, StoreSyncResult } from "./store.ts";
 import { CRDS } from "../paths.ts";
 
-/** What the felix syncer reads of a cluster. */
-const READ: readonly (readonly [apiVersion: string, kind: string])[] = [
+/** The resource kinds that the Felix syncer watches. */
+const SYNCED_KINDS: readonly (readonly [apiVersion: string, kind: string])[] = [
   ["v1", "Namespace"],
   ["v1", "ServiceAccount"],
   ["v1", "Node"],
@@ -34,19 +34,19 @@ const READ: readonly (readonly [apiVersion: string, kind: string])[] = [
   [CALICO_V3, "Tier"],
 ];
 
-/** HTTP 422: what the object may not change to without being made anew. */
-const INVALID = 422;
+/** HTTP status of a validation failure, including a change to an immutable field. */
+const HTTP_UNPROCESSABLE = 422;
 
 /**
- * A real kube-apiserver as the store. Nobody else works on it: no scheduler, no kubelet, no controllers; what those
- * write (a pod's node and addresses) is in the resources already.
+ * A lab datastore backed by a real kube-apiserver. No scheduler, kubelet or controller runs, so Pod resources must
+ * already include their node and IP addresses.
  *
- * Invariant: `#held` is what was written and not taken away since, as JSON by identity.
+ * Invariant: `#written` has every object that was written and not yet deleted, with its JSON text.
  */
 export class KubernetesStore implements LabStore {
   readonly server: KubeServer;
   readonly typhaEnv: Readonly<Record<string, string>>;
-  readonly #held = new Map<string, { readonly object: KubeObject; readonly text: string }>();
+  readonly #written = new Map<string, { readonly object: KubeObject; readonly text: string }>();
 
   private constructor(server: KubeServer) {
     this.server = server;
@@ -58,9 +58,9 @@ export class KubernetesStore implements LabStore {
   }
 
   /**
-   * Starts one, with all of Calico's resource definitions.
+   * Starts an API server and installs the Calico and ClusterNetworkPolicy CRDs.
    *
-   * @throws Error that says how to get the binaries.
+   * @throws Error with build instructions if the binaries are missing.
    */
   static async start(options: KubeOptions = {}): Promise<KubernetesStore> {
     const server = await KubeServer.start(options);
@@ -74,32 +74,33 @@ export class KubernetesStore implements LabStore {
     return new KubernetesStore(server);
   }
 
-  async sync(resources: readonly Resource[]): Promise<Stored> {
+  async sync(resources: readonly Resource[]): Promise<StoreSyncResult> {
     const { admin } = this.server;
-    const refused: string[] = [];
-    const wanted = new Map<string, KubeObject>();
-    for (const object of withNamespaces(withBuiltIn(resources)).map(asWritten)) wanted.set(identityOf(object), object);
-    for (const [id, { object }] of [...this.#held].reverse()) {
-      if (wanted.has(id)) continue;
+    const rejected: string[] = [];
+    const desired = new Map<string, KubeObject>();
+    for (const object of withNamespaces(withBuiltIn(resources)).map(toKubeObject))
+      desired.set(identityOf(object), object);
+    for (const [id, { object }] of [...this.#written].reverse()) {
+      if (desired.has(id)) continue;
       await removeObject(admin, object);
-      this.#held.delete(id);
+      this.#written.delete(id);
     }
-    for (const [id, object] of wanted) {
+    for (const [id, object] of desired) {
       const text = JSON.stringify(object);
-      if (this.#held.get(id)?.text === text) continue;
+      if (this.#written.get(id)?.text === text) continue;
       try {
         await putObject(admin, object);
-        this.#held.set(id, { object, text });
+        this.#written.set(id, { object, text });
       } catch (error) {
-        if (!(error instanceof KubeRefusal)) throw error;
-        refused.push(error.message);
+        if (!(error instanceof KubeResponseError)) throw error;
+        rejected.push(error.message);
       }
     }
     const { updates, problems } = convertResources(await this.list());
-    return { updates, problems: [...refused, ...problems.map(({ message }) => message)] };
+    return { updates, problems: [...rejected, ...problems.map(({ message }) => message)] };
   }
 
-  /** A fresh list of what the felix syncer reads, by other means than the driver's. */
+  /** Lists the resources that the Felix syncer watches, independently of the datastore driver under test. */
   list(): Promise<Resource[]> {
     return listResources(this.server.admin);
   }
@@ -109,10 +110,10 @@ export class KubernetesStore implements LabStore {
   }
 }
 
-/** All that the felix syncer reads of a cluster with every kind of Calico's in the group `projectcalico.org/v3`. */
+/** Lists the resources that the Felix syncer watches. Calico's kinds must be served as `projectcalico.org/v3`. */
 async function listResources(admin: KubeAdmin): Promise<Resource[]> {
   const lists = await Promise.all(
-    READ.map(async ([apiVersion, kind]) => {
+    SYNCED_KINDS.map(async ([apiVersion, kind]) => {
       const items = await admin.list(apiVersion, kind);
       return items.map((item) => ({ ...item, apiVersion, kind }) as unknown as Resource);
     }),
@@ -121,19 +122,22 @@ async function listResources(admin: KubeAdmin): Promise<Resource[]> {
 }
 
 /**
- * Where all fields of an object go, a server-side apply leaves null in its place, which the server then finds invalid: a
- * change of `subject.namespaces` into `subject.pods` is one.
+ * Matches the validation error that occurs when server-side apply removes all fields of a nested object and leaves
+ * null, for example when `subject.namespaces` changes to `subject.pods`.
  */
-const LEFT_NULL = /Invalid value: "?null"?/;
+const NULL_FIELD_ERROR = /Invalid value: "?null"?/;
 
-/** Creates it or makes it so; a pod whose change the server does not take is made anew, and what an apply cannot change. */
+/**
+ * Creates or updates an object, including Pod and Node status. Recreates the object if a Pod update is invalid or if
+ * server-side apply leaves a null field.
+ */
 export async function putObject(admin: KubeAdmin, object: KubeObject): Promise<void> {
   const { status, ...rest } = object;
   try {
     await admin.apply(rest as KubeObject);
   } catch (error) {
-    if (!(error instanceof KubeRefusal && error.status === INVALID)) throw error;
-    if (object.kind !== "Pod" && !LEFT_NULL.test(error.message)) throw error;
+    if (!(error instanceof KubeResponseError && error.status === HTTP_UNPROCESSABLE)) throw error;
+    if (object.kind !== "Pod" && !NULL_FIELD_ERROR.test(error.message)) throw error;
     await admin.delete(object);
     await admin.apply(rest as KubeObject);
   }
@@ -141,34 +145,34 @@ export async function putObject(admin: KubeAdmin, object: KubeObject): Promise<v
   if (hasStatus && status !== undefined) await admin.patch(object, { status }, "status");
 }
 
-/** Takes it away at once; a namespace as well, which otherwise waits for a controller. */
+/** Deletes an object immediately. Also clears a Namespace's finalizers, because no controller runs to do it. */
 export async function removeObject(admin: KubeAdmin, object: KubeObject): Promise<void> {
-  const isThere = await admin.delete(object);
-  if (!isThere || object.kind !== "Namespace") return;
+  const existed = await admin.delete(object);
+  if (!existed || object.kind !== "Namespace") return;
   const path = `/api/v1/namespaces/${object.metadata.name ?? ""}/finalize`;
   const { apiVersion, kind, metadata } = object;
-  const answer = await admin.request("PUT", path, { apiVersion, kind, metadata, spec: { finalizers: [] } });
-  if (answer.status >= 300 && answer.status !== 404) throw new KubeRefusal(`PUT ${path}`, answer);
+  const response = await admin.request("PUT", path, { apiVersion, kind, metadata, spec: { finalizers: [] } });
+  if (response.status >= 300 && response.status !== 404) throw new KubeResponseError(`PUT ${path}`, response);
 }
 
 function identityOf({ apiVersion, kind, metadata }: KubeObject): string {
   return `${apiVersion} ${kind} ${metadata.namespace ?? ""}/${metadata.name ?? ""}`;
 }
 
-/** Namespaces first; one that nobody declares is made, as the server takes nothing into a namespace that is not there. */
+/** Moves Namespaces to the front and adds undeclared ones. The API server rejects objects in a missing namespace. */
 function withNamespaces(resources: readonly Resource[]): Resource[] {
   const isNamespace = ({ apiVersion, kind }: Resource): boolean => apiVersion === "v1" && kind === "Namespace";
   const declared = resources.filter(isNamespace);
   const names = new Set(declared.map(({ metadata }) => metadata.name));
   const used = new Set(resources.flatMap(({ metadata }) => metadata.namespace ?? []));
-  const made = [...used]
+  const implicit = [...used]
     .filter((name) => name !== "" && !names.has(name))
     .map((name): Resource => ({ apiVersion: "v1", kind: "Namespace", metadata: { name } }));
-  return [...declared, ...made, ...resources.filter((resource) => !isNamespace(resource))];
+  return [...declared, ...implicit, ...resources.filter((resource) => !isNamespace(resource))];
 }
 
-/** The object as somebody sends it: nothing that only the server says, and what it insists on. */
-export function asWritten(resource: Resource): KubeObject {
+/** Prepares a resource for the API server by removing server-assigned metadata and filling in required Pod fields. */
+export function toKubeObject(resource: Resource): KubeObject {
   const { uid: _, resourceVersion: __, creationTimestamp: ___, ...metadata } = resource.metadata;
   const object = { ...resource, metadata: { ...metadata } } as unknown as KubeObject;
   if (object.apiVersion !== "v1" || object.kind !== "Pod") return object;
@@ -180,16 +184,19 @@ export function asWritten(resource: Resource): KubeObject {
 }
 
 function podSpec(spec: unknown): unknown {
-  const given = isObject(spec) ? spec : {};
-  const { containers } = given;
+  const fields = isObject(spec) ? spec : {};
+  const { containers } = fields;
   const list = Array.isArray(containers) && containers.length > 0 ? containers : [{ name: "main" }];
   return {
-    ...given,
-    containers: list.map((one: unknown) => ({ image: "registry.invalid/none", ...(isObject(one) ? one : {}) })),
+    ...fields,
+    containers: list.map((container: unknown) => ({
+      image: "registry.invalid/none",
+      ...(isObject(container) ? container : {}),
+    })),
   };
 }
 
-/** The first of `podIPs` is `podIP`. */
+/** Fills in `podIP` or `podIPs` from the other field. The API server requires `podIP` to match `podIPs[0]`. */
 function podStatus(status: Readonly<Record<string, unknown>>): unknown {
   const { podIPs, podIP } = status;
   const first: unknown = Array.isArray(podIPs) ? podIPs[0] : undefined;

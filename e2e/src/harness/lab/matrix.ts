@@ -1,15 +1,15 @@
 import { formatAddress } from "@bulrush/ip";
 import type { PodPlan, ServedPort } from "./plan.ts";
 
-/** One pair of pods and one port: what the demo tries and explains. */
+/** A flow from one pod to a port of another pod. */
 export interface PodFlow extends ServedPort {
   readonly from: PodPlan;
   readonly to: PodPlan;
-  /** Where to: the pods' common family, IPv4 first. */
+  /** Destination address, in an IP family that both pods have. IPv4 is preferred. */
   readonly address: PodPlan["addresses"][number];
 }
 
-/** Every pod to every other pod's ports. Pairs without a common address family have no flow. */
+/** Returns a flow from every pod to each port of every other pod. Skips pairs without a common IP family. */
 export function allFlows(pods: readonly PodPlan[]): PodFlow[] {
   const flows: PodFlow[] = [];
   for (const from of pods) {
@@ -26,7 +26,7 @@ export function allFlows(pods: readonly PodPlan[]): PodFlow[] {
   return flows;
 }
 
-/** The flow in words, for messages. */
+/** Formats a flow as `from -> to (address) PROTOCOL/port`. */
 export function describeFlow(flow: PodFlow): string {
   return `${flow.from.name} -> ${flow.to.name} (${formatAddress(flow.address)}) ${flow.protocol}/${flow.port}`;
 }

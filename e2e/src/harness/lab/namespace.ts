@@ -5,8 +5,8 @@ import { bindMount, setNetwork, unmount, unshareNetwork } from "./posix.ts";
 const CURRENT = "/proc/thread-self/ns/net";
 
 /**
- * A named network namespace: a file under /run/netns, as `ip netns` keeps it, and an open descriptor.
- * It lives until {@link NetNamespace.close}; sockets and processes inside keep the kernel's object alive longer.
+ * A named network namespace, bind-mounted under /run/netns as `ip netns` does. It exists until {@link
+ * NetNamespace.close}, or longer if sockets or processes still use it.
  */
 export class NetNamespace {
   readonly name: string;
@@ -20,34 +20,34 @@ export class NetNamespace {
     this.fd = fd;
   }
 
-  /** Makes a new namespace with only a loopback device, which is down. */
+  /** Creates a network namespace with only a loopback device, which is down. */
   static create(name: string): NetNamespace {
     const path = `/run/netns/${name}`;
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, "", { flag: "wx" });
-    const home = openSync(CURRENT, "r");
+    const originalFd = openSync(CURRENT, "r");
     try {
       unshareNetwork();
       bindMount(CURRENT, path);
     } finally {
-      setNetwork(home);
-      closeSync(home);
+      setNetwork(originalFd);
+      closeSync(originalFd);
     }
     return new NetNamespace(name, path, openSync(path, "r"));
   }
 
   /**
-   * Runs `work` with the calling thread inside, and comes back. Only synchronous work is inside: a promise goes on
-   * outside. Processes spawned in it start inside.
+   * Runs `action` with the calling thread in this namespace. Sockets and processes that it creates stay in the
+   * namespace. `action` must be synchronous, because promise continuations run in the original namespace.
    */
-  run<T>(work: () => T): T {
-    const home = openSync(CURRENT, "r");
+  run<T>(action: () => T): T {
+    const originalFd = openSync(CURRENT, "r");
     try {
       setNetwork(this.fd);
-      return work();
+      return action();
     } finally {
-      setNetwork(home);
-      closeSync(home);
+      setNetwork(originalFd);
+      closeSync(originalFd);
     }
   }
 

@@ -4,25 +4,11 @@ import { openRouteConnection, type RouteConnection, type RouteOperation } from "
 import { NetNamespace } from "./namespace.ts";
 import type { HostPlan, PodPlan } from "./plan.ts";
 
-/**
- * The wires of a lab. The namespace that the lab's own process lives in is the fabric between the hosts: a router that
- * knows where every pod is, as a cloud's network does.
- *
- * ```
- *   fabric (this process, Typha)          host                          pod
- *   hX ───────────── veth ─────────────── eth0     caliYYYY ── veth ── eth0
- *   fe80::1 / 169.254.1.1 for eth0        node IP  fe80::ecee… / 169.254.1.1 for the pod
- *   routes: node IP dev hX;               default via the fabric        pod IP/32; default via 169.254.1.1
- *           pod IP via node IP            pod routes: the agent's
- * ```
- *
- * Every neighbour is permanent on our side, so that the first packet of a probe never waits for ARP.
- */
 const GATEWAY4 = "169.254.1.1";
 const GATEWAY6 = "fe80::ecee:eeff:feee:eeee";
 const HOST_SIDE_MAC = "ee:ee:ee:ee:ee:ee";
 const FABRIC_MAC = "02:fa:b0:00:00:01";
-/** Where Typha listens: an address of the fabric. */
+/** The address that Typha listens on, in the namespace that routes between the lab's hosts. */
 export const FABRIC_ADDRESS = "198.18.255.1";
 
 export interface LabHost {
@@ -39,7 +25,7 @@ function sysctl(path: string, value: string): void {
   writeFileSync(`/proc/sys/net/${path}`, value);
 }
 
-/** Inside a namespace: links come up at once, forwarding on where asked, no duplicate address detection. */
+/** Disables duplicate address detection and reverse path filtering in this namespace. Routers also get forwarding. */
 function prepareNamespace(isRouter: boolean): void {
   sysctl("ipv6/conf/default/accept_dad", "0");
   sysctl("ipv6/conf/all/accept_dad", "0");
@@ -52,7 +38,7 @@ function prepareNamespace(isRouter: boolean): void {
   sysctl("ipv4/icmp_ratelimit", "0");
 }
 
-function anyRoute(family: 4 | 6): string {
+function defaultRouteCidr(family: 4 | 6): string {
   return family === 4 ? "0.0.0.0/0" : "::/0";
 }
 
@@ -61,6 +47,20 @@ function macOf(prefix: string, number: number): string {
   return `${prefix}:${hex.slice(0, 2)}:${hex.slice(2, 4)}:${hex.slice(4, 6)}:${hex.slice(6, 8)}`;
 }
 
+/**
+ * The lab's virtual network. The test process's own namespace is the "fabric": a router between the hosts that has a
+ * route to every pod, like a cloud network.
+ *
+ * ```
+ *   fabric (this process, Typha)          host                          pod
+ *   hX ───────────── veth ─────────────── eth0     caliYYYY ── veth ── eth0
+ *   fe80::1 / 169.254.1.1 for eth0        node IP  fe80::ecee… / 169.254.1.1 for the pod
+ *   routes: node IP dev hX;               default via the fabric        pod IP/32; default via 169.254.1.1
+ *           pod IP via node IP            pod routes from the agent
+ * ```
+ *
+ * The lab creates permanent neighbor entries, so that the first packet of a probe never waits for ARP.
+ */
 export class LabNetwork {
   readonly #fabric: RouteConnection;
   readonly #hosts = new Map<string, LabHost & { readonly routes: RouteConnection; readonly mac: string }>();
@@ -95,7 +95,7 @@ export class LabNetwork {
 
   #device(routes: RouteConnection, name: string): number {
     const link = routes.link(name);
-    if (link === undefined) throw new Error(`The lab lacks the device ${name}`);
+    if (link === undefined) throw new Error(`The lab has no device ${name}`);
     return link.index;
   }
 
@@ -108,7 +108,7 @@ export class LabNetwork {
     });
     const mac = macOf("02:b0", number);
     const fabricLink = `h${number}`;
-    // Made in the fabric; the host's end moves over and gets its name there.
+    // Create the veth pair in the router's namespace, with its peer as `eth0` in the host's namespace.
     this.#fabric.write({
       kind: "add-veth",
       veth: { name: fabricLink, mac: FABRIC_MAC, up: true, peer: { name: "eth0", mac, namespaceFd: namespace.fd } },
@@ -123,21 +123,21 @@ export class LabNetwork {
       write(routes, { kind: "replace-address", address: { device, address: cidr, noDad: true } });
       write(this.#fabric, { kind: "replace-route", route: { destination: cidr, device: fabricDevice } });
       write(this.#fabric, {
-        kind: "replace-neighbour",
-        neighbour: { device: fabricDevice, address: formatAddress(address), mac },
+        kind: "replace-neighbor",
+        neighbor: { device: fabricDevice, address: formatAddress(address), mac },
       });
     }
-    // A host without an address of a family still forwards for pods that have one.
+    // Configure both IP families, because pods may use a family in which their host has no address.
     for (const family of [4, 6] as const) {
       const via = family === 4 ? GATEWAY4 : "fe80::1";
-      write(routes, { kind: "replace-neighbour", neighbour: { device, address: via, mac: FABRIC_MAC } });
+      write(routes, { kind: "replace-neighbor", neighbor: { device, address: via, mac: FABRIC_MAC } });
       write(routes, {
         kind: "replace-route",
-        route: { destination: anyRoute(family), device, via, onlink: true, scope: "universe" },
+        route: { destination: defaultRouteCidr(family), device, via, onlink: true, scope: "universe" },
       });
       if (!families.has(family)) {
         const link = family === 4 ? "169.254.2.2" : "fe80::2";
-        write(this.#fabric, { kind: "replace-neighbour", neighbour: { device: fabricDevice, address: link, mac } });
+        write(this.#fabric, { kind: "replace-neighbor", neighbor: { device: fabricDevice, address: link, mac } });
       }
     }
     const host = { plan, namespace, routes, mac };
@@ -149,16 +149,16 @@ export class LabNetwork {
     const host = this.#hosts.get(name);
     if (host === undefined) return;
     this.#hosts.delete(name);
-    // The kernel takes a namespace apart in its own time; the link's name in the fabric must be free at once.
+    // Delete the veth explicitly to free its name now. The kernel destroys namespaces asynchronously.
     host.routes.apply([{ kind: "delete-link", link: "eth0" }]);
     host.routes.close();
     host.namespace.close();
   }
 
-  /** Makes the pod's namespace and link, as a CNI plugin would. Routes to it on its host are the agent's work. */
+  /** Creates a pod's namespace and veth pair, like a CNI plugin. The agent programs the host's routes to the pod. */
   addPod(plan: PodPlan): LabPod {
     const host = this.#hosts.get(plan.host);
-    if (host === undefined) throw new Error(`Pod ${plan.name} is on ${plan.host}, which the lab does not have`);
+    if (host === undefined) throw new Error(`Cannot create pod ${plan.name}: the lab has no host ${plan.host}`);
     const namespace = NetNamespace.create(`pod-${plan.name.replace("/", "-")}`);
     const mac = macOf("02:90", ++this.#serial);
     const routes = namespace.run(() => {
@@ -185,14 +185,14 @@ export class LabNetwork {
         kind: "replace-address",
         address: { device, address: formatCidr(cidrOf(address)), noDad: true },
       });
-      write(routes, { kind: "replace-neighbour", neighbour: { device, address: via, mac: HOST_SIDE_MAC } });
+      write(routes, { kind: "replace-neighbor", neighbor: { device, address: via, mac: HOST_SIDE_MAC } });
       write(routes, {
         kind: "replace-route",
-        route: { destination: anyRoute(family), device, via, onlink: true, scope: "universe" },
+        route: { destination: defaultRouteCidr(family), device, via, onlink: true, scope: "universe" },
       });
       write(host.routes, {
-        kind: "replace-neighbour",
-        neighbour: { device: hostDevice, address: formatAddress(address), mac },
+        kind: "replace-neighbor",
+        neighbor: { device: hostDevice, address: formatAddress(address), mac },
       });
       this.#routeThroughFabric(plan, address);
     }

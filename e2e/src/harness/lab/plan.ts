@@ -13,21 +13,21 @@ export interface ServedPort {
 }
 
 export interface PodPlan {
-  /** `namespace/name`. */
+  /** The pod's name as `namespace/name`. */
   readonly name: string;
   readonly host: string;
-  /** The host's side of the pod's link, as the policy engine will know it. */
+  /** Name of the host side of the pod's veth pair, as in its WorkloadEndpoint. */
   readonly interfaceName: string;
   readonly addresses: readonly Address[];
   readonly ports: readonly ServedPort[];
 }
 
-/** What a set of manifests asks for: which hosts, which pods on them, and what those listen on. */
+/** The hosts, pods and listening ports that a set of manifests defines. */
 export interface LabPlan {
   readonly hosts: readonly HostPlan[];
   readonly pods: readonly PodPlan[];
-  /** Pods that are left aside, each with the reason in words. */
-  readonly aside: readonly { readonly pod: string; readonly reason: string }[];
+  /** Pods that the lab does not create, each with a human-readable reason. */
+  readonly skipped: readonly { readonly pod: string; readonly reason: string }[];
 }
 
 interface PodShape {
@@ -44,7 +44,7 @@ interface ContainerShape {
 }
 
 const PROTOCOLS: readonly string[] = ["TCP", "UDP", "SCTP"];
-/** Hosts without an address of their own get one from here (RFC 6890: benchmarking, never routed). */
+/** First address for hosts without an IPv4 address: 198.18.0.1, in the benchmarking range (RFC 6890). */
 const FIRST_SPARE_HOST = 0xc6120001;
 
 function servedPorts(pod: PodShape): ServedPort[] {
@@ -76,12 +76,12 @@ function nodeAddresses(node: Resource): Address[] {
 }
 
 /**
- * Reads the plan out of resources and of the v1 KVs that they convert to: an endpoint of the KVs is a pod of the lab,
- * so the lab and the policy engine agree on names, interfaces and addresses.
+ * Derives the lab's hosts and pods from resources and their converted KVs. Pods come from the WorkloadEndpoint KVs, so
+ * the lab and the policy engine agree on names, interfaces and addresses.
  */
 export function planLab(resources: readonly Resource[], updates: readonly Update[]): LabPlan {
   const pods: PodPlan[] = [];
-  const aside: { pod: string; reason: string }[] = [];
+  const skipped: { pod: string; reason: string }[] = [];
   const owners = new Map<string, string>();
   const endpoints = new Map<string, Update>();
   for (const update of updates)
@@ -95,11 +95,11 @@ export function planLab(resources: readonly Resource[], updates: readonly Update
     if (update?.key.type !== "WorkloadEndpoint") {
       const reason =
         shape.spec?.hostNetwork === true
-          ? "it is on the host's network"
+          ? "it uses the host network"
           : shape.spec?.nodeName === undefined || shape.spec.nodeName === ""
             ? "it is not scheduled"
-            : "it has no address, or is finished";
-      aside.push({ pod: name, reason });
+            : "it has no IP address or has terminated";
+      skipped.push({ pod: name, reason });
       continue;
     }
     const value = update.value as { name: string; ipv4_nets: readonly string[]; ipv6_nets: readonly string[] };
@@ -107,15 +107,15 @@ export function planLab(resources: readonly Resource[], updates: readonly Update
       const address = parseAddress(net.slice(0, net.indexOf("/")));
       return address === undefined ? [] : [address];
     });
-    const taken = addresses.map(formatAddress).find((text) => owners.has(text));
-    if (taken !== undefined) {
-      aside.push({ pod: name, reason: `its address ${taken} is that of ${owners.get(taken)}` });
+    const duplicate = addresses.map(formatAddress).find((text) => owners.has(text));
+    if (duplicate !== undefined) {
+      skipped.push({ pod: name, reason: `its address ${duplicate} is already used by ${owners.get(duplicate)}` });
       continue;
     }
     for (const address of addresses) owners.set(formatAddress(address), name);
     pods.push({ name, host: update.key.hostname, interfaceName: value.name, addresses, ports: servedPorts(shape) });
   }
-  return { hosts: planHosts(resources, pods), pods, aside };
+  return { hosts: planHosts(resources, pods), pods, skipped };
 }
 
 function planHosts(resources: readonly Resource[], pods: readonly PodPlan[]): HostPlan[] {

@@ -2,8 +2,8 @@ import { type Address, addressBytes, addressFromBytes } from "@bulrush/ip";
 import koffi from "koffi";
 
 /**
- * The system calls of the lab that Node has no word for: sockets made inside a network namespace and polled without
- * the event loop, and namespaces bound to files. Constants are Linux's, the same on x64 and arm64.
+ * Bindings for system calls that Node does not expose: creating sockets in a network namespace, polling them without
+ * the event loop, and bind-mounting namespaces. The Linux constants are the same on x64 and arm64.
  */
 const libc = koffi.load("libc.so.6");
 const sysSocket = libc.func("int socket(int domain, int type, int protocol)");
@@ -54,7 +54,7 @@ export const POLLOUT = 4;
 export const POLLERR = 8;
 export const POLLHUP = 16;
 
-/** A failed system call of the lab. */
+/** A failed system call, with its errno. */
 class PosixError extends Error {
   override readonly name = "PosixError";
   readonly errno: number;
@@ -73,7 +73,7 @@ function check(call: string, result: number | bigint): number {
 export type SocketKind = "stream" | "datagram" | "raw";
 const SOCK: Readonly<Record<SocketKind, number>> = { stream: 1, datagram: 2, raw: 3 };
 
-/** A non-blocking socket in the network namespace of the calling thread. The caller closes it. */
+/** Opens a non-blocking socket in the calling thread's network namespace. The caller closes it. */
 export function openSocket(family: 4 | 6, kind: SocketKind, protocol = 0): number {
   const domain = family === 4 ? AF_INET : AF_INET6;
   return check("socket", sysSocket(domain, SOCK[kind] | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol) as number);
@@ -87,9 +87,9 @@ function sockaddr(family: 4 | 6, address: Address | undefined, port: number): Bu
   return bytes;
 }
 
-/** Binds to a port on every address; an IPv6 socket takes IPv4 as well. */
+/** Binds a socket to a port on the wildcard address. An IPv6 socket also accepts IPv4. */
 export function bindAny(fd: number, family: 4 | 6, port: number): void {
-  // A probe may start from a port that its pod listens on.
+  // Set SO_REUSEPORT, because a probe's source port may be a port that its pod listens on.
   const on = Buffer.from([1, 0, 0, 0]);
   check("setsockopt", sysSetsockopt(fd, SOL_SOCKET, SO_REUSEPORT, on, 4) as number);
   if (family === 6) {
@@ -104,7 +104,7 @@ export function listen(fd: number, backlog: number): void {
   check("listen", sysListen(fd, backlog) as number);
 }
 
-/** Starts a connection; its end shows in {@link pollSockets}. Returns an errno, or 0 when it goes on (or is done). */
+/** Starts a non-blocking connect. Returns 0 if it succeeded or is in progress ({@link pollSockets}), else an errno. */
 export function startConnect(fd: number, to: Address, port: number): number {
   const address = sockaddr(to.family, to, port);
   if (Number(sysConnect(fd, address, address.length)) === 0) return 0;
@@ -112,7 +112,7 @@ export function startConnect(fd: number, to: Address, port: number): number {
   return errno === EINPROGRESS ? 0 : errno;
 }
 
-/** The pending error of a socket: 0 after a connection that came about. */
+/** Returns and clears a socket's pending error (SO_ERROR), which is 0 after a successful connect. */
 export function socketError(fd: number): number {
   const value = Buffer.alloc(4);
   const length = Buffer.alloc(4);
@@ -121,13 +121,13 @@ export function socketError(fd: number): number {
   return value.readInt32LE(0);
 }
 
-/** The next waiting connection, or `undefined`. */
+/** Accepts a pending connection and returns its descriptor, or undefined if there is none. */
 export function accept(fd: number): number | undefined {
   const result = Number(sysAccept4(fd, null, null, SOCK_NONBLOCK | SOCK_CLOEXEC));
   return result < 0 ? undefined : result;
 }
 
-/** Sends one datagram. Returns an errno, 0 when it went out. */
+/** Sends one datagram. Returns 0 on success, otherwise an errno. */
 export function sendTo(fd: number, bytes: Buffer, to: Address, port: number, family: 4 | 6 = to.family): number {
   const mapped: Address = family === 6 && to.family === 4 ? { family: 6, words: [0, 0, 0xffff, to.words[0] ?? 0] } : to;
   const address = sockaddr(family, mapped, port);
@@ -140,32 +140,32 @@ export interface Datagram {
   readonly port: number;
 }
 
-/** More than any probe sends. */
+/** Receive buffer size, larger than any probe's datagram. */
 const MAX_DATAGRAM_BYTES = 8192;
 
-/** The next datagram, or `undefined` when none waits. A raw IPv4 socket hands out the IP header as well. */
+/** Returns the next queued datagram, or undefined. On a raw IPv4 socket the bytes include the IP header. */
 export function receiveFrom(fd: number): Datagram | undefined {
   const bytes = Buffer.allocUnsafe(MAX_DATAGRAM_BYTES);
   const from = Buffer.alloc(28);
   const length = Buffer.alloc(4);
   length.writeUInt32LE(from.length);
-  const got = Number(sysRecvfrom(fd, bytes, bytes.length, 0, from, length));
-  if (got < 0) return undefined;
+  const received = Number(sysRecvfrom(fd, bytes, bytes.length, 0, from, length));
+  if (received < 0) return undefined;
   const isIPv4 = from.readUInt16LE(0) === AF_INET;
   let address = addressFromBytes(isIPv4 ? from.subarray(4, 8) : from.subarray(8, 24));
   const { words } = address;
   if (!isIPv4 && words[0] === 0 && words[1] === 0 && words[2] === 0xffff)
     address = { family: 4, words: [words[3] ?? 0] };
-  return { bytes: bytes.subarray(0, got), from: address, port: from.readUInt16BE(2) };
+  return { bytes: bytes.subarray(0, received), from: address, port: from.readUInt16BE(2) };
 }
 
-export interface Polled {
+export interface PollEntry {
   readonly fd: number;
   readonly events: number;
 }
 
-/** What is ready: the events of each entry, in order. Waits at most `timeoutMs` (0: not at all). */
-export function pollSockets(entries: readonly Polled[], timeoutMs: number): Int16Array {
+/** Calls poll(2) and returns each entry's `revents`, in order. Blocks for at most `timeoutMs`. */
+export function pollSockets(entries: readonly PollEntry[], timeoutMs: number): Int16Array {
   const bytes = Buffer.alloc(entries.length * 8);
   for (const [i, entry] of entries.entries()) {
     bytes.writeInt32LE(entry.fd, i * 8);
@@ -178,7 +178,7 @@ export function pollSockets(entries: readonly Polled[], timeoutMs: number): Int1
   return Int16Array.from(entries, (_, i) => bytes.readInt16LE(i * 8 + 6));
 }
 
-/** Closes a socket. A TCP connection ends with a reset, so that nothing of it lingers. */
+/** Closes a socket. With `reset`, a TCP connection ends with RST and skips TIME_WAIT. */
 export function closeSocket(fd: number, options: { reset?: boolean } = {}): void {
   if (options.reset === true) {
     const linger = Buffer.alloc(8);
@@ -193,7 +193,7 @@ export function unshareNetwork(): void {
   check("unshare", sysUnshare(CLONE_NEWNET) as number);
 }
 
-/** Moves the calling thread into the network namespace behind `fd`. */
+/** Moves the calling thread into the network namespace that `fd` refers to. */
 export function setNetwork(fd: number): void {
   check("setns", sysSetns(fd, CLONE_NEWNET) as number);
 }

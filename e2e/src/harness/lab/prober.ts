@@ -11,7 +11,7 @@ import {
   IPPROTO_SCTP,
   listen,
   openSocket,
-  type Polled,
+  type PollEntry,
   POLLERR,
   POLLHUP,
   POLLIN,
@@ -30,26 +30,26 @@ export type ProbeProtocol = "TCP" | "UDP" | "SCTP";
 export interface Probe {
   readonly from: NetNamespace;
   readonly to: Address;
-  /** ICMP: an echo request, of the family of `to`. */
+  /** The probe's protocol. "ICMP" sends an echo request in the destination's IP family. */
   readonly protocol: ProbeProtocol | "ICMP";
-  /** Of no meaning to ICMP. */
+  /** Destination port. Ignored for ICMP. */
   readonly port: number;
-  /** Default: of UDP one that was not used for long (see {@link UDP_PORTS}), of TCP any. */
+  /** Source port. By default UDP cycles through {@link UDP_PORTS} and TCP uses an ephemeral port. */
   readonly sourcePort?: number;
-  /** Of UDP and ICMP: more than a link carries at once comes in fragments. Default and least: 13. */
+  /** UDP or ICMP payload size; 13 bytes is the default and minimum. Use a size above the MTU to test fragments. */
   readonly payloadBytes?: number;
   /**
-   * What the caller believes. It decides only how long silence is listened to: a probe that should connect is given
-   * `patienceMs`, one that should not `silenceMs`. A wrong belief is still found out.
+   * Whether the probe is expected to connect. A probe that is expected to fail waits only `dropTimeoutMs` instead of
+   * `connectTimeoutMs`. The actual result is reported either way.
    */
   readonly expect?: boolean;
 }
 
 export interface ProberOptions {
-  /** How long a probe that is expected to connect may take. Default 4000. */
-  readonly patienceMs?: number;
-  /** How long silence must last before a probe that is expected to fail has failed. Default 250. */
-  readonly silenceMs?: number;
+  /** Timeout for a probe that is expected to connect. Defaults to 4000 ms. */
+  readonly connectTimeoutMs?: number;
+  /** Timeout for a probe that is expected to be dropped. Defaults to 250 ms. */
+  readonly dropTimeoutMs?: number;
 }
 
 interface Listener {
@@ -68,29 +68,29 @@ interface Attempt {
   readonly payload: Buffer;
   sends: number;
   nextSendMs: number;
-  /** Of a TCP connect that failed at once: the socket itself knows nothing of it, and polls as hung up. */
+  /** The errno of a TCP connect that failed immediately. SO_ERROR does not report it, and poll shows only POLLHUP. */
   errno: number;
 }
 
 const ECONNRESET = 104;
-/** ENETUNREACH, EHOSTUNREACH: somebody on the way has no route (yet), which is no policy's answer. */
-const NO_WAY: ReadonlySet<number> = new Set([101, 113]);
-const NO_WAY_PAUSE_MS = 50;
+/** ENETUNREACH and EHOSTUNREACH. They indicate a route that is not programmed yet, rather than a policy verdict. */
+const UNREACHABLE_ERRNOS: ReadonlySet<number> = new Set([101, 113]);
+const UNREACHABLE_RETRY_MS = 50;
 const PAYLOAD = Buffer.from("bulrush-probe");
 const RESEND_MS = [0, 120, 400, 1000, 2000];
 const MAX_IN_FLIGHT = 400;
 const BACKLOG = 1024;
 /**
- * UDP probes take these ports in turn. The kernel's choice would be a port of some seconds ago now and then, whose flow
- * conntrack still knows as established: a policy's change does not end those, and must not.
+ * Source ports that UDP probes cycle through. An ephemeral port could repeat within seconds and match an established
+ * conntrack entry, which by design survives policy changes.
  */
 const UDP_PORTS = { first: 10_000, last: 60_000 };
 
 /**
- * Holds the listening sockets of every pod, and tries connections between them. All sockets belong to this one process:
- * each is made inside its namespace and then used from outside.
+ * Owns every pod's listening sockets and tests connectivity between pods. Each socket is created in its pod's network
+ * namespace and then used from this process.
  *
- * TCP connects when the handshake is done; UDP and ICMP when an echo comes back; SCTP when an INIT is answered by an INIT ACK.
+ * A probe succeeds when the TCP handshake completes, a UDP or ICMP echo returns, or an SCTP INIT gets an INIT ACK.
  */
 export class Prober {
   readonly #listeners = new Map<NetNamespace, Listener[]>();
@@ -101,7 +101,7 @@ export class Prober {
   #nextUdpPort = UDP_PORTS.first;
 
   constructor(options: ProberOptions = {}) {
-    this.#options = { patienceMs: 4000, silenceMs: 250, ...options };
+    this.#options = { connectTimeoutMs: 4000, dropTimeoutMs: 250, ...options };
   }
 
   /** Listens on a port of every address in the namespace. */
@@ -139,15 +139,15 @@ export class Prober {
     for (const namespace of this.#listeners.keys()) this.remove(namespace);
   }
 
-  /** Tries every probe, many at once. The answers are in order: true where it connected. */
+  /** Runs the probes in concurrent batches and returns whether each probe connected, in input order. */
   async run(probes: readonly Probe[]): Promise<boolean[]> {
-    const answers = Array.from({ length: probes.length }, () => false);
+    const results = Array.from({ length: probes.length }, () => false);
     for (let start = 0; start < probes.length; start += MAX_IN_FLIGHT)
-      await this.#runBatch(probes.slice(start, start + MAX_IN_FLIGHT), start, answers);
-    return answers;
+      await this.#runBatch(probes.slice(start, start + MAX_IN_FLIGHT), start, results);
+    return results;
   }
 
-  async #runBatch(probes: readonly Probe[], offset: number, answers: boolean[]): Promise<void> {
+  async #runBatch(probes: readonly Probe[], offset: number, results: boolean[]): Promise<void> {
     const open = new Map<number, Attempt>();
     for (const [i, probe] of probes.entries()) {
       const attempt = this.#start(probe, offset + i);
@@ -155,11 +155,12 @@ export class Prober {
     }
     try {
       while (open.size > 0) {
-        this.#step(open, answers);
+        this.#step(open, results);
         const nowMs = this.#nowMs();
         for (const attempt of open.values()) {
-          const limitMs = attempt.probe.expect === false ? this.#options.silenceMs : this.#options.patienceMs;
-          if (nowMs - attempt.startedMs > limitMs) this.#finish(open, attempt);
+          const timeoutMs =
+            attempt.probe.expect === false ? this.#options.dropTimeoutMs : this.#options.connectTimeoutMs;
+          if (nowMs - attempt.startedMs > timeoutMs) this.#finish(open, attempt);
         }
         await new Promise((resolve) => setImmediate(resolve));
       }
@@ -170,12 +171,12 @@ export class Prober {
 
   #start(probe: Probe, index: number): Attempt {
     const startedMs = this.#nowMs();
-    const fd = probe.from.run(() => openProbeSocket(this.#withOwnPort(probe)));
+    const fd = probe.from.run(() => openProbeSocket(this.#withSourcePort(probe)));
     const payload = Buffer.alloc(Math.max(PAYLOAD.length, probe.payloadBytes ?? 0), PAYLOAD);
     return { probe, index, fd, startedMs, tag: this.#nextTag++, payload, sends: 0, nextSendMs: startedMs, errno: 0 };
   }
 
-  #withOwnPort(probe: Probe): Probe {
+  #withSourcePort(probe: Probe): Probe {
     if (probe.protocol !== "UDP" || probe.sourcePort !== undefined) return probe;
     const served = this.#listeners.get(probe.from) ?? [];
     let sourcePort: number;
@@ -186,23 +187,26 @@ export class Prober {
     return { ...probe, sourcePort };
   }
 
-  /** One turn: serve what came in, send what is due, read the answers. */
-  #step(open: Map<number, Attempt>, answers: boolean[]): void {
+  /** Runs one polling iteration: sends due probes, reads replies, and responds on the listening sockets. */
+  #step(open: Map<number, Attempt>, results: boolean[]): void {
     const listeners = [...this.#listeners.values()].flat();
     const nowMs = this.#nowMs();
     for (const attempt of open.values()) if (nowMs >= attempt.nextSendMs) this.#send(attempt, nowMs);
     const attempts = [...open.values()];
-    const ready = pollSockets([...listeners.map(({ fd }) => ({ fd, events: POLLIN })), ...attempts.map(polledOf)], 2);
+    const ready = pollSockets(
+      [...listeners.map(({ fd }) => ({ fd, events: POLLIN })), ...attempts.map(toPollEntry)],
+      2,
+    );
     for (const [i, attempt] of attempts.entries()) {
       const events = ready[listeners.length + i] ?? 0;
       if (events === 0) continue;
       const verdict = this.#read(attempt, events);
-      if (verdict === "again") this.#reconnect(open, attempt);
-      if (verdict === undefined || verdict === "again") continue;
-      answers[attempt.index] = verdict;
+      if (verdict === "retry") this.#reconnect(open, attempt);
+      if (verdict === undefined || verdict === "retry") continue;
+      results[attempt.index] = verdict;
       this.#finish(open, attempt);
     }
-    for (const [i, listener] of listeners.entries()) if (((ready[i] ?? 0) & POLLIN) !== 0) answer(listener);
+    for (const [i, listener] of listeners.entries()) if (((ready[i] ?? 0) & POLLIN) !== 0) respond(listener);
   }
 
   #send(attempt: Attempt, nowMs: number): void {
@@ -224,7 +228,7 @@ export class Prober {
       sendTo(fd, encodeEcho(probe.to.family, attempt.tag, attempt.payload), probe.to, 0);
       return;
     }
-    // A new source port for every try: a retransmitted INIT of a dropped flow must not look like an answer.
+    // Use a new source port for each SCTP INIT, so that a retransmission does not match an earlier flow.
     const sourcePort = probe.sourcePort ?? this.#nextSctpPort++;
     if (this.#nextSctpPort > 60_000) this.#nextSctpPort = 20_000;
     const packet = encodeSctpPacket({
@@ -237,14 +241,14 @@ export class Prober {
     sendTo(fd, packet, probe.to, 0);
   }
 
-  #read(attempt: Attempt, events: number): boolean | "again" | undefined {
+  #read(attempt: Attempt, events: number): boolean | "retry" | undefined {
     if (attempt.probe.protocol === "TCP") {
       if ((events & (POLLOUT | POLLERR | POLLHUP)) === 0) return undefined;
       const errno = attempt.errno === 0 ? socketError(attempt.fd) : attempt.errno;
-      if (NO_WAY.has(errno) && attempt.probe.expect !== false) {
-        return "again";
+      if (UNREACHABLE_ERRNOS.has(errno) && attempt.probe.expect !== false) {
+        return "retry";
       }
-      // A reset after the handshake comes from our own listener; a refusal in place of it is ECONNREFUSED.
+      // ECONNRESET means that our listener accepted and closed the connection. A rejected SYN yields ECONNREFUSED.
       return errno === 0 || errno === ECONNRESET;
     }
     const { family } = attempt.probe.to;
@@ -261,11 +265,11 @@ export class Prober {
     return undefined;
   }
 
-  /** Connects once more after a pause, from a new socket: one whose connect failed does not quite forget it. */
+  /** Schedules another TCP connect on a new socket, because a socket's state is unspecified after a failed connect. */
   #reconnect(open: Map<number, Attempt>, attempt: Attempt): void {
     this.#finish(open, attempt);
     attempt.fd = attempt.probe.from.run(() => openProbeSocket(attempt.probe));
-    attempt.nextSendMs = this.#nowMs() + NO_WAY_PAUSE_MS;
+    attempt.nextSendMs = this.#nowMs() + UNREACHABLE_RETRY_MS;
     attempt.errno = 0;
     open.set(attempt.fd, attempt);
   }
@@ -276,13 +280,13 @@ export class Prober {
   }
 }
 
-/** A TCP socket between two connects would report a hang-up: poll passes over negative descriptors. */
-function polledOf({ fd, probe, nextSendMs }: Attempt): Polled {
+/** Returns a probe's poll entry. A TCP socket awaiting a retry would report POLLHUP, so it is skipped with fd -1. */
+function toPollEntry({ fd, probe, nextSendMs }: Attempt): PollEntry {
   if (probe.protocol !== "TCP") return { fd, events: POLLIN };
   return { fd: nextSendMs === Number.POSITIVE_INFINITY ? fd : -1, events: POLLOUT };
 }
 
-/** To be called inside the probe's namespace. */
+/** Opens a probe's sending socket. Must be called in the source's network namespace. */
 function openProbeSocket({ protocol, sourcePort, to }: Probe): number {
   const { family } = to;
   if (protocol === "ICMP") return openSocket(family, "raw", family === 4 ? IPPROTO_ICMP : IPPROTO_ICMPV6);
@@ -292,12 +296,12 @@ function openProbeSocket({ protocol, sourcePort, to }: Probe): number {
   return fd;
 }
 
-/** Raw IPv4 sockets hand out the IP header, raw IPv6 sockets do not. */
+/** Strips the IP header, which raw IPv4 sockets include and raw IPv6 sockets do not. */
 function withoutHeader(bytes: Buffer, family: 4 | 6): Buffer {
   return family === 4 ? bytes.subarray((bytes.readUInt8(0) & 15) * 4) : bytes;
 }
 
-function answer(listener: Listener): void {
+function respond(listener: Listener): void {
   if (listener.kind === "tcp") {
     for (let fd = accept(listener.fd); fd !== undefined; fd = accept(listener.fd)) closeSocket(fd, { reset: true });
     return;

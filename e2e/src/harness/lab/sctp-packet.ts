@@ -35,12 +35,12 @@ export function encodeSctpPacket(packet: SctpPacket): Buffer {
     bytes.writeUInt16BE(STATE_COOKIE_PARAMETER, 32);
     bytes.writeUInt16BE(cookieBytes, 34);
   }
-  // The checksum travels least significant byte first, unlike everything else.
+  // Unlike the other SCTP fields, the checksum is little-endian.
   bytes.writeUInt32LE(crc32c(bytes), 8);
   return bytes;
 }
 
-/** Reads an INIT or INIT ACK with a right checksum; `undefined` for anything else. */
+/** Decodes an INIT or INIT ACK packet. Returns undefined for any other packet or an invalid checksum. */
 export function decodeSctpPacket(bytes: Buffer): SctpPacket | undefined {
   if (bytes.length < COMMON_HEADER_BYTES + INIT_CHUNK_BYTES) return undefined;
   const type = bytes.readUInt8(12);

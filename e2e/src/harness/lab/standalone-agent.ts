@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
-import { type Expected, waitForVerdicts } from "./cells.ts";
+import { type ExpectedProbe, waitForVerdicts } from "./cells.ts";
 import { LabNetwork } from "./network.ts";
 import type { HostPlan } from "./plan.ts";
 import { type Probe, Prober } from "./prober.ts";
@@ -11,25 +11,25 @@ import { Program } from "../program.ts";
 import { writeManifest } from "./write-manifest.ts";
 import { WORK_DIR } from "./guarded-fixture.ts";
 
-/** A packet that is not answered within this is taken for dropped, while it is waited for something else. */
-const PATIENCE = { patienceMs: 2000, silenceMs: 300 } as const;
+/** Probe timeouts. The connect timeout is short, because probes repeat until the expected verdicts appear. */
+const PROBE_TIMEOUTS = { connectTimeoutMs: 2000, dropTimeoutMs: 300 } as const;
 
 /**
- * One agent (or more) that reads a directory, on a host among others: no Typha, no Kubernetes.
+ * A lab in which one or more agents read manifests directly from a directory, without Typha or Kubernetes.
  *
  * ```
  *  manifests (directory) ─watch─> agent ─netlink─> kernel of its host <── fabric ──> other hosts
  * ```
  */
-export class LoneAgent {
+export class StandaloneAgentLab {
   readonly network: LabNetwork = new LabNetwork();
-  readonly prober: Prober = new Prober(PATIENCE);
+  readonly prober: Prober = new Prober(PROBE_TIMEOUTS);
   readonly #host: string;
   readonly directory: string = join(WORK_DIR, "manifests");
   readonly #env: Readonly<Record<string, string>>;
   readonly #agents = new Map<string, Program>();
 
-  /** The first of the hosts has the agent. */
+  /** Creates the hosts. By default the agent runs on the first host. */
   constructor(hosts: readonly [HostPlan, ...HostPlan[]], env: Readonly<Record<string, string>> = {}) {
     this.#host = hosts[0].name;
     this.#env = env;
@@ -37,7 +37,7 @@ export class LoneAgent {
     for (const host of hosts) this.network.addHost(host);
   }
 
-  /** That of the first host. */
+  /** The agent on the first host. */
   get agent(): Program {
     return this.agentOf(this.#host);
   }
@@ -46,7 +46,7 @@ export class LoneAgent {
     return must(this.#agents.get(host), `an agent on ${host}`);
   }
 
-  /** Default: on the first host. */
+  /** Starts an agent on `host`, which defaults to the first host. */
   start(host: string = this.#host): void {
     const { namespace } = must(this.network.host(host), host);
     const agent = Program.start({
@@ -66,23 +66,23 @@ export class LoneAgent {
     this.#agents.set(host, agent);
   }
 
-  /** Replaces the manifests of a file. */
+  /** Replaces the contents of a manifest file. */
   write(resources: readonly Resource[], file = "world.json"): void {
     writeManifest(join(this.directory, file), resources);
   }
 
   /** Waits until the kernel enforces the expected verdicts. Throws if the agent has exited. */
-  async reaches(step: string, expected: readonly Expected[]): Promise<void> {
+  async waitForVerdicts(step: string, expected: readonly ExpectedProbe[]): Promise<void> {
     await waitForVerdicts(step, this.prober, expected, this.agent.whileRunning);
     this.agent.assertRunning();
   }
 
-  /** A probe from one host to a port of another's first address. */
-  probe(from: string, to: string, protocol: Probe["protocol"], port: number, connects: boolean): Expected {
+  /** Returns a probe from one host to a port on another host's first address. */
+  probe(from: string, to: string, protocol: Probe["protocol"], port: number, connects: boolean): ExpectedProbe {
     const [source, target] = [must(this.network.host(from), from), must(this.network.host(to), to)];
     const address = must(target.plan.addresses[0], `an address of ${to}`);
-    const what = `${from} -> ${to} (${formatAddress(address)}) ${protocol}/${port}`;
-    return { what, from: source.namespace, to: address, protocol, port, connects };
+    const description = `${from} -> ${to} (${formatAddress(address)}) ${protocol}/${port}`;
+    return { description, from: source.namespace, to: address, protocol, port, connects };
   }
 
   async stop(): Promise<void> {

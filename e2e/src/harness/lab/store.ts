@@ -1,25 +1,27 @@
 import { convertResources } from "@bulrush/convert";
 import type { Resource, Update } from "@bulrush/model";
 
-/** What a store was made to hold. */
-export interface Stored {
-  /** The KVs that a felix syncer on it sends. */
+/** The result of writing resources to a lab's datastore. */
+export interface StoreSyncResult {
+  /** The KVs that the Felix syncer should produce from the datastore. */
   readonly updates: readonly Update[];
-  /** What could not be kept or read, in words. */
+  /** Messages about resources that the datastore rejected or that could not be converted. */
   readonly problems: readonly string[];
 }
 
-/** Where a lab keeps its resources, and how Typha finds them. */
+/** The datastore from which a lab's Typha reads resources. */
 export interface LabStore {
-  /** Typha's settings for it. */
+  /** Environment variables that point Typha to this datastore. */
   readonly typhaEnv: Readonly<Record<string, string>>;
-  /** Makes the store hold exactly these, and what every store has. Calls do not overlap. */
-  sync(resources: readonly Resource[]): Promise<Stored>;
-  /** Ends what was started for it. */
+  /** Replaces the datastore's contents with `resources` and the built-in resources. Calls must not overlap. */
+  sync(resources: readonly Resource[]): Promise<StoreSyncResult>;
+  /** Stops the datastore's server processes, if any. */
   stop(): Promise<void>;
 }
 
-/** The directory itself, in which whoever edits it is ahead of `sync`. */
+/**
+ * Returns a datastore backed by a manifest directory. The caller writes the files; `sync()` only converts resources.
+ */
 export function directoryStore(directory: string): LabStore {
   return {
     typhaEnv: { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: directory },

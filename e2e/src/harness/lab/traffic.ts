@@ -18,11 +18,14 @@ import {
 } from "./posix.ts";
 
 /**
- * `established`: one TCP connection that is made at the start and carries a byte every few milliseconds.
- * `connects`: a new TCP connection every few milliseconds. `datagrams`: a UDP datagram every few milliseconds.
- * `clings`: as `connects`, but connections that are made stay, the last few of them, and carry bytes.
+ * The traffic pattern of a flow. Each pattern sends every few milliseconds.
+ *
+ * - `established`: one byte on a single long-lived TCP connection.
+ * - `connects`: a new TCP connection.
+ * - `datagrams`: a UDP datagram.
+ * - `persistent`: a new TCP connection; the most recent connections stay open and keep sending bytes.
  */
-export type TrafficKind = "established" | "connects" | "datagrams" | "clings";
+export type TrafficKind = "established" | "connects" | "datagrams" | "persistent";
 
 export interface TrafficFlow {
   readonly name: string;
@@ -36,20 +39,20 @@ export interface TrafficFlow {
 export interface TrafficReport {
   readonly name: string;
   readonly sent: number;
-  /** What the other end got: bytes, connections or datagrams. */
+  /** Number of bytes, connections or datagrams that reached the destination. */
   readonly delivered: number;
   /** Longest time between two deliveries, excluding stalls of this process. */
   readonly longestGapMs: number;
 }
 
-interface Running {
+interface FlowState {
   readonly flow: TrafficFlow;
   readonly listener: number;
   sender: number | undefined;
   readonly accepted: number[];
   readonly attempts: { readonly fd: number; readonly sinceMs: number }[];
-  /** Connections of `clings`, oldest first. */
-  readonly kept: number[];
+  /** Open client sockets of a `persistent` flow, oldest first. */
+  readonly connections: number[];
   sent: number;
   delivered: number;
   lastDeliveryMs: number;
@@ -57,27 +60,32 @@ interface Running {
   nextMs: number;
 }
 
-const EVERY_MS: Readonly<Record<TrafficKind, number>> = { established: 4, connects: 10, datagrams: 2, clings: 10 };
-/** An attempt that got no answer is given up after this, and another is made. */
-const ATTEMPT_MS = 300;
+const INTERVAL_MS: Readonly<Record<TrafficKind, number>> = {
+  established: 4,
+  connects: 10,
+  datagrams: 2,
+  persistent: 10,
+};
+/** Time after which an unanswered TCP connect is abandoned. */
+const CONNECT_TIMEOUT_MS = 300;
 const MAX_ATTEMPTS = 32;
-/** Connections of one `clings` flow. */
-const MAX_KEPT = 8;
+/** Maximum number of open connections per `persistent` flow. */
+const MAX_OPEN_CONNECTIONS = 8;
 const BYTE = Buffer.from([1]);
 
 /**
- * Traffic that never stops: what the scenarios measure gaps and leaks with. It runs on the event loop in small steps, so
- * other work of the scenario goes on beside it.
+ * Generates continuous traffic to detect interruptions of allowed flows and leaks of denied flows. It runs in short
+ * steps on the event loop, concurrently with the scenario.
  */
 export class Traffic {
-  readonly #running: Running[];
+  readonly #states: FlowState[];
   readonly #nowMs = activeClock();
   #isStopping = false;
   #loop: Promise<void> = Promise.resolve();
 
   constructor(flows: readonly TrafficFlow[]) {
     const nowMs = this.#nowMs();
-    this.#running = flows.map((flow) => {
+    this.#states = flows.map((flow) => {
       const listener = flow.to.run(() => {
         const fd = openSocket(6, flow.kind === "datagrams" ? "datagram" : "stream");
         bindAny(fd, 6, flow.port);
@@ -90,7 +98,7 @@ export class Traffic {
         sender: undefined,
         accepted: [],
         attempts: [],
-        kept: [],
+        connections: [],
         sent: 0,
         delivered: 0,
         lastDeliveryMs: nowMs,
@@ -100,32 +108,33 @@ export class Traffic {
     });
   }
 
-  /** Starts; resolves once everything that is named in `delivering` has delivered something. */
+  /** Starts the traffic and waits until every flow named in `delivering` has had a delivery. */
   async start(delivering: readonly string[], timeoutMs = 120_000): Promise<void> {
     this.#loop = this.#run();
     const deadlineMs = performance.now() + timeoutMs;
     for (;;) {
-      const waiting = this.#running.filter(({ flow, delivered }) => delivering.includes(flow.name) && delivered === 0);
+      const waiting = this.#states.filter(({ flow, delivered }) => delivering.includes(flow.name) && delivered === 0);
       if (waiting.length === 0) return;
-      if (performance.now() > deadlineMs) throw new Error(`Nothing gets through on ${waiting[0]?.flow.name ?? "?"}`);
+      if (performance.now() > deadlineMs)
+        throw new Error(`Timed out waiting for the first delivery on flow ${waiting[0]?.flow.name ?? "?"}`);
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
   }
 
-  /** Forgets what was counted: what follows is measured by itself. */
+  /** Resets all counters to start a new measurement period. */
   reset(): void {
     const nowMs = this.#nowMs();
-    for (const running of this.#running) {
-      running.sent = 0;
-      running.delivered = 0;
-      running.longestGapMs = 0;
-      running.lastDeliveryMs = nowMs;
+    for (const state of this.#states) {
+      state.sent = 0;
+      state.delivered = 0;
+      state.longestGapMs = 0;
+      state.lastDeliveryMs = nowMs;
     }
   }
 
   report(): TrafficReport[] {
     const nowMs = this.#nowMs();
-    return this.#running.map(({ flow, sent, delivered, longestGapMs, lastDeliveryMs }) => ({
+    return this.#states.map(({ flow, sent, delivered, longestGapMs, lastDeliveryMs }) => ({
       name: flow.name,
       sent,
       delivered,
@@ -136,10 +145,10 @@ export class Traffic {
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#loop;
-    for (const { listener, sender, accepted, attempts, kept } of this.#running) {
+    for (const { listener, sender, accepted, attempts, connections } of this.#states) {
       closeSocket(listener);
       if (sender !== undefined) closeSocket(sender, { reset: true });
-      for (const fd of [...accepted, ...kept]) closeSocket(fd, { reset: true });
+      for (const fd of [...accepted, ...connections]) closeSocket(fd, { reset: true });
       for (const { fd } of attempts) closeSocket(fd, { reset: true });
     }
   }
@@ -147,76 +156,75 @@ export class Traffic {
   async #run(): Promise<void> {
     while (!this.#isStopping) {
       const nowMs = this.#nowMs();
-      for (const running of this.#running) {
-        receive(running, nowMs);
-        if (nowMs < running.nextMs) continue;
-        running.nextMs = nowMs + EVERY_MS[running.flow.kind];
-        send(running, nowMs);
+      for (const state of this.#states) {
+        receive(state, nowMs);
+        if (nowMs < state.nextMs) continue;
+        state.nextMs = nowMs + INTERVAL_MS[state.flow.kind];
+        send(state, nowMs);
       }
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
   }
 }
 
-function count(running: Running, nowMs: number, howMany = 1): void {
-  running.delivered += howMany;
-  running.longestGapMs = Math.max(running.longestGapMs, nowMs - running.lastDeliveryMs);
-  running.lastDeliveryMs = nowMs;
+function recordDelivery(state: FlowState, nowMs: number, amount = 1): void {
+  state.delivered += amount;
+  state.longestGapMs = Math.max(state.longestGapMs, nowMs - state.lastDeliveryMs);
+  state.lastDeliveryMs = nowMs;
 }
 
-function send(running: Running, nowMs: number): void {
-  const { flow } = running;
-  for (const fd of running.kept) tryWrite(fd);
-  if (flow.kind === "connects" || flow.kind === "clings") {
-    if (running.attempts.length >= MAX_ATTEMPTS) return;
+function send(state: FlowState, nowMs: number): void {
+  const { flow } = state;
+  for (const fd of state.connections) tryWrite(fd);
+  if (flow.kind === "connects" || flow.kind === "persistent") {
+    if (state.attempts.length >= MAX_ATTEMPTS) return;
     const fd = flow.from.run(() => openSocket(flow.address.family, "stream"));
-    running.sent++;
-    if (startConnect(fd, flow.address, flow.port) === 0) running.attempts.push({ fd, sinceMs: nowMs });
+    state.sent++;
+    if (startConnect(fd, flow.address, flow.port) === 0) state.attempts.push({ fd, sinceMs: nowMs });
     else closeSocket(fd);
     return;
   }
-  // A connect that was told "no way", as between the rules and the routes of a host that starts, is made again; a
-  // connection that was there and is cut is not.
-  if (flow.kind === "established" && running.accepted.length === 0 && running.sender !== undefined) {
-    if (socketError(running.sender) !== 0) {
-      closeSocket(running.sender, { reset: true });
-      running.sender = undefined;
+  // Retry a failed initial connect, because a starting host may have rules but no routes yet. Never reopen a connection
+  // that was established, so that its loss shows in the report.
+  if (flow.kind === "established" && state.accepted.length === 0 && state.sender !== undefined) {
+    if (socketError(state.sender) !== 0) {
+      closeSocket(state.sender, { reset: true });
+      state.sender = undefined;
     }
   }
-  if (running.sender === undefined) {
-    running.sender = flow.from.run(() =>
+  if (state.sender === undefined) {
+    state.sender = flow.from.run(() =>
       openSocket(flow.address.family, flow.kind === "datagrams" ? "datagram" : "stream"),
     );
-    if (flow.kind === "established") startConnect(running.sender, flow.address, flow.port);
+    if (flow.kind === "established") startConnect(state.sender, flow.address, flow.port);
   }
-  running.sent++;
-  if (flow.kind === "datagrams") sendTo(running.sender, BYTE, flow.address, flow.port);
-  else if (((pollSockets([{ fd: running.sender, events: POLLOUT }], 0)[0] ?? 0) & POLLOUT) !== 0)
-    tryWrite(running.sender);
+  state.sent++;
+  if (flow.kind === "datagrams") sendTo(state.sender, BYTE, flow.address, flow.port);
+  else if (((pollSockets([{ fd: state.sender, events: POLLOUT }], 0)[0] ?? 0) & POLLOUT) !== 0) tryWrite(state.sender);
 }
 
 function tryWrite(fd: number): void {
   try {
     writeSync(fd, BYTE);
   } catch {
-    // Not connected yet, or cut: what does not arrive is what is counted.
+    // The socket is not connected yet or was reset. The report shows the missing deliveries.
   }
 }
 
-function receive(running: Running, nowMs: number): void {
-  const { flow, listener, accepted, attempts } = running;
+function receive(state: FlowState, nowMs: number): void {
+  const { flow, listener, accepted, attempts } = state;
   if (flow.kind === "datagrams") {
-    while (receiveFrom(listener) !== undefined) count(running, nowMs);
+    while (receiveFrom(listener) !== undefined) recordDelivery(state, nowMs);
     return;
   }
   for (let fd = accept(listener); fd !== undefined; fd = accept(listener)) {
     if (flow.kind === "established") accepted.push(fd);
-    else if (flow.kind === "clings") {
+    else if (flow.kind === "persistent") {
       accepted.push(fd);
-      while (accepted.length > MAX_KEPT) closeSocket(accepted.shift() ?? 0, { reset: true });
+      while (accepted.length > MAX_OPEN_CONNECTIONS) closeSocket(accepted.shift() ?? 0, { reset: true });
     } else closeSocket(fd, { reset: true });
   }
-  if (flow.kind === "connects" || flow.kind === "clings") {
+  if (flow.kind === "connects" || flow.kind === "persistent") {
     const ready = pollSockets(
       attempts.map(({ fd }) => ({ fd, events: POLLOUT })),
       0,
@@ -225,13 +233,14 @@ function receive(running: Running, nowMs: number): void {
       const attempt = attempts[i];
       if (attempt === undefined) continue;
       const isDone = (ready[i] ?? 0) !== 0;
-      if (!isDone && nowMs - attempt.sinceMs < ATTEMPT_MS) continue;
+      if (!isDone && nowMs - attempt.sinceMs < CONNECT_TIMEOUT_MS) continue;
       const errno = isDone ? socketError(attempt.fd) : -1;
-      if (errno === 0 || errno === 104) count(running, nowMs);
+      if (errno === 0 || errno === 104) recordDelivery(state, nowMs);
       attempts.splice(i, 1);
-      if (errno === 0 && flow.kind === "clings") running.kept.push(attempt.fd);
+      if (errno === 0 && flow.kind === "persistent") state.connections.push(attempt.fd);
       else closeSocket(attempt.fd, { reset: true });
-      while (running.kept.length > MAX_KEPT) closeSocket(running.kept.shift() ?? 0, { reset: true });
+      while (state.connections.length > MAX_OPEN_CONNECTIONS)
+        closeSocket(state.connections.shift() ?? 0, { reset: true });
     }
     if (flow.kind === "connects") return;
   }
@@ -243,10 +252,10 @@ function receive(running: Running, nowMs: number): void {
   for (const [i, fd] of accepted.entries()) {
     if (((ready[i] ?? 0) & POLLIN) === 0) continue;
     try {
-      const got = readSync(fd, buffer);
-      if (got > 0) count(running, nowMs, got);
+      const bytesRead = readSync(fd, buffer);
+      if (bytesRead > 0) recordDelivery(state, nowMs, bytesRead);
     } catch {
-      // Reset by the peer: the silence that follows shows in the report.
+      // The peer reset the connection. The report shows the resulting gap.
     }
   }
 }

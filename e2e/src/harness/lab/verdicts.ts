@@ -4,10 +4,10 @@ import type { Update } from "@bulrush/model";
 import type { PodFlow } from "./matrix.ts";
 
 /**
- * Explains flows against a datastore that changes: the same graph that programs a host, with every endpoint local.
- * Feed it whole states; it hands the graph only the differences, as a syncer would.
+ * Predicts flow verdicts with the agent's calculation graph, treating every endpoint as local. It takes full datastore
+ * states and passes only the differences to the graph, as a syncer would.
  */
-export class Judge {
+export class FlowEvaluator {
   readonly #state = new DataplaneState();
   readonly #graph: CalcGraph = new CalcGraph({
     hostname: "*",
@@ -18,7 +18,7 @@ export class Judge {
   #known = new Map<string, Update>();
   #isInSync = false;
 
-  /** Brings the graph to this state. */
+  /** Updates the calculation graph to match `next`, the complete set of KVs. */
   update(next: readonly Update[]): void {
     this.#graph.onUpdates(differences(this.#known, next));
     this.#known = new Map(next.map((update) => [update.path, update]));
@@ -42,7 +42,7 @@ export class Judge {
   }
 }
 
-/** What turns one state into the next: changed and new KVs, and deletes of what is gone. */
+/** Returns the additions, updates and deletions that turn the `known` KVs into `next`. */
 function differences(known: ReadonlyMap<string, Update>, next: readonly Update[]): Update[] {
   const out: Update[] = [];
   const seen = new Set<string>();
@@ -50,13 +50,13 @@ function differences(known: ReadonlyMap<string, Update>, next: readonly Update[]
     seen.add(update.path);
     const old = known.get(update.path);
     if (old === undefined) out.push({ ...update, type: "new" });
-    else if (JSON.stringify(old.value, plainMaps) !== JSON.stringify(update.value, plainMaps))
+    else if (JSON.stringify(old.value, mapReplacer) !== JSON.stringify(update.value, mapReplacer))
       out.push({ ...update, type: "updated" });
   }
   for (const [path, old] of known) if (!seen.has(path)) out.push({ ...old, value: undefined, type: "deleted" });
   return out;
 }
 
-function plainMaps(_name: string, value: unknown): unknown {
+function mapReplacer(_name: string, value: unknown): unknown {
   return value instanceof Map ? [...value] : value;
 }

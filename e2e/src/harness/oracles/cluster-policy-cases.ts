@@ -13,11 +13,13 @@ const SERVICES = (["TCP", "UDP", "SCTP"] as const).flatMap((protocol) =>
 );
 const PATTERN = /^(?<from>\S+) -> (?<to>\S+)(?: (?<ports>\S+))?$/;
 
-/** A case of ClusterNetworkPolicy: what is there beside the oracle's world, and what of it all is denied. */
+/** A ClusterNetworkPolicy test case: the objects to add to `OracleFixture`, and the flows that must be denied. */
 export interface ClusterPolicyCase {
   readonly name: string;
   readonly objects: readonly Resource[];
-  /** `FROM -> TO [PORTS]`: pods as `namespace/pod`, ports as `TCP/80`; commas between alternatives, `*` for all. */
+  /**
+   * Denied flows as `FROM -> TO [PORTS]`, such as `x/a -> y/b TCP/80`. Commas separate alternatives; `*` is a wildcard.
+   */
   readonly denied: readonly string[];
 }
 
@@ -31,10 +33,10 @@ export function loadClusterPolicyCases(): ClusterPolicyCase[] {
   });
 }
 
-/** Every pod to every other one's ports. @throws Error at a pattern that matches nothing. */
+/** Returns a case's expected reachability matrix. Throws if a `denied` pattern matches no flow. */
 export function cellsOfCase({ name, denied }: ClusterPolicyCase): Cell[] {
   const pods = NAMESPACES.flatMap((namespace) => PODS.map((pod) => `${namespace}/${pod}`));
-  const patterns = denied.map((text) => ({ text, ...readPattern(text), isUsed: false }));
+  const patterns = denied.map((text) => ({ text, ...parsePattern(text), isUsed: false }));
   const cells: Cell[] = [];
   for (const from of pods) {
     for (const to of pods) {
@@ -49,19 +51,19 @@ export function cellsOfCase({ name, denied }: ClusterPolicyCase): Cell[] {
     }
   }
   const unused = patterns.find(({ isUsed }) => !isUsed);
-  if (unused !== undefined) throw new Error(`${name}: '${unused.text}' matches nothing`);
+  if (unused !== undefined) throw new Error(`${name}: pattern '${unused.text}' matches no flow`);
   return cells;
 }
 
 type Matcher = (text: string) => boolean;
 
-function readPattern(text: string): { readonly from: Matcher; readonly to: Matcher; readonly service: Matcher } {
+function parsePattern(text: string): { readonly from: Matcher; readonly to: Matcher; readonly service: Matcher } {
   const { from, to, ports } = PATTERN.exec(text)?.groups ?? {};
-  if (from === undefined || to === undefined) throw new Error(`Not FROM -> TO [PORTS]: '${text}'`);
+  if (from === undefined || to === undefined) throw new Error(`Invalid pattern '${text}': expected FROM -> TO [PORTS]`);
   return { from: anyOf(from), to: anyOf(to), service: ports === undefined ? () => true : anyOf(ports) };
 }
 
 function anyOf(list: string): Matcher {
-  const wanted = list.split(",").map((one) => new RegExp(`^${one.replaceAll("*", "[^/]+")}$`));
-  return (text) => wanted.some((pattern) => pattern.test(text));
+  const patterns = list.split(",").map((glob) => new RegExp(`^${glob.replaceAll("*", "[^/]+")}$`));
+  return (text) => patterns.some((pattern) => pattern.test(text));
 }

@@ -4,7 +4,7 @@ import type { Resource } from "@bulrush/model";
 import type { Cell } from "../lab/cells.ts";
 import { REPOSITORY } from "../paths.ts";
 
-/** One change of the cluster, as the case file has it: an object with a single key that names it. */
+/** A change to the cluster, in the case file's format: an object whose only key is the action's name. */
 export type OracleAction =
   | { readonly CreatePolicy: { readonly Policy: Resource } }
   | { readonly UpdatePolicy: { readonly Policy: Resource } }
@@ -20,7 +20,10 @@ export type Labels = Readonly<Record<string, string>>;
 
 export interface OracleStep {
   readonly actions: readonly OracleAction[];
-  /** `PROTOCOL/port` -> source pod -> one character a target pod, in the order of `order`: "." connects, "X" does not. */
+  /**
+   * Expected reachability, keyed by `PROTOCOL/port` and then by source pod. Each string has one character per
+   * destination pod in `order`: "." for allowed and "X" for denied.
+   */
   readonly combined: Readonly<Record<string, Readonly<Record<string, string>>>>;
   readonly order: readonly string[];
 }
@@ -31,13 +34,13 @@ export interface OracleCase {
   readonly steps: readonly OracleStep[];
 }
 
-/** The 230 cases with the right answer for every source, target, port and protocol. */
+/** Loads the 230 NetworkPolicy cases, with the expected verdict for every source, destination, port and protocol. */
 export function loadOracleCases(): OracleCase[] {
   const file = join(REPOSITORY, "e2e/testdata/netpol-cases.json");
   return JSON.parse(readFileSync(file, "utf8")) as OracleCase[];
 }
 
-/** The cells of a step, a pod's traffic to itself left out. */
+/** Returns a step's expected reachability matrix, excluding traffic from a pod to itself. */
 export function cellsOf(step: OracleStep): Cell[] {
   const cells: Cell[] = [];
   for (const [service, rows] of Object.entries(step.combined)) {

@@ -20,9 +20,9 @@ interface OracleNamespace {
  * The cluster that a case acts on: namespaces x, y, z with pods a, b, c each, spread over two hosts so that every case
  * has flows inside a host and between hosts.
  *
- * Invariant: an index, and so an address, is never used twice while its owner lives.
+ * Invariant: no two pods have the same namespace index and pod index, which determine the IP address.
  */
-export class OracleWorld {
+export class OracleFixture {
   readonly #namespaces = new Map<string, OracleNamespace>();
   readonly #policies = new Map<string, Resource>();
 
@@ -35,22 +35,22 @@ export class OracleWorld {
 
   #namespace(name: string): OracleNamespace {
     const found = this.#namespaces.get(name);
-    if (found === undefined) throw new Error(`The case names the namespace ${name}, which is not there`);
+    if (found === undefined) throw new Error(`The test case refers to namespace ${name}, which does not exist`);
     return found;
   }
 
   #pod(namespace: string, name: string): OraclePod {
     const found = this.#namespace(namespace).pods.get(name);
-    if (found === undefined) throw new Error(`The case names the pod ${namespace}/${name}, which is not there`);
+    if (found === undefined) throw new Error(`The test case refers to pod ${namespace}/${name}, which does not exist`);
     return found;
   }
 
   apply(action: OracleAction): void {
     if ("CreatePolicy" in action || "UpdatePolicy" in action) {
       const policy = "CreatePolicy" in action ? action.CreatePolicy.Policy : action.UpdatePolicy.Policy;
-      // Some cases leave out what their action says already.
-      const whole = { ...policy, apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
-      this.#policies.set(`${policy.metadata.namespace ?? "default"}/${policy.metadata.name}`, whole);
+      // Some test cases omit the policy's apiVersion and kind.
+      const resource = { ...policy, apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
+      this.#policies.set(`${policy.metadata.namespace ?? "default"}/${policy.metadata.name}`, resource);
     } else if ("DeletePolicy" in action) {
       this.#policies.delete(`${action.DeletePolicy.Namespace}/${action.DeletePolicy.Name}`);
     } else if ("CreateNamespace" in action) {
@@ -72,7 +72,7 @@ export class OracleWorld {
     }
   }
 
-  /** Everything as manifests. */
+  /** Returns the cluster's Nodes, Namespaces, Pods and NetworkPolicies. */
   resources(): Resource[] {
     const out: Resource[] = HOSTS.map((name, i) => ({
       apiVersion: "v1",
@@ -104,8 +104,8 @@ export class OracleWorld {
   }
 }
 
-function freeIndex(taken: ReadonlyMap<string, { readonly index: number }>, first: number): number {
-  const used = new Set([...taken.values()].map((entry) => entry.index));
+function freeIndex(entries: ReadonlyMap<string, { readonly index: number }>, first: number): number {
+  const used = new Set([...entries.values()].map((entry) => entry.index));
   let index = first;
   while (used.has(index)) index++;
   return index;

@@ -13,28 +13,28 @@ test("parseFlows() reads flows, comments and directives", () => {
   assert.deepEqual(flows.map(describeSemanticsFlow), ["x/a -> y/b TCP/80", "x/a:4000 -> z/d UDP/53 v6"]);
 });
 
-for (const [what, text, message] of [
-  ["a word that is no flow", "\nx/a - y/b TCP/80 allow\n", /^Error: f:2: Not a flow/],
+for (const [description, text, message] of [
+  ["a malformed flow", "\nx/a - y/b TCP/80 allow\n", /^Error: f:2: Not a flow/],
   ["an unknown verdict", "x/a -> y/b TCP/80 maybe\n", /^Error: f:1: Not a flow/],
   ["an unknown directive", "explain-onyl\n", /^Error: f:1: Not a flow or directive: "explain-onyl"/],
   ["a port out of range", "x/a -> y/b TCP/65536 deny\n", /^Error: f:1: A port/],
-  ["a pod's flow to itself", "x/a -> x/a TCP/80 deny\n", /^Error: f:1: A flow of x\/a to itself/],
+  ["a pod's flow to itself", "x/a -> x/a TCP/80 deny\n", /^Error: f:1: Source and destination are both x\/a/],
   [
-    "a flow that is there twice",
+    "a duplicate flow",
     "x/a -> y/b TCP/80 deny\nx/a -> y/b TCP/80 allow\n",
-    /^Error: f:2: The flow of line 1/,
+    /^Error: f:2: Duplicate of the flow on line 1/,
   ],
 ] as const)
-  test(`parseFlows() names file and line at ${what}`, () => {
+  test(`parseFlows() reports the file and line of ${description}`, () => {
     assert.throws(() => parseFlows(text, "f"), message);
   });
 
-test("parseTitle() wants a comment first", () => {
-  assert.equal(parseTitle("# What is shown\nkind: Tier\n", "f"), "What is shown");
+test("parseTitle() requires a comment on the first line", () => {
+  assert.equal(parseTitle("# Case title\nkind: Tier\n", "f"), "Case title");
   assert.throws(() => parseTitle("kind: Tier\n", "f"), /^Error: f:1: /);
 });
 
-test("loadSemanticsCases() gives cases worth their name: six flows or more, of both verdicts", () => {
+test("every semantics case has at least six flows and expects both verdicts", () => {
   const cases = loadSemanticsCases();
   assert.ok(cases.length >= 36, `${cases.length} cases`);
   for (const { name, flows } of cases) {

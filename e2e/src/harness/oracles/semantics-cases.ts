@@ -2,42 +2,42 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { REPOSITORY } from "../paths.ts";
 
-/** One expectation of a case: does this connection open? */
+/** A connection in a policy semantics test case, with its expected verdict. */
 export interface SemanticsFlow {
-  /** Pods, or workloads of another kind, as `namespace/name`. */
+  /** Source and destination workloads, as `namespace/name`. */
   readonly from: string;
   readonly to: string;
   readonly protocol: "TCP" | "UDP" | "SCTP";
   /** The destination port. */
   readonly port: number;
-  /** The port that the connection starts from; absent: some port that no policy of the case names. */
+  /** The source port. If absent, the flow uses a port that no policy in the test case mentions. */
   readonly sourcePort?: number;
-  /** Absent: IPv4 where both ends have it. */
+  /** The IP version. Defaults to IPv4 if both endpoints have an IPv4 address. */
   readonly ipVersion?: 4 | 6;
   readonly verdict: "allow" | "deny";
-  /** Line of the flow file, from 1. */
+  /** 1-based line number in the flow file. */
   readonly line: number;
 }
 
 export interface SemanticsCase {
-  /** The files' common name, as `14-tier-order`. */
+  /** Base name of the test case's files, such as `14-tier-order`. */
   readonly name: string;
-  /** What the case shows, in words: the first comment of its manifests. */
+  /** Description of the test case, from the first comment in its manifest. */
   readonly title: string;
-  /** The manifests in the order to load them: the world, then the case's own. */
+  /** Manifest paths in load order: the shared fixture, then the test case's manifest. */
   readonly manifests: readonly string[];
   readonly flowFile: string;
   readonly flows: readonly SemanticsFlow[];
-  /** Something in the manifests is bad on purpose and must be reported; otherwise nothing may be. */
+  /** Whether the manifests are deliberately invalid. Problems must be reported if and only if this is true. */
   readonly reportsProblems: boolean;
-  /** It has endpoints that are no pods, so it cannot be tried with real connections. */
+  /** Whether the test case has non-pod endpoints, which the lab cannot probe with real connections. */
   readonly explainOnly: boolean;
 }
 
-/** Where the cases lie: `world.yaml`, and `NN-title.yaml` beside `NN-title.flows`. */
+/** Directory with the shared fixture `base.yaml`, and `NN-title.yaml` and `NN-title.flows` for each test case. */
 const SEMANTICS_DIRECTORY = join(REPOSITORY, "e2e/testdata/semantics");
 
-const WORLD = "world.yaml";
+const FIXTURE_FILE = "base.yaml";
 const FLOW =
   /^(?<from>[a-z0-9-]+\/[a-z0-9-]+)(?::(?<sourcePort>\d+))? -> (?<to>[a-z0-9-]+\/[a-z0-9-]+) (?<protocol>TCP|UDP|SCTP)\/(?<port>\d+)(?: v(?<family>4|6))? (?<verdict>allow|deny)$/;
 const DIRECTIVES = ["reports-problems", "explain-only"] as const;
@@ -48,9 +48,10 @@ interface FlowFile {
 }
 
 /**
- * Reads a flow file: a line is a flow (`x/a:4000 -> y/b TCP/80 v6 allow`, source port and family optional), one of the
- * words `reports-problems` and `explain-only`, or blank; `#` starts a comment. Throws an Error that names file and line
- * at anything else, and at a flow that stands there twice.
+ * Parses a flow file. Each line is a flow (`x/a:4000 -> y/b TCP/80 v6 allow`; source port and IP version are optional),
+ * a directive (`reports-problems` or `explain-only`), or blank. `#` starts a comment.
+ *
+ * @throws Error with the file and line number for an invalid line or a duplicate flow.
  */
 export function parseFlows(text: string, file: string): FlowFile {
   const flows: SemanticsFlow[] = [];
@@ -67,12 +68,12 @@ export function parseFlows(text: string, file: string): FlowFile {
     const groups = FLOW.exec(content)?.groups;
     if (groups === undefined) throw new Error(`${file}:${line}: Not a flow or directive: "${content}"`);
     const flow = readFlow(groups, line);
-    if (flow.from === flow.to) throw new Error(`${file}:${line}: A flow of ${flow.from} to itself`);
+    if (flow.from === flow.to) throw new Error(`${file}:${line}: Source and destination are both ${flow.from}`);
     if (!isPort(flow.port) || (flow.sourcePort !== undefined && !isPort(flow.sourcePort)))
       throw new Error(`${file}:${line}: A port must be 1-65535`);
     const key = content.replace(/ (allow|deny)$/, "");
     const earlier = seen.get(key);
-    if (earlier !== undefined) throw new Error(`${file}:${line}: The flow of line ${earlier} again`);
+    if (earlier !== undefined) throw new Error(`${file}:${line}: Duplicate of the flow on line ${earlier}`);
     seen.set(key, line);
     flows.push(flow);
   }
@@ -97,27 +98,27 @@ function isPort(port: number): boolean {
   return port >= 1 && port <= 65_535;
 }
 
-/** The first comment of a manifest file. Throws an Error where the file does not start with one. */
+/** Returns the comment on a manifest's first line. Throws if that line is not a comment. */
 export function parseTitle(text: string, file: string): string {
   const first = /^# (?<title>\S.*)/.exec(text)?.groups?.["title"];
-  if (first === undefined) throw new Error(`${file}:1: The first line must be a comment that says what is shown`);
+  if (first === undefined) throw new Error(`${file}:1: The first line must be a comment that describes the case`);
   return first.trim();
 }
 
-/** Every case of the directory, in the order of their numbers. Throws an Error at a file without its partner. */
+/** Loads all test cases in numeric order. Throws if a case lacks its `.yaml` or `.flows` file. */
 export function loadSemanticsCases(directory: string = SEMANTICS_DIRECTORY): SemanticsCase[] {
-  const files = readdirSync(directory).filter((file) => file !== WORLD);
+  const files = readdirSync(directory).filter((file) => file !== FIXTURE_FILE);
   const names = [...new Set(files.map((file) => file.replace(/\.(yaml|flows)$/, "")))].sort();
   return names.map((name) => {
     for (const extension of ["yaml", "flows"])
-      if (!files.includes(`${name}.${extension}`)) throw new Error(`${directory}: There is no ${name}.${extension}`);
+      if (!files.includes(`${name}.${extension}`)) throw new Error(`${directory}: Missing file ${name}.${extension}`);
     const manifest = join(directory, `${name}.yaml`);
     const flowFile = join(directory, `${name}.flows`);
     const { flows, directives } = parseFlows(readFileSync(flowFile, "utf8"), flowFile);
     return {
       name,
       title: parseTitle(readFileSync(manifest, "utf8"), manifest),
-      manifests: [join(directory, WORLD), manifest],
+      manifests: [join(directory, FIXTURE_FILE), manifest],
       flowFile,
       flows,
       reportsProblems: directives.has("reports-problems"),
@@ -126,7 +127,7 @@ export function loadSemanticsCases(directory: string = SEMANTICS_DIRECTORY): Sem
   });
 }
 
-/** The flow in the words of its file. */
+/** Formats a flow in flow file syntax, without its verdict. */
 export function describeSemanticsFlow(flow: SemanticsFlow): string {
   const from = flow.sourcePort === undefined ? flow.from : `${flow.from}:${flow.sourcePort}`;
   const family = flow.ipVersion === undefined ? "" : ` v${flow.ipVersion}`;

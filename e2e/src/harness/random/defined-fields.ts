@@ -1,4 +1,4 @@
-/** An object without its undefined fields: how manifests leave things out. */
+/** Returns a copy of an object without its undefined fields. */
 export function definedFields<T extends object>(fields: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]?: Exclude<T[K], undefined>;

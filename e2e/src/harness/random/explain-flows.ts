@@ -1,18 +1,18 @@
 import type { FlowVerdict } from "@bulrush/explain";
 import type { Update } from "@bulrush/model";
 import { ECHO_REQUEST } from "../lab/icmp-packet.ts";
-import { Judge } from "../lab/verdicts.ts";
+import { FlowEvaluator } from "../lab/verdicts.ts";
 import type { RandomFlow } from "./random-flows.ts";
 
-/** A judge that has seen this state and no other: what it says owes nothing to how the state came about. */
-export function freshJudge(updates: readonly Update[]): Judge {
-  const judge = new Judge();
-  judge.update(updates);
-  return judge;
+/** Returns a new evaluator loaded with `updates`, so that its verdicts cannot depend on earlier incremental updates. */
+export function createEvaluator(updates: readonly Update[]): FlowEvaluator {
+  const evaluator = new FlowEvaluator();
+  evaluator.update(updates);
+  return evaluator;
 }
 
-export function explainRandomFlow(judge: Judge, flow: RandomFlow): FlowVerdict {
-  return judge.explain({
+export function explainRandomFlow(evaluator: FlowEvaluator, flow: RandomFlow): FlowVerdict {
+  return evaluator.explain({
     source: { workload: flow.from },
     destination: { workload: flow.to },
     protocol: flow.protocol,

@@ -1,3 +1,12 @@
+/**
+ * A fixture whose verdicts must hold throughout random policy changes. Policies in the first tier always allow the
+ * `friend-*` pods to reach the `vault` pod, and always deny the `spy-*` pods. Network sets with the same labels change
+ * and overlap, so the kernel's IP sets alternate between single addresses and CIDRs.
+ *
+ * Each port range denies the `spy-*` pods with a different form of rule:
+ *
+ *     71xx  deny `spy`, then allow all      72xx  allow all except `spy`      73xx  allow only `friend`
+ */
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
@@ -7,18 +16,9 @@ import { Traffic, type TrafficFlow, type TrafficReport } from "../lab/traffic.ts
 import { runningPod } from "../resources.ts";
 import { GUARDED_LABEL } from "./random-kubernetes.ts";
 
-/**
- * A vault in the middle of the random changes, with policies of its own that come before all others: friends always
- * reach it and spies never do, whatever else changes. The networks of friends and spies come, go and overlap while
- * their pods stay what they are, so that sets of one address and sets of networks take turns in the kernel.
- *
- * Three ways of keeping spies out, a range of ports each:
- *
- *     71xx  deny spies, allow all      72xx  allow all but spies      73xx  allow friends
- */
 const NAMESPACE = "guard";
-const VAULT = ["10.65.9.2", "fd65::9:2"] as const;
-const PEOPLE = [
+const VAULT_ADDRESSES = ["10.65.9.2", "fd65::9:2"] as const;
+const CLIENTS = [
   { name: "friend-near", node: "host-a", addresses: ["10.65.9.10", "fd65::9:10"], guard: "friend" },
   { name: "friend-far", node: "host-b", addresses: ["10.65.9.11", "fd65::9:11"], guard: "friend" },
   { name: "spy-near", node: "host-a", addresses: ["10.65.9.21", "fd65::9:21"], guard: "spy" },
@@ -38,13 +38,13 @@ function udp(port: number): { protocol: string; destination: { ports: string[] }
   return { protocol: "UDP", destination: { ports: [`${port}:${port + 99}`] } };
 }
 
-/** The vault and its people, with other networks each time. */
+/** Returns the guard fixture's pods and policies, and network sets with randomly chosen CIDRs. */
 export function guardResources(choices: Choices): Resource[] {
   const [deny, except, only] = PORTS;
   return [
     { apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE, labels: { [GUARDED_LABEL]: "" } } },
-    pod("vault", "host-a", VAULT, "vault"),
-    ...PEOPLE.map(({ name, node, addresses, guard }) => pod(name, node, addresses, guard)),
+    pod("vault", "host-a", VAULT_ADDRESSES, "vault"),
+    ...CLIENTS.map(({ name, node, addresses, guard }) => pod(name, node, addresses, guard)),
     ...(["friend", "spy"] as const).map(
       (guard): Resource => ({
         apiVersion: "projectcalico.org/v3",
@@ -85,13 +85,14 @@ export function guardResources(choices: Choices): Resource[] {
 }
 
 /**
- * Datagrams without end from spies by every way, and from friends by one; some over IPv4 and some over IPv6. Nobody
- * answers, so each datagram is judged anew by the rules of its moment. The caller stops the traffic.
+ * Starts continuous IPv4 and IPv6 UDP traffic to the protected pod. Denied clients use every port range, and each
+ * allowed client uses one. There are no replies, so flows never become established and policy applies to every
+ * datagram. The caller stops the traffic.
  */
 export async function startGuardTraffic(session: LabSession): Promise<Traffic> {
   const { network } = session.cluster;
   const vault = must(network.pod(`${NAMESPACE}/vault`), "the vault's pod");
-  const flows = PEOPLE.flatMap(({ name, guard }, i) =>
+  const flows = CLIENTS.flatMap(({ name, guard }, i) =>
     (guard === "spy" ? PORTS : [PORTS[i]!]).map((port): TrafficFlow => {
       const family = name.endsWith("near") ? 0 : 1;
       return {
@@ -99,7 +100,7 @@ export async function startGuardTraffic(session: LabSession): Promise<Traffic> {
         kind: "datagrams",
         from: must(network.pod(`${NAMESPACE}/${name}`), name).namespace,
         to: vault.namespace,
-        address: must(parseAddress(VAULT[family]), "an address"),
+        address: must(parseAddress(VAULT_ADDRESSES[family]), "an address"),
         port: port + i,
       };
     }),
@@ -110,14 +111,16 @@ export async function startGuardTraffic(session: LabSession): Promise<Traffic> {
   return traffic;
 }
 
-/** Datagrams that may be under way while the counts are read. */
-const UNDER_WAY = 4;
+/** Number of datagrams that may still be in flight when the counters are read. */
+const MAX_IN_FLIGHT = 4;
 
-/** What went wrong by these counts, in words: a spy that got through, a friend who did not. */
+/** Returns a message for each denied flow that delivered datagrams and each allowed flow that lost datagrams. */
 export function guardFailures(reports: readonly TrafficReport[]): string[] {
   return reports.flatMap(({ name, sent, delivered }) => {
     if (name.startsWith("spy"))
-      return delivered === 0 ? [] : [`${delivered} of ${sent} datagrams of ${name} got through`];
-    return sent - delivered <= UNDER_WAY ? [] : [`${sent - delivered} of ${sent} datagrams of ${name} were lost`];
+      return delivered === 0 ? [] : [`denied flow '${name}' delivered ${delivered} of ${sent} datagrams`];
+    return sent - delivered <= MAX_IN_FLIGHT
+      ? []
+      : [`allowed flow '${name}' lost ${sent - delivered} of ${sent} datagrams`];
   });
 }

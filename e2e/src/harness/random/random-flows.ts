@@ -1,28 +1,28 @@
 import type { Choices } from "@bulrush/testkit";
-import type { RandomPod } from "./random-world.ts";
+import type { RandomPod } from "./random-cluster.ts";
 import { FIRST_SOURCE_PORT, LAST_SOURCE_PORT, SERVED_PORTS } from "./vocabulary.ts";
 
-/** One connection to try, in terms that `explain` and a probe both take. */
+/** A generated flow that can be both evaluated with `explain` and probed with real packets. */
 export interface RandomFlow {
   readonly from: string;
   readonly to: string;
   readonly family: 4 | 6;
   readonly address: string;
   readonly protocol: "TCP" | "UDP" | "SCTP" | "ICMP";
-  /** 0 for ICMP. */
+  /** Destination port, or 0 for ICMP. */
   readonly port: number;
-  /** Absent for ICMP. */
+  /** Source port. Absent for ICMP. */
   readonly sourcePort?: number;
-  /** More than fits a link's packet: the flow comes in fragments. */
+  /** Payload size in bytes. Set only for flows that exceed the MTU to test fragmentation. */
   readonly payloadBytes?: number;
 }
 
-/** Longer than a packet of a link may be. */
+/** A payload size above the MTU, which forces IP fragmentation. */
 const FRAGMENTED_BYTES = 4000;
 
 /**
- * Picks flows between the pods that are there, each from a source port of its own: a kernel that remembers a flow lets
- * its later packets through without asking the policies of the day.
+ * Picks random flows between existing pods. Each flow gets a new source port, because packets that match an established
+ * conntrack entry bypass the current policy.
  */
 export class FlowPicker {
   #nextPort = FIRST_SOURCE_PORT;
@@ -31,51 +31,55 @@ export class FlowPicker {
   pick(choices: Choices, pods: readonly RandomPod[], count: number): RandomFlow[] {
     const flows: RandomFlow[] = [];
     for (let i = 0; i < count; i++) {
-      const flow = this.#one(choices, pods);
+      const flow = this.#pickFlow(choices, pods);
       if (flow !== undefined) flows.push(flow);
     }
     return flows;
   }
 
-  /** The same flow from another port: for a closer look at one that was wrong. */
-  again(flow: RandomFlow): RandomFlow[] {
+  /**
+   * Returns a flow for probing again after a mismatch, with a new source port if its port was allocated dynamically.
+   */
+  forRetry(flow: RandomFlow): RandomFlow[] {
     if (flow.sourcePort === undefined || flow.sourcePort < FIRST_SOURCE_PORT) return [flow];
-    return [{ ...flow, sourcePort: this.#freePort() }];
+    return [{ ...flow, sourcePort: this.#allocatePort() }];
   }
 
-  #one(choices: Choices, pods: readonly RandomPod[]): RandomFlow | undefined {
+  #pickFlow(choices: Choices, pods: readonly RandomPod[]): RandomFlow | undefined {
     const [from, to] = choices.some(pods, 2, 2);
     if (from === undefined || to === undefined) return undefined;
     const address = choices.pick(to.addresses);
     const family = address.includes(":") ? 6 : 4;
-    const own = from.addresses.find((text) => text.includes(":") === (family === 6));
-    if (own === undefined) return undefined;
-    const ends = { from: from.name, to: to.name, family, address } as const;
+    const sourceAddress = from.addresses.find((text) => text.includes(":") === (family === 6));
+    if (sourceAddress === undefined) return undefined;
+    const endpoints = { from: from.name, to: to.name, family, address } as const;
     const large = choices.chance(0.1) ? { payloadBytes: FRAGMENTED_BYTES } : {};
-    if (choices.chance(0.12)) return { ...ends, protocol: "ICMP", port: 0, ...large };
+    if (choices.chance(0.12)) return { ...endpoints, protocol: "ICMP", port: 0, ...large };
     const { protocol, port } = choices.pick(SERVED_PORTS);
     const lowPort = protocol === "TCP" && choices.chance(0.1) ? choices.pick([80, 81]) : undefined;
-    // A second UDP socket on a port that is listened to would take the listener's datagrams: low ports are for TCP.
-    const isFree = lowPort !== undefined && this.#takeLowPort(`${own} ${lowPort}`, `${address} ${port}`);
-    const sourcePort = isFree ? lowPort : this.#freePort();
-    return { ...ends, protocol, port, sourcePort, ...(protocol === "UDP" ? large : {}) };
+    // Only TCP reuses a listening port as its source port. A second UDP socket would steal the listener's datagrams.
+    const isFree = lowPort !== undefined && this.#reserveLowPort(`${sourceAddress} ${lowPort}`, `${address} ${port}`);
+    const sourcePort = isFree ? lowPort : this.#allocatePort();
+    return { ...endpoints, protocol, port, sourcePort, ...(protocol === "UDP" ? large : {}) };
   }
 
-  /** A port that the pod listens on, and that may have a name: once for the two ends, whichever of them starts. */
-  #takeLowPort(from: string, to: string): boolean {
-    const ends = [from, to].sort().join(" ");
-    if (this.#lowPortsUsed.has(ends)) return false;
-    this.#lowPortsUsed.add(ends);
+  /**
+   * Reserves a pair of listening ports for one flow. Returns false if the pair was already used in either direction.
+   */
+  #reserveLowPort(from: string, to: string): boolean {
+    const endpoints = [from, to].sort().join(" ");
+    if (this.#lowPortsUsed.has(endpoints)) return false;
+    this.#lowPortsUsed.add(endpoints);
     return true;
   }
 
-  #freePort(): number {
+  #allocatePort(): number {
     if (this.#nextPort > LAST_SOURCE_PORT) this.#nextPort = FIRST_SOURCE_PORT;
     return this.#nextPort++;
   }
 }
 
-/** The flow in words. */
+/** Formats a flow for failure messages. */
 export function describeRandomFlow(flow: RandomFlow): string {
   const from = flow.sourcePort === undefined ? flow.from : `${flow.from}:${flow.sourcePort}`;
   const size = flow.payloadBytes === undefined ? "" : `, ${flow.payloadBytes} bytes`;

@@ -10,9 +10,9 @@ import type {
 import type { Choices } from "@bulrush/testkit";
 import { definedFields } from "./defined-fields.ts";
 import { randomLabelSelector } from "./random-selector.ts";
-import { EVERYTHING, NAMESPACE_LABELS, NAMESPACES, NETS, POD_LABELS, PORT_NAMES } from "./vocabulary.ts";
+import { CATCH_ALL_CIDRS, NAMESPACE_LABELS, NAMESPACES, NETS, POD_LABELS, PORT_NAMES } from "./vocabulary.ts";
 
-/** The label of the namespace that cluster policies must leave alone: see guard.ts. */
+/** Label that excludes the guard fixture's namespace (guard.ts) from random ClusterNetworkPolicies. */
 export const GUARDED_LABEL = "guarded";
 
 const PROTOCOLS = ["TCP", "UDP", "SCTP"] as const;
@@ -30,10 +30,10 @@ function randomPeer(choices: Choices): KubernetesPolicyPeer {
 
 function randomBlock(choices: Choices): { cidr: string; except?: string[] } {
   const family = choices.pick([4, 6] as const);
-  if (choices.chance(0.5)) return { cidr: choices.pick([...NETS[family], EVERYTHING[family]]) };
+  if (choices.chance(0.5)) return { cidr: choices.pick([...NETS[family], CATCH_ALL_CIDRS[family]]) };
   const hosts = NETS[family].filter((net) => net.endsWith("/32") || net.endsWith("/128"));
   return {
-    cidr: EVERYTHING[family],
+    cidr: CATCH_ALL_CIDRS[family],
     except: choices.some([...hosts, family === 4 ? "10.65.2.0/24" : "fd65::2:0/112"], 1, 3),
   };
 }
@@ -52,7 +52,7 @@ function randomPort(choices: Choices): KubernetesPolicyPort {
   }
 }
 
-/** networking.k8s.io/v1 NetworkPolicy, or Calico's staged form of it. */
+/** Generates a Kubernetes NetworkPolicy, or a StagedKubernetesNetworkPolicy if `staged` is true. */
 export function randomKubernetesPolicy(choices: Choices, name: string, staged: boolean): Resource {
   const rules = (peers: "from" | "to"): object[] | undefined =>
     choices.maybe(0.7, () =>
@@ -92,7 +92,7 @@ function randomClusterProtocol(choices: Choices): ClusterPolicyProtocol {
   return choices.pick([{ tcp: match }, { udp: match }, { sctp: match }]);
 }
 
-/** policy.networking.k8s.io/v1alpha2 ClusterNetworkPolicy. Its subjects leave the guarded namespace out. */
+/** Generates a ClusterNetworkPolicy whose subject excludes the guard fixture's namespace. */
 export function randomClusterPolicy(choices: Choices, name: string): Resource {
   const unguarded = (selector: LabelSelector): LabelSelector => ({
     ...selector,

@@ -1,14 +1,14 @@
 import type { Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import { definedFields } from "./defined-fields.ts";
-import { type RulePlace, randomRule } from "./random-rule.ts";
+import { type RuleScope, randomRule } from "./random-rule.ts";
 import { randomAccountSelector, randomNamespaceSelector, randomSelector } from "./random-selector.ts";
 import { NAMESPACES } from "./vocabulary.ts";
 
-/** Tiers that may have a resource; the last one never has. */
+/** Tier names that random policies use. The last tier is never created, to test references to a missing tier. */
 export const TIERS = ["first", "second", "third", "stray"] as const;
 const ORDERS = [undefined, 1, 2, 10, 10, 999.5, 1000, 1001] as const;
-/** Orders of tiers; the guard's tier comes before all of them. */
+/** Possible tier orders. All sort after the guard fixture's tier, which has order 0. */
 const TIER_ORDERS = [undefined, 1, 5, 5, 500, 1_000_000, 2_000_000] as const;
 
 export const CALICO_POLICY_KINDS = [
@@ -19,13 +19,13 @@ export const CALICO_POLICY_KINDS = [
 ] as const;
 export type CalicoPolicyKind = (typeof CALICO_POLICY_KINDS)[number];
 
-function randomRules(choices: Choices, place: RulePlace): unknown[] | undefined {
+function randomRules(choices: Choices, scope: RuleScope): unknown[] | undefined {
   return choices.maybe(0.75, () =>
-    Array.from({ length: choices.between(0, choices.chance(0.1) ? 12 : 4) }, () => randomRule(choices, place)),
+    Array.from({ length: choices.between(0, choices.chance(0.1) ? 12 : 4) }, () => randomRule(choices, scope)),
   );
 }
 
-/** A policy of Calico's own kinds. */
+/** Generates a Calico policy of the given kind. */
 export function randomCalicoPolicy(choices: Choices, kind: CalicoPolicyKind, name: string): Resource {
   const namespaced = !kind.includes("Global");
   const preDnat = !namespaced && choices.chance(0.04);

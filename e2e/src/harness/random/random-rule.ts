@@ -3,7 +3,7 @@ import type { Choices } from "@bulrush/testkit";
 import { definedFields } from "./defined-fields.ts";
 import { randomAccountSelector, randomNamespaceSelector, randomSelector } from "./random-selector.ts";
 import {
-  EVERYTHING,
+  CATCH_ALL_CIDRS,
   FIRST_SOURCE_PORT,
   LAST_SOURCE_PORT,
   NAMESPACES,
@@ -15,25 +15,25 @@ import {
 
 export const SERVICES = ["shop", "till"] as const;
 
-export interface RulePlace {
+export interface RuleScope {
   readonly direction: "ingress" | "egress";
   readonly namespaced: boolean;
 }
 
 interface SideContext {
   readonly role: "source" | "destination";
-  readonly place: RulePlace;
-  /** The rule's networks are all of one family. */
+  readonly scope: RuleScope;
+  /** The IP family of all CIDRs in the rule. */
   readonly family: 4 | 6;
-  /** Which ports the rule's protocol lets a side have. */
+  /** The port matches that the rule's protocol permits: any ports, only named ports, or none. */
   readonly ports: "any" | "names" | "none";
 }
 
 const PORT_PROTOCOLS = ["TCP", "UDP", "SCTP", 6, 17, 132] as const;
 const OTHER_PROTOCOLS = ["ICMP", "ICMPv6", "UDPLite", 1, 58, 47] as const;
 
-/** One rule of a Calico policy: every field has its chance, and none is likely, so that most rules match something. */
-export function randomRule(choices: Choices, place: RulePlace): RuleSpec {
+/** Generates a Calico policy rule. Each match field is set with low probability, so that most rules match some flow. */
+export function randomRule(choices: Choices, scope: RuleScope): RuleSpec {
   const withPorts = choices.chance(0.45);
   const protocol = withPorts
     ? choices.pick([...PORT_PROTOCOLS, "TCP" as const, "UDP" as const])
@@ -52,22 +52,22 @@ export function randomRule(choices: Choices, place: RulePlace): RuleSpec {
     notProtocol: choices.maybe(0.08, () => choices.pick([...PORT_PROTOCOLS, ...OTHER_PROTOCOLS])),
     icmp: hasIcmp ? choices.maybe(0.5, icmp) : undefined,
     notICMP: hasIcmp ? choices.maybe(0.25, icmp) : undefined,
-    source: choices.maybe(0.75, () => randomSide(choices, { role: "source", place, family, ports })),
-    destination: choices.maybe(0.75, () => randomSide(choices, { role: "destination", place, family, ports })),
+    source: choices.maybe(0.75, () => randomSide(choices, { role: "source", scope, family, ports })),
+    destination: choices.maybe(0.75, () => randomSide(choices, { role: "destination", scope, family, ports })),
     metadata: choices.maybe(0.05, () => ({ annotations: { why: 'it\'s "so"; \u00e9 {x}' } })),
   });
   return { action, ...conditions };
 }
 
 function randomSide(choices: Choices, context: SideContext): EntityRule {
-  const { family, place, ports, role } = context;
-  const mayNameServices = role === (place.direction === "ingress" ? "source" : "destination");
+  const { family, scope, ports, role } = context;
+  const mayNameServices = role === (scope.direction === "ingress" ? "source" : "destination");
   if (mayNameServices && choices.chance(0.12)) {
     const namespace = choices.pick(NAMESPACES);
-    const isOwn = place.namespaced && choices.chance(0.4);
-    return { services: { name: choices.pick(SERVICES), ...(isOwn ? {} : { namespace }) } };
+    const omitNamespace = scope.namespaced && choices.chance(0.4);
+    return { services: { name: choices.pick(SERVICES), ...(omitNamespace ? {} : { namespace }) } };
   }
-  const nets = [...NETS[family], EVERYTHING[family]];
+  const nets = [...NETS[family], CATCH_ALL_CIDRS[family]];
   return definedFields({
     nets: choices.maybe(0.2, () => choices.some(nets, 1, choices.chance(0.2) ? 12 : 3)),
     notNets: choices.maybe(0.12, () => choices.some(NETS[family], 1, 2)),
@@ -104,7 +104,7 @@ function randomPorts(choices: Choices, role: SideContext["role"], mayBeNumeric: 
           1,
           2,
         );
-  // More than one match can hold; every second one, so that they do not melt into ranges.
+  // Sometimes add more ports than fit in one match. Odd numbers cannot be merged into ranges.
   if (choices.chance(0.15)) for (let i = 0; i < 20; i++) numbers.push(choices.between(30, 45) * 2 + 1);
   return [...numbers, ...names];
 }

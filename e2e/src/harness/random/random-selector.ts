@@ -5,7 +5,7 @@ import { ACCOUNT_LABELS, NAMESPACE_LABELS, NAMESPACES, POD_LABELS, SERVICE_ACCOU
 
 type Vocabulary = Readonly<Record<string, readonly string[]>>;
 
-/** Labels for one thing: some of the vocabulary. */
+/** Generates labels from a random subset of the vocabulary's keys. */
 export function randomLabels(choices: Choices, vocabulary: Vocabulary): Record<string, string> {
   const labels: Record<string, string> = {};
   for (const [key, values] of Object.entries(vocabulary)) if (choices.chance(0.75)) labels[key] = choices.pick(values);
@@ -51,7 +51,7 @@ function randomExpression(choices: Choices, vocabulary: Vocabulary, depth: numbe
   }
 }
 
-/** A selector over what pods and network sets bear, the labels that come of themselves included. */
+/** Generates a Calico selector over pod and network set labels, including the labels that Calico adds automatically. */
 export function randomSelector(choices: Choices): string {
   if (choices.chance(0.05)) return "";
   return randomExpression(
@@ -74,7 +74,7 @@ export function randomAccountSelector(choices: Choices): string {
   return randomExpression(choices, ACCOUNT_LABELS, 1);
 }
 
-/** A label selector of Kubernetes; often empty, which picks all. */
+/** Generates a Kubernetes label selector. It is often empty, which selects everything. */
 export function randomLabelSelector(choices: Choices, vocabulary: Vocabulary): LabelSelector {
   const keys = Object.keys(vocabulary);
   const labels = choices.maybe(0.5, () => {

@@ -1,11 +1,11 @@
 /**
- * The few words that random worlds are made of. Few, so that what is generated meets: most selectors pick something,
- * most networks hold a pod, and most ports are listened to.
+ * The names, labels, CIDRs and ports of generated clusters. The pools are small, so that most selectors and CIDRs match
+ * a pod and most ports have a listener.
  */
 export const NAMESPACES = ["red", "blue", "green"] as const;
 type NamespaceName = (typeof NAMESPACES)[number];
 
-/** Labels and their values, by what bears them. */
+/** Label keys and their possible values for pods and network sets. */
 export const POD_LABELS: Readonly<Record<string, readonly string[]>> = {
   app: ["web", "web-api", "api", "db"],
   role: ["front", "back", ""],
@@ -18,45 +18,45 @@ export const ACCOUNT_LABELS: Readonly<Record<string, readonly string[]>> = { ran
 export const SERVICE_ACCOUNTS = ["alpha", "beta"] as const;
 
 export const PORT_NAMES = ["http", "admin", "dns"] as const;
-/** A name that no pod has. */
+/** A port name that no pod defines. */
 export const UNUSED_PORT_NAME = "ghost";
 
-/** Where every probe starts from, so that rules can ask for source ports; below the kernel's own (32768 on). */
+/** Start of the probes' source port range, which rules can match. The range is below the ephemeral ports (32768+). */
 export const FIRST_SOURCE_PORT = 10_000;
 export const LAST_SOURCE_PORT = 29_999;
 
-/** A pod of every random world. What changes is its labels, its account and the names of its ports. */
-export interface RandomPodPlace {
+/** A pod's name, node and initial addresses. Its labels, ServiceAccount and port names are generated randomly. */
+export interface PodTemplate {
   readonly namespace: NamespaceName;
   readonly name: string;
   readonly node: "host-a" | "host-b";
   readonly addresses: readonly string[];
 }
 
-function place(
+function podTemplate(
   namespace: NamespaceName,
   name: string,
-  node: RandomPodPlace["node"],
+  node: PodTemplate["node"],
   number: number,
   ...families: readonly (4 | 6)[]
-): RandomPodPlace {
+): PodTemplate {
   const block = NAMESPACES.indexOf(namespace) + 1;
   const addresses = families.map((family) => (family === 4 ? `10.65.${block}.${number}` : `fd65::${block}:${number}`));
   return { namespace, name, node, addresses };
 }
 
-export const POD_PLACES: readonly RandomPodPlace[] = [
-  place("red", "a", "host-a", 10, 4, 6),
-  place("red", "b", "host-b", 11, 4, 6),
-  place("blue", "a", "host-b", 10, 4, 6),
-  place("blue", "b", "host-a", 11, 4, 6),
-  place("blue", "c", "host-a", 12, 4),
-  place("green", "a", "host-a", 10, 6, 4),
-  place("green", "b", "host-b", 11, 6),
-  place("green", "c", "host-b", 12, 4, 6),
+export const POD_TEMPLATES: readonly PodTemplate[] = [
+  podTemplate("red", "a", "host-a", 10, 4, 6),
+  podTemplate("red", "b", "host-b", 11, 4, 6),
+  podTemplate("blue", "a", "host-b", 10, 4, 6),
+  podTemplate("blue", "b", "host-a", 11, 4, 6),
+  podTemplate("blue", "c", "host-a", 12, 4),
+  podTemplate("green", "a", "host-a", 10, 6, 4),
+  podTemplate("green", "b", "host-b", 11, 6),
+  podTemplate("green", "c", "host-b", 12, 4, 6),
 ];
 
-/** What every pod listens on. */
+/** The ports that every generated pod listens on. */
 export const SERVED_PORTS = [
   { protocol: "TCP", port: 80 },
   { protocol: "TCP", port: 81 },
@@ -66,10 +66,10 @@ export const SERVED_PORTS = [
   { protocol: "SCTP", port: 80 },
 ] as const;
 
-/** Networks that hold one pod, some, all, and none. */
+/** CIDRs for generated rules and network sets. They contain one pod, several pods, all pods or no pod. */
 export const NETS: Readonly<Record<4 | 6, readonly string[]>> = {
   4: [
-    ...POD_PLACES.flatMap(({ addresses }) =>
+    ...POD_TEMPLATES.flatMap(({ addresses }) =>
       addresses.filter((text) => !text.includes(":")).map((text) => `${text}/32`),
     ),
     "10.65.1.0/24",
@@ -81,7 +81,7 @@ export const NETS: Readonly<Record<4 | 6, readonly string[]>> = {
     "0.0.0.0/1",
   ],
   6: [
-    ...POD_PLACES.flatMap(({ addresses }) =>
+    ...POD_TEMPLATES.flatMap(({ addresses }) =>
       addresses.filter((text) => text.includes(":")).map((text) => `${text}/128`),
     ),
     "fd65::1:0/112",
@@ -92,5 +92,5 @@ export const NETS: Readonly<Record<4 | 6, readonly string[]>> = {
     "8000::/1",
   ],
 };
-/** The whole of a family: only where it is not negated. */
-export const EVERYTHING: Readonly<Record<4 | 6, string>> = { 4: "0.0.0.0/0", 6: "::/0" };
+/** The catch-all CIDR of each IP family. Not used in negated matches. */
+export const CATCH_ALL_CIDRS: Readonly<Record<4 | 6, string>> = { 4: "0.0.0.0/0", 6: "::/0" };

@@ -4,7 +4,7 @@ export type DualStack = readonly [string, string];
 export const POD_CIDRS: DualStack = ["10.244.0.0/16", "fd00:244::/56"];
 export const SERVICE_CIDRS: DualStack = ["10.96.0.0/16", "fd00:96::/112"];
 
-/** Addresses of the host with this number on the network that connects the nodes. */
+/** Returns the addresses of the host with this number on the network that connects the nodes. */
 export function hostAddresses(host: number): DualStack {
   return [`192.168.77.${host}`, `fd00:77::${host}`];
 }
@@ -12,7 +12,7 @@ export function hostAddresses(host: number): DualStack {
 /** The control plane is not a node, so it also acts as a client and a server outside the cluster. */
 export const CONTROL_PLANE: DualStack = hostAddresses(1);
 
-/** Shell commands that assign host addresses to a device and bring it up. */
+/** Returns shell commands that assign host addresses to a device and bring it up. */
 export function configureDeviceScript(device: string, [ipv4, ipv6]: DualStack): string {
   return `ip address add ${ipv4}/24 dev ${device}; ip address add ${ipv6}/64 dev ${device} nodad; ip link set ${device} up`;
 }

@@ -3,13 +3,13 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
 const MOUNT_POINT = "/sys/fs/cgroup";
-/** The kubelet refuses to start on cgroup v2 without these. */
+/** The controllers that the kubelet requires on cgroup v2. */
 const V2_CONTROLLERS = "+cpu +cpuset +memory +pids";
 
 /** A cgroup in one hierarchy. */
 export interface Hierarchy {
   readonly directory: string;
-  /** As in /proc/PID/cgroup: `cpu,cpuacct` or `name=systemd` on v1, empty on v2. */
+  /** The controller list as in /proc/PID/cgroup: `cpu,cpuacct` or `name=systemd` on v1, empty on v2. */
   readonly controllers: string;
 }
 
@@ -38,7 +38,7 @@ export class Cgroup {
     this.#hierarchies = hierarchies;
   }
 
-  /** The cgroup below which this process creates clusters. */
+  /** Returns the cgroup below which this process creates clusters. */
   static parent(): Cgroup {
     const found = findHierarchies(
       readFileSync("/proc/self/mountinfo", "utf8"),
@@ -52,7 +52,7 @@ export class Cgroup {
     return this.#hierarchies.map(({ directory }) => directory);
   }
 
-  /** Names a child without creating it. */
+  /** Returns a handle for a child cgroup without creating it. */
   child(name: string): Cgroup {
     return new Cgroup(this.#hierarchies.map((parent) => ({ ...parent, directory: join(parent.directory, name) })));
   }
@@ -81,7 +81,9 @@ export class Cgroup {
     }
   }
 
-  /** Under contention, gives the cgroup as much CPU as `processes` ordinary processes. The default is one. */
+  /**
+   * Sets the cgroup's CPU weight to that of `processes` ordinary processes. A new cgroup weighs as much as one process.
+   */
   setCpuWeight(processes: number): void {
     this.#write("cpu.shares", 1024 * processes);
     this.#write("cpu.weight", 100 * processes);
@@ -91,7 +93,7 @@ export class Cgroup {
     this.#write("cgroup.procs", pid);
   }
 
-  /** Shell commands that mount the same hierarchies inside a cgroup namespace. */
+  /** Returns shell commands that mount the same cgroup hierarchies inside a cgroup namespace. */
   mountScript(): string {
     if (this.#hierarchies[0]?.controllers === "") return `mount -t cgroup2 cgroup2 ${MOUNT_POINT}`;
     const mounts = this.#hierarchies.flatMap(({ controllers }) => {

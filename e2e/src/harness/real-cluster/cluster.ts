@@ -145,12 +145,12 @@ export class Cluster {
     return this.controlPlane.run(["kubectl", ...args]);
   }
 
-  /** `kubectl get`, parsed. */
+  /** Runs `kubectl get` and returns the parsed JSON output. */
   async get<T>(...args: string[]): Promise<T> {
     return JSON.parse(await this.kubectl("get", "--output=json", ...args)) as T;
   }
 
-  /** `kubectl wait --for=CONDITION`. */
+  /** Runs `kubectl wait --for=CONDITION`. */
   async wait(condition: string, ...args: string[]): Promise<void> {
     await this.kubectl("wait", `--for=${condition}`, `--timeout=${DEADLINE_SECONDS}s`, ...args);
   }

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/getting-started.md, so that the guide cannot drift from what works. */
+/** Runs the commands of the install, upgrade and uninstall guides, to verify that they work as documented. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +8,7 @@ import { REGISTRY, UPGRADE_TAG } from "./images.ts";
 import { quote } from "./sandbox.ts";
 import { REPOSITORY } from "../paths.ts";
 
+const GUIDES = ["docs/tutorials/getting-started.md", "docs/how-to/upgrade.md", "docs/how-to/uninstall.md"];
 const STEPS = ["install", "install-networking", "verify", "policy", "upgrade", "uninstall"] as const;
 
 interface Block {
@@ -17,9 +18,11 @@ interface Block {
   readonly output: string[];
 }
 
-/** Code blocks that follow `<!-- test: STEP -->`. A block marked `output` belongs to the block before it. */
+/**
+ * Returns the guide's code blocks that follow `<!-- test: STEP -->`. An `output` block belongs to the block before it.
+ */
 function readBlocks(): Block[] {
-  const markdown = readFileSync(join(REPOSITORY, "docs/getting-started.md"), "utf8");
+  const markdown = GUIDES.map((page) => readFileSync(join(REPOSITORY, page), "utf8")).join("\n");
   const blocks: Block[] = [];
   for (const [, step = "", indent = "", body = ""] of markdown.matchAll(
     /<!-- test: (\S+) -->\n+( *)```\w*\n(.*?)\n *```/gs,

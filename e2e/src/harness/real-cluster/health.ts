@@ -17,7 +17,9 @@ export async function expectQuietLogs(cluster: Cluster): Promise<void> {
   assert.match(restarts, /^0( 0)*$/, `Bulrush containers restarted: ${restarts}`);
 }
 
-/** In a default install Typha has no capability, and the agent has NET_ADMIN, plus DAC_OVERRIDE to install CNI plugins. */
+/**
+ * Asserts that Typha has no capabilities and the agent only NET_ADMIN, plus DAC_OVERRIDE if it installs CNI plugins.
+ */
 export async function expectMinimalCapabilities(cluster: Cluster, network: Network): Promise<void> {
   // Bit numbers from linux/capability.h.
   const agent = (1 << 12) | (network === "bulrush" ? 1 << 1 : 0);
@@ -47,7 +49,9 @@ export async function startPrometheus(cluster: Cluster): Promise<void> {
   cluster.controlPlane.daemon("prometheus", ["--config.file=prometheus.yaml", "--storage.tsdb.path=prometheus"]);
 }
 
-/** Waits for a 20-second window in which every pod was scraped and no alert was pending. None may ever have fired. */
+/**
+ * Waits for a 20-second window in which every pod was scraped and no alert was pending. Fails if any alert has fired.
+ */
 export async function expectNoAlerts(cluster: Cluster): Promise<void> {
   progress("Checking Prometheus for alerts");
   const query = async (expression: string): Promise<string[]> => {

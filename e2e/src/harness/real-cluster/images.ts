@@ -23,16 +23,16 @@ import { REPOSITORY } from "../paths.ts";
 
 /** Value for `image.repository`. Nothing is ever pulled from it. */
 export const REGISTRY = "registry.example.com/bulrush";
-/** A second tag of both images, for upgrades. */
+/** A second tag of the Typha and agent images, for upgrade tests. */
 export const UPGRADE_TAG = "upgraded";
 /** Debian's static BusyBox under the name that the guide uses. Also serves as the pause image. */
 export const BUSYBOX_IMAGE = "docker.io/library/busybox:1.37";
-/** The name that the NetworkPolicy suite asks for. */
+/** The image name that the Kubernetes NetworkPolicy suite uses. */
 const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 
 const DOCKERFILE = join(REPOSITORY, "deploy/docker/Dockerfile");
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
-const KEPT_IMAGE_STORES = 3;
+const MAX_IMAGE_STORES = 3;
 /** A build adds about 15 intermediate images. Above this number the layer cache starts over. */
 const MAX_CACHED_LAYERS = 300;
 
@@ -90,7 +90,7 @@ async function buildBusybox(builder: string): Promise<void> {
   await assemble(builder, "busybox", "scratch", { "/": root }, ["--env=PATH=/bin", "--cmd=sleep 2147483647"]);
 }
 
-/** Directory with buildah's storage: the base images and the layer cache. */
+/** Returns the directory with buildah's storage: the base images and the layer cache. */
 function builderDirectory(): Promise<string> {
   return cached("builder", [process.version], async (builder) => {
     await buildBusybox(builder);
@@ -98,7 +98,7 @@ function builderDirectory(): Promise<string> {
   });
 }
 
-/** The files that `docker build` would send, by path. Read once, so that the hash and the build see the same contents. */
+/** Reads the Docker build context into memory, keyed by path, so that the hash and the build see the same contents. */
 export function readBuildContext(): Map<string, Buffer> {
   const ignored = readFileSync(`${DOCKERFILE}.dockerignore`, "utf8").trim().split("\n");
   const files = new Map<string, Buffer>();
@@ -126,7 +126,7 @@ async function buildTarget(builder: string, context: string, target: string): Pr
     "--isolation=chroot",
     `--ulimit=nofile=${openFiles}:${openFiles}`,
     "--ulimit=nproc=4096:4096",
-    // npm and Go must trust what this machine trusts, for example behind a proxy.
+    // npm and Go need this machine's CA bundle, for example behind a proxy.
     `--volume=${CA_BUNDLE}:${CA_BUNDLE}:ro`,
     "--build-arg=NODE_IMAGE=localhost/node",
     "--build-arg=GO_IMAGE=localhost/go",
@@ -164,7 +164,7 @@ async function pruneCaches(builder: string): Promise<void> {
   const layers = (await buildah(builder, "images", "--all", "--quiet")).split("\n");
   if (layers.length > MAX_CACHED_LAYERS) await buildah(builder, "rmi", "--prune");
   const newestFirst = globSync(join(CACHE, "images-*")).toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
-  for (const store of newestFirst.slice(KEPT_IMAGE_STORES)) rmSync(store, { recursive: true });
+  for (const store of newestFirst.slice(MAX_IMAGE_STORES)) rmSync(store, { recursive: true });
 }
 
 /** Returns a containerd data directory with BusyBox and both Bulrush images, cached by the hash of the build context. */
@@ -193,7 +193,7 @@ export async function buildImageStore(): Promise<string> {
   return join(store, "containerd");
 }
 
-/** Gives a node its own copy of an image store. Layers are immutable and shared; only the databases are copied. */
+/** Clones an image store for a node. Layers are immutable and shared; only the databases are copied. */
 export async function cloneImageStore(store: string, destination: string): Promise<void> {
   await run`cp --archive --link ${store} ${destination}`;
   await run({ cwd: store })`cp --remove-destination --parents ${globSync("*/*.db", { cwd: store })} ${destination}`;

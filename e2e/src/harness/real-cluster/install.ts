@@ -13,7 +13,7 @@ export const BULRUSH_PODS: readonly string[] = [
   "--selector=k8s-app in (calico-typha,bulrush-agent)",
 ];
 
-/** The `skip` of a scenario that starts a cluster. */
+/** Returns the `skip` option for a scenario that starts a cluster: false for root, otherwise the reason. */
 export function skipWithoutRoot(): string | false {
   return process.getuid?.() !== 0 && "the real cluster needs root";
 }

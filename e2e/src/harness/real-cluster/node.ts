@@ -11,7 +11,7 @@ import type { Sandbox } from "./sandbox.ts";
 
 export type ProxyMode = "iptables" | "nftables";
 
-/** The kubelet would set these for the whole machine. Each node sees plain files that already have the values. */
+/** Sysctls that the kubelet would set machine-wide. Each node sees plain files that already have these values. */
 const KUBELET_SYSCTLS = {
   "vm/overcommit_memory": 1,
   "vm/panic_on_oom": 0,
@@ -103,7 +103,7 @@ export class ClusterNode {
     await this.#startProxy();
   }
 
-  /** Cuts the power. The link goes first, because lingering sockets can keep the old network namespace alive. */
+  /** Simulates a power failure. Deletes eth0 first, because lingering sockets can keep the network namespace alive. */
   async powerOff(): Promise<void> {
     await this.sandbox.shell("ip link delete eth0");
     await this.sandbox.stop();

@@ -1,7 +1,7 @@
 /**
- * Runs in the network namespace of a pod or host. Arguments: `once` or `repeat`, and `Target[]` as JSON. Its last line of
- * output is one `Outcomes` per target, as JSON. With `repeat` it prints a line when it has started, and goes on until
- * its standard input closes.
+ * A TCP prober that runs in the network namespace of a pod or host. Arguments: `once` or `repeat`, and `Target[]` as
+ * JSON. It prints a line when it has started, and finally one `Outcomes` per target as JSON. With `repeat` it keeps
+ * probing until its standard input closes.
  */
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -15,16 +15,16 @@ export interface Target {
 }
 
 /**
- * Number of connections by result: `open` (the payload came back), `dropped` (the first SYN got no answer), `broken`
+ * Number of connections by result: `open` (the payload came back), `dropped` (the first SYN got no reply), `broken`
  * (connected, but the payload did not come back), or the error code of a failed connect.
  */
 export type Outcomes = Record<string, number>;
 
-/** Shorter than TCP's first retransmission at 1 s (RFC 6298), which would hide a lost packet. */
+/** The connect timeout is shorter than TCP's first retransmission at 1 s (RFC 6298), which would hide a lost packet. */
 const CONNECT_TIMEOUT_MS = 900;
 const ECHO_TIMEOUT_MS = 10_000;
 const INTERVAL_MS = 100;
-/** Several full-size packets, to expose a wrong MTU. */
+/** The payload spans several full-size packets, to expose a wrong MTU. */
 const PAYLOAD = Buffer.alloc(4096);
 
 /** Connects, waits for `hold`, and exchanges the payload. */

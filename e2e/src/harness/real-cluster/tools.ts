@@ -30,27 +30,27 @@ async function condaPackage(name: string, version: string): Promise<string> {
   return join(directory, "env", "bin");
 }
 
-/** Path of `helm`. Does not need root. */
+/** Returns the path of `helm`. Does not need root. */
 export async function helmBinary(): Promise<string> {
   return join(await condaPackage("kubernetes-helm", "4.2.0"), "helm");
 }
 
-/** Path of Helm 3, which the chart also supports. Does not need root. */
+/** Returns the path of Helm 3, which the chart also supports. Does not need root. */
 export async function helm3Binary(): Promise<string> {
   return join(await condaPackage("kubernetes-helm", "3.19.0"), "helm");
 }
 
-/** Directory with the kubelet, kube-proxy and the control plane's programs. Does not need root. */
+/** Returns the directory with the kubelet, kube-proxy and the control plane's programs. Does not need root. */
 export function kubernetesDirectory(): Promise<string> {
   return condaPackage("kubernetes-server", KUBERNETES_VERSION);
 }
 
-/** Path of `kubectl`. Does not need root. */
+/** Returns the path of `kubectl`. Does not need root. */
 export async function kubectlBinary(): Promise<string> {
   return join(await condaPackage("kubernetes-client", KUBERNETES_VERSION), "kubectl");
 }
 
-/** Paths of `prometheus` and `promtool`. Does not need root. */
+/** Returns the paths of `prometheus` and `promtool`. Does not need root. */
 export async function prometheusBinaries(): Promise<{ prometheus: string; promtool: string }> {
   // conda-forge has no promtool. Debian 13 moved it into a package of its own.
   const packages = ["?or(?exact-name(prometheus),?exact-name(promtool))"];
@@ -79,8 +79,8 @@ async function installSystemPrograms(): Promise<void> {
 }
 
 /**
- * Root directory of the unpacked container runtime, CNI plugins and BusyBox. Installing these packages instead would
- * start containerd on the machine and conflict with Docker's packages.
+ * Returns the root directory of the unpacked container runtime, CNI plugins and BusyBox. Installing these packages
+ * instead would start containerd on the machine and conflict with Docker's packages.
  */
 export function runtimePackages(): Promise<string> {
   const packages = ["containerd", "runc", "containernetworking-plugins", "busybox-static"];
@@ -114,7 +114,7 @@ export async function installClusterTools(): Promise<string[]> {
   const runtime = await runtimePackages();
   await install({ cwd: REPOSITORY, stderr: "inherit" })`npm run --silent setup:kube`;
   return [
-    // First, because etcd's directory has a kube-apiserver of another version.
+    // This directory must come first in PATH, because etcd's directory has a kube-apiserver of another version.
     kubernetes,
     ...[...clients, kubeBinaries().etcd].map((file) => join(file, "..")),
     join(runtime, "usr/bin"),
@@ -122,7 +122,7 @@ export async function installClusterTools(): Promise<string[]> {
   ];
 }
 
-/** Directory with Kubernetes' NetworkPolicy suite (`netpol.test`), `ginkgo` and `agnhost`, built from Go modules. */
+/** Builds Kubernetes' NetworkPolicy suite (`netpol.test`), `ginkgo` and `agnhost`, and returns their directory. */
 export function conformanceTools(): Promise<string> {
   const cwd = join(TOOLS_DIRECTORY, "conformance");
   const sources = readdirSync(cwd).map((file) => readFileSync(join(cwd, file)));

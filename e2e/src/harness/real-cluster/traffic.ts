@@ -8,7 +8,7 @@ import { CONTROL_PLANE, type DualStack } from "./addresses.ts";
 import type { Cluster } from "./cluster.ts";
 import { CLUSTER_WAIT } from "./deadline.ts";
 import type { Outcomes, Target } from "./prober.ts";
-import { CLUSTER_IPS, HOST_PORT, NODE_PORT, OUTSIDE_FRIEND, type Policy, SERVER_PORT } from "./workloads.ts";
+import { CLUSTER_IPS, HOST_PORT, NODE_PORT, ALLOWED_EXTERNAL_HOST, type Policy, SERVER_PORT } from "./workloads.ts";
 
 /** The required outcome under each policy. Absent where Kubernetes leaves it undefined. */
 type Expectation = Partial<Record<Policy, "open" | "dropped">>;
@@ -17,12 +17,12 @@ const ADMITTED: Expectation = { none: "open", deny: "dropped", allow: "open" };
 const NOT_ADMITTED: Expectation = { none: "open", deny: "dropped", allow: "dropped" };
 const ALWAYS_OPEN: Expectation = { none: "open", deny: "open", allow: "open" };
 
-/** Where connections originate. */
+/** A pod or host from which connections originate. */
 interface Source {
   readonly name: string;
-  /** Undefined outside the cluster. */
+  /** The source's node. Undefined for a source outside the cluster. */
   readonly node?: string;
-  /** Command prefix that enters its network namespace. */
+  /** Command prefix that enters the source's network namespace. */
   readonly enter: readonly string[];
   readonly bind?: DualStack;
 }
@@ -62,15 +62,19 @@ function between(source: Source, destinations: readonly Destination[], expected:
   );
 }
 
-/** Lists the paths, over IPv4 and IPv6, for the pods as they run now. */
+/** Lists the IPv4 and IPv6 network paths to probe for the currently running pods. */
 export async function listPaths(cluster: Cluster): Promise<Path[]> {
   const { items } = await cluster.get<{ items: Pod[] }>("pods");
   const find = (name: string): Pod =>
     items.find((item) => item.metadata.name === name) ?? assert.fail(`No pod ${name}`);
   const pod = (name: string): Source => podSource(cluster, find(name));
   const node = (name: string): Source => ({ name, node: name, enter: [cluster.node(name).sandbox.enter] });
-  const outsideFriend = { name: "outside friend", enter: [cluster.controlPlane.enter], bind: OUTSIDE_FRIEND };
-  const outsideStranger = { ...outsideFriend, name: "outside stranger", bind: CONTROL_PLANE };
+  const allowedExternal = {
+    name: "allowed external host",
+    enter: [cluster.controlPlane.enter],
+    bind: ALLOWED_EXTERNAL_HOST,
+  };
+  const deniedExternal = { ...allowedExternal, name: "denied external host", bind: CONTROL_PLANE };
   const server = pod("server");
 
   const podIp: Destination = ["pod IP", find("server").status.podIPs.map(({ ip }) => ip), SERVER_PORT];
@@ -80,18 +84,18 @@ export async function listPaths(cluster: Cluster): Promise<Path[]> {
   return [
     ...between(pod("friend-1"), [podIp, clusterIp, nodePort, hostPort], ADMITTED),
     ...between(pod("stranger-1"), [podIp, clusterIp, nodePort, hostPort], NOT_ADMITTED),
-    ...between(outsideFriend, [nodePort, hostPort], ADMITTED),
-    ...between(outsideStranger, [nodePort, hostPort], NOT_ADMITTED),
+    ...between(allowedExternal, [nodePort, hostPort], ADMITTED),
+    ...between(deniedExternal, [nodePort, hostPort], NOT_ADMITTED),
     // A pod always accepts connections from its own node.
     ...between(node("node-1"), [podIp, clusterIp], ALWAYS_OPEN),
     ...between(server, [clusterIp], { none: "open", allow: "open" }),
-    ...between(server, [[outsideFriend.name, OUTSIDE_FRIEND, SERVER_PORT]], ADMITTED),
-    ...between(server, [[outsideStranger.name, CONTROL_PLANE, SERVER_PORT]], NOT_ADMITTED),
+    ...between(server, [[allowedExternal.name, ALLOWED_EXTERNAL_HOST, SERVER_PORT]], ADMITTED),
+    ...between(server, [[deniedExternal.name, CONTROL_PLANE, SERVER_PORT]], NOT_ADMITTED),
     ...between(pod("friend-2"), [podIp, clusterIp], ADMITTED),
     ...between(pod("stranger-2"), [podIp, clusterIp, nodePort, hostPort], NOT_ADMITTED),
     ...between(node("node-2"), [podIp, clusterIp], NOT_ADMITTED),
     // kube-proxy on node-2 replaces the source address with the node's, which the policy does not admit.
-    ...between(outsideFriend, [["remote NodePort", cluster.node("node-2").addresses, NODE_PORT]], NOT_ADMITTED),
+    ...between(allowedExternal, [["remote NodePort", cluster.node("node-2").addresses, NODE_PORT]], NOT_ADMITTED),
   ];
 }
 

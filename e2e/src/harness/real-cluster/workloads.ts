@@ -8,11 +8,11 @@ export const HOST_PORT = 8081;
 export const NODE_PORT = 30_080;
 export const CLUSTER_IPS: DualStack = ["10.96.0.80", "fd00:96::80"];
 /** A second client outside the cluster. Unlike the control plane's own addresses, the allow policy admits it. */
-export const OUTSIDE_FRIEND: DualStack = hostAddresses(2);
+export const ALLOWED_EXTERNAL_HOST: DualStack = hostAddresses(2);
 
 const ECHO_SERVER = `net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(${SERVER_PORT})`;
 
-/** A pod with one container, BusyBox by default. Its `app` label is its name without a numeric suffix. */
+/** Returns a pod with one container, BusyBox by default. Its `app` label is its name without a numeric suffix. */
 export function pod(name: string, node: string, container: object = {}): object {
   return {
     apiVersion: "v1",
@@ -26,11 +26,13 @@ export function pod(name: string, node: string, container: object = {}): object 
   };
 }
 
-/** Creates whichever are missing of `server` on node-1, and `friend-N` and `stranger-N` on node-N. Waits until Ready. */
+/**
+ * Applies the pods `server` on node-1, and `friend-N` (allowed) and `stranger-N` (denied) on node-N. Waits until Ready.
+ */
 export async function createPods(cluster: Cluster): Promise<void> {
   await cluster.apply(
     pod("server", "node-1", {
-      // Used only for its Node.js.
+      // The Typha image is used only because it contains Node.js.
       image: `${REGISTRY}/bulrush-typha:${UPGRADE_TAG}`,
       command: ["node", "-e", ECHO_SERVER],
       ports: [{ name: "echo", containerPort: SERVER_PORT, hostPort: HOST_PORT }],
@@ -43,7 +45,7 @@ export async function createPods(cluster: Cluster): Promise<void> {
 
 /** Creates the pods, the Service in front of `server`, and an echo server outside the cluster. */
 export async function deployWorkloads(cluster: Cluster): Promise<void> {
-  await cluster.controlPlane.shell(configureDeviceScript("br0", OUTSIDE_FRIEND));
+  await cluster.controlPlane.shell(configureDeviceScript("br0", ALLOWED_EXTERNAL_HOST));
   cluster.controlPlane.daemon(process.execPath, ["-e", ECHO_SERVER]);
   await cluster.apply({
     apiVersion: "v1",
@@ -61,7 +63,7 @@ export async function deployWorkloads(cluster: Cluster): Promise<void> {
   await createPods(cluster);
 }
 
-/** A NetworkPolicy that isolates the pods of `app` in both directions, except for `rules`. */
+/** Returns a NetworkPolicy that isolates the pods of `app` in both directions, except for `rules`. */
 export function isolate(app: string, rules: object = {}): object {
   return {
     apiVersion: "networking.k8s.io/v1",
@@ -71,7 +73,7 @@ export function isolate(app: string, rules: object = {}): object {
   };
 }
 
-/** The policy on `server`. */
+/** The NetworkPolicy variant that applies to the `server` pod. */
 export type Policy = "none" | "deny" | "allow";
 
 const appPeer = (app: string): object => ({ podSelector: { matchLabels: { app } } });
@@ -79,8 +81,10 @@ const hostPeers = ([ipv4, ipv6]: DualStack): object[] =>
   [`${ipv4}/32`, `${ipv6}/128`].map((cidr) => ({ ipBlock: { cidr } }));
 
 const ALLOW_RULES = {
-  ingress: [{ from: [appPeer("friend"), appPeer("server"), ...hostPeers(OUTSIDE_FRIEND)], ports: [{ port: "echo" }] }],
-  egress: [{ to: [appPeer("server"), ...hostPeers(OUTSIDE_FRIEND)] }],
+  ingress: [
+    { from: [appPeer("friend"), appPeer("server"), ...hostPeers(ALLOWED_EXTERNAL_HOST)], ports: [{ port: "echo" }] },
+  ],
+  egress: [{ to: [appPeer("server"), ...hostPeers(ALLOWED_EXTERNAL_HOST)] }],
 };
 
 export async function setPolicy(cluster: Cluster, policy: Policy): Promise<void> {

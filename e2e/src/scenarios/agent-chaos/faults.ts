@@ -4,24 +4,24 @@ import { type LinkChange, withNetworkNamespace } from "@bulrush/netlink/testing"
 import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
 import type { Choices } from "@bulrush/testkit";
 import type { LabSession } from "../../harness/lab/session.ts";
-import type { DriftItem } from "./watch.ts";
+import type { DriftItem } from "./checks.ts";
 
 const CALICO = { family: "ip", name: "calico" } as const;
 const NOISE = { family: "ip", name: "noise" } as const;
 const NOISE_SET = { name: "s", key: ["ipv4_addr"], interval: false } as const;
-/** More notices than the agent's buffers hold. */
+/** Numbers of set elements and routes whose netlink notifications overflow the agent's receive buffers. */
 const NOISE_ELEMENTS = 120_000;
 const NOISE_ROUTES = 20_000;
 
-/** The kernel of one host, as somebody else on it may change it. */
-export interface HostHands {
+/** Netlink connections to one host's kernel, used to change its state without involving the agent. */
+export interface HostConnections {
   readonly name: string;
   readonly nft: NftConnection;
   readonly routes: RouteConnection;
   close(): void;
 }
 
-export function openHands(session: LabSession, name: string): HostHands {
+export function openHostConnections(session: LabSession, name: string): HostConnections {
   const namespace = must(session.cluster.network.host(name), name).namespace.path;
   const nft = withNetworkNamespace(namespace, openNftConnection);
   const routes = withNetworkNamespace(namespace, openRouteConnection);
@@ -36,31 +36,31 @@ export function openHands(session: LabSession, name: string): HostHands {
   };
 }
 
-/** Something that somebody does to a host, and how the agent names it. */
+/** An out-of-band change to a host's kernel state that the agent must repair. */
 export interface Fault {
   readonly name: string;
-  /** Packets may pass, or be lost, until it is repaired: the rules themselves are gone. */
-  readonly opens: boolean;
-  /** Does it, and says what the repair must be called. */
-  readonly strike: (hands: HostHands, choices: Choices) => ((item: DriftItem) => boolean) | undefined;
+  /** Whether the fault damages the ruleset, so that denied packets may pass until the agent repairs it. */
+  readonly breaksEnforcement: boolean;
+  /** Injects the fault. Returns a predicate for the drift item that the agent must report, if a report is expected. */
+  readonly inject: (connections: HostConnections, choices: Choices) => ((item: DriftItem) => boolean) | undefined;
 }
 
-const isRuleset = ({ kind }: DriftItem): boolean => kind !== "route" && kind !== "neighbour" && kind !== "device";
+const isRuleset = ({ kind }: DriftItem): boolean => kind !== "route" && kind !== "neighbor" && kind !== "device";
 const isRoute = ({ kind }: DriftItem): boolean => kind === "route";
 
 export const FAULTS: readonly Fault[] = [
   {
-    name: "our table deleted",
-    opens: true,
-    strike({ nft }) {
+    name: "calico table deleted",
+    breaksEnforcement: true,
+    inject({ nft }) {
       nft.run(new Transaction().deleteTable(CALICO));
       return isRuleset;
     },
   },
   {
-    name: "our table flushed of its rules",
-    opens: true,
-    strike({ nft }) {
+    name: "all chains flushed",
+    breaksEnforcement: true,
+    inject({ nft }) {
       const transaction = new Transaction();
       for (const name of nft.readTable("ip", "calico")?.chains.keys() ?? []) transaction.flushChain(CALICO, name);
       nft.run(transaction);
@@ -69,9 +69,9 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "sets deleted, with the rules that use them",
-    opens: true,
-    strike({ nft }, choices) {
-      const table = must(nft.readTable("ip", "calico"), "our table");
+    breaksEnforcement: true,
+    inject({ nft }, choices) {
+      const table = must(nft.readTable("ip", "calico"), "the calico table");
       const victims = choices.some([...table.sets.keys()], 1, 8);
       const transaction = new Transaction();
       for (const name of table.chains.keys()) if (/-cali-p[io]-/.test(name)) transaction.flushChain(CALICO, name);
@@ -82,8 +82,8 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "sets flushed",
-    opens: true,
-    strike({ nft }) {
+    breaksEnforcement: true,
+    inject({ nft }) {
       const transaction = new Transaction();
       for (const { elements, name } of nft.readTable("ip", "calico")?.sets.values() ?? [])
         if (elements.size > 0) transaction.flushSet(CALICO, name);
@@ -92,17 +92,17 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "routes of workloads deleted",
-    opens: false,
-    strike({ routes }) {
+    name: "workload routes deleted",
+    breaksEnforcement: false,
+    inject({ routes }) {
       for (const route of workloadRoutes(routes)) routes.write({ kind: "delete-route", route });
       return isRoute;
     },
   },
   {
-    name: "routes of workloads led astray",
-    opens: false,
-    strike({ routes }) {
+    name: "workload routes redirected to loopback",
+    breaksEnforcement: false,
+    inject({ routes }) {
       const lo = must(routes.link("lo"), "lo").index;
       for (const route of workloadRoutes(routes))
         routes.write({ kind: "replace-route", route: { ...route, device: lo } });
@@ -110,9 +110,9 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "interfaces of workloads flap",
-    opens: false,
-    strike({ routes }) {
+    name: "workload interfaces flapped",
+    breaksEnforcement: false,
+    inject({ routes }) {
       for (const link of workloadLinks(routes)) {
         routes.write({ kind: "change-link", link, change: { up: false } });
         routes.write({ kind: "change-link", link, change: { up: true } });
@@ -121,12 +121,13 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    name: "interfaces of workloads renamed, and named back",
-    opens: false,
-    strike({ routes }) {
+    name: "workload interfaces renamed and restored",
+    breaksEnforcement: false,
+    inject({ routes }) {
       for (const name of workloadLinks(routes)) {
         const link = must(routes.link(name), name).index;
-        const change = (what: LinkChange): void => routes.write({ kind: "change-link", link, change: what });
+        const change = (linkChange: LinkChange): void =>
+          routes.write({ kind: "change-link", link, change: linkChange });
         change({ up: false });
         change({ name: `away${link}` });
         change({ up: true });
@@ -139,8 +140,8 @@ export const FAULTS: readonly Fault[] = [
   },
 ];
 
-/** More notices at once than an agent's buffers hold, of routes and of somebody else's table. */
-export function makeNoise({ nft, routes }: HostHands): void {
+/** Overflows the agent's netlink buffers by adding and deleting many unrelated routes and nftables set elements. */
+export function floodNotifications({ nft, routes }: HostConnections): void {
   const device = must(routes.link("lo"), "lo").index;
   const operations = (kind: "add-route" | "delete-route"): RouteOperation[] =>
     Array.from({ length: NOISE_ROUTES }, (_, i) => ({
@@ -151,8 +152,8 @@ export function makeNoise({ nft, routes }: HostHands): void {
   routes.apply(operations("delete-route"));
   const elements = Array.from({ length: NOISE_ELEMENTS }, (_, i) => `11.${i >> 16}.${(i >> 8) & 255}.${i & 255}`);
   nft.run(new Transaction().addTable(NOISE).addSet(NOISE, NOISE_SET));
-  for (let from = 0; from < elements.length; from += 20_000)
-    nft.run(new Transaction().addElements(NOISE, NOISE_SET, elements.slice(from, from + 20_000)));
+  for (let offset = 0; offset < elements.length; offset += 20_000)
+    nft.run(new Transaction().addElements(NOISE, NOISE_SET, elements.slice(offset, offset + 20_000)));
   nft.run(new Transaction().deleteTable(NOISE));
 }
 

@@ -7,25 +7,30 @@ import { LabSession } from "../../harness/lab/session.ts";
 import { Traffic, type TrafficFlow, type TrafficKind } from "../../harness/lab/traffic.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { guardResources } from "../../harness/random/guard.ts";
-import { guardedWorld, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 
 const MANIFESTS = join(WORK_DIR, "manifests");
 const FILE = join(MANIFESTS, "world.json");
-/** Policies and network sets that come and go, so that an apply takes a while; none is about the ports of the traffic. */
-const CHURN = 40;
-/** For a start on a machine that is busy with other things. */
-const PATIENCE_MS = 180_000;
+/**
+ * Maximum number of random policy and network set pairs. They lengthen each apply but do not affect the test traffic.
+ */
+const CHURN_POLICIES = 40;
+/** Startup timeout, long enough for a heavily loaded machine. */
+const START_TIMEOUT_MS = 180_000;
 const KINDS: readonly TrafficKind[] = ["established", "connects", "datagrams"];
 const SERVER = "10.65.1.10";
 const VAULT = "10.65.9.2";
 
-/** A server that friends may reach and strangers may not, and a vault whose friends and spies are known by networks. */
-export function chaosWorld(choices: Choices): Resource[] {
-  return [...guardedWorld(), ...guardResources(choices), ...churn(choices)];
+/**
+ * Returns the scenario's resources: a server pod protected by label selectors, a vault pod protected by CIDRs, and
+ * random unrelated policies.
+ */
+export function chaosResources(choices: Choices): Resource[] {
+  return [...guardedResources(), ...guardResources(choices), ...churnResources(choices)];
 }
 
-function churn(choices: Choices): Resource[] {
-  return Array.from({ length: CHURN }, (_, i): Resource[] => {
+function churnResources(choices: Choices): Resource[] {
+  return Array.from({ length: CHURN_POLICIES }, (_, i): Resource[] => {
     const name = `churn-${i}`;
     const nets = Array.from({ length: choices.between(1, 20) }, () => {
       const bits = choices.pick([24, 28, 32]);
@@ -62,26 +67,26 @@ function churn(choices: Choices): Resource[] {
     .flat();
 }
 
-/** Saves the world; Typha follows the file. */
-export function saveWorld(world: readonly Resource[]): void {
-  writeManifest(FILE, world);
+/** Writes the resources to the manifest file that Typha watches. */
+export function writeResources(resources: readonly Resource[]): void {
+  writeManifest(FILE, resources);
 }
 
-export async function startChaosSession(world: readonly Resource[]): Promise<LabSession> {
-  saveWorld(world);
+export async function startChaosSession(resources: readonly Resource[]): Promise<LabSession> {
+  writeResources(resources);
   const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
-  await session.refresh(PATIENCE_MS);
+  await session.refresh(START_TIMEOUT_MS);
   return session;
 }
 
-/** Where the agent of a host answers. */
+/** Returns the path of the admin socket of a host's agent. */
 export function adminSocket(host: string): string {
   return join(WORK_DIR, `state-${host}`, "agent.sock");
 }
 
 /**
- * Traffic from every client that never stops. Names begin with `friend` for what must get through, with `stranger` for
- * what must not. Strangers cling to what connections they get while somebody has deleted the rules.
+ * Starts continuous traffic from every client pod. A flow's name starts with `allowed` or `denied`, its expected
+ * verdict. Denied clients keep using any connection that they open while the ruleset is damaged.
  */
 export async function startChaosTraffic(session: LabSession): Promise<Traffic> {
   const namespace = (name: string): TrafficFlow["from"] => must(session.cluster.network.pod(name), name).namespace;
@@ -100,28 +105,31 @@ export async function startChaosTraffic(session: LabSession): Promise<Traffic> {
     address: must(parseAddress(address), "an address"),
     port,
   });
-  const places = ["near", "far"];
+  const locations = ["near", "far"];
   const flows = [
-    ...places.flatMap((place, i) =>
+    ...locations.flatMap((location, i) =>
       KINDS.flatMap((kind, j) => {
         const port = 7001 + j * 100 + i * 10;
-        const friend = flow("friend", kind, `world/friend-${place}`, "world/server", SERVER, port);
+        const allowed = flow("allowed", kind, `world/friend-${location}`, "world/server", SERVER, port);
         if (kind === "established")
-          return [friend, flow("stranger", "clings", `world/stranger-${place}`, "world/server", SERVER, port + 1)];
-        return [friend, flow("stranger", kind, `world/stranger-${place}`, "world/server", SERVER, port + 1)];
+          return [
+            allowed,
+            flow("denied", "persistent", `world/stranger-${location}`, "world/server", SERVER, port + 1),
+          ];
+        return [allowed, flow("denied", kind, `world/stranger-${location}`, "world/server", SERVER, port + 1)];
       }),
     ),
-    ...places.flatMap((place, i) => [
-      flow("friend", "datagrams", `guard/friend-${place}`, "guard/vault", VAULT, 7150 + i),
+    ...locations.flatMap((location, i) => [
+      flow("allowed", "datagrams", `guard/friend-${location}`, "guard/vault", VAULT, 7150 + i),
       ...[7100, 7200, 7300].map((port) =>
-        flow("stranger", "datagrams", `guard/spy-${place}`, "guard/vault", VAULT, port + i),
+        flow("denied", "datagrams", `guard/spy-${location}`, "guard/vault", VAULT, port + i),
       ),
     ]),
   ];
   const traffic = new Traffic(flows);
   await traffic.start(
-    flows.filter(({ name }) => name.startsWith("friend")).map(({ name }) => name),
-    PATIENCE_MS,
+    flows.filter(({ name }) => name.startsWith("allowed")).map(({ name }) => name),
+    START_TIMEOUT_MS,
   );
   traffic.reset();
   return traffic;

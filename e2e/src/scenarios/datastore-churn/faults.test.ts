@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Evidence, missingEvidence } from "./faults.ts";
+import { type Coverage, missingCoverage } from "./faults.ts";
 
-const ALL: Evidence = {
+const ALL: Coverage = {
   cutWatches: 1,
   restarts: 1,
   compactions: 1,
@@ -11,13 +11,13 @@ const ALL: Evidence = {
   streamedLists: 1,
   refusedStreams: 1,
   pagedLists: 1,
-  namespacesGone: 1,
+  namespacesDeleted: 1,
 };
 
-test("missingEvidence() is empty only where everything was seen", () => {
-  assert.deepEqual(missingEvidence(ALL), []);
-  for (const name of Object.keys(ALL) as (keyof Evidence)[]) {
-    assert.deepEqual(missingEvidence({ ...ALL, [name]: 0 }), [name]);
-    assert.deepEqual(missingEvidence({ ...ALL, [name]: Number.NaN }), [name]);
+test("missingCoverage() reports each counter that is zero or NaN", () => {
+  assert.deepEqual(missingCoverage(ALL), []);
+  for (const name of Object.keys(ALL) as (keyof Coverage)[]) {
+    assert.deepEqual(missingCoverage({ ...ALL, [name]: 0 }), [name]);
+    assert.deepEqual(missingCoverage({ ...ALL, [name]: Number.NaN }), [name]);
   }
 });

@@ -5,94 +5,95 @@ import type { KubeServer } from "../../harness/kube/kube-server.ts";
 
 export interface FaultContext {
   readonly server: KubeServer;
-  /** The syncers reach the server through both: `wire`, then `proxy`. */
-  readonly wire: FaultProxy;
+  /** The syncers connect to the API server through `tcpProxy` and then the HTTP-level `proxy`. */
+  readonly tcpProxy: FaultProxy;
   readonly proxy: ApiProxy;
   readonly clock: Clock;
-  /** Waits until so many more changes were written. */
-  readonly changes: (count: number) => Promise<void>;
+  /** Waits until the writer has made `count` more changes. */
+  readonly waitForChanges: (count: number) => Promise<void>;
 }
 
-/** What must have happened in a run for its result to mean anything, counted. */
-export interface Evidence {
-  /** Watches whose connection was cut. */
+/** Counters of the events that must each occur at least once for a churn run to be valid. */
+export interface Coverage {
+  /** Number of watches whose connection was closed by the proxy. */
   cutWatches: number;
-  /** The API server ended without a word while watches were open, and came back. */
+  /** Number of times the API server was killed with watches open and then restarted. */
   restarts: number;
-  /** Revisions were compacted away while watches were down, or the server was. */
+  /** Number of etcd compactions. */
   compactions: number;
-  /** Watches that were told 410. */
+  /** Number of watches that received 410 Gone. */
   expiredWatches: number;
-  /** Lists that were told 410 in their middle. */
+  /** Number of paginated lists whose continue token was rejected with 410 Gone. */
   expiredContinuations: number;
-  /** Lists that came as streams, and those that the server would not stream. */
+  /** Number of streaming list (WatchList) requests. */
   streamedLists: number;
+  /** Number of streaming list requests that the API server rejected. */
   refusedStreams: number;
   pagedLists: number;
-  namespacesGone: number;
+  namespacesDeleted: number;
 }
 
-/** A thing that is done to the way to the server, or to the server. Resolves when it is over and all is well again. */
+/** A disruption of the API server, etcd or the network. `run()` resolves when the disruption has ended. */
 export interface Fault {
   readonly name: string;
-  /** Not in the short form. */
+  /** Whether `--quick` runs skip the fault. */
   readonly isLong?: boolean;
-  /** Made only once: nothing is as before after it. */
+  /** Whether the fault is irreversible and therefore runs only once, at the end. */
   readonly isLast?: boolean;
-  run(context: FaultContext, evidence: Evidence): Promise<void>;
+  run(context: FaultContext, coverage: Coverage): Promise<void>;
 }
 
 const NEVER = new AbortController().signal;
-/** A revision that was compacted away has others between it and the newest one. */
+/** Number of writes before a compaction, so that the revision from which a syncer resumes is compacted. */
 const CHANGES_BEFORE_COMPACTION = 10;
 
-/** The API server ends at once, something else happens, and another one takes its place. */
-async function replaceServer(context: FaultContext, evidence: Evidence, between: () => Promise<void>): Promise<void> {
+/** Kills the API server, runs `whileDown`, and restarts the server unless `whileDown` already did. */
+async function replaceServer(context: FaultContext, coverage: Coverage, whileDown: () => Promise<void>): Promise<void> {
   const { server, proxy } = context;
   const before = server.apiserver.pid;
-  await waitFor("open watch", () => proxy.openWatches > 0);
+  await waitFor("a watch is open", () => proxy.openWatches > 0);
   await server.apiserver.kill();
-  await waitFor("end of the watches of a server that was killed", () => proxy.openWatches === 0);
-  await between();
+  await waitFor("the killed API server's watches close", () => proxy.openWatches === 0);
+  await whileDown();
   if (!server.apiserver.isRunning) await server.restart();
-  if (server.apiserver.pid !== before && before !== 0) evidence.restarts++;
+  if (server.apiserver.pid !== before && before !== 0) coverage.restarts++;
 }
 
-async function compact({ server }: FaultContext, evidence: Evidence): Promise<void> {
+async function compact({ server }: FaultContext, coverage: Coverage): Promise<void> {
   await server.etcd.compact();
-  evidence.compactions++;
+  coverage.compactions++;
 }
 
 export const FAULTS: readonly Fault[] = [
   {
-    name: "watches cut, and what they missed compacted away; again in the middle of the list that follows",
-    async run(context, evidence) {
-      const { wire, proxy, changes } = context;
+    name: "watches disconnected and etcd compacted, then compacted again during the relist",
+    async run(context, coverage) {
+      const { tcpProxy, proxy, waitForChanges } = context;
       const { expiredWatches, expiredContinuations } = proxy.traffic;
-      await waitFor("open watch", () => proxy.openWatches > 0);
-      evidence.cutWatches += proxy.openWatches;
-      wire.refuse();
-      await waitFor("end of the watches that were cut", () => proxy.openWatches === 0);
-      await changes(CHANGES_BEFORE_COMPACTION);
-      await compact(context, evidence);
+      await waitFor("a watch is open", () => proxy.openWatches > 0);
+      coverage.cutWatches += proxy.openWatches;
+      tcpProxy.refuse();
+      await waitFor("the disconnected watches close", () => proxy.openWatches === 0);
+      await waitForChanges(CHANGES_BEFORE_COMPACTION);
+      await compact(context, coverage);
       proxy.beforeNextContinuation(async () => {
-        await changes(CHANGES_BEFORE_COMPACTION);
-        await compact(context, evidence);
+        await waitForChanges(CHANGES_BEFORE_COMPACTION);
+        await compact(context, coverage);
       });
-      wire.restore();
-      await waitFor("watch that is told 410", () => proxy.traffic.expiredWatches > expiredWatches);
+      tcpProxy.restore();
+      await waitFor("a watch receives 410 Gone", () => proxy.traffic.expiredWatches > expiredWatches);
       await waitFor(
-        "list that is told 410 in its middle",
+        "a list continuation receives 410 Gone",
         () => proxy.traffic.expiredContinuations > expiredContinuations,
       );
     },
   },
   {
     name: "API server killed",
-    run: (context, evidence) => replaceServer(context, evidence, () => Promise.resolve()),
+    run: (context, coverage) => replaceServer(context, coverage, () => Promise.resolve()),
   },
   {
-    name: "API server stopped for a while",
+    name: "API server paused for one second",
     async run({ server, clock }) {
       server.apiserver.pause();
       await sleep(clock, 1000, NEVER);
@@ -101,28 +102,28 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "etcd compacted",
-    run: (context, evidence) => compact(context, evidence),
+    run: (context, coverage) => compact(context, coverage),
   },
   {
-    name: "watches cut",
+    name: "watches disconnected",
     isLong: true,
-    async run({ wire, proxy, changes }, evidence) {
-      await waitFor("open watch", () => proxy.openWatches > 0);
-      evidence.cutWatches += proxy.openWatches;
-      wire.refuse();
-      await changes(CHANGES_BEFORE_COMPACTION);
-      wire.restore();
+    async run({ tcpProxy, proxy, waitForChanges }, coverage) {
+      await waitFor("a watch is open", () => proxy.openWatches > 0);
+      coverage.cutWatches += proxy.openWatches;
+      tcpProxy.refuse();
+      await waitForChanges(CHANGES_BEFORE_COMPACTION);
+      tcpProxy.restore();
     },
   },
   {
-    name: "connections silent: what is open carries nothing more, and nobody is told",
+    name: "open connections black-holed",
     isLong: true,
-    async run({ wire, proxy, changes }) {
+    async run({ tcpProxy, proxy, waitForChanges }) {
       const { watches } = proxy.traffic;
-      await waitFor("open watch", () => proxy.openWatches > 0);
-      wire.silenceConnections();
-      await changes(CHANGES_BEFORE_COMPACTION);
-      await waitFor("watch in place of a silent one", () => proxy.traffic.watches > watches);
+      await waitFor("a watch is open", () => proxy.openWatches > 0);
+      tcpProxy.silenceConnections();
+      await waitForChanges(CHANGES_BEFORE_COMPACTION);
+      await waitFor("an idle watch is restarted", () => proxy.traffic.watches > watches);
     },
   },
   {
@@ -131,29 +132,29 @@ export const FAULTS: readonly Fault[] = [
     run: ({ server }) => server.etcd.daemon.restart(),
   },
   {
-    name: "API server killed, etcd compacted before the next one starts",
+    name: "API server killed and etcd compacted before the restart",
     isLong: true,
-    run: (context, evidence) => replaceServer(context, evidence, () => compact(context, evidence)),
+    run: (context, coverage) => replaceServer(context, coverage, () => compact(context, coverage)),
   },
   {
-    name: "API server replaced by one that streams no lists, etcd compacted before it starts",
+    name: "API server restarted without WatchList after an etcd compaction",
     isLast: true,
-    async run(context, evidence) {
+    async run(context, coverage) {
       const { server, proxy } = context;
       const { refusedStreams, lists } = proxy.traffic;
-      await replaceServer(context, evidence, async () => {
-        await compact(context, evidence);
+      await replaceServer(context, coverage, async () => {
+        await compact(context, coverage);
         await server.restart({ featureGates: { WatchList: false } });
       });
-      await waitFor("list that the server would not stream", () => proxy.traffic.refusedStreams > refusedStreams);
-      await waitFor("list in pages in its place", () => proxy.traffic.lists > lists);
+      await waitFor("the API server rejects a streaming list", () => proxy.traffic.refusedStreams > refusedStreams);
+      await waitFor("a syncer falls back to a paginated list", () => proxy.traffic.lists > lists);
     },
   },
 ];
 
-/** What a run has not shown, in the words of {@link Evidence}. A run with any of it proves nothing. */
-export function missingEvidence(evidence: Evidence): string[] {
-  return Object.entries(evidence)
+/** Returns the names of the {@link Coverage} events that never occurred in a run. */
+export function missingCoverage(coverage: Coverage): string[] {
+  return Object.entries(coverage)
     .filter(([, count]) => !(count > 0))
     .map(([name]) => name);
 }

@@ -4,13 +4,13 @@ import { hashValue } from "@bulrush/proto";
 import type { KubeAdmin, KubeObject } from "../../harness/kube/kube-admin.ts";
 import { contentsOf } from "../../harness/lab/contents.ts";
 
-/** Keys to hashes of contents, for each type of syncer. */
-export type Wanted = Readonly<Record<SyncerType, ReadonlyMap<string, string>>>;
+/** The expected state of each syncer type, as a map from key path to content hash. */
+export type ExpectedState = Readonly<Record<SyncerType, ReadonlyMap<string, string>>>;
 
-/** What the felix syncer makes nothing of, and the others do. */
+/** Resource kinds that the felix syncer ignores and other syncers emit unconverted. */
 const RAW = ["BGPFilter", "CalicoNodeStatus"] as const;
 
-/** What of felix's keys a syncer of another type has as well. */
+/** For each other syncer type, a predicate for the keys that it shares with the felix syncer. */
 const SHARED: Readonly<Record<Exclude<SyncerType, "felix">, (key: Key) => boolean>> = {
   bgp: (key) =>
     key.type === "IPPool" || (key.type === "Resource" && ["Node", "BGPConfiguration", "BGPPeer"].includes(key.kind)),
@@ -19,13 +19,13 @@ const SHARED: Readonly<Record<Exclude<SyncerType, "felix">, (key: Key) => boolea
 };
 
 /**
- * What each syncer should have told by now, from a list of everything that was read by other means than a driver's.
+ * Computes the expected state of each syncer from API server lists that bypass the datastore driver under test.
  *
- * @param felix What the felix syncer reads.
+ * @param felix The current resources of the kinds that the felix syncer watches.
  */
-export async function freshList(admin: KubeAdmin, felix: readonly Resource[]): Promise<Wanted> {
+export async function freshList(admin: KubeAdmin, felix: readonly Resource[]): Promise<ExpectedState> {
   const { updates } = convertResources(felix);
-  const of = (list: readonly { readonly key: Key; readonly value: Value | undefined }[]): Map<string, string> =>
+  const hashByPath = (list: readonly { readonly key: Key; readonly value: Value | undefined }[]): Map<string, string> =>
     new Map(
       list.map(({ key, value }) => {
         const path = formatKey(key);
@@ -35,10 +35,10 @@ export async function freshList(admin: KubeAdmin, felix: readonly Resource[]): P
   const [filters = [], statuses = []] = await Promise.all(RAW.map((kind) => listRaw(admin, kind)));
   const affinities = (await admin.list(CALICO_V3, "BlockAffinity")).map(affinityOf);
   return {
-    felix: of(updates),
-    bgp: of([...updates.filter(({ key }) => SHARED.bgp(key)), ...filters, ...affinities]),
-    "tunnel-ip-allocation": of(updates.filter(({ key }) => SHARED["tunnel-ip-allocation"](key))),
-    "node-status": of(statuses),
+    felix: hashByPath(updates),
+    bgp: hashByPath([...updates.filter(({ key }) => SHARED.bgp(key)), ...filters, ...affinities]),
+    "tunnel-ip-allocation": hashByPath(updates.filter(({ key }) => SHARED["tunnel-ip-allocation"](key))),
+    "node-status": hashByPath(statuses),
   };
 }
 

@@ -1,7 +1,7 @@
 /**
- * The process of the syncers that `npm run e2e -- datastore-churn` judges: it starts this program itself, and nobody
- * else has a use for it. Settings are its one argument, the rest are messages ({@link FromSyncers}, {@link ToSyncers}).
- * Run with --expose-gc, so that what it says of its memory is what it holds.
+ * Child process that runs the syncers for the datastore-churn scenario. Its only argument is {@link SyncerSettings} as
+ * JSON, and it exchanges {@link FromSyncers} and {@link ToSyncers} messages over IPC. It needs `--expose-gc` to measure
+ * retained memory.
  */
 import { assert, seededRandom, systemClock } from "@bulrush/base";
 import { createSyncer, openDatastore } from "@bulrush/datastore";
@@ -9,16 +9,16 @@ import { CALICO_V3 } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { contentsOf } from "../../harness/lab/contents.ts";
 import type { FromSyncers, SyncerSettings, ToSyncers, TransportedUpdate } from "./messages.ts";
-import { markIn } from "./objects.ts";
+import { parseMark } from "./objects.ts";
 
 const settings = JSON.parse(process.argv[2] ?? "") as SyncerSettings;
 const clock = systemClock({ keepAlive: true });
 const random = seededRandom(settings.seed);
 
-/** Resolves when the message is on its way: the syncers are held up by a parent that does not read. */
-function tell(message: FromSyncers): Promise<void> {
+/** Sends an IPC message and resolves once it is written, so that a slow parent applies backpressure to the syncers. */
+function send(message: FromSyncers): Promise<void> {
   return new Promise((resolve) => {
-    assert(process.send !== undefined, "This program is started by the scenario datastore-churn");
+    assert(process.send !== undefined, "This program must be started by the datastore-churn scenario");
     process.send(message, undefined, undefined, () => resolve());
   });
 }
@@ -41,20 +41,20 @@ const drivers = await Promise.all(
 );
 const syncers = settings.syncers.map(({ type, driver: index }, syncer) => {
   const driver = drivers[index];
-  assert(driver !== undefined, `There is no driver ${index}`);
+  assert(driver !== undefined, `Unknown driver index ${index}`);
   return createSyncer(type, {
     driver,
     clock,
     callbacks: {
-      onStatusUpdated: (status) => tell({ type: "status", syncer, status }),
+      onStatusUpdated: (status) => send({ type: "status", syncer, status }),
       onUpdates: (updates) => {
-        const told = updates.map(({ path, type: of, value }): TransportedUpdate => {
-          if (value === undefined) return [path, of];
+        const serialized = updates.map(({ path, type: updateType, value }): TransportedUpdate => {
+          if (value === undefined) return [path, updateType];
           const contents = contentsOf(value);
           const hash = Buffer.from(hashValue(path, contents), "latin1").toString("hex");
-          return [path, of, hash, markIn(JSON.stringify(contents, mapsAsObjects))];
+          return [path, updateType, hash, parseMark(JSON.stringify(contents, mapsAsObjects))];
         });
-        return tell({ type: "updates", syncer, updates: told });
+        return send({ type: "updates", syncer, updates: serialized });
       },
     },
   });
@@ -68,11 +68,11 @@ process.on("message", (message: ToSyncers) => {
   switch (message.type) {
     case "memory": {
       assert(globalThis.gc !== undefined, "Run with --expose-gc");
-      // A finaliser may free what only the second one finds.
+      // Collect garbage twice, because finalizers from the first pass can release more objects.
       globalThis.gc();
       globalThis.gc();
       const { heapUsed, external, rss } = process.memoryUsage();
-      void tell({ type: "memory", memory: { heapBytes: heapUsed + external, rssBytes: rss } });
+      void send({ type: "memory", memory: { heapBytes: heapUsed + external, rssBytes: rss } });
       return;
     }
     case "report": {
@@ -82,7 +82,7 @@ process.on("message", (message: ToSyncers) => {
           .filter(({ reason }) => reason !== undefined)
           .map(({ kind, status, reason }) => `${kind} ${status}: ${reason}`),
       );
-      void tell({ type: "report", reports });
+      void send({ type: "report", reports });
       return;
     }
     case "stop":
@@ -91,6 +91,6 @@ process.on("message", (message: ToSyncers) => {
         .then(() => process.disconnect());
   }
 });
-// Nobody is left to tell.
+// Exit when the IPC channel closes, so that this process never outlives the scenario.
 process.on("disconnect", () => process.exit(0));
 for (const syncer of syncers) syncer.start();

@@ -1,24 +1,24 @@
 import type { SyncerType, SyncStatus, UpdateType } from "@bulrush/model";
 import type { MemorySample } from "../../harness/memory-growth.ts";
 
-/** What the process of the syncers is told at its start. */
+/** Startup configuration of the syncer process. */
 export interface SyncerSettings {
   readonly kubeconfig: string;
-  /** Where the API server is for them: a proxy. */
+  /** URL of the proxy through which the syncers reach the API server. */
   readonly server: string;
   readonly watchIdleTimeoutMs: number;
   readonly seed: number;
   readonly drivers: readonly { readonly listMode: "auto" | "paged" }[];
   readonly syncers: readonly {
-    /** For messages. */
+    /** Name of the syncer in failure messages. */
     readonly name: string;
     readonly type: SyncerType;
-    /** Which of the drivers. */
+    /** Index of the syncer's datastore driver in `drivers`. */
     readonly driver: number;
   }[];
 }
 
-/** Key, type, and unless it is a delete a hash of the contents and the mark of the write, where it has one. */
+/** A syncer update as sent over IPC. `hash` (of the content) and `mark` (the write's ID) are absent for a deletion. */
 export type TransportedUpdate = readonly [
   path: string,
   type: UpdateType,
@@ -30,7 +30,7 @@ export type FromSyncers =
   | { readonly type: "status"; readonly syncer: number; readonly status: SyncStatus }
   | { readonly type: "updates"; readonly syncer: number; readonly updates: readonly TransportedUpdate[] }
   | { readonly type: "memory"; readonly memory: MemorySample }
-  /** For each syncer what is not in order. */
+  /** For each syncer, descriptions of its degraded resource kinds. */
   | { readonly type: "report"; readonly reports: readonly (readonly string[])[] };
 
 export type ToSyncers = { readonly type: "memory" | "report" | "stop" };

@@ -2,10 +2,12 @@ import { CALICO_V3 } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 
-/** Kinds that are churned, by a name of their own: two are called NetworkPolicy. */
+/**
+ * A resource kind that the scenario changes. Kubernetes' NetworkPolicy has a prefix to distinguish it from Calico's.
+ */
 export type ChurnKind = keyof Counts;
 
-/** How many objects of each kind there may be. */
+/** Maximum number of objects of each kind. */
 export interface Counts {
   readonly Namespace: number;
   readonly ServiceAccount: number;
@@ -28,7 +30,7 @@ export interface Counts {
   readonly CalicoNodeStatus: number;
 }
 
-/** The kinds whose objects live in namespaces: they go with them. */
+/** Namespaced resource kinds, whose objects are deleted along with their namespace. */
 const NAMESPACED: ReadonlySet<ChurnKind> = new Set([
   "ServiceAccount",
   "Pod",
@@ -46,32 +48,31 @@ export function isNamespaced(kind: ChurnKind): boolean {
   return NAMESPACED.has(kind);
 }
 
-/** The namespace with this number. */
 export function namespaceName(number: number): string {
   return `namespace-${number}`;
 }
 
-/** How a write is to be found again in what a syncer tells of it. */
-function markText(mark: number): string {
+/** Formats a mark: a unique write ID that is embedded in an object to trace syncer updates back to that write. */
+function formatMark(mark: number): string {
   return `mark-${mark}-`;
 }
 
-/** The mark in what a syncer told, if there is one. */
-export function markIn(text: string): number | undefined {
+/** Extracts the write ID (mark) from a serialized syncer value. Returns undefined if the value has none. */
+export function parseMark(text: string): number | undefined {
   const found = /mark-(\d+)-/.exec(text)?.[1];
   return found === undefined ? undefined : Number(found);
 }
 
 /**
- * The object of a kind with this number. Name, namespace, address and node follow from the number; the rest, which may
- * change while it lives, from the choices, and from the mark wherever the v1 value has a place for one.
+ * Builds an object of the given kind. Its name, namespace, address and node are derived from `number` and never change.
+ * Mutable fields are random and, where possible, embed the write ID `mark`.
  */
 export function makeObject(
   kind: ChurnKind,
   number: number,
   { mark, namespaces, choices }: { readonly mark: number; readonly namespaces: number; readonly choices: Choices },
 ): KubeObject {
-  const label = `${markText(mark)}x`;
+  const label = `${formatMark(mark)}x`;
   const labels = { app: `a${choices.below(5)}`, mark: label };
   const metadata = {
     name: kind === "Namespace" ? namespaceName(number) : `${kind.toLowerCase()}-${number}`,
@@ -88,7 +89,7 @@ export function makeObject(
   }));
   switch (kind) {
     case "Namespace":
-      // What the server would add.
+      // Include the name label that the API server adds to every namespace.
       return { apiVersion: "v1", kind, metadata: { ...metadata, labels: { ...labels, [NAME_LABEL]: metadata.name } } };
     case "ServiceAccount":
       return { apiVersion: "v1", kind, metadata };

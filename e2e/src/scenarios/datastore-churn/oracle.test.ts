@@ -1,27 +1,34 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Judge, type ToldUpdate } from "./oracle.ts";
+import { ChurnOracle, type ObservedUpdate } from "./oracle.ts";
 
-type Told = readonly [type: ToldUpdate["type"], path: string, mark?: number];
+type UpdateTuple = readonly [type: ObservedUpdate["type"], path: string, mark?: number];
 
-/** A judge whose one syncer is in sync; `told` in short. */
-function judging(): { readonly judge: Judge; readonly tell: (...updates: Told[]) => void } {
-  const judge = new Judge(["s"]);
-  judge.takeStatus(0, "wait-for-ready");
-  judge.takeStatus(0, "resync");
-  judge.takeStatus(0, "in-sync");
-  const tell = (...updates: Told[]): void => {
+/** Creates an oracle with one in-sync syncer, and a function that feeds it that syncer's updates. */
+function createOracle(): { readonly oracle: ChurnOracle; readonly emit: (...updates: UpdateTuple[]) => void } {
+  const oracle = new ChurnOracle(["s"]);
+  oracle.onStatus(0, "wait-for-ready");
+  oracle.onStatus(0, "resync");
+  oracle.onStatus(0, "in-sync");
+  const emit = (...updates: UpdateTuple[]): void => {
     for (const [type, path, mark] of updates)
-      judge.takeUpdate(0, { type, path, mark, hash: type === "deleted" ? undefined : `hash of ${mark ?? "nothing"}` });
+      oracle.onUpdate(0, { type, path, mark, hash: type === "deleted" ? undefined : `hash of ${mark ?? "nothing"}` });
   };
-  return { judge, tell };
+  return { oracle, emit };
 }
 
-/** Writes of the key "a" in order, what is told of it then, and what is wrong with that. */
-const ROWS: readonly [title: string, writes: readonly (number | "gone")[], told: readonly Told[], fault?: RegExp][] = [
+/**
+ * Test cases: the writes to key "a" in order, the updates that the syncer emits, and the expected violation, if any.
+ */
+const CASES: readonly [
+  title: string,
+  writes: readonly (number | "deleted")[],
+  emitted: readonly UpdateTuple[],
+  violation?: RegExp,
+][] = [
   [
-    "every step",
-    [1, 2, "gone", 3],
+    "an update for every write",
+    [1, 2, "deleted", 3],
     [
       ["new", "a", 1],
       ["updated", "a", 2],
@@ -30,23 +37,23 @@ const ROWS: readonly [title: string, writes: readonly (number | "gone")[], told:
     ],
   ],
   [
-    "steps left out",
-    [1, 2, "gone", 3, 4],
+    "coalesced updates",
+    [1, 2, "deleted", 3, 4],
     [
       ["new", "a", 1],
       ["updated", "a", 4],
     ],
   ],
   [
-    "a delete and what came after it left out",
-    [1, "gone", 2, "gone"],
+    "a skipped deletion and re-creation",
+    [1, "deleted", 2, "deleted"],
     [
       ["new", "a", 1],
       ["deleted", "a"],
     ],
   ],
   [
-    "the same again",
+    "a duplicate update",
     [1],
     [
       ["new", "a", 1],
@@ -55,7 +62,7 @@ const ROWS: readonly [title: string, writes: readonly (number | "gone")[], told:
   ],
   [
     "values without marks",
-    [1, "gone", 2],
+    [1, "deleted", 2],
     [
       ["new", "a"],
       ["deleted", "a"],
@@ -70,27 +77,27 @@ const ROWS: readonly [title: string, writes: readonly (number | "gone")[], told:
       ["new", "a", 1],
       ["deleted", "a"],
     ],
-    /deleted a, which was there/,
+    /deleted a, which still exists/,
   ],
   [
-    "a delete of what came back",
-    [1, "gone", 2],
+    "a deletion of a re-created key",
+    [1, "deleted", 2],
     [
       ["new", "a", 2],
       ["deleted", "a"],
     ],
-    /deleted a, which was there/,
+    /deleted a, which still exists/,
   ],
   [
-    "a second delete for one",
-    [1, "gone", 2],
+    "two deletions for a single delete",
+    [1, "deleted", 2],
     [
       ["new", "a", 1],
       ["deleted", "a"],
       ["new", "a", 2],
       ["deleted", "a"],
     ],
-    /deleted a, which was there/,
+    /deleted a, which still exists/,
   ],
   [
     "a spurious delete of a value without a mark",
@@ -99,7 +106,7 @@ const ROWS: readonly [title: string, writes: readonly (number | "gone")[], told:
       ["new", "a"],
       ["deleted", "a"],
     ],
-    /deleted a, which was there/,
+    /deleted a, which still exists/,
   ],
   [
     "an old state after a newer one",
@@ -108,74 +115,78 @@ const ROWS: readonly [title: string, writes: readonly (number | "gone")[], told:
       ["new", "a", 2],
       ["updated", "a", 1],
     ],
-    /went back in time: a 1/,
+    /emitted a stale value: a 1/,
   ],
   [
     "a state from before a delete",
-    [1, "gone", 2],
+    [1, "deleted", 2],
     [
       ["new", "a", 1],
       ["deleted", "a"],
       ["new", "a", 1],
     ],
-    /back in time/,
+    /stale value/,
   ],
-  ["what nobody wrote", [1], [["new", "a", 7]], /what nobody wrote: a 7/],
-  ["a delete of what was never told", [1, "gone"], [["deleted", "a"]], /of which it had told nothing/],
-  ["a wrong type", [1], [["updated", "a", 1]], /told a as updated, which is new/],
+  ["a value that was never written", [1], [["new", "a", 7]], /a value that was never written: a 7/],
+  ["a deletion of a key that was never emitted", [1, "deleted"], [["deleted", "a"]], /which it never emitted/],
+  ["an incorrect update type", [1], [["updated", "a", 1]], /emitted a as updated, expected new/],
   [
-    "a spurious delete of what the server has of itself",
+    "a spurious delete of a built-in object",
     [],
     [
       ["new", "b", 0],
       ["deleted", "b"],
     ],
-    /b, which was there/,
+    /b, which still exists/,
   ],
 ];
-for (const [title, writes, told, fault] of ROWS) {
-  test(`Judge ${fault === undefined ? "lets pass" : "finds"} ${title}`, () => {
-    const { judge, tell } = judging();
+for (const [title, writes, emitted, violation] of CASES) {
+  test(`ChurnOracle ${violation === undefined ? "accepts" : "rejects"} ${title}`, () => {
+    const { oracle, emit } = createOracle();
     for (const step of writes) {
-      if (step === "gone") judge.willGo(["a"]);
-      else judge.willBe(["a"], step);
+      if (step === "deleted") oracle.recordDelete(["a"]);
+      else oracle.recordWrite(["a"], step);
     }
-    tell(...told);
-    if (fault === undefined) assert.deepEqual(judge.faults, []);
-    else assert.match(judge.faults.join("\n"), fault);
+    emit(...emitted);
+    if (violation === undefined) assert.deepEqual(oracle.violations, []);
+    else assert.match(oracle.violations.join("\n"), violation);
   });
 }
 
-test("Judge lets a delete pass only from the moment at which it is begun", () => {
-  const { judge, tell } = judging();
-  judge.willBe(["a"], 1);
-  tell(["new", "a", 1]);
-  judge.willGo(["a"]);
-  tell(["deleted", "a"]);
-  assert.deepEqual(judge.faults, []);
+test("ChurnOracle accepts a deletion once the delete request has started", () => {
+  const { oracle, emit } = createOracle();
+  oracle.recordWrite(["a"], 1);
+  emit(["new", "a", 1]);
+  oracle.recordDelete(["a"]);
+  emit(["deleted", "a"]);
+  assert.deepEqual(oracle.violations, []);
 });
 
-test("Judge.differences() names a lost update, a lost delete and a lost key", () => {
-  const { judge, tell } = judging();
-  judge.willBe(["a", "b", "c", "d"], 1);
-  tell(["new", "a", 1], ["new", "b", 1], ["new", "d", 1]);
-  const wanted = new Map([
+test("ChurnOracle.differences() reports stale, missing and unexpected keys", () => {
+  const { oracle, emit } = createOracle();
+  oracle.recordWrite(["a", "b", "c", "d"], 1);
+  emit(["new", "a", 1], ["new", "b", 1], ["new", "d", 1]);
+  const expected = new Map([
     ["a", "hash of 1"],
     ["b", "hash of 2"],
     ["c", "hash of 1"],
   ]);
-  assert.deepEqual(judge.differences(0, wanted), ["not the newest: b", "missing: c", "left over: d"]);
+  assert.deepEqual(oracle.differences(0, expected), ["stale: b", "missing: c", "unexpected: d"]);
 });
 
-test("Judge finds updates while a syncer waits, and statuses that are none", () => {
-  const judge = new Judge(["s"]);
-  judge.takeStatus(0, "wait-for-ready");
-  judge.takeUpdate(0, { type: "new", path: "b", hash: "h", mark: undefined });
-  judge.takeStatus(0, "wait-for-ready");
-  const other = new Judge(["t"]);
-  other.takeStatus(0, "in-sync");
+test("ChurnOracle rejects updates during wait-for-ready and invalid status transitions", () => {
+  const oracle = new ChurnOracle(["s"]);
+  oracle.onStatus(0, "wait-for-ready");
+  oracle.onUpdate(0, { type: "new", path: "b", hash: "h", mark: undefined });
+  oracle.onStatus(0, "wait-for-ready");
+  const other = new ChurnOracle(["t"]);
+  other.onStatus(0, "in-sync");
   assert.deepEqual(
-    [...judge.faults, ...other.faults],
-    ["s told b while its status was wait-for-ready", "s told the status wait-for-ready twice", "t began with in-sync"],
+    [...oracle.violations, ...other.violations],
+    [
+      "s emitted b while its status was wait-for-ready",
+      "s reported status wait-for-ready twice",
+      "t started with status in-sync",
+    ],
   );
 });

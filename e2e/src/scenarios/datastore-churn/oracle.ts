@@ -1,51 +1,51 @@
 import type { SyncStatus, UpdateType } from "@bulrush/model";
 
-/** What a syncer told of a key, as it reaches the judge. */
-export interface ToldUpdate {
+/** An update that a syncer emitted for one key. */
+export interface ObservedUpdate {
   readonly path: string;
   readonly type: UpdateType;
-  /** Of the contents; undefined for a delete. */
+  /** Hash of the value's content, or undefined for a deletion. */
   readonly hash: string | undefined;
-  /** The mark in the contents, which says which write they are of. Undefined where the value has no place for one. */
+  /** ID of the write that produced the value, or undefined if the value has no field that carries the ID. */
   readonly mark: number | undefined;
 }
 
-/** One state that a key was brought into, or was about to be: the mark of the write, or that it went. */
-type Step = number | "gone";
+/** One entry in a key's write history: the ID (mark) of a write, or a deletion. */
+type Step = number | "deleted";
 
-interface Known {
+interface KnownValue {
   readonly hash: string;
 }
 
-/** One syncer as the judge sees it. */
+/** The oracle's record of one syncer's output. */
 interface Syncer {
   readonly name: string;
-  readonly known: Map<string, Known>;
-  /** For each key with a history, the step that was told last at the earliest; -1 before the first. */
-  readonly places: Map<string, number>;
+  readonly known: Map<string, KnownValue>;
+  /** For each key, the earliest index in its write history that can explain the syncer's latest update. */
+  readonly positions: Map<string, number>;
   status: SyncStatus | undefined;
-  told: number;
+  updateCount: number;
 }
 
-const MAX_FAULTS = 50;
+const MAX_VIOLATIONS = 50;
 
 /**
- * Knows what was done to a store, in order, and judges what syncers tell of it.
+ * Records the write history of each key and checks that syncer updates are consistent with it.
  *
- *     writes of a key:   7      9      gone    12     gone
- *     told:              new 7         deleted new 12          deleted        well: steps may be left out
- *     told:              new 7  updated 9   new 12 ...                        well
- *     told:              new 7  deleted ("gone" is yet to be begun)           a spurious delete
- *     told:              new 9  updated 7                                     back in time
+ *     history:  7, 9, deleted, 12
+ *     emitted:  new 7, deleted, new 12         valid: writes may be coalesced
+ *     emitted:  new 7, updated 9, updated 12   valid
+ *     emitted:  new 12, deleted                invalid: spurious deletion
+ *     emitted:  new 9, updated 7               invalid: stale value
  *
- * A step counts from the moment at which its write is begun: its answer may come after the syncer has told it, or never.
- * That the last step was told at all is for {@link Judge.differences}, once everything has come to rest.
+ * A write is recorded before its request is sent, because the response may be lost or arrive after the syncer's update.
+ * {@link ChurnOracle.differences} checks the final state once writes have stopped.
  *
- * Invariant: a syncer's place in the history of a key never goes back.
+ * Invariant: a syncer's position in a key's history never moves backward.
  */
-export class Judge {
-  /** What was wrong, in words; the first 50. */
-  readonly faults: string[] = [];
+export class ChurnOracle {
+  /** Descriptions of the first 50 consistency violations. */
+  readonly violations: string[] = [];
   readonly #steps = new Map<string, Step[]>();
   readonly #syncers: readonly Syncer[];
 
@@ -53,93 +53,97 @@ export class Judge {
     this.#syncers = names.map((name) => ({
       name,
       known: new Map(),
-      places: new Map(),
+      positions: new Map(),
       status: undefined,
-      told: 0,
+      updateCount: 0,
     }));
   }
 
-  /** The write with this mark is about to begin: these keys may be told with it from now on. */
-  willBe(paths: readonly string[], mark: number): void {
+  /** Records an upcoming write with ID `mark`. From now on, syncers may emit these keys with that ID. */
+  recordWrite(paths: readonly string[], mark: number): void {
     for (const path of paths) this.#stepsOf(path).push(mark);
   }
 
-  /** They are about to be deleted. */
-  willGo(paths: readonly string[]): void {
-    for (const path of paths) this.#stepsOf(path).push("gone");
+  /** Records an upcoming deletion of these keys. */
+  recordDelete(paths: readonly string[]): void {
+    for (const path of paths) this.#stepsOf(path).push("deleted");
   }
 
-  /** Updates that a syncer told, deletes included. */
-  told(syncer: number): number {
-    return this.#syncers[syncer]?.told ?? 0;
+  /** Returns the number of updates that a syncer has emitted, including deletions. */
+  updateCount(syncer: number): number {
+    return this.#syncers[syncer]?.updateCount ?? 0;
   }
 
   statusOf(syncer: number): SyncStatus | undefined {
     return this.#syncers[syncer]?.status;
   }
 
-  takeStatus(index: number, status: SyncStatus): void {
+  onStatus(index: number, status: SyncStatus): void {
     const syncer = this.#syncer(index);
-    if (syncer.status === undefined && status !== "wait-for-ready") this.#fault(syncer, `began with ${status}`);
-    if (syncer.status === status) this.#fault(syncer, `told the status ${status} twice`);
+    if (syncer.status === undefined && status !== "wait-for-ready")
+      this.#addViolation(syncer, `started with status ${status}`);
+    if (syncer.status === status) this.#addViolation(syncer, `reported status ${status} twice`);
     syncer.status = status;
   }
 
-  takeUpdate(index: number, update: ToldUpdate): void {
+  onUpdate(index: number, update: ObservedUpdate): void {
     const syncer = this.#syncer(index);
     const { path, type, hash } = update;
-    syncer.told++;
+    syncer.updateCount++;
     if (syncer.status === undefined || syncer.status === "wait-for-ready")
-      this.#fault(syncer, `told ${path} while its status was ${syncer.status ?? "none"}`);
+      this.#addViolation(syncer, `emitted ${path} while its status was ${syncer.status ?? "none"}`);
     const expected = hash === undefined ? "deleted" : syncer.known.has(path) ? "updated" : "new";
-    if (type !== expected) this.#fault(syncer, `told ${path} as ${type}, which is ${expected}`);
+    if (type !== expected) this.#addViolation(syncer, `emitted ${path} as ${type}, expected ${expected}`);
     if (hash === undefined) {
-      if (!syncer.known.delete(path)) this.#fault(syncer, `deleted ${path}, of which it had told nothing`);
-      this.#takeDelete(syncer, path);
+      if (!syncer.known.delete(path)) this.#addViolation(syncer, `deleted ${path}, which it never emitted`);
+      this.#checkDelete(syncer, path);
     } else {
       syncer.known.set(path, { hash });
-      this.#takeValue(syncer, update);
+      this.#checkValue(syncer, update);
     }
   }
 
-  /** What a syncer has told and what it should have: keys to hashes. At most ten lines. */
-  differences(index: number, wanted: ReadonlyMap<string, string>): string[] {
+  /** Compares a syncer's state with `expected` (key path to content hash) and returns up to ten differences. */
+  differences(index: number, expected: ReadonlyMap<string, string>): string[] {
     const { known } = this.#syncer(index);
     const out: string[] = [];
-    for (const [path, hash] of wanted) {
-      const told = known.get(path);
-      if (told === undefined) out.push(`missing: ${path}`);
-      else if (told.hash !== hash) out.push(`not the newest: ${path}`);
+    for (const [path, hash] of expected) {
+      const actual = known.get(path);
+      if (actual === undefined) out.push(`missing: ${path}`);
+      else if (actual.hash !== hash) out.push(`stale: ${path}`);
     }
-    for (const path of known.keys()) if (!wanted.has(path)) out.push(`left over: ${path}`);
+    for (const path of known.keys()) if (!expected.has(path)) out.push(`unexpected: ${path}`);
     return out.slice(0, 10);
   }
 
-  #takeValue(syncer: Syncer, { path, mark }: ToldUpdate): void {
+  #checkValue(syncer: Syncer, { path, mark }: ObservedUpdate): void {
     const steps = this.#steps.get(path);
-    if (steps === undefined) return; // of the server's own
-    const place = syncer.places.get(path) ?? -1;
-    // Without a mark it may be any state from there on: the earliest leaves the most room.
-    const isIt = (step: Step): boolean => (mark === undefined ? step !== "gone" : step === mark);
-    const next = steps.findIndex((step, i) => i >= place && isIt(step));
+    if (steps === undefined) return; // Built-in objects have no write history.
+    const position = syncer.positions.get(path) ?? -1;
+    // A value without a write ID can match any later write. Assume the earliest to avoid false violations.
+    const matches = (step: Step): boolean => (mark === undefined ? step !== "deleted" : step === mark);
+    const next = steps.findIndex((step, i) => i >= position && matches(step));
     if (next >= 0) {
-      syncer.places.set(path, next);
+      syncer.positions.set(path, next);
       return;
     }
-    const isOld = steps.some(isIt);
-    this.#fault(syncer, isOld ? `went back in time: ${path} ${mark}` : `told what nobody wrote: ${path} ${mark}`);
+    const isStale = steps.some(matches);
+    this.#addViolation(
+      syncer,
+      isStale ? `emitted a stale value: ${path} ${mark}` : `emitted a value that was never written: ${path} ${mark}`,
+    );
   }
 
-  #takeDelete(syncer: Syncer, path: string): void {
-    const place = syncer.places.get(path) ?? -1;
-    const next = (this.#steps.get(path) ?? []).findIndex((step, i) => i > place && step === "gone");
-    if (next < 0) this.#fault(syncer, `deleted ${path}, which was there`);
-    else syncer.places.set(path, next);
+  #checkDelete(syncer: Syncer, path: string): void {
+    const position = syncer.positions.get(path) ?? -1;
+    const next = (this.#steps.get(path) ?? []).findIndex((step, i) => i > position && step === "deleted");
+    if (next < 0) this.#addViolation(syncer, `deleted ${path}, which still exists`);
+    else syncer.positions.set(path, next);
   }
 
   #syncer(index: number): Syncer {
     const syncer = this.#syncers[index];
-    if (syncer === undefined) throw new Error(`There is no syncer ${index}`);
+    if (syncer === undefined) throw new Error(`Unknown syncer index ${index}`);
     return syncer;
   }
 
@@ -149,7 +153,7 @@ export class Judge {
     return steps;
   }
 
-  #fault({ name }: Syncer, text: string): void {
-    if (this.faults.length < MAX_FAULTS) this.faults.push(`${name} ${text}`);
+  #addViolation({ name }: Syncer, text: string): void {
+    if (this.violations.length < MAX_VIOLATIONS) this.violations.push(`${name} ${text}`);
   }
 }

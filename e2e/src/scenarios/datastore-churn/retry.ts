@@ -1,31 +1,32 @@
 import { type Clock, messageOf, sleep } from "@bulrush/base";
-import { KubeRefusal } from "../../harness/kube/kube-admin.ts";
+import { KubeResponseError } from "../../harness/kube/kube-admin.ts";
 
-/** Longer than any fault of a server lasts. */
-const LIMIT_MS = 120_000;
-const PAUSE_MS = 100;
+/** Retry deadline, longer than any injected fault. */
+const TIMEOUT_MS = 120_000;
+const RETRY_DELAY_MS = 100;
 const NEVER = new AbortController().signal;
 
-/** What a server says that has just started, or whose store is away; 404: it does not serve a kind yet. */
-const EARLY: ReadonlySet<number> = new Set([403, 404, 409, 429, 500, 503, 504]);
+/**
+ * HTTP statuses that an API server returns while it starts or etcd is down. 404 means that a kind is not served yet.
+ */
+const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([403, 404, 409, 429, 500, 503, 504]);
 
 /**
- * Does something at a server until it is done: a server that is away, or has just started and has not everything
- * together, is asked again. `work` may have been done already when it is tried again.
+ * Runs an API server operation and retries it on transient errors. `work` must be idempotent.
  *
- * @throws What the server says that is meant; after two minutes whatever it was.
+ * @throws A non-transient API error immediately, or any other error after two minutes.
  */
-export async function patiently<T>(clock: Clock, work: () => Promise<T>): Promise<T> {
+export async function withRetries<T>(clock: Clock, work: () => Promise<T>): Promise<T> {
   const startMs = clock.monotonicMs();
   for (;;) {
     try {
       return await work();
     } catch (error) {
-      const isMeant = error instanceof KubeRefusal && !EARLY.has(error.status);
-      if (isMeant) throw error;
-      if (clock.monotonicMs() - startMs > LIMIT_MS)
-        throw new Error(`The API server is not well after two minutes: ${messageOf(error)}`, { cause: error });
-      await sleep(clock, PAUSE_MS, NEVER);
+      const isPermanent = error instanceof KubeResponseError && !TRANSIENT_STATUSES.has(error.status);
+      if (isPermanent) throw error;
+      if (clock.monotonicMs() - startMs > TIMEOUT_MS)
+        throw new Error(`The API server did not recover within two minutes: ${messageOf(error)}`, { cause: error });
+      await sleep(clock, RETRY_DELAY_MS, NEVER);
     }
   }
 }

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { seededRandom, sleep, systemClock } from "@bulrush/base";
 import type { SyncerType } from "@bulrush/model";
 import { Choices, FaultProxy, waitFor } from "@bulrush/testkit";
-import { type Evidence, type Fault, FAULTS, type FaultContext, missingEvidence } from "./faults.ts";
-import { freshList, type Wanted } from "./fresh-list.ts";
-import { Judge } from "./oracle.ts";
+import { type Coverage, type Fault, FAULTS, type FaultContext, missingCoverage } from "./faults.ts";
+import { freshList, type ExpectedState } from "./fresh-list.ts";
+import { ChurnOracle } from "./oracle.ts";
 import { memoryGrowth, type MemorySample } from "../../harness/memory-growth.ts";
 import type { SyncerSettings } from "./messages.ts";
 import type { Counts } from "./objects.ts";
-import { patiently } from "./retry.ts";
+import { withRetries } from "./retry.ts";
 import { SyncerProcess } from "./syncer-process.ts";
 import { ChurnWriter } from "./writer.ts";
 import { ApiProxy } from "../../harness/kube/api-proxy.ts";
@@ -19,16 +19,16 @@ import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts"
 const CLOCK = systemClock({ keepAlive: true });
 const NEVER = new AbortController().signal;
 const DEFAULT_MINUTES = 3;
-/** Changes go on for so long between two faults. */
-const CALM_MS = { quick: 300, whole: 4000 };
-/** Faults between two looks at where the syncers are, all at rest. */
-const FAULTS_A_CHECK = 4;
-const SETTLE_LIMIT_MS = 90_000;
-/** No syncer waits for longer after a fault: 90 s is the default, but then silence would take most of a run. */
+/** Duration of undisturbed writes between two faults. */
+const FAULT_INTERVAL_MS = { quick: 300, full: 4000 };
+/** Number of faults between two convergence checks. */
+const FAULTS_PER_CHECK = 4;
+const CONVERGE_TIMEOUT_MS = 90_000;
+/** Watch idle timeout. With the default of 90 s, recovering from black-holed connections would dominate a run. */
 const WATCH_IDLE_MS = 15_000;
 
-/** 300 policies, of all kinds together. */
-const WHOLE: Counts = {
+/** Object counts for a full run, including 300 policies across all policy kinds. */
+const FULL_COUNTS: Counts = {
   Namespace: 200,
   ServiceAccount: 100,
   Pod: 2000,
@@ -49,8 +49,8 @@ const WHOLE: Counts = {
   IPAMBlock: 40,
   CalicoNodeStatus: 20,
 };
-const QUICK: Counts = {
-  ...WHOLE,
+const QUICK_COUNTS: Counts = {
+  ...FULL_COUNTS,
   Namespace: 12,
   ServiceAccount: 8,
   Pod: 120,
@@ -65,7 +65,7 @@ const QUICK: Counts = {
   IPAMBlock: 10,
 };
 
-/** The four syncers; felix twice, as its lists are read in two ways. */
+/** One syncer of each type, plus a second felix syncer so that both streaming and paginated lists are covered. */
 const SYNCERS: SyncerSettings["syncers"] = [
   { name: "felix (streamed)", type: "felix", driver: 0 },
   { name: "tunnel-ip-allocation", type: "tunnel-ip-allocation", driver: 0 },
@@ -75,27 +75,31 @@ const SYNCERS: SyncerSettings["syncers"] = [
 ];
 const DRIVERS: SyncerSettings["drivers"] = [{ listMode: "auto" }, { listMode: "paged" }];
 
-/** Without a watch cache in the API server, so that a compaction is felt by their watches and lists. */
+/**
+ * Resources for which the API server's watch cache is disabled, so that etcd compaction expires their watches and
+ * lists.
+ */
 const UNCACHED = ["pods", "namespaces", "serviceaccounts", "networkpolicies.networking.k8s.io"];
 
 /**
+ * Writes random changes, injects faults, and checks the syncers against the write history and a fresh list.
+ *
  * ```
- *   writer ──────────────────────────────────────> kube-apiserver ─> etcd
- *     │ "this is about to change"                       ^   faults: kill, pause, compact, other features
- *     v                                                 │
- *   judge <── what is told ── syncers ──> wire ──> proxy┘
- *     ^                       (a process)  faults: cut, silence; hold a list up in its middle, count what gets 410
- *     └── a fresh list, when all is at rest
+ *   writer ──────────────────────────────────────────────────> kube-apiserver ─> etcd
+ *     │ write history                                               ^   (kill, pause, compact, disable WatchList)
+ *     v                                                             │
+ *   oracle <─ updates ─ syncer process ─> TCP proxy ─> HTTP proxy ──┘
+ *                           (disconnect, black-hole)   (delay list pages, count 410 responses)
  * ```
  */
 class Churn {
   readonly #options: ScenarioOptions;
   readonly #store: KubernetesStore;
-  readonly #judge: Judge;
+  readonly #oracle: ChurnOracle;
   readonly #writer: ChurnWriter;
   readonly #syncers: SyncerProcess;
   readonly #faults: FaultContext;
-  readonly #evidence: Evidence = {
+  readonly #coverage: Coverage = {
     cutWatches: 0,
     restarts: 0,
     compactions: 0,
@@ -104,37 +108,43 @@ class Churn {
     streamedLists: 0,
     refusedStreams: 0,
     pagedLists: 0,
-    namespacesGone: 0,
+    namespacesDeleted: 0,
   };
   readonly #memory: MemorySample[] = [];
   #settleMs = 0;
   #keys = 0;
-  #made = 0;
+  #faultCount = 0;
 
-  private constructor(options: ScenarioOptions, store: KubernetesStore, wire: FaultProxy, proxy: ApiProxy) {
+  private constructor(options: ScenarioOptions, store: KubernetesStore, tcpProxy: FaultProxy, proxy: ApiProxy) {
     const { seed, quick } = options;
     this.#options = options;
     this.#store = store;
-    this.#judge = new Judge(SYNCERS.map(({ name }) => name));
+    this.#oracle = new ChurnOracle(SYNCERS.map(({ name }) => name));
     this.#writer = new ChurnWriter({
       admin: store.server.admin,
       clock: CLOCK,
       choices: new Choices(seededRandom(seed)),
-      judge: this.#judge,
-      counts: quick ? QUICK : WHOLE,
+      oracle: this.#oracle,
+      counts: quick ? QUICK_COUNTS : FULL_COUNTS,
     });
     this.#syncers = new SyncerProcess(
       {
         kubeconfig: store.server.kubeconfig,
-        server: `https://127.0.0.1:${wire.port}`,
+        server: `https://127.0.0.1:${tcpProxy.port}`,
         watchIdleTimeoutMs: WATCH_IDLE_MS,
         seed,
         drivers: DRIVERS,
         syncers: SYNCERS,
       },
-      this.#judge,
+      this.#oracle,
     );
-    this.#faults = { server: store.server, wire, proxy, clock: CLOCK, changes: (count) => this.#moreChanges(count) };
+    this.#faults = {
+      server: store.server,
+      tcpProxy,
+      proxy,
+      clock: CLOCK,
+      waitForChanges: (count) => this.#waitForChanges(count),
+    };
   }
 
   static async start(options: ScenarioOptions): Promise<Churn> {
@@ -148,114 +158,118 @@ class Churn {
   async run(): Promise<ScenarioFigures> {
     const { quick, minutes = DEFAULT_MINUTES, seed, progress } = this.#options;
     const startMs = CLOCK.monotonicMs();
-    await this.#writer.fill();
-    progress(`${this.#writer.changes} objects made`);
+    await this.#writer.populate();
+    progress(`${this.#writer.changes} objects created`);
     await this.#check();
     const order = FAULTS.filter(({ isLong = false, isLast = false }) => !isLast && !(quick && isLong));
     const choices = new Choices(seededRandom(seed + 1));
-    // Each once in their order, then in any; at last those after which nothing is as it was.
+    // Inject each fault once in order, then random faults until the time is up. Irreversible faults come last.
     for (let i = 0; i < order.length || (!quick && CLOCK.monotonicMs() - startMs < minutes * 60_000); i++) {
-      await this.#make(order[i] ?? choices.pick(order));
-      if ((i + 1) % FAULTS_A_CHECK === 0) await this.#check();
+      await this.#inject(order[i] ?? choices.pick(order));
+      if ((i + 1) % FAULTS_PER_CHECK === 0) await this.#check();
     }
-    for (const fault of FAULTS.filter(({ isLast = false }) => isLast)) await this.#make(fault);
+    for (const fault of FAULTS.filter(({ isLast = false }) => isLast)) await this.#inject(fault);
     await this.#check();
-    return this.#verdict();
+    return this.#summarize();
   }
 
   async stop(): Promise<void> {
     await this.#syncers.stop();
-    this.#faults.wire.close();
+    this.#faults.tcpProxy.close();
     this.#faults.proxy.stop();
     await this.#store.stop();
   }
 
-  /** Changes, and a fault in the middle of them. */
-  async #make(fault: Fault): Promise<void> {
+  /** Injects a fault while the writer keeps making changes. */
+  async #inject(fault: Fault): Promise<void> {
     const { quick, progress } = this.#options;
-    let isOver = false;
-    const writing = this.#write(() => isOver);
-    await Promise.race([sleep(CLOCK, quick ? CALM_MS.quick : CALM_MS.whole, NEVER), writing]);
+    let isDone = false;
+    const writing = this.#write(() => isDone);
+    await Promise.race([sleep(CLOCK, quick ? FAULT_INTERVAL_MS.quick : FAULT_INTERVAL_MS.full, NEVER), writing]);
     progress(`${this.#writer.changes} changes; ${fault.name}`);
     try {
-      await Promise.race([fault.run(this.#faults, this.#evidence), writing]);
+      await Promise.race([fault.run(this.#faults, this.#coverage), writing]);
     } finally {
-      isOver = true;
+      isDone = true;
     }
-    this.#made++;
+    this.#faultCount++;
     await writing;
   }
 
-  async #write(isOver: () => boolean): Promise<void> {
-    while (!isOver()) {
-      await this.#writer.batch();
-      this.#syncers.check();
+  async #write(isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
+      await this.#writer.writeBatch();
+      this.#syncers.assertRunning();
     }
   }
 
-  async #moreChanges(count: number): Promise<void> {
-    const wanted = this.#writer.changes + count;
-    await waitFor(`${count} changes`, () => this.#writer.changes >= wanted);
+  async #waitForChanges(count: number): Promise<void> {
+    const expected = this.#writer.changes + count;
+    await waitFor(`${count} changes`, () => this.#writer.changes >= expected);
   }
 
-  /** Nothing is written: the syncers come to where a fresh list is, and nothing that they told was wrong. */
+  /** Checks, with writes stopped, that every syncer converges to a fresh list and has emitted no invalid update. */
   async #check(): Promise<void> {
     const { seed, progress } = this.#options;
     const startMs = CLOCK.monotonicMs();
     const { admin } = this.#store.server;
-    const wanted = await patiently(CLOCK, async () => freshList(admin, await this.#store.list()));
-    while (this.#differences(wanted).length > 0 && CLOCK.monotonicMs() - startMs < SETTLE_LIMIT_MS) {
-      this.#syncers.check();
+    const expected = await withRetries(CLOCK, async () => freshList(admin, await this.#store.list()));
+    while (this.#differences(expected).length > 0 && CLOCK.monotonicMs() - startMs < CONVERGE_TIMEOUT_MS) {
+      this.#syncers.assertRunning();
       await sleep(CLOCK, 50, NEVER);
     }
     const settleMs = Math.round(CLOCK.monotonicMs() - startMs);
     this.#settleMs = Math.max(this.#settleMs, settleMs);
-    this.#keys = SYNCERS.reduce((sum, { type }) => sum + wanted[type].size, 0);
-    const differences = this.#differences(wanted);
+    this.#keys = SYNCERS.reduce((sum, { type }) => sum + expected[type].size, 0);
+    const differences = this.#differences(expected);
     if (differences.length > 0) progress(JSON.stringify(await this.#syncers.report(), null, 1));
-    assert.deepEqual(differences, [], `A syncer is not where a fresh list is (seed ${seed})`);
-    assert.deepEqual(this.#judge.faults.slice(0, 10), [], `What was told is wrong (seed ${seed})`);
+    assert.deepEqual(differences, [], `A syncer did not converge to the datastore's contents (seed ${seed})`);
+    assert.deepEqual(
+      this.#oracle.violations.slice(0, 10),
+      [],
+      `A syncer's updates contradict the write history (seed ${seed})`,
+    );
     const memory = await this.#syncers.memory();
     this.#memory.push(memory);
     const mib = (bytes: number): string => (bytes / (1 << 20)).toFixed(1);
     progress(
-      `all is well after ${settleMs} ms: ${this.#keys} keys, heap ${mib(memory.heapBytes)} MiB, resident ${mib(memory.rssBytes)} MiB`,
+      `converged in ${settleMs} ms: ${this.#keys} keys, heap ${mib(memory.heapBytes)} MiB, resident ${mib(memory.rssBytes)} MiB`,
     );
   }
 
-  #differences(wanted: Wanted): string[] {
+  #differences(expected: ExpectedState): string[] {
     return SYNCERS.flatMap(({ name, type }: { readonly name: string; readonly type: SyncerType }, index) => {
-      const status = this.#judge.statusOf(index);
-      const found = this.#judge.differences(index, wanted[type]);
-      return [...(status === "in-sync" ? [] : [`is ${status ?? "without a status"}`]), ...found].map(
+      const status = this.#oracle.statusOf(index);
+      const found = this.#oracle.differences(index, expected[type]);
+      return [...(status === "in-sync" ? [] : [`status is ${status ?? "unset"}`]), ...found].map(
         (line) => `${name}: ${line}`,
       );
     });
   }
 
-  #verdict(): ScenarioFigures {
+  #summarize(): ScenarioFigures {
     const { seed } = this.#options;
     const { traffic } = this.#faults.proxy;
-    const evidence: Evidence = {
-      ...this.#evidence,
+    const coverage: Coverage = {
+      ...this.#coverage,
       expiredWatches: traffic.expiredWatches,
       expiredContinuations: traffic.expiredContinuations,
       streamedLists: traffic.streams,
       refusedStreams: traffic.refusedStreams,
       pagedLists: traffic.lists,
-      namespacesGone: this.#writer.namespacesGone,
+      namespacesDeleted: this.#writer.namespacesDeleted,
     };
-    assert.deepEqual(missingEvidence(evidence), [], "This never happened, so that the run says nothing");
-    // The first sample is of a process that has listed everything once and done nothing else.
+    assert.deepEqual(missingCoverage(coverage), [], "The run is invalid because these events never occurred");
+    // Skip the first memory sample, which was taken before the process warmed up.
     const samples = this.#memory.slice(1);
-    assert.equal(memoryGrowth(samples), undefined, `The memory of the syncers is not flat (seed ${seed})`);
+    assert.equal(memoryGrowth(samples), undefined, `The syncer process's memory kept growing (seed ${seed})`);
     return {
       seed,
       changes: this.#writer.changes,
-      faults: this.#made,
+      faults: this.#faultCount,
       keys: this.#keys,
-      told: SYNCERS.reduce((sum, _, index) => sum + this.#judge.told(index), 0),
-      ...evidence,
+      updates: SYNCERS.reduce((sum, _, index) => sum + this.#oracle.updateCount(index), 0),
+      ...coverage,
       settleMs: this.#settleMs,
       heapBytes: samples.map(({ heapBytes }) => heapBytes).join(" "),
       rssBytes: samples.map(({ rssBytes }) => rssBytes).join(" "),
@@ -275,7 +289,7 @@ async function run(options: ScenarioOptions): Promise<ScenarioFigures> {
 
 export const datastoreChurn: Scenario = {
   name: "datastore-churn",
-  summary: "A real kube-apiserver is changed, killed and compacted; all syncers end where a fresh list is",
+  summary: "Syncers converge while a real API server is written to, killed and compacted",
   needsKube: true,
   run,
 };

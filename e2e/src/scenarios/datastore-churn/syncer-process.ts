@@ -1,80 +1,83 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { join } from "node:path";
-import type { Judge } from "./oracle.ts";
+import type { ChurnOracle } from "./oracle.ts";
 import type { MemorySample } from "../../harness/memory-growth.ts";
 import type { FromSyncers, SyncerSettings, ToSyncers } from "./messages.ts";
 
-/** The syncers in a process of their own, so that its memory is theirs alone. All that they tell goes to a judge. */
+/**
+ * Runs the syncers in a child process, so that their memory can be measured, and forwards their output to the oracle.
+ */
 export class SyncerProcess {
   readonly #child: ChildProcess;
-  readonly #judge: Judge;
-  readonly #answers = new EventEmitter();
+  readonly #oracle: ChurnOracle;
+  readonly #responses = new EventEmitter();
 
-  /** @param judge Knows the syncers by their places in the settings. */
-  constructor(settings: SyncerSettings, judge: Judge) {
-    this.#judge = judge;
+  /** @param oracle Receives the output of each syncer under the syncer's index in `settings.syncers`. */
+  constructor(settings: SyncerSettings, oracle: ChurnOracle) {
+    this.#oracle = oracle;
     this.#child = fork(join(import.meta.dirname, "main.ts"), [JSON.stringify(settings)], {
       execArgv: [...process.execArgv, "--expose-gc"],
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
-    this.#child.on("message", (message: FromSyncers) => this.#take(message));
+    this.#child.on("message", (message: FromSyncers) => this.#onMessage(message));
   }
 
-  /** @throws Error if the process has ended. */
-  check(): void {
+  /** Throws if the syncer process has exited. */
+  assertRunning(): void {
     const { exitCode, signalCode } = this.#child;
     if (exitCode !== null || signalCode !== null)
-      throw new Error(`The process of the syncers ended by itself (${exitCode ?? signalCode})`);
+      throw new Error(`The syncer process exited unexpectedly (${exitCode ?? signalCode})`);
   }
 
-  /** After a full garbage collection. */
+  /** Returns the syncer process's memory usage after a full garbage collection. */
   async memory(): Promise<MemorySample> {
-    const { memory } = await this.#ask("memory");
+    const { memory } = await this.#request("memory");
     return memory;
   }
 
-  /** For each syncer which kinds are not in order and why. */
+  /** Returns each syncer's degraded resource kinds, with the reasons. */
   async report(): Promise<readonly (readonly string[])[]> {
-    const { reports } = await this.#ask("report");
+    const { reports } = await this.#request("report");
     return reports;
   }
 
   async stop(): Promise<void> {
-    const ended = once(this.#child, "exit");
+    const exited = once(this.#child, "exit");
     this.#send("stop");
-    await ended;
+    await exited;
   }
 
-  /** @throws Error if the process ends instead of an answer. */
-  async #ask<T extends "memory" | "report">(type: T): Promise<Extract<FromSyncers, { readonly type: T }>> {
-    const onExit = (): boolean => this.#answers.emit("error", new Error("The process of the syncers has ended"));
+  /** Sends a request to the syncer process and returns the response. Rejects if the process exits first. */
+  async #request<T extends "memory" | "report">(type: T): Promise<Extract<FromSyncers, { readonly type: T }>> {
+    const onExit = (): boolean =>
+      this.#responses.emit("error", new Error("The syncer process exited before responding"));
     this.#child.once("exit", onExit);
     try {
-      const answer = once(this.#answers, type) as Promise<[Extract<FromSyncers, { readonly type: T }>]>;
+      const response = once(this.#responses, type) as Promise<[Extract<FromSyncers, { readonly type: T }>]>;
       this.#send(type);
-      return (await answer)[0];
+      return (await response)[0];
     } finally {
       this.#child.off("exit", onExit);
     }
   }
 
   #send(type: ToSyncers["type"]): void {
-    this.check();
+    this.assertRunning();
     this.#child.send({ type } satisfies ToSyncers);
   }
 
-  #take(message: FromSyncers): void {
+  #onMessage(message: FromSyncers): void {
     switch (message.type) {
       case "status":
-        this.#judge.takeStatus(message.syncer, message.status);
+        this.#oracle.onStatus(message.syncer, message.status);
         return;
       case "updates":
         for (const [path, type, hash, mark] of message.updates)
-          this.#judge.takeUpdate(message.syncer, { path, type, hash, mark: mark ?? undefined });
+          this.#oracle.onUpdate(message.syncer, { path, type, hash, mark: mark ?? undefined });
         return;
       default:
-        this.#answers.emit(message.type, message);
+        this.#responses.emit(message.type, message);
     }
   }
 }

@@ -2,53 +2,53 @@ import type { Clock } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import { formatKey, type Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
-import { type KubeAdmin, type KubeObject, KubeRefusal } from "../../harness/kube/kube-admin.ts";
-import type { Judge } from "./oracle.ts";
+import { type KubeAdmin, type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
+import type { ChurnOracle } from "./oracle.ts";
 import { type ChurnKind, type Counts, isNamespaced, makeObject, namespaceName } from "./objects.ts";
-import { patiently } from "./retry.ts";
+import { withRetries } from "./retry.ts";
 
 export interface WriterOptions {
   readonly admin: KubeAdmin;
   readonly clock: Clock;
   readonly choices: Choices;
-  readonly judge: Judge;
+  readonly oracle: ChurnOracle;
   readonly counts: Counts;
 }
 
-/** Objects that change at the same time. */
+/** Numbers of pods and of other objects that one batch changes concurrently. */
 const BATCH_PODS = 8;
 const BATCH_OTHERS = 4;
-/** Of an object that is there. */
+/** Probability that a change to an existing object is a deletion. */
 const DELETE_CHANCE = 0.3;
-/** Of a batch. */
+/** Probability that a batch also changes a namespace. */
 const NAMESPACE_CHANCE = 0.3;
-/** Requests at once while everything is made at the beginning. */
+/** Number of concurrent requests while the initial objects are created. */
 const FILL_CONCURRENCY = 16;
 
 const CONFLICT = 409;
-const ALREADY_THERE = "already exists";
+const ALREADY_EXISTS = "already exists";
 
-interface Live {
+interface LiveObject {
   readonly kind: ChurnKind;
   readonly number: number;
   readonly object: KubeObject;
 }
 
 /**
- * Changes the objects of a cluster at random, and tells the judge of each change before it is begun. The only one who
- * writes. Each request is tried until it is done, so that after a batch the server holds what the judge was told.
+ * Changes cluster objects at random and records each change in the oracle before sending it. Requests are retried until
+ * they succeed and there is no other writer, so the API server matches the oracle after each batch.
  *
- * Invariant: `#live` is what the server holds of the writer's, except for what is being written.
+ * Invariant: apart from requests in flight, `#live` contains exactly this writer's objects on the API server.
  */
 export class ChurnWriter {
   readonly #options: WriterOptions;
-  readonly #live = new Map<string, Live>();
-  /** Keys that an object gives, by kind and number: they do not depend on what may change. */
+  readonly #live = new Map<string, LiveObject>();
+  /** Cache of each object's syncer key paths, by kind and number. The paths depend only on immutable fields. */
   readonly #paths = new Map<string, readonly string[]>();
   readonly #builtIn: ReadonlySet<string>;
   #mark = 0;
   #changes = 0;
-  #namespacesGone = 0;
+  #namespacesDeleted = 0;
 
   constructor(options: WriterOptions) {
     this.#options = options;
@@ -59,13 +59,13 @@ export class ChurnWriter {
     return this.#changes;
   }
 
-  /** Namespaces that were taken away with all that was in them. */
-  get namespacesGone(): number {
-    return this.#namespacesGone;
+  /** Number of namespaces deleted along with their contents. */
+  get namespacesDeleted(): number {
+    return this.#namespacesDeleted;
   }
 
-  /** Makes everything there may be, namespaces first. */
-  async fill(): Promise<void> {
+  /** Creates the maximum number of objects of every kind, starting with namespaces. */
+  async populate(): Promise<void> {
     const { counts } = this.#options;
     for (const kind of Object.keys(counts) as ChurnKind[]) {
       const numbers = Array.from({ length: counts[kind] }, (_, number) => number);
@@ -76,8 +76,8 @@ export class ChurnWriter {
     }
   }
 
-  /** A dozen objects change, come or go; sometimes a namespace does, with everything in it. */
-  async batch(): Promise<void> {
+  /** Creates, updates or deletes up to 12 objects concurrently, and sometimes a namespace. */
+  async writeBatch(): Promise<void> {
     const { choices, counts } = this.#options;
     const kinds = (Object.keys(counts) as ChurnKind[]).filter((kind) => kind !== "Namespace");
     const chosen = new Map<string, () => Promise<void>>();
@@ -93,79 +93,82 @@ export class ChurnWriter {
   async #change(kind: ChurnKind, number: number): Promise<void> {
     const { choices, counts } = this.#options;
     if (isNamespaced(kind) && !this.#live.has(idOf("Namespace", number % counts.Namespace))) return;
-    const isThere = this.#live.has(idOf(kind, number));
-    if (isThere && choices.chance(DELETE_CHANCE)) await this.#remove(kind, number);
+    const exists = this.#live.has(idOf(kind, number));
+    if (exists && choices.chance(DELETE_CHANCE)) await this.#remove(kind, number);
     else await this.#put(kind, number);
   }
 
-  /** One that is missing comes back, one that is there changes or goes. */
+  /** Re-creates a deleted namespace, or updates or deletes an existing namespace. */
   async #changeNamespace(): Promise<void> {
     const { choices, counts } = this.#options;
     const missing = Array.from({ length: counts.Namespace }, (_, number) => number).filter(
       (number) => !this.#live.has(idOf("Namespace", number)),
     );
     const number = missing.length > 0 && choices.chance(0.5) ? choices.pick(missing) : choices.below(counts.Namespace);
-    const isThere = this.#live.has(idOf("Namespace", number));
-    if (isThere && choices.chance(0.5)) await this.#removeNamespace(number);
+    const exists = this.#live.has(idOf("Namespace", number));
+    if (exists && choices.chance(0.5)) await this.#removeNamespace(number);
     else await this.#put("Namespace", number);
   }
 
   async #put(kind: ChurnKind, number: number): Promise<void> {
-    const { admin, clock, choices, counts, judge } = this.#options;
+    const { admin, clock, choices, counts, oracle } = this.#options;
     const id = idOf(kind, number);
     const mark = ++this.#mark;
     const object = makeObject(kind, number, { mark, namespaces: counts.Namespace, choices });
-    const isThere = this.#live.has(id);
-    judge.willBe(this.#pathsOf(id, object), mark);
+    const exists = this.#live.has(id);
+    oracle.recordWrite(this.#pathsOf(id, object), mark);
     this.#live.set(id, { kind, number, object });
     this.#changes++;
     const { status, ...rest } = object;
-    // What may not change of a pod stays out.
-    const { spec: _, ...changing } = rest as KubeObject;
-    const patch = kind === "Pod" ? changing : rest;
-    await patiently(clock, async () => {
-      if (isThere || !(await create(admin, rest as KubeObject))) await admin.patch(object, patch);
+    // A pod's spec is immutable, so omit it from the patch.
+    const { spec: _, ...mutableFields } = rest as KubeObject;
+    const patch = kind === "Pod" ? mutableFields : rest;
+    await withRetries(clock, async () => {
+      if (exists || !(await create(admin, rest as KubeObject))) await admin.patch(object, patch);
     });
-    if (status !== undefined && !isThere) await patiently(clock, () => admin.patch(object, { status }, "status"));
+    if (status !== undefined && !exists) await withRetries(clock, () => admin.patch(object, { status }, "status"));
   }
 
   async #remove(kind: ChurnKind, number: number): Promise<void> {
-    const { admin, clock, judge } = this.#options;
+    const { admin, clock, oracle } = this.#options;
     const id = idOf(kind, number);
     const live = this.#live.get(id);
     if (live === undefined) return;
-    judge.willGo(this.#pathsOf(id, live.object));
+    oracle.recordDelete(this.#pathsOf(id, live.object));
     this.#live.delete(id);
     this.#changes++;
-    await patiently(clock, () => admin.delete(live.object));
+    await withRetries(clock, () => admin.delete(live.object));
   }
 
-  /** As a cluster does it: it is marked as going, then what is in it goes, then it is let go. */
+  /**
+   * Deletes a namespace as the namespace controller would: marks it terminating, deletes its contents, and finalizes
+   * it.
+   */
   async #removeNamespace(number: number): Promise<void> {
-    const { admin, clock, judge } = this.#options;
+    const { admin, clock, oracle } = this.#options;
     const id = idOf("Namespace", number);
     const live = this.#live.get(id);
     if (live === undefined) return;
-    judge.willGo(this.#pathsOf(id, live.object));
+    oracle.recordDelete(this.#pathsOf(id, live.object));
     this.#live.delete(id);
     this.#changes++;
-    this.#namespacesGone++;
-    await patiently(clock, () => beginToRemove(admin, live.object));
+    this.#namespacesDeleted++;
+    await withRetries(clock, () => startNamespaceDeletion(admin, live.object));
     const name = namespaceName(number);
-    const inside = [...this.#live.values()].filter(({ object }) => object.metadata.namespace === name);
-    await Promise.all(inside.map((one) => this.#remove(one.kind, one.number)));
+    const contents = [...this.#live.values()].filter(({ object }) => object.metadata.namespace === name);
+    await Promise.all(contents.map((entry) => this.#remove(entry.kind, entry.number)));
     const path = `/api/v1/namespaces/${name}/finalize`;
-    await patiently(clock, async () => {
+    await withRetries(clock, async () => {
       const body = { apiVersion: "v1", kind: "Namespace", metadata: { name }, spec: { finalizers: [] } };
-      const answer = await admin.request("PUT", path, body);
-      // The first try may have done it.
-      const { details } = answer.body as { readonly details?: { readonly name?: string } };
-      if (answer.status >= 300 && !(answer.status === 404 && details?.name === name))
-        throw new KubeRefusal(`PUT ${path}`, answer);
+      const response = await admin.request("PUT", path, body);
+      // Accept a 404, because an earlier attempt may have finalized the namespace.
+      const { details } = response.body as { readonly details?: { readonly name?: string } };
+      if (response.status >= 300 && !(response.status === 404 && details?.name === name))
+        throw new KubeResponseError(`PUT ${path}`, response);
     });
   }
 
-  /** Of what the felix syncer tells, and of the kinds that only the others read. */
+  /** Returns the key paths that syncers of any type emit for an object. */
   #pathsOf(id: string, object: KubeObject): readonly string[] {
     let paths = this.#paths.get(id);
     if (paths !== undefined) return paths;
@@ -195,24 +198,24 @@ function idOf(kind: ChurnKind, number: number): string {
   return `${kind} ${number}`;
 }
 
-/** False if it is there already: an earlier try did it. */
+/** Creates an object. Returns false if it already exists because an earlier attempt succeeded. */
 async function create(admin: KubeAdmin, object: KubeObject): Promise<boolean> {
   try {
     await admin.create(object);
     return true;
   } catch (error) {
-    // Of a namespace that is going: it must be gone first.
-    if (error instanceof KubeRefusal && error.status === CONFLICT && error.message.includes(ALREADY_THERE))
+    // Only "already exists" means that an earlier attempt succeeded. The caller retries other conflicts.
+    if (error instanceof KubeResponseError && error.status === CONFLICT && error.message.includes(ALREADY_EXISTS))
       return false;
     throw error;
   }
 }
 
-/** An earlier try may have done it. */
-async function beginToRemove(admin: KubeAdmin, namespace: KubeObject): Promise<void> {
+/** Marks a namespace as terminating. Ignores the conflict returned if an earlier attempt already did so. */
+async function startNamespaceDeletion(admin: KubeAdmin, namespace: KubeObject): Promise<void> {
   try {
     await admin.delete(namespace);
   } catch (error) {
-    if (!(error instanceof KubeRefusal && error.status === CONFLICT)) throw error;
+    if (!(error instanceof KubeResponseError && error.status === CONFLICT)) throw error;
   }
 }

@@ -6,17 +6,17 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import type { TyphaProcess } from "../../harness/typha-process.ts";
 import { contentsOf } from "../../harness/lab/contents.ts";
-import { onceServed, put } from "./crds.ts";
-import type { Row } from "./objects.ts";
+import { retryUntilServed, put } from "./crds.ts";
+import type { KindCase } from "./objects.ts";
 
-/** What is written to the second is up to one older than it says. */
-export const SECOND_MS = 1000;
+/** Tolerance for comparing timestamps that Typha truncates to whole seconds. */
+export const TIMESTAMP_TOLERANCE_MS = 1000;
 
-/** A cluster that is not well, a Typha on it, and the questions that are asked of both. Each waits for its answer. */
+/** Assertions about a Typha whose Kubernetes datastore is degraded. Each `expect` method waits for its condition. */
 export class DegradedCluster {
   readonly #kube: KubeServer;
   readonly #typha: TyphaProcess;
-  /** Of the well-formed objects. */
+  /** Version most recently written to the valid test objects. */
   version = 0;
   changes = 0;
 
@@ -25,70 +25,83 @@ export class DegradedCluster {
     this.#typha = typha;
   }
 
-  /** A change of the well-formed object of each row arrives. The slowest in milliseconds. */
-  async flows(what: string, rows: readonly Row[]): Promise<number> {
+  /** Updates the valid object of each kind. Returns the milliseconds until Typha has delivered all the updates. */
+  async expectUpdates(description: string, cases: readonly KindCase[]): Promise<number> {
     const { state } = this.#typha;
     const version = ++this.version;
-    const before = rows.map(({ goodPath }) => JSON.stringify(state.get(goodPath)));
+    const before = cases.map(({ validPath }) => JSON.stringify(state.get(validPath)));
     const startMs = performance.now();
-    for (const row of rows) await onceServed(() => put(this.#kube.admin, row.good(version)));
-    await this.#typha.until(`${what}: a change of each of ${rows.length} kinds there`, () => {
-      const late = rows.filter(({ goodPath }, i) => (JSON.stringify(state.get(goodPath)) ?? before[i]) === before[i]);
+    for (const kindCase of cases) await retryUntilServed(() => put(this.#kube.admin, kindCase.valid(version)));
+    await this.#typha.until(`${description}: updates of all ${cases.length} kinds are delivered`, () => {
+      const pending = cases.filter(
+        ({ validPath }, i) => (JSON.stringify(state.get(validPath)) ?? before[i]) === before[i],
+      );
       assert.deepEqual(
-        late.map(({ kind }) => kind),
+        pending.map(({ kind }) => kind),
         [],
       );
     });
-    this.changes += rows.length;
+    this.changes += cases.length;
     return Math.round(performance.now() - startMs);
   }
 
-  /** Readiness is so, and says so in words; those of the last look. */
-  async says(what: string, wanted: { readonly ready: boolean; readonly words: readonly RegExp[] }): Promise<string> {
-    let words = "";
-    await this.#typha.until(what, async () => {
+  /** Waits until Typha's readiness has the expected value and its text matches every pattern. Returns the text. */
+  async expectReadiness(
+    description: string,
+    expected: { readonly ready: boolean; readonly patterns: readonly RegExp[] },
+  ): Promise<string> {
+    let lastText = "";
+    await this.#typha.until(description, async () => {
       const { ready, text } = await this.#typha.readiness();
-      words = text;
-      for (const word of wanted.words) assert.match(text, word);
-      assert.equal(ready, wanted.ready, text);
+      lastText = text;
+      for (const pattern of expected.patterns) assert.match(text, pattern);
+      assert.equal(ready, expected.ready, text);
     });
-    return words;
+    return lastText;
   }
 
-  /** The readiness does not say this any more. */
-  async saysNoMore(what: string, word: RegExp): Promise<void> {
-    await this.#typha.until(what, async () => {
-      assert.doesNotMatch((await this.#typha.readiness()).text, word);
+  /** Waits until Typha's readiness text no longer matches `pattern`. */
+  async expectReadinessWithout(description: string, pattern: RegExp): Promise<void> {
+    await this.#typha.until(description, async () => {
+      assert.doesNotMatch((await this.#typha.readiness()).text, pattern);
     });
   }
 
-  /** Kinds with this code, and since when they have not been in order, by the metrics. */
-  async amiss(code: string): Promise<ReadonlyMap<string, number>> {
-    const lines = await this.#typha.metrics('bulrush_typha_kind_amiss_since_timestamp_seconds{syncer="felix"');
+  /**
+   * Returns the kinds that the metrics report as degraded with this error code, with start times in Unix milliseconds.
+   */
+  async degradedKinds(code: string): Promise<ReadonlyMap<string, number>> {
+    const lines = await this.#typha.metrics('bulrush_typha_kind_degraded_since_timestamp_seconds{syncer="felix"');
     const found = lines.map((line) => /kind="(\w+)",code="(\w+)"\} (\S+)/.exec(line) ?? []);
-    return new Map(found.flatMap(([, kind = "", of, at]) => (of === code ? [[kind, Number(at) * 1000]] : [])));
+    return new Map(
+      found.flatMap(([, kind = "", lineCode, seconds]) => (lineCode === code ? [[kind, Number(seconds) * 1000]] : [])),
+    );
   }
 
-  /** How many objects of which kinds are said to be of no use. */
-  async unusable(): Promise<readonly string[]> {
-    const lines = await this.#typha.metrics('bulrush_typha_unusable_objects{syncer="felix"');
+  /** Returns "KIND COUNT" for each kind that has invalid objects according to Typha's metrics. */
+  async invalidCounts(): Promise<readonly string[]> {
+    const lines = await this.#typha.metrics('bulrush_typha_invalid_objects{syncer="felix"');
     return lines.flatMap((line) => {
       const [, kind = "", count] = /kind="(\w+)"\} (\d+)/.exec(line) ?? [];
       return Number(count) > 0 ? [`${kind} ${count}`] : [];
     });
   }
 
-  /** The malformed object of each row, and nothing else, is said to be of no use: in the words, the metrics, the list. */
-  async namesMalformed(rows: readonly Row[], notBeforeMs: number): Promise<void> {
-    await this.#typha.until("told of the malformed objects", async () => {
-      assert.deepEqual([...(await this.unusable())].sort(), rows.map(({ kind }) => `${kind} 1`).sort());
+  /**
+   * Waits until the metrics count only these cases' invalid objects, and the readiness text and status API name them.
+   */
+  async expectInvalidReported(cases: readonly KindCase[], notBeforeMs: number): Promise<void> {
+    await this.#typha.until("the invalid objects are reported", async () => {
+      assert.deepEqual([...(await this.invalidCounts())].sort(), cases.map(({ kind }) => `${kind} 1`).sort());
       const { text } = await this.#typha.readiness();
       const { problems } = await this.#typha.status();
-      for (const { kind, odd } of rows) {
-        const name = nameOf(odd);
-        const [, since = ""] =
-          new RegExp(`1 of ${kind} cannot be used as written \\(since (\\S+)\\): ${name}:`).exec(text) ?? [];
-        assert.ok(Date.parse(since) >= notBeforeMs - SECOND_MS && Date.parse(since) <= Date.now(), `${kind}: ${text}`);
+      for (const { kind, invalid } of cases) {
+        const name = nameOf(invalid);
+        const [, since = ""] = new RegExp(`1 invalid ${kind} object \\(since (\\S+)\\): ${name}:`).exec(text) ?? [];
+        assert.ok(
+          Date.parse(since) >= notBeforeMs - TIMESTAMP_TOLERANCE_MS && Date.parse(since) <= Date.now(),
+          `${kind}: ${text}`,
+        );
         assert.ok(
           problems.some((line) => line.startsWith(`${name}: `) && / \(since \S+Z\)$/.test(line)),
           `${name}: ${problems.join("\n")}`,
@@ -97,12 +110,17 @@ export class DegradedCluster {
     });
   }
 
-  /** The log has this message about this kind of the felix stream, with a reason and a time, and not over and over. */
-  async logged(message: string, kind: string): Promise<void> {
-    await this.#typha.until(`told of ${kind} in the log`, () => {
+  /**
+   * Waits until the felix syncer has logged `message` for `kind` one to three times, with a reason and a start time.
+   */
+  async expectLog(message: string, kind: string): Promise<void> {
+    await this.#typha.until(`the status of ${kind} is logged`, () => {
       const lines = this.#typha.log().filter((line) => line["syncer"] === "felix" && line["kind"] === kind);
       const found = lines.filter((line) => line["msg"] === message);
-      assert.ok(found.length >= 1 && found.length <= 3, `${found.length} times "${message}"`);
+      assert.ok(
+        found.length >= 1 && found.length <= 3,
+        `Expected 1 to 3 "${message}" log lines, found ${found.length}`,
+      );
       for (const { reason, since } of found) {
         assert.ok(typeof reason === "string" && reason !== "");
         assert.ok(!Number.isNaN(Date.parse(String(since))));
@@ -110,46 +128,49 @@ export class DegradedCluster {
     });
   }
 
-  /** The log has named each malformed object with its fault, and said when it had none any more. */
-  async loggedMalformed(rows: readonly Row[]): Promise<void> {
-    await this.#typha.until("told of malformed objects in the log", () => {
+  /** Waits until Typha has logged both the detection and the fix of each invalid object. */
+  async expectInvalidLogged(cases: readonly KindCase[]): Promise<void> {
+    await this.#typha.until("the invalid objects are logged", () => {
       const lines = this.#typha.log();
-      const named = lines.filter((line) => line["msg"] === "Invalid resource in the datastore");
-      const mended = lines.filter((line) => line["msg"] === "Invalid resource was fixed or deleted");
-      for (const { kind, odd } of rows) {
-        const name = nameOf(odd);
+      const invalidLines = lines.filter((line) => line["msg"] === "Invalid resource in the datastore");
+      const fixedLines = lines.filter((line) => line["msg"] === "Invalid resource was fixed or deleted");
+      for (const { kind, invalid } of cases) {
+        const name = nameOf(invalid);
         assert.ok(
-          named.some((line) => String(line["problem"]).startsWith(`${name}: `)),
-          `nothing of ${name}`,
+          invalidLines.some((line) => String(line["problem"]).startsWith(`${name}: `)),
+          `${name} was not logged as invalid`,
         );
         assert.ok(
-          mended.some((line) => line["kind"] === kind),
-          `${name} was never mended`,
+          fixedLines.some((line) => line["kind"] === kind),
+          `${name} was not logged as fixed`,
         );
       }
     });
   }
 
-  /** The state has exactly what the datastore's own conversion makes of these objects. */
-  async has(what: string, objects: readonly (readonly [object: KubeObject, path: string])[]): Promise<void> {
+  /** Waits until the value that Typha serves at each path equals the result of converting the object directly. */
+  async expectValues(
+    description: string,
+    objects: readonly (readonly [object: KubeObject, path: string])[],
+  ): Promise<void> {
     const resources = objects.map(([object]) => {
       const isCalico = object.apiVersion === CALICO_CRD_V1;
       return applyDefaults({ ...object, ...(isCalico && { apiVersion: CALICO_V3 }) } as unknown as Resource);
     });
     const { updates } = convertResources(resources);
-    const wanted = new Map(updates.map(({ path, value }) => [path, value]));
-    await this.#typha.until(what, () => {
+    const expected = new Map(updates.map(({ path, value }) => [path, value]));
+    await this.#typha.until(description, () => {
       for (const [, path] of objects) {
         const value = this.#typha.state.get(path);
         assert.ok(value !== undefined, `missing ${path}`);
-        const isSame = hashValue(path, contentsOf(value)) === hashValue(path, contentsOf(wanted.get(path)));
-        assert.ok(isSame, `${path} is ${JSON.stringify(value)}, not ${JSON.stringify(wanted.get(path))}`);
+        const isSame = hashValue(path, contentsOf(value)) === hashValue(path, contentsOf(expected.get(path)));
+        assert.ok(isSame, `${path} is ${JSON.stringify(value)}, expected ${JSON.stringify(expected.get(path))}`);
       }
     });
   }
 }
 
-/** As problems name it. */
+/** Formats an object as Typha's problem reports do: "Kind namespace/name". */
 function nameOf({ kind, metadata: { namespace, name = "" } }: KubeObject): string {
   return `${kind} ${namespace === undefined ? "" : `${namespace}/`}${name}`;
 }

@@ -2,20 +2,20 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 
 export const NAMESPACE = "world";
 
-/** One kind of the felix stream: an object that is well, beside one that is not. */
-export interface Row {
-  /** As the syncer calls it. */
+/** Valid and invalid test objects for one resource kind that the felix syncer watches. */
+export interface KindCase {
+  /** Name of the kind in the syncer's logs and metrics. */
   readonly kind: string;
-  /** A well-formed object, its `n`-th version. */
-  readonly good: (n: number) => KubeObject;
-  /** Where it arrives. */
-  readonly goodPath: string;
-  /** The server takes it, and nobody can use it as it is written. */
-  readonly odd: KubeObject;
-  /** The same object, well-formed. */
-  readonly mended: KubeObject;
-  /** Where that arrives. */
-  readonly mendedPath: string;
+  /** Returns version `n` of the valid object. */
+  readonly valid: (n: number) => KubeObject;
+  /** Key path at which Typha serves the valid object. */
+  readonly validPath: string;
+  /** An object that the API server accepts but Typha's validation rejects. */
+  readonly invalid: KubeObject;
+  /** A corrected version of the invalid object. */
+  readonly fixed: KubeObject;
+  /** Key path at which Typha serves the corrected object. */
+  readonly fixedPath: string;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -25,28 +25,29 @@ function calico(kind: string, name: string, spec: unknown, apiVersion: string, n
 }
 
 /**
- * A row for each of Calico's kinds. Names are `good` and `odd`, but for kinds whose names say whom they are for.
+ * Returns a test case for each Calico kind. The valid and invalid objects are named `good` and `odd`, unless the kind
+ * requires specific names.
  *
- * @param apiVersion Of the group that the cluster has.
+ * @param apiVersion The Calico API group and version installed in the cluster.
  */
-export function calicoRows(apiVersion: string): readonly Row[] {
+export function calicoCases(apiVersion: string): readonly KindCase[] {
   const v3 = "/calico/resources/v3/projectcalico.org";
-  const row = (
+  const kindCase = (
     kind: string,
     path: (name: string, spec: Fields) => string,
-    good: (n: number) => Fields,
-    odd: Fields,
+    valid: (n: number) => Fields,
+    invalid: Fields,
     { names = ["good", "odd"], namespace }: { names?: readonly [string, string]; namespace?: string } = {},
-  ): Row => {
-    const [goodName, oddName] = names;
-    const mended = good(900);
+  ): KindCase => {
+    const [validName, invalidName] = names;
+    const fixed = valid(900);
     return {
       kind,
-      good: (n) => calico(kind, goodName, good(n), apiVersion, namespace),
-      goodPath: path(goodName, good(0)),
-      odd: calico(kind, oddName, odd, apiVersion, namespace),
-      mended: calico(kind, oddName, mended, apiVersion, namespace),
-      mendedPath: path(oddName, mended),
+      valid: (n) => calico(kind, validName, valid(n), apiVersion, namespace),
+      validPath: path(validName, valid(0)),
+      invalid: calico(kind, invalidName, invalid, apiVersion, namespace),
+      fixed: calico(kind, invalidName, fixed, apiVersion, namespace),
+      fixedPath: path(invalidName, fixed),
     };
   };
   const namespace = NAMESPACE;
@@ -60,7 +61,7 @@ export function calicoRows(apiVersion: string): readonly Row[] {
     selector: "all()",
     ingress: [{ action: "Allow" }],
   });
-  const cut = { tier: "default", selector: "has(", ingress: [{ action: "Allow" }] };
+  const truncatedSelector = { tier: "default", selector: "has(", ingress: [{ action: "Allow" }] };
   const pool = (n: number): Fields => ({ cidr: n === 900 ? "10.9.0.0/16" : "10.8.0.0/16", natOutgoing: n % 2 === 1 });
   const block = (n: number): Fields => ({
     cidr: n === 900 ? "10.9.0.0/26" : "10.8.0.0/26",
@@ -71,70 +72,75 @@ export function calicoRows(apiVersion: string): readonly Row[] {
   });
   const dashed = (_: string, { cidr }: Fields): string => String(cidr).replace("/", "-");
   return [
-    row(
+    kindCase(
       "ClusterInformation",
       (name) => (name === "default" ? "/calico/v1/config/ClusterGUID" : "/calico/v1/host/good/config/ClusterGUID"),
       (n) => ({ calicoVersion: "v3.32.0", clusterGUID: `a${n}` }),
       { calicoVersion: "v3.32.0", clusterGUID: { odd: 1 } },
       { names: ["node.good", "default"] },
     ),
-    row(
+    kindCase(
       "FelixConfiguration",
       (name) => `/calico/v1/host/${name.slice(5)}/config/IpInIpMtu`,
       (n) => ({ ipipMTU: 1000 + n }),
       { ipipMTU: { odd: 1 } },
       { names: ["node.good", "node.odd"] },
     ),
-    row("GlobalNetworkPolicy", policy("GlobalNetworkPolicy"), ordered, cut),
-    row("StagedGlobalNetworkPolicy", policy("StagedGlobalNetworkPolicy"), ordered, { tier: "default", order: "first" }),
-    row("NetworkPolicy", policy("NetworkPolicy", namespace), ordered, cut, { namespace }),
-    row("StagedNetworkPolicy", policy("StagedNetworkPolicy", namespace), ordered, cut, { namespace }),
-    row(
+    kindCase("GlobalNetworkPolicy", policy("GlobalNetworkPolicy"), ordered, truncatedSelector),
+    kindCase("StagedGlobalNetworkPolicy", policy("StagedGlobalNetworkPolicy"), ordered, {
+      tier: "default",
+      order: "first",
+    }),
+    kindCase("NetworkPolicy", policy("NetworkPolicy", namespace), ordered, truncatedSelector, { namespace }),
+    kindCase("StagedNetworkPolicy", policy("StagedNetworkPolicy", namespace), ordered, truncatedSelector, {
+      namespace,
+    }),
+    kindCase(
       "StagedKubernetesNetworkPolicy",
       policy("StagedKubernetesNetworkPolicy", namespace),
       (n) => ({ podSelector: { matchLabels: { n: `v${n}` } }, policyTypes: ["Ingress"] }),
       { podSelector: { matchLabels: 5 } },
       { namespace },
     ),
-    row(
+    kindCase(
       "Tier",
       (name) => `/calico/v1/policy/tier/${name}/metadata`,
       (n) => ({ order: n }),
       { order: "first" },
     ),
-    row(
+    kindCase(
       "GlobalNetworkSet",
       (name) => `/calico/v1/netset/${name}`,
       (n) => ({ nets: [`10.1.${n % 250}.0/24`] }),
       { nets: ["10.0.0.0/8", 7] },
     ),
-    row(
+    kindCase(
       "NetworkSet",
       (name) => `/calico/v1/netset/${namespace}%2f${name}`,
       (n) => ({ nets: [`10.1.${n % 250}.0/24`] }),
       { nets: "10.0.0.0/8" },
       { namespace },
     ),
-    row("IPPool", (name, spec) => `/calico/v1/ipam/v4/pool/${dashed(name, spec)}`, pool, { cidr: "no net" }),
-    row(
+    kindCase("IPPool", (name, spec) => `/calico/v1/ipam/v4/pool/${dashed(name, spec)}`, pool, { cidr: "no net" }),
+    kindCase(
       "HostEndpoint",
       (name) => `/calico/v1/host/n1/endpoint/${name}`,
       (n) => ({ node: "n1", interfaceName: "eth0", expectedIPs: [`192.0.2.${n % 250}`] }),
       { node: 5 },
     ),
-    row(
+    kindCase(
       "BGPConfiguration",
       (name) => `${v3}/bgpconfigurations/${name}`,
       (n) => ({ asNumber: 64_000 + n }),
       { serviceClusterIPs: [{ cidr: "no net" }] },
     ),
-    row(
+    kindCase(
       "BGPPeer",
       (name) => `${v3}/bgppeers/${name}`,
       (n) => ({ peerIP: `192.0.2.${n % 250}`, asNumber: 64_512 }),
       { peerIP: 5 },
     ),
-    row(
+    kindCase(
       "IPAMBlock",
       (name, spec) => `/calico/ipam/v2/assignment/ipv4/block/${dashed(name, spec)}`,
       block,
@@ -145,32 +151,33 @@ export function calicoRows(apiVersion: string): readonly Row[] {
 }
 
 /**
- * Rows for Kubernetes' own kinds of which the server itself does not check all that is read. Of the others it takes no
- * malformed object: {@link REFUSED_BY_THE_SERVER}. A node's odd annotation is left out, and the node stays in use.
+ * Test cases for the Kubernetes kinds that can pass API server validation and still be invalid for Typha. See {@link
+ * REJECTED_BY_API_SERVER} for the other kinds. Node is omitted because Typha ignores an invalid annotation and keeps
+ * using the node.
  */
-export const NATIVE_ROWS: readonly Row[] = [
+export const KUBERNETES_CASES: readonly KindCase[] = [
   {
     kind: "WorkloadEndpoint",
-    good: (n) => pod("good", `10.65.0.${1 + (n % 100)}`),
-    goodPath: podPath("good"),
-    odd: pod("odd", "10.65.0.201", { "cni.projectcalico.org/allowedSourcePrefixes": '["gumbo"]' }),
-    mended: pod("odd", "10.65.0.201", { "cni.projectcalico.org/allowedSourcePrefixes": '["10.7.0.0/16"]' }),
-    mendedPath: podPath("odd"),
+    valid: (n) => pod("good", `10.65.0.${1 + (n % 100)}`),
+    validPath: podPath("good"),
+    invalid: pod("odd", "10.65.0.201", { "cni.projectcalico.org/allowedSourcePrefixes": '["gumbo"]' }),
+    fixed: pod("odd", "10.65.0.201", { "cni.projectcalico.org/allowedSourcePrefixes": '["10.7.0.0/16"]' }),
+    fixedPath: podPath("odd"),
   },
   {
     kind: "KubernetesClusterNetworkPolicy",
-    good: (n) => clusterPolicy("good", "Admin", n),
-    goodPath: "/calico/v1/policy/KubernetesClusterNetworkPolicy//good",
-    odd: clusterPolicy("odd", "Nowhere", 901),
-    mended: clusterPolicy("odd", "Admin", 901),
-    mendedPath: "/calico/v1/policy/KubernetesClusterNetworkPolicy//odd",
+    valid: (n) => clusterPolicy("good", "Admin", n),
+    validPath: "/calico/v1/policy/KubernetesClusterNetworkPolicy//good",
+    invalid: clusterPolicy("odd", "Nowhere", 901),
+    fixed: clusterPolicy("odd", "Admin", 901),
+    fixedPath: "/calico/v1/policy/KubernetesClusterNetworkPolicy//odd",
   },
 ];
 
 const named = (name: string): KubeObject["metadata"] => ({ name, namespace: NAMESPACE });
 
-/** One malformed object of each of Kubernetes' kinds that the server checks whole. */
-export const REFUSED_BY_THE_SERVER: readonly KubeObject[] = [
+/** An invalid object of each Kubernetes kind that the API server validates fully. */
+export const REJECTED_BY_API_SERVER: readonly KubeObject[] = [
   { apiVersion: "v1", kind: "Namespace", metadata: { name: "odd", labels: { odd: "not a label" } } },
   { apiVersion: "v1", kind: "ServiceAccount", metadata: { ...named("odd"), labels: { "not a key": "" } } },
   { apiVersion: "v1", kind: "Service", metadata: named("odd"), spec: { ports: [{ port: 70_000 }] } },

@@ -2,29 +2,30 @@ import assert from "node:assert/strict";
 import { seededRandom } from "@bulrush/base";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { Choices } from "@bulrush/testkit";
-import { type KubeObject, KubeRefusal } from "../../harness/kube/kube-admin.ts";
+import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { ShippedRole } from "../../harness/kube/shipped-role.ts";
 import { TyphaProcess } from "../../harness/typha-process.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
-import { DegradedCluster, SECOND_MS } from "./cluster.ts";
-import { onceServed, openDefinitions, put } from "./crds.ts";
-import { calicoRows, NAMESPACE, NATIVE_ROWS, REFUSED_BY_THE_SERVER, type Row } from "./objects.ts";
+import { DegradedCluster, TIMESTAMP_TOLERANCE_MS } from "./cluster.ts";
+import { retryUntilServed, loadPermissiveCrds, put } from "./crds.ts";
+import { calicoCases, NAMESPACE, KUBERNETES_CASES, REJECTED_BY_API_SERVER, type KindCase } from "./objects.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 
-/** Kinds that the felix stream does not have. */
-const OF_OTHER_STREAMS = ["BGPFilter", "BlockAffinity", "CalicoNodeStatus"] as const;
+/** Resource kinds that the felix syncer does not watch. */
+const NON_FELIX_KINDS = ["BGPFilter", "BlockAffinity", "CalicoNodeStatus"] as const;
 
 /**
- * A cluster that is not well, and a real Typha on it with the shipped role.
+ * Runs a Typha process with the shipped RBAC role against a degraded cluster.
  *
- *     1  half of Calico's definitions are not there; one kind may not be read; of each kind one object is malformed
- *     2  the kind may be read     3  the definitions are installed     4  the kind may not be read any more, and again
- *     5  the malformed objects are mended
+ * 1. Start with half of Calico's CRDs missing, one kind forbidden by RBAC, and one invalid object per kind.
+ * 2. Grant access to the forbidden kind.
+ * 3. Install the missing CRDs.
+ * 4. Revoke the access, then grant it again.
+ * 5. Fix the invalid objects.
  *
- * After each step: changes of everything that is not affected arrive, neighbours of malformed objects among them; what is
- * wrong stands in the readiness, the metrics and the log, with kind, reason and time, and no more once it is mended. The
- * process is the same from the first step to the last, and nothing is ever taken for deleted.
+ * After each step, updates to unaffected objects must reach clients. Readiness, metrics and logs must report each
+ * problem with its kind, reason and start time until it is fixed. Typha must never restart or send a deletion.
  */
 async function run({ seed, quick, progress }: ScenarioOptions): Promise<ScenarioFigures> {
   progress(`seed ${seed}`);
@@ -32,169 +33,184 @@ async function run({ seed, quick, progress }: ScenarioOptions): Promise<Scenario
   const groups = quick ? [seed % 2 === 1 ? CALICO_CRD_V1 : CALICO_V3] : [CALICO_CRD_V1, CALICO_V3];
   let [changes, slowestMs] = [0, 0];
   for (const group of groups) {
-    const figures = await runOn(group, new Choices(seededRandom(seed)), progress);
+    const figures = await runWithGroup(group, new Choices(seededRandom(seed)), progress);
     changes += figures.changes;
     slowestMs = Math.max(slowestMs, figures.slowestMs);
   }
   network.close();
-  return { seed, groups: groups.join(" "), kinds: calicoRows("").length + NATIVE_ROWS.length, changes, slowestMs };
+  return {
+    seed,
+    groups: groups.join(" "),
+    kinds: calicoCases("").length + KUBERNETES_CASES.length,
+    changes,
+    slowestMs,
+  };
 }
 
 interface BrokenCluster {
   readonly kube: KubeServer;
   readonly role: ShippedRole;
-  /** Kinds that are there and may be read. */
-  readonly present: readonly Row[];
-  readonly forbidden: Row;
-  readonly missing: readonly Row[];
+  /** Kinds that the API server serves and that Typha has permission to read. */
+  readonly present: readonly KindCase[];
+  readonly forbidden: KindCase;
+  readonly missing: readonly KindCase[];
   readonly install: (kind: string) => Promise<KubeObject>;
-  /** Nobody with the role may read the forbidden kind from now on. */
+  /** Removes the permission to read the forbidden kind from Typha's RBAC role. */
   readonly forbid: () => Promise<void>;
 }
 
-/** An API server in the state before the first step. `choices` say which kinds are affected. */
-async function breakCluster(group: string, choices: Choices): Promise<BrokenCluster> {
-  const rows = calicoRows(group);
-  // Without it Typha serves nobody.
-  const needed = rows.filter(({ kind }) => kind === "ClusterInformation");
-  const rest = rows.filter((row) => !needed.includes(row));
-  const others = choices.some(rest, rest.length, rest.length);
-  const half = Math.floor(rows.length / 2);
-  const missing = others.slice(0, half);
-  const [forbidden, ...open] = others.slice(half);
+/** Starts an API server with missing CRDs, a forbidden kind and invalid objects. The affected kinds are random. */
+async function startBrokenCluster(group: string, choices: Choices): Promise<BrokenCluster> {
+  const cases = calicoCases(group);
+  // Always install ClusterInformation, because Typha serves no clients without it.
+  const required = cases.filter(({ kind }) => kind === "ClusterInformation");
+  const rest = cases.filter((kindCase) => !required.includes(kindCase));
+  const shuffled = choices.some(rest, rest.length, rest.length);
+  const half = Math.floor(cases.length / 2);
+  const missing = shuffled.slice(0, half);
+  const [forbidden, ...readable] = shuffled.slice(half);
   assert.ok(forbidden !== undefined);
   const kube = await KubeServer.start();
   const { admin } = kube;
-  const definitions = await openDefinitions(admin, group.split("/")[0] ?? "");
-  const install = (kind: string): Promise<KubeObject> => admin.create(definitions.get(kind) ?? assert.fail(kind));
-  for (const { kind } of [...needed, forbidden, ...open]) await install(kind);
-  for (const kind of OF_OTHER_STREAMS) await install(kind);
-  for (const definition of (await openDefinitions(admin, "policy.networking.k8s.io")).values())
-    await admin.create(definition);
+  const crds = await loadPermissiveCrds(admin, group.split("/")[0] ?? "");
+  const install = (kind: string): Promise<KubeObject> => admin.create(crds.get(kind) ?? assert.fail(kind));
+  for (const { kind } of [...required, forbidden, ...readable]) await install(kind);
+  for (const kind of NON_FELIX_KINDS) await install(kind);
+  for (const crd of (await loadPermissiveCrds(admin, "policy.networking.k8s.io")).values()) await admin.create(crd);
   await admin.createNamespace(NAMESPACE);
   await admin.create({ apiVersion: "v1", kind: "Node", metadata: { name: "n1" } });
-  for (const object of REFUSED_BY_THE_SERVER)
-    await assert.rejects(admin.create(object), (error) => error instanceof KubeRefusal && error.status === 422);
+  for (const object of REJECTED_BY_API_SERVER)
+    await assert.rejects(admin.create(object), (error) => error instanceof KubeResponseError && error.status === 422);
   const role = await ShippedRole.install(admin);
-  const spec = definitions.get(forbidden.kind)?.["spec"] as { readonly names: { readonly plural: string } };
+  const spec = crds.get(forbidden.kind)?.["spec"] as { readonly names: { readonly plural: string } };
   const forbid = (): Promise<void> => role.without(spec.names.plural);
   await forbid();
-  const present = [...needed, ...open, ...NATIVE_ROWS];
-  for (const { good, odd } of [...present, forbidden]) {
-    await onceServed(() => put(admin, good(0)));
-    await put(admin, odd);
+  const present = [...required, ...readable, ...KUBERNETES_CASES];
+  for (const { valid, invalid } of [...present, forbidden]) {
+    await retryUntilServed(() => put(admin, valid(0)));
+    await put(admin, invalid);
   }
   return { kube, role, present, forbidden, missing, install, forbid };
 }
 
-async function runOn(
+async function runWithGroup(
   group: string,
   choices: Choices,
   progress: ScenarioOptions["progress"],
 ): Promise<{ readonly changes: number; readonly slowestMs: number }> {
-  const { kube, role, present, forbidden, missing, install, forbid } = await breakCluster(group, choices);
+  const { kube, role, present, forbidden, missing, install, forbid } = await startBrokenCluster(group, choices);
   const { admin } = kube;
-  progress(`${group}: ${forbidden.kind} may not be read; not there: ${missing.map(({ kind }) => kind).join(", ")}`);
+  progress(`${group}: ${forbidden.kind} is forbidden; missing CRDs: ${missing.map(({ kind }) => kind).join(", ")}`);
   const startedMs = Date.now();
   const typha = await TyphaProcess.start({ kubeconfig: kube.kubeconfigFor("typha", role.token) });
   const { pid } = typha;
   const degraded = new DegradedCluster(kube, typha);
-  const times: number[] = [];
+  const latenciesMs: number[] = [];
   try {
-    progress("1: what is not affected flows; what is wrong stands in words");
-    times.push(await degraded.flows("beside a kind that may not be read", present));
+    progress("1: checking that unaffected kinds sync and problems are reported");
+    latenciesMs.push(await degraded.expectUpdates("with one kind forbidden", present));
     const notInSync = new RegExp(
       `${forbidden.kind} is not in sync: List failed: .*forbidden.*\\(DATASTORE_UNAUTHORIZED, since (\\S+)\\)`,
     );
-    const notThere = /The server has no \w+ of (?:crd\.)?projectcalico\.org.*\(DATASTORE_NOT_FOUND, since \S+\)/;
-    const words = await degraded.says("unready because of the forbidden kind", {
+    const notServed =
+      /The API server does not serve \w+ \((?:crd\.)?projectcalico\.org.*\(DATASTORE_NOT_FOUND, since \S+\)/;
+    const readinessText = await degraded.expectReadiness("Typha is not ready because of the forbidden kind", {
       ready: false,
-      words: [notInSync, notThere, ...missing.map(({ kind }) => new RegExp(`\\b${kind}\\b.*: The server has no `))],
+      patterns: [
+        notInSync,
+        notServed,
+        ...missing.map(({ kind }) => new RegExp(`\\b${kind}\\b.*: The API server does not serve `)),
+      ],
     });
-    const since = Date.parse(notInSync.exec(words)?.[1] ?? "");
-    assert.ok(since >= startedMs - SECOND_MS && since <= Date.now(), words);
-    assert.deepEqual([...(await degraded.amiss("DATASTORE_UNAUTHORIZED")).keys()], [forbidden.kind]);
+    const since = Date.parse(notInSync.exec(readinessText)?.[1] ?? "");
+    assert.ok(since >= startedMs - TIMESTAMP_TOLERANCE_MS && since <= Date.now(), readinessText);
+    assert.deepEqual([...(await degraded.degradedKinds("DATASTORE_UNAUTHORIZED")).keys()], [forbidden.kind]);
     const absent = missing.map(({ kind }) => kind).sort();
-    assert.deepEqual([...(await degraded.amiss("DATASTORE_NOT_FOUND")).keys()].sort(), absent);
-    await degraded.namesMalformed(present, startedMs);
+    assert.deepEqual([...(await degraded.degradedKinds("DATASTORE_NOT_FOUND")).keys()].sort(), absent);
+    await degraded.expectInvalidReported(present, startedMs);
     assert.ok(!typha.statuses.includes("in-sync"), typha.statuses.join(", "));
-    assert.equal(typha.state.has(forbidden.goodPath), false);
-    await degraded.logged("Cannot sync resource kind", forbidden.kind);
+    assert.equal(typha.state.has(forbidden.validPath), false);
+    await degraded.expectLog("Cannot sync resource kind", forbidden.kind);
 
-    progress("2: the right is granted");
+    progress("2: granting the RBAC permission");
     await role.without();
-    times.push(await degraded.flows("with all rights", [...present, forbidden]));
-    await degraded.says("ready, and still told what is not there", { ready: true, words: [notThere] });
-    await degraded.saysNoMore("not told any more of the forbidden kind", /DATASTORE_UNAUTHORIZED|not in sync/);
-    assert.deepEqual((await degraded.amiss("DATASTORE_UNAUTHORIZED")).size, 0);
-    await degraded.logged("Resource kind recovered", forbidden.kind);
-    await typha.until("in sync for its clients", () => assert.equal(typha.statuses.at(-1), "in-sync"));
-    await degraded.namesMalformed([...present, forbidden], startedMs);
-
-    progress("3: the definitions are installed");
-    for (const { kind } of missing) await install(kind);
-    for (const { odd } of missing) await onceServed(() => put(admin, odd));
-    const all = [...present, forbidden, ...missing];
-    times.push(await degraded.flows("with all definitions", all));
-    await degraded.saysNoMore("not told any more of what is not there", notThere);
-    assert.deepEqual([...(await degraded.amiss("DATASTORE_NOT_FOUND")).keys()], []);
-    for (const { kind } of missing) await degraded.logged("Resource kind recovered", kind);
-    await degraded.namesMalformed(all, startedMs);
-
-    progress("4: the right is taken away while the kind is followed");
-    const takenMs = Date.now();
-    await forbid();
-    // A watch goes on with the rights that it began with.
-    await kube.apiserver.restart();
-    const lost = new RegExp(`${forbidden.kind}\\b.*failed: .*\\(DATASTORE_UNAUTHORIZED, since (\\S+)\\)`);
-    await typha.until("told that the kind may not be read any more", async () => {
-      const { text } = await typha.readiness();
-      const at = Date.parse(lost.exec(text)?.[1] ?? "");
-      assert.ok(at >= takenMs - SECOND_MS && at <= Date.now(), text);
+    latenciesMs.push(await degraded.expectUpdates("with all RBAC permissions", [...present, forbidden]));
+    await degraded.expectReadiness("Typha is ready and still reports the missing CRDs", {
+      ready: true,
+      patterns: [notServed],
     });
-    times.push(
-      await degraded.flows(
-        "after a right was lost",
-        all.filter((row) => row !== forbidden),
+    await degraded.expectReadinessWithout(
+      "the forbidden kind is no longer reported",
+      /DATASTORE_UNAUTHORIZED|not in sync/,
+    );
+    assert.deepEqual((await degraded.degradedKinds("DATASTORE_UNAUTHORIZED")).size, 0);
+    await degraded.expectLog("Resource kind recovered", forbidden.kind);
+    await typha.until("the client receives the in-sync status", () => assert.equal(typha.statuses.at(-1), "in-sync"));
+    await degraded.expectInvalidReported([...present, forbidden], startedMs);
+
+    progress("3: installing the missing CRDs");
+    for (const { kind } of missing) await install(kind);
+    for (const { invalid } of missing) await retryUntilServed(() => put(admin, invalid));
+    const all = [...present, forbidden, ...missing];
+    latenciesMs.push(await degraded.expectUpdates("with all CRDs", all));
+    await degraded.expectReadinessWithout("the missing CRDs are no longer reported", notServed);
+    assert.deepEqual([...(await degraded.degradedKinds("DATASTORE_NOT_FOUND")).keys()], []);
+    for (const { kind } of missing) await degraded.expectLog("Resource kind recovered", kind);
+    await degraded.expectInvalidReported(all, startedMs);
+
+    progress("4: revoking the RBAC permission while the kind is watched");
+    const revokedMs = Date.now();
+    await forbid();
+    // A watch is authorized only when it starts, so restart the API server to force new watches.
+    await kube.apiserver.restart();
+    const unauthorized = new RegExp(`${forbidden.kind}\\b.*failed: .*\\(DATASTORE_UNAUTHORIZED, since (\\S+)\\)`);
+    await typha.until("the revoked permission is reported", async () => {
+      const { text } = await typha.readiness();
+      const sinceMs = Date.parse(unauthorized.exec(text)?.[1] ?? "");
+      assert.ok(sinceMs >= revokedMs - TIMESTAMP_TOLERANCE_MS && sinceMs <= Date.now(), text);
+    });
+    latenciesMs.push(
+      await degraded.expectUpdates(
+        "after the permission was revoked",
+        all.filter((kindCase) => kindCase !== forbidden),
       ),
     );
     await role.without();
-    times.push(await degraded.flows("after the right came back", all));
-    await degraded.saysNoMore("not told any more of the right", /DATASTORE_UNAUTHORIZED/);
-    await degraded.says("ready again", { ready: true, words: [/in sync, \d+ keys/] });
-    assert.deepEqual(typha.deleted, [], "Something was taken for deleted");
+    latenciesMs.push(await degraded.expectUpdates("after the permission was restored", all));
+    await degraded.expectReadinessWithout("the revoked permission is no longer reported", /DATASTORE_UNAUTHORIZED/);
+    await degraded.expectReadiness("Typha is ready again", { ready: true, patterns: [/in sync, \d+ keys/] });
+    assert.deepEqual(typha.deleted, [], "Typha sent spurious deletions");
 
-    progress("5: the malformed objects are mended");
-    for (const { mended } of all) await put(admin, mended);
-    await degraded.has(
-      "in possession of the mended objects",
-      all.flatMap((row) => [
-        [row.mended, row.mendedPath] as const,
-        [row.good(degraded.version), row.goodPath] as const,
+    progress("5: fixing the invalid objects");
+    for (const { fixed } of all) await put(admin, fixed);
+    await degraded.expectValues(
+      "Typha serves the fixed objects",
+      all.flatMap((kindCase) => [
+        [kindCase.fixed, kindCase.fixedPath] as const,
+        [kindCase.valid(degraded.version), kindCase.validPath] as const,
       ]),
     );
-    await degraded.namesMalformed([], startedMs);
-    await degraded.saysNoMore("not told of malformed objects any more", /cannot be used as written/);
+    await degraded.expectInvalidReported([], startedMs);
+    await degraded.expectReadinessWithout("the invalid objects are no longer reported", /\d+ invalid \w+ object/);
     assert.deepEqual((await typha.status()).problems, []);
-    await degraded.loggedMalformed(all);
-    const final = await degraded.says("ready", {
+    await degraded.expectInvalidLogged(all);
+    const final = await degraded.expectReadiness("Typha is ready", {
       ready: true,
-      words: [/in sync, \d+ keys\s*$/m],
+      patterns: [/in sync, \d+ keys\s*$/m],
     });
     progress(final.trimEnd());
-    assert.deepEqual(typha.deleted, [], "Something was taken for deleted");
+    assert.deepEqual(typha.deleted, [], "Typha sent spurious deletions");
     assert.ok(typha.isRunning && typha.pid === pid);
   } finally {
     await typha.stop();
     await kube.stop();
   }
-  return { changes: degraded.changes, slowestMs: Math.max(...times) };
+  return { changes: degraded.changes, slowestMs: Math.max(...latenciesMs) };
 }
 
 export const datastoreDegraded: Scenario = {
   name: "datastore-degraded",
-  summary:
-    "Definitions missing, a kind forbidden, an object of each kind malformed: the rest flows, and Typha says what is wrong",
+  summary: "Typha reports missing CRDs, RBAC denials and invalid objects, and keeps syncing everything else",
   needsKube: true,
   run,
 };

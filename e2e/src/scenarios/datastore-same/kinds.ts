@@ -15,13 +15,13 @@ import {
   SERVICE_ACCOUNTS,
 } from "../../harness/random/vocabulary.ts";
 
-/** Makes a valid resource of one kind: one of a few names, so that it is often there already. */
+/** Generates a valid resource of one kind. Names come from a small pool, so that many writes are updates. */
 export type MakeResource = (choices: Choices) => Resource;
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
-/** How the names of things begin that a person writes and no cluster makes. */
-export const BY_HAND = "hand-";
-/** The orchestrator of workloads that are no pods. */
+/** Name prefix of manually created profiles, which are not derived from a namespace or service account. */
+export const MANUAL_PREFIX = "hand-";
+/** Orchestrator ID of the workload endpoints that are not pods. */
 export const ORCHESTRATOR = "stack";
 
 const POLICY_NAMES = ["p0", "p1", "first.p2", "default.p3"] as const;
@@ -38,10 +38,10 @@ function labels(choices: Choices): { labels: Record<string, string> } {
   return { labels: randomLabels(choices, POD_LABELS) };
 }
 
-/** A namespace that things live in: it changes and never goes. */
+/** Generates a Namespace with random labels. */
 export function makeNamespace(choices: Choices, namespace: string): Resource {
-  const own = { "kubernetes.io/metadata.name": namespace, ...randomLabels(choices, NAMESPACE_LABELS) };
-  return { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace, labels: own } };
+  const namespaceLabels = { "kubernetes.io/metadata.name": namespace, ...randomLabels(choices, NAMESPACE_LABELS) };
+  return { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace, labels: namespaceLabels } };
 }
 
 const makePod: MakeResource = (choices) => {
@@ -86,13 +86,13 @@ const makeNode: MakeResource = (choices) => {
     "projectcalico.org/WireguardPublicKey": choices.maybe(0.3, () => `${"A".repeat(42)}0=`),
   });
   const addresses = [{ type: "InternalIP", address: `192.0.2.${i + 1}` }];
-  const own = { name: NODES[i] as string, ...labels(choices), annotations };
-  return { apiVersion: "v1", kind: "Node", metadata: own, status: { addresses } } as Resource;
+  const metadata = { name: NODES[i] as string, ...labels(choices), annotations };
+  return { apiVersion: "v1", kind: "Node", metadata, status: { addresses } } as Resource;
 };
 
 const makeService: MakeResource = (choices) => {
   const number = choices.below(SERVICES.length);
-  // An address cannot be changed.
+  // A Service's cluster IP is immutable, so it is fixed for each name.
   const address = `10.96.7.${number + 1}`;
   const ports = [{ name: "http", protocol: "TCP", port: 80, targetPort: choices.pick([80, 8080]) }];
   const selector = randomLabels(choices, POD_LABELS);
@@ -100,7 +100,7 @@ const makeService: MakeResource = (choices) => {
     apiVersion: "v1",
     kind: "Service",
     metadata: { namespace: "red", name: SERVICES[number] as string },
-    // All that the server would add by itself, and nothing empty, which it would leave out.
+    // Set every API server default and omit empty fields, so that all datastores store the same object.
     spec: definedFields({
       type: "ClusterIP",
       clusterIP: address,
@@ -143,7 +143,7 @@ const makeHostEndpoint: MakeResource = (choices) => {
   return calico("HostEndpoint", name(choices, "endpoint-"), spec, labels(choices));
 };
 
-/** A pool's network never changes; two of them have the same. */
+/** Generates an IPPool whose CIDR is fixed for each name. Two pools deliberately share a CIDR. */
 const makePool: MakeResource = (choices) => {
   const number = choices.below(4);
   const cidr = number === 3 ? "fd65:5::/64" : `10.${70 + (number >> 1)}.0.0/16`;
@@ -159,9 +159,9 @@ const makePool: MakeResource = (choices) => {
 };
 
 const makeFelixConfiguration: MakeResource = (choices) => {
-  const which = choices.pick(["default", "node.host-a", "chosen"]);
+  const configName = choices.pick(["default", "node.host-a", "chosen"]);
   const spec = definedFields({
-    nodeSelector: which === "chosen" ? "has(role)" : undefined,
+    nodeSelector: configName === "chosen" ? "has(role)" : undefined,
     iptablesRefreshInterval: choices.maybe(0.4, () => `${choices.between(1, 90)}s`),
     logSeverityScreen: choices.maybe(0.4, () => choices.pick(["Info", "Debug"])),
     failsafeInboundHostPorts: choices.maybe(0.4, () => choices.pick([[], [{ protocol: "TCP", port: 22 }]])),
@@ -169,7 +169,7 @@ const makeFelixConfiguration: MakeResource = (choices) => {
     ipipMTU: choices.maybe(0.3, () => choices.between(1000, 1500)),
   });
   const annotations = choices.maybe(0.2, () => ({ "config.projectcalico.org/ChainInsertMode": "append" }));
-  return calico("FelixConfiguration", which, spec, definedFields({ annotations }));
+  return calico("FelixConfiguration", configName, spec, definedFields({ annotations }));
 };
 
 const BGP: Readonly<Record<string, MakeResource>> = {
@@ -178,9 +178,9 @@ const BGP: Readonly<Record<string, MakeResource>> = {
     return calico("BGPConfiguration", choices.pick(["default", "node.host-a"]), spec);
   },
   BGPPeer: (choices) => {
-    const place = choices.chance(0.5) ? { node: choices.pick(NODES) } : { nodeSelector: "has(role)" };
+    const scope = choices.chance(0.5) ? { node: choices.pick(NODES) } : { nodeSelector: "has(role)" };
     return calico("BGPPeer", name(choices, "peer-"), {
-      ...place,
+      ...scope,
       peerIP: `192.0.2.${choices.between(1, 9)}`,
       asNumber: 64_512,
     });
@@ -225,12 +225,12 @@ const IPAM: Readonly<Record<string, MakeResource>> = {
   IPReservation: (choices) => calico("IPReservation", "kept", { reservedCIDRs: choices.some(NETS[4], 1, 3) }),
 };
 
-/** What only a person writes: profiles and workloads that belong to no namespace and no pod. */
-const HAND_WRITTEN: Readonly<Record<string, MakeResource>> = {
+/** Generators of profiles and workload endpoints that are not derived from Kubernetes objects. */
+const MANUAL_RESOURCES: Readonly<Record<string, MakeResource>> = {
   Profile: (choices) => {
     const rule = { action: choices.pick(["Allow", "Deny"]), source: { selector: randomSelector(choices) } };
-    const own = choices.maybe(0.5, () => randomLabels(choices, POD_LABELS));
-    return calico("Profile", name(choices, BY_HAND), definedFields({ ingress: [rule], labelsToApply: own }));
+    const labelsToApply = choices.maybe(0.5, () => randomLabels(choices, POD_LABELS));
+    return calico("Profile", name(choices, MANUAL_PREFIX), definedFields({ ingress: [rule], labelsToApply }));
   },
   WorkloadEndpoint: (choices) => {
     const [node, number] = [choices.pick(NODES), choices.below(3)];
@@ -241,10 +241,10 @@ const HAND_WRITTEN: Readonly<Record<string, MakeResource>> = {
       endpoint: "eth0",
       interfaceName: `tap${number}`,
       ipNetworks: [`10.67.0.${number}/32`],
-      profiles: [`${BY_HAND}0`],
+      profiles: [`${MANUAL_PREFIX}0`],
     };
-    const own = { namespace: choices.pick(NAMESPACES), ...labels(choices) };
-    return calico("WorkloadEndpoint", `${node.replaceAll("-", "--")}-${ORCHESTRATOR}-vm${number}-eth0`, spec, own);
+    const metadata = { namespace: choices.pick(NAMESPACES), ...labels(choices) };
+    return calico("WorkloadEndpoint", `${node.replaceAll("-", "--")}-${ORCHESTRATOR}-vm${number}-eth0`, spec, metadata);
   },
 };
 
@@ -260,12 +260,12 @@ const POLICIES: Readonly<Record<string, MakeResource>> = {
   Tier: (choices) => randomTier(choices, choices.pick(TIERS)),
 };
 
-/** Every kind of the script, by a name that says which. */
-export const MAKERS: Readonly<Record<string, MakeResource>> = {
+/** Resource generators for every kind that the script writes. */
+export const GENERATORS: Readonly<Record<string, MakeResource>> = {
   ...POLICIES,
   ...BGP,
   ...IPAM,
-  ...HAND_WRITTEN,
+  ...MANUAL_RESOURCES,
   GlobalNetworkSet: (choices) =>
     calico(
       "GlobalNetworkSet",

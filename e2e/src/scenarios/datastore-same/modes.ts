@@ -1,95 +1,95 @@
-import { BY_HAND, ORCHESTRATOR } from "./kinds.ts";
+import { MANUAL_PREFIX, ORCHESTRATOR } from "./kinds.ts";
 
-/** What kind of datastore it is: the two groups of Kubernetes are one. */
+/** A datastore type. "kubernetes" covers both Calico API groups. */
 export type Mode = "kubernetes" | "etcdv3" | "file";
 
 /** The state of a syncer: v1 values by path. */
 export type State = ReadonlyMap<string, unknown>;
 
 interface Difference {
-  /** Which mode differs from the others. */
+  /** The datastore type that differs from the file datastore. */
   readonly mode: Mode;
   readonly paths: RegExp;
-  /** What stands there instead; undefined: nothing does. */
-  readonly instead?: (path: string, value: unknown) => readonly [path: string, value: unknown];
+  /** Maps a file datastore entry to its equivalent in this datastore. If unset, the entry must be absent. */
+  readonly transform?: (path: string, value: unknown) => readonly [path: string, value: unknown];
   readonly reason: string;
 }
 
 const V3 = "/calico/resources/v3/projectcalico\\.org";
 
-/** What must not be the same in every mode, and why. Everything else must. */
+/** The intended differences between datastore types. All other syncer output must be identical. */
 export const DIFFERENCES: readonly Difference[] = [
   {
     mode: "etcdv3",
     paths: /^\/calico\/v1\/policy\/KubernetesNetworkPolicy\//,
-    instead: (path, value) => [
+    transform: (path, value) => [
       path.replace(/KubernetesNetworkPolicy\/(.*)\/(.*)$/, "NetworkPolicy/$1/knp.default.$2"),
       value,
     ],
-    reason: "a controller copies the network policies of Kubernetes under names of its own",
+    reason: "a controller copies Kubernetes network policies to etcd with the prefix knp.default",
   },
   {
     mode: "etcdv3",
     paths: /^\/calico\/v1\/policy\/KubernetesClusterNetworkPolicy\//,
-    reason: "cluster network policies live in Kubernetes only; nobody copies them",
+    reason: "ClusterNetworkPolicies are not copied to etcd",
   },
   {
     mode: "etcdv3",
     paths: new RegExp(`^${V3}/kubernetes(?:services|endpointslices)/`),
-    reason: "services and their slices live in Kubernetes only; nobody copies them",
+    reason: "Services and EndpointSlices are not copied to etcd",
   },
   {
     mode: "kubernetes",
-    paths: new RegExp(`^(?:/calico/v1/policy/profile|${V3}/profiles)/${BY_HAND}`),
-    reason: "a profile is a namespace or a service account there; others have no place",
+    paths: new RegExp(`^(?:/calico/v1/policy/profile|${V3}/profiles)/${MANUAL_PREFIX}`),
+    reason: "the Kubernetes datastore derives all profiles from namespaces and service accounts",
   },
   {
     mode: "kubernetes",
     paths: new RegExp(`^/calico/v1/host/[^/]*/workload/${ORCHESTRATOR}/`),
-    reason: "a workload endpoint is a pod there; others have no place",
+    reason: "the Kubernetes datastore derives all workload endpoints from pods",
   },
   {
     mode: "kubernetes",
     paths: /^\/calico\/v1\/config\/ClusterType$/,
-    instead: (path, value) => [path, `${String(value)},kdd`],
-    reason: "who initialises a Kubernetes datastore adds the token kdd",
+    transform: (path, value) => [path, `${String(value)},kdd`],
+    reason: "initializing a Kubernetes datastore appends kdd to the cluster type",
   },
 ];
 
-/** What only one mode has beside the rest, before anybody writes to it. */
-const ALWAYS_THERE: readonly Pick<Difference, "mode" | "paths" | "reason">[] = [
+/** Keys that exist in only one datastore type before the script writes anything. */
+const BUILT_IN_KEYS: readonly Pick<Difference, "mode" | "paths" | "reason">[] = [
   {
     mode: "kubernetes",
     paths: new RegExp(
       `^(?:/calico/v1/policy/profile|${V3}/profiles)/kns\\.(?:default|kube-system|kube-public|kube-node-lease)(?:/|$)`,
     ),
-    reason: "an API server makes these namespaces itself",
+    reason: "the API server creates the system namespaces",
   },
   {
     mode: "kubernetes",
     paths: new RegExp(`^${V3}/kubernetes(?:services|endpointslices)/default/kubernetes$`),
-    reason: "an API server makes the service of itself",
+    reason: "the API server creates the kubernetes Service",
   },
 ];
 
-/** What a mode must hold where a directory of manifests holds `file`. Adds to `used` the differences that it took. */
-export function expectedIn(mode: Mode, file: State, used: Set<Difference>): Map<string, unknown> {
+/** Returns a datastore type's expected state, given the file datastore's. Adds each applied difference to `used`. */
+export function expectedStateFor(mode: Mode, file: State, used: Set<Difference>): Map<string, unknown> {
   const expected = new Map<string, unknown>();
   for (const [path, value] of file) {
-    const difference = DIFFERENCES.find((one) => one.mode === mode && one.paths.test(path));
+    const difference = DIFFERENCES.find((candidate) => candidate.mode === mode && candidate.paths.test(path));
     if (difference === undefined) {
       expected.set(path, value);
       continue;
     }
     used.add(difference);
-    const instead = difference.instead?.(path, value);
-    if (instead !== undefined) expected.set(...instead);
+    const entry = difference.transform?.(path, value);
+    if (entry !== undefined) expected.set(...entry);
   }
   return expected;
 }
 
-/** What a mode holds without what it always has. */
-export function withoutOwn(mode: Mode, state: State): Map<string, unknown> {
-  const own = ALWAYS_THERE.filter((one) => one.mode === mode);
-  return new Map([...state].filter(([path]) => !own.some(({ paths }) => paths.test(path))));
+/** Returns `state` without the datastore type's built-in keys. */
+export function withoutBuiltIns(mode: Mode, state: State): Map<string, unknown> {
+  const builtIns = BUILT_IN_KEYS.filter((candidate) => candidate.mode === mode);
+  return new Map([...state].filter(([path]) => !builtIns.some(({ paths }) => paths.test(path))));
 }

@@ -7,29 +7,29 @@ import { Choices, waitFor } from "@bulrush/testkit";
 import { contentsOf } from "../../harness/lab/contents.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { NAMESPACES } from "../../harness/random/vocabulary.ts";
-import { DIFFERENCES, expectedIn, type State, withoutOwn } from "./modes.ts";
-import { SameScript } from "./script.ts";
-import { CLUSTER, type SameStore, startStores } from "./stores.ts";
-import { differencesOf, View, VIEW_TYPES, type ViewType, viewName } from "./view.ts";
+import { DIFFERENCES, expectedStateFor, type State, withoutBuiltIns } from "./modes.ts";
+import { ChangeScript } from "./script.ts";
+import { CLUSTER, type ComparedStore, startStores } from "./stores.ts";
+import { diffStates, View, VIEW_TYPES, type ViewType, viewName } from "./view.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 
 const CLOCK = systemClock({ keepAlive: true });
-/** Resources that change at the same time. */
+/** Maximum number of resources that one step changes concurrently. */
 const BATCH = 4;
 const CHECK_EVERY = 25;
-/** A watch of what is missing (KubeVirt's kinds) and a server that starts take some seconds. */
+/** Convergence timeout. It allows for server restarts and for watches of kinds that are not installed (KubeVirt's). */
 const SETTLE_MS = 90_000;
 const QUICK_STEPS = 75;
 const STEPS = 1000;
 
-/** A store and what its syncers told so far. */
-interface Followed {
-  readonly store: SameStore;
+/** A datastore and the current state of each syncer that watches it. */
+interface WatchedStore {
+  readonly store: ComparedStore;
   readonly views: readonly View[];
   readonly stop: () => Promise<void>;
 }
 
-function follow(store: SameStore, driver: DatastoreDriver): Followed {
+function watchStore(store: ComparedStore, driver: DatastoreDriver): WatchedStore {
   const views = VIEW_TYPES.map((type) => new View(driver, CLOCK, type));
   const stop = async (): Promise<void> => {
     for (const view of views) await view.stop();
@@ -37,33 +37,33 @@ function follow(store: SameStore, driver: DatastoreDriver): Followed {
   return { store, views, stop };
 }
 
-/** By new syncers on a new driver: they list what the others were told change by change. */
-async function followAnew(store: SameStore): Promise<Followed> {
+/** Starts new syncers on a new driver, so that their state comes from a list instead of watch events. */
+async function watchWithNewDriver(store: ComparedStore): Promise<WatchedStore> {
   const driver = await openDatastore(store.config, { clock: CLOCK });
-  const { views, stop } = follow(store, driver);
+  const { views, stop } = watchStore(store, driver);
   return { store, views, stop: () => stop().then(() => driver.close()) };
 }
 
-/** What new syncers make of the whole directory. */
-async function referenceOf(file: SameStore): Promise<readonly State[]> {
-  const { views, stop } = await followAnew(file);
+/** Returns the baseline for comparisons: the state of each syncer after a fresh read of the file datastore. */
+async function readBaseline(file: ComparedStore): Promise<readonly State[]> {
+  const { views, stop } = await watchWithNewDriver(file);
   await waitFor(() => views.every(({ isInSync }) => isInSync));
   await stop();
   return views.map(({ state }) => state);
 }
 
-/** Kinds of the script that only other syncers tell. */
-const NOT_OF_FELIX: ReadonlySet<string> = new Set(["BGPFilter", "BlockAffinity", "CalicoNodeStatus"]);
-const INFORMATION: Resource = {
+/** Generated resource kinds that the felix syncer does not watch. */
+const NON_FELIX_KINDS: ReadonlySet<string> = new Set(["BGPFilter", "BlockAffinity", "CalicoNodeStatus"]);
+const CLUSTER_INFORMATION: Resource = {
   apiVersion: CALICO_V3,
   kind: "ClusterInformation",
   metadata: { name: "default" },
   spec: { ...CLUSTER, datastoreReady: true },
 };
 
-/** What the felix syncer must tell of these resources in a directory. */
+/** Returns the state that the felix syncer must emit for a file datastore with these resources. */
 function felixStateOf(resources: readonly Resource[]): State {
-  const known = resources.filter(({ kind }) => !NOT_OF_FELIX.has(kind));
+  const known = resources.filter(({ kind }) => !NON_FELIX_KINDS.has(kind));
   const { updates } = convertResources(known.map(applyDefaults));
   return new Map(updates.map(({ path, value }) => [path, contentsOf(value && plainValue(value))]));
 }
@@ -72,55 +72,57 @@ async function run({ seed, quick, steps, progress }: ScenarioOptions): Promise<S
   progress(`seed ${seed}`);
   const network = new LabNetwork();
   const { stores, file, interrupt, stop } = await startStores();
-  const script = new SameScript(new Choices(seededRandom(seed)));
-  const followed = stores.map((store) => follow(store, store.driver));
+  const script = new ChangeScript(new Choices(seededRandom(seed)));
+  const watched = stores.map((store) => watchStore(store, store.driver));
   const used = new Set<(typeof DIFFERENCES)[number]>();
   let keys = 0;
-  const check = async (step: number, all: readonly Followed[]): Promise<void> => {
-    const reference = await referenceOf(file);
-    const missing = differencesOf(reference[0] as State, felixStateOf([...script.resources, INFORMATION]));
-    assert.deepEqual(missing, [], `The directory is not what was written after step ${step} (seed ${seed})`);
+  const check = async (step: number, all: readonly WatchedStore[]): Promise<void> => {
+    const baseline = await readBaseline(file);
+    const missing = diffStates(baseline[0] as State, felixStateOf([...script.resources, CLUSTER_INFORMATION]));
+    assert.deepEqual(
+      missing,
+      [],
+      `The file datastore does not match the written resources after step ${step} (seed ${seed})`,
+    );
     const differences = (): string[] =>
       all.flatMap(({ store, views }) =>
         views.flatMap((view, i) => {
-          const expected = expectedIn(store.mode, reference[i] as State, used);
-          const found = differencesOf(withoutOwn(store.mode, view.state), expected);
-          const says = view.isInSync ? found : ["is not in sync", ...found];
-          return says.map((text) => `${store.name}, ${viewName(VIEW_TYPES[i] as ViewType)}: ${text}`);
+          const expected = expectedStateFor(store.mode, baseline[i] as State, used);
+          const found = diffStates(withoutBuiltIns(store.mode, view.state), expected);
+          const problems = view.isInSync ? found : ["is not in sync", ...found];
+          return problems.map((text) => `${store.name}, ${viewName(VIEW_TYPES[i] as ViewType)}: ${text}`);
         }),
       );
     const agree = (): void => assert.deepEqual(differences().slice(0, 10), []);
     await waitFor(`the datastores agree after step ${step} (seed ${seed})`, agree, { timeoutMs: SETTLE_MS });
-    keys = reference.reduce((sum, state) => sum + state.size, 0);
-    progress(
-      `step ${step}: ${script.resources.length} resources, ${keys} keys of ${reference.length} syncers are the same`,
-    );
+    keys = baseline.reduce((sum, state) => sum + state.size, 0);
+    progress(`step ${step}: ${script.resources.length} resources, ${keys} keys of ${baseline.length} syncers match`);
   };
-  const play = async (changes: Parameters<SameStore["play"]>[0]): Promise<void> => {
-    await Promise.all(stores.map((store) => store.play(changes)));
+  const apply = async (changes: Parameters<ComparedStore["apply"]>[0]): Promise<void> => {
+    await Promise.all(stores.map((store) => store.apply(changes)));
   };
-  // Kubernetes takes nothing into a namespace that is not there.
-  const begin = script.begin();
-  await play(begin.slice(0, NAMESPACES.length));
-  await play(begin.slice(NAMESPACES.length));
-  await check(0, followed);
+  // Create the namespaces first, because Kubernetes rejects objects in a namespace that does not exist.
+  const initial = script.initialChanges();
+  await apply(initial.slice(0, NAMESPACES.length));
+  await apply(initial.slice(NAMESPACES.length));
+  await check(0, watched);
   const count = steps ?? (quick ? QUICK_STEPS : STEPS);
   let changes = 0;
   for (let step = 1; step <= count; step++) {
     const next = script.next(BATCH);
     changes += next.length;
-    await play(next);
+    await apply(next);
     if (step === Math.floor(count / 2)) {
-      progress(`step ${step}: the servers go away`);
+      progress(`step ${step}: restarting and compacting etcd and the API server`);
       await interrupt();
     }
-    if (step % CHECK_EVERY === 0 || step === count) await check(step, followed);
+    if (step % CHECK_EVERY === 0 || step === count) await check(step, watched);
   }
-  const anew = await Promise.all(stores.map(followAnew));
-  await check(count, anew);
-  const unused = DIFFERENCES.filter((one) => !used.has(one)).map(({ reason }) => reason);
-  assert.deepEqual(unused, [], "What is said to differ never did");
-  for (const one of [...followed, ...anew]) await one.stop();
+  const relisted = await Promise.all(stores.map(watchWithNewDriver));
+  await check(count, relisted);
+  const unused = DIFFERENCES.filter((difference) => !used.has(difference)).map(({ reason }) => reason);
+  assert.deepEqual(unused, [], "These listed differences between datastores never occurred");
+  for (const watchedStore of [...watched, ...relisted]) await watchedStore.stop();
   await stop();
   network.close();
   return { seed, steps: count, changes, stores: stores.length, syncers: VIEW_TYPES.length, keys };
@@ -128,7 +130,7 @@ async function run({ seed, quick, steps, progress }: ScenarioOptions): Promise<S
 
 export const datastoreSame: Scenario = {
   name: "datastore-same",
-  summary: "One random script in a directory, etcd and both groups of a real API server: every syncer gives the same",
+  summary: "Syncers emit the same state for random writes to the file, etcd and Kubernetes datastores",
   needsKube: true,
   run,
 };

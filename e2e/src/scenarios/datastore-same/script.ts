@@ -3,72 +3,72 @@ import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import { NAMESPACES } from "../../harness/random/vocabulary.ts";
-import { makeNamespace, MAKERS } from "./kinds.ts";
+import { makeNamespace, GENERATORS } from "./kinds.ts";
 
-/** One change of what all datastores hold. */
+/** A creation, update or deletion of one resource, applied to every datastore. */
 export interface Change {
-  /** What it makes of the resource; undefined: it goes. */
-  readonly now: Resource | undefined;
-  /** What was there. */
+  /** The resource after the change, or undefined for a deletion. */
+  readonly after: Resource | undefined;
+  /** The resource before the change, or undefined for a creation. */
   readonly before: Resource | undefined;
 }
 
 /**
- * A random script of creations, changes and deletions: the same choices, the same script.
+ * Generates a reproducible random sequence of creations, updates and deletions.
  *
- * Invariant: `#held` is what a datastore holds that was given every change so far, by identity.
+ * Invariant: `#resources` is the content of a datastore after all changes generated so far.
  */
-export class SameScript {
+export class ChangeScript {
   readonly #choices: Choices;
-  readonly #held = new Map<string, Resource>();
+  readonly #resources = new Map<string, Resource>();
 
   constructor(choices: Choices) {
     this.#choices = choices;
   }
 
-  /** The namespaces that things live in, and one of each kind. */
-  begin(): readonly Change[] {
+  /** Returns the initial changes, which create the namespaces and then one resource of each kind. */
+  initialChanges(): readonly Change[] {
     const namespaces = NAMESPACES.map((name) => this.#put(makeNamespace(this.#choices, name)));
-    return [...namespaces, ...Object.values(MAKERS).map((make) => this.#put(make(this.#choices)))];
+    return [...namespaces, ...Object.values(GENERATORS).map((make) => this.#put(make(this.#choices)))];
   }
 
-  /** Up to `most` changes of different resources, which may be made in any order. */
-  next(most: number): readonly Change[] {
+  /** Returns up to `maxChanges` changes. They affect different resources, so they can be applied in any order. */
+  next(maxChanges: number): readonly Change[] {
     const changes = new Map<string, Change>();
-    for (let i = this.#choices.between(1, most); i > 0; i--) {
-      const before = new Map(this.#held);
-      const change = this.#one();
-      const id = identityOf((change.now ?? change.before) as Resource);
-      if (changes.has(id)) restore(this.#held, before);
+    for (let i = this.#choices.between(1, maxChanges); i > 0; i--) {
+      const before = new Map(this.#resources);
+      const change = this.#randomChange();
+      const id = identityOf((change.after ?? change.before) as Resource);
+      if (changes.has(id)) restore(this.#resources, before);
       else changes.set(id, change);
     }
     return [...changes.values()];
   }
 
-  /** All that is there now. */
+  /** The resources that exist after all changes generated so far. */
   get resources(): readonly Resource[] {
-    return [...this.#held.values()];
+    return [...this.#resources.values()];
   }
 
-  #one(): Change {
+  #randomChange(): Change {
     const choices = this.#choices;
     if (choices.chance(0.3)) {
-      // Maps keep the order of insertion, which a change does not move.
-      const removable = [...this.#held].filter(([, resource]) => !isNamespaceInUse(resource)).sort(byIdentity);
+      // Sort the candidates so that the choice does not depend on the map's insertion order.
+      const removable = [...this.#resources].filter(([, resource]) => !isNamespaceInUse(resource)).sort(byIdentity);
       const [id, before] = choices.pick(removable);
-      this.#held.delete(id);
-      return { now: undefined, before };
+      this.#resources.delete(id);
+      return { after: undefined, before };
     }
-    return this.#put(choices.pick(Object.values(MAKERS))(choices));
+    return this.#put(choices.pick(Object.values(GENERATORS))(choices));
   }
 
-  #put(made: Resource): Change {
-    // As a file would hold it: without the fields that are undefined.
-    const now = JSON.parse(JSON.stringify(made)) as Resource;
-    const id = identityOf(now);
-    const before = this.#held.get(id);
-    this.#held.set(id, now);
-    return { now, before };
+  #put(resource: Resource): Change {
+    // The JSON round trip drops undefined fields, as writing a manifest would.
+    const after = JSON.parse(JSON.stringify(resource)) as Resource;
+    const id = identityOf(after);
+    const before = this.#resources.get(id);
+    this.#resources.set(id, after);
+    return { after, before };
   }
 }
 
@@ -81,9 +81,9 @@ function byIdentity([a]: readonly [string, Resource], [b]: readonly [string, Res
   return compareStrings(a, b);
 }
 
-function restore(held: Map<string, Resource>, before: ReadonlyMap<string, Resource>): void {
-  held.clear();
-  for (const [id, resource] of before) held.set(id, resource);
+function restore(resources: Map<string, Resource>, before: ReadonlyMap<string, Resource>): void {
+  resources.clear();
+  for (const [id, resource] of before) resources.set(id, resource);
 }
 
 function isNamespaceInUse({ apiVersion, kind, metadata }: Resource): boolean {

@@ -17,65 +17,64 @@ import { tempDirectory } from "@bulrush/testkit";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import type { KubeAdmin } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
-import { etcdCopyOf } from "../../harness/lab/etcd-store.ts";
-import { asWritten, putObject, removeObject } from "../../harness/lab/kubernetes-store.ts";
+import { toEtcdResource } from "../../harness/lab/etcd-store.ts";
+import { toKubeObject, putObject, removeObject } from "../../harness/lab/kubernetes-store.ts";
 import type { Mode } from "./modes.ts";
 import type { Change } from "./script.ts";
 import { CRDS } from "../../harness/paths.ts";
 
 const CLOCK: Clock = systemClock({ keepAlive: true });
 const NEVER = new AbortController().signal;
-const STEP_MS = 60_000;
-/** A server that has just started refuses for some seconds what it does not have together yet. */
+const REQUEST_TIMEOUT_MS = 60_000;
+/** Period after a server restart during which failed writes are retried. */
 const RECOVERY_MS = 90_000;
-/** Kinds that a Kubernetes datastore makes of others. */
-const MADE_IN_KUBERNETES: ReadonlySet<string> = new Set(["Profile", "WorkloadEndpoint"]);
+/** Kinds that the Kubernetes datastore derives from other objects, and that cannot be written directly. */
+const DERIVED_KINDS: ReadonlySet<string> = new Set(["Profile", "WorkloadEndpoint"]);
 
-/** How each datastore is initialised. */
+/** The ClusterInformation fields with which every datastore is initialized. */
 export const CLUSTER = {
   calicoVersion: "v3.32.0",
   clusterType: "lab",
   clusterGUID: "0123456789abcdef0123456789abcdef",
 } as const;
 
-/** Kinds that controllers and kubelets take part in, whose work the lab does. */
+/** Kinds whose lifecycle needs a controller or kubelet. The harness performs those steps itself. */
 const CLUSTER_KINDS: ReadonlySet<string> = new Set(["Namespace", "Node", "Pod"]);
 
-/** A datastore that the script is played into. */
-export interface SameStore {
+/** One of the datastores that the scenario writes to and compares. */
+export interface ComparedStore {
   readonly name: string;
   readonly mode: Mode;
   readonly config: DatastoreConfig;
-  /** The one whose syncers are there from the beginning to the end. */
+  /** Driver for the syncers that watch the datastore throughout the run. */
   readonly driver: DatastoreDriver;
-  /** Changes of different resources, at the same time. */
-  play(changes: readonly Change[]): Promise<void>;
+  /** Applies changes to different resources concurrently. */
+  apply(changes: readonly Change[]): Promise<void>;
 }
 
-/** All of them, and what ends them. */
-export interface SameStores {
-  readonly stores: readonly SameStore[];
-  /** The directory, which a reader can be given once more. */
-  readonly file: SameStore;
-  /** The servers go away for a moment, and forget what they can of the past. */
+/** The datastores under comparison and their lifecycle controls. */
+export interface ComparedStores {
+  readonly stores: readonly ComparedStore[];
+  /** The file datastore, which is the baseline for comparisons. */
+  readonly file: ComparedStore;
+  /** Restarts etcd and the API server and compacts their revision history. */
   readonly interrupt: () => Promise<void>;
   readonly stop: () => Promise<void>;
 }
 
 /**
- * Starts a directory, an etcd and an API server with Calico's kinds in both of its groups:
+ * Starts the datastores under comparison:
  *
- *     script ─┬─> directory of manifests
- *             ├─> etcd: Calico's kinds, and what a controller copies of Kubernetes'
- *             └─> kube-apiserver: Kubernetes' kinds, and Calico's in crd.projectcalico.org/v1
- *                                                        and in projectcalico.org/v3
+ * - A directory of manifests.
+ * - etcd, with Calico resources and the copies that Calico's controllers would make of Kubernetes resources.
+ * - An API server, with Calico resources in both crd.projectcalico.org/v1 and projectcalico.org/v3.
  */
-export async function startStores(): Promise<SameStores> {
+export async function startStores(): Promise<ComparedStores> {
   const directory = tempDirectory();
   const [etcd, kube] = await Promise.all([EtcdServer.start(), KubeServer.start()]);
   for (const group of ["crd.projectcalico.org", "projectcalico.org", "policy.networking.k8s.io"])
     await kube.admin.installCrds(join(CRDS, group));
-  const ofGroup = (apiGroup: CalicoGroupVersion): DatastoreConfig => ({
+  const configForGroup = (apiGroup: CalicoGroupVersion): DatastoreConfig => ({
     type: "kubernetes",
     kubeconfig: [kube.kubeconfig],
     apiGroup,
@@ -88,14 +87,14 @@ export async function startStores(): Promise<SameStores> {
     name: string,
     mode: Mode,
     config: DatastoreConfig,
-    change: (writer: DatastoreWriter, change: Change) => Promise<void>,
-  ): Promise<SameStore> => {
+    writeChange: (writer: DatastoreWriter, change: Change) => Promise<void>,
+  ): Promise<ComparedStore> => {
     const writer = await openDatastoreWriter(config, { clock: CLOCK });
     await ensureInitialized(writer, {
       version: CLUSTER.calicoVersion,
       clusterType: CLUSTER.clusterType,
       clock: CLOCK,
-      signal: AbortSignal.timeout(STEP_MS),
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       newGuid: () => CLUSTER.clusterGUID,
     });
     const driver = await openDatastore(config, { clock: CLOCK });
@@ -103,17 +102,17 @@ export async function startStores(): Promise<SameStores> {
       () => driver.close(),
       () => writer.close(),
     );
-    const play = async (changes: readonly Change[]): Promise<void> => {
-      await Promise.all(changes.map((one) => untilTaken(() => change(writer, one), isRecovering)));
+    const apply = async (changes: readonly Change[]): Promise<void> => {
+      await Promise.all(changes.map((item) => retryWhileRecovering(() => writeChange(writer, item), isRecovering)));
     };
-    return { name, mode, config, driver, play };
+    return { name, mode, config, driver, apply };
   };
   const file = await open("a directory", "file", { type: "file", directory }, writeAsIs);
   const stores = [
     file,
     await open("etcd", "etcdv3", { type: "etcdv3", endpoints: [etcd.endpoint] }, writeCopy),
-    await open(CALICO_CRD_V1, "kubernetes", ofGroup(CALICO_CRD_V1), writeCalico),
-    await open(CALICO_V3, "kubernetes", ofGroup(CALICO_V3), (writer, change) =>
+    await open(CALICO_CRD_V1, "kubernetes", configForGroup(CALICO_CRD_V1), writeCalico),
+    await open(CALICO_V3, "kubernetes", configForGroup(CALICO_V3), (writer, change) =>
       isCalico(change) ? writeCalico(writer, change) : writeNative(writer, kube.admin, change),
     ),
   ];
@@ -133,13 +132,17 @@ export async function startStores(): Promise<SameStores> {
   };
 }
 
-/** Again and again while the servers recover; what a lost answer had deleted already is gone. */
-async function untilTaken(work: () => Promise<void>, isRecovering: () => boolean): Promise<void> {
+/** Retries a write while the servers recover. "Not found" on a retry means that an earlier delete succeeded. */
+async function retryWhileRecovering(work: () => Promise<void>, isRecovering: () => boolean): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await work();
     } catch (error) {
-      if (attempt > 1 && datastoreCodeOf(error) === "DATASTORE_NOT_FOUND" && messageOf(error).endsWith("is not there"))
+      if (
+        attempt > 1 &&
+        datastoreCodeOf(error) === "DATASTORE_NOT_FOUND" &&
+        messageOf(error).endsWith("does not exist")
+      )
         return;
       if (!isRecovering()) throw error;
       await sleep(CLOCK, 200, NEVER);
@@ -147,39 +150,47 @@ async function untilTaken(work: () => Promise<void>, isRecovering: () => boolean
   }
 }
 
-function isCalico({ now, before }: Change): boolean {
-  return (now ?? before)?.apiVersion === CALICO_V3;
+function isCalico({ after, before }: Change): boolean {
+  return (after ?? before)?.apiVersion === CALICO_V3;
 }
 
-async function write(writer: DatastoreWriter, now: Resource | undefined, before: Resource | undefined): Promise<void> {
-  const signal = AbortSignal.timeout(STEP_MS);
-  if (now !== undefined) await applyResource(writer, now, signal);
+async function write(
+  writer: DatastoreWriter,
+  after: Resource | undefined,
+  before: Resource | undefined,
+): Promise<void> {
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  if (after !== undefined) await applyResource(writer, after, signal);
   else if (before !== undefined) await writer.delete(resourceIdOf(before), undefined, signal);
 }
 
-function writeAsIs(writer: DatastoreWriter, { now, before }: Change): Promise<void> {
-  return write(writer, now, before);
+function writeAsIs(writer: DatastoreWriter, { after, before }: Change): Promise<void> {
+  return write(writer, after, before);
 }
 
-/** An entry of etcd has its own name: a pod that moves to another host has another one. */
-async function writeCopy(writer: DatastoreWriter, { now, before }: Change): Promise<void> {
-  const [copy, old] = [now, before].map((resource) => (resource === undefined ? undefined : etcdCopyOf(resource, [])));
-  const isOther = copy !== undefined && old !== undefined && copy.metadata.name !== old.metadata.name;
-  if (isOther) await write(writer, undefined, old);
+/**
+ * Writes a resource's etcd copy. Deletes the old copy if the name changed, as it does when a pod moves to another node.
+ */
+async function writeCopy(writer: DatastoreWriter, { after, before }: Change): Promise<void> {
+  const [copy, old] = [after, before].map((resource) =>
+    resource === undefined ? undefined : toEtcdResource(resource, []),
+  );
+  const isRenamed = copy !== undefined && old !== undefined && copy.metadata.name !== old.metadata.name;
+  if (isRenamed) await write(writer, undefined, old);
   await write(writer, copy, old);
 }
 
 async function writeCalico(writer: DatastoreWriter, change: Change): Promise<void> {
-  const { now, before } = change;
-  const kind = (now ?? before)?.kind ?? "";
-  if (isCalico(change) && !MADE_IN_KUBERNETES.has(kind)) await write(writer, now, before);
+  const { after, before } = change;
+  const kind = (after ?? before)?.kind ?? "";
+  if (isCalico(change) && !DERIVED_KINDS.has(kind)) await write(writer, after, before);
 }
 
-async function writeNative(writer: DatastoreWriter, admin: KubeAdmin, { now, before }: Change): Promise<void> {
-  // Replaced as a whole: a default that was filled in for the old one would stay where only fields are set.
-  if (!CLUSTER_KINDS.has((now ?? before)?.kind ?? "")) return write(writer, now, before);
-  // A status is patched, so what the old one had and the new one has not would stay.
-  const isNew = before === undefined || JSON.stringify(now?.["status"]) !== JSON.stringify(before["status"]);
-  if (before !== undefined && (now === undefined || isNew)) await removeObject(admin, asWritten(before));
-  if (now !== undefined) await putObject(admin, asWritten(now));
+async function writeNative(writer: DatastoreWriter, admin: KubeAdmin, { after, before }: Change): Promise<void> {
+  // Replace the whole object, because a patch would keep defaults that were applied to the previous version.
+  if (!CLUSTER_KINDS.has((after ?? before)?.kind ?? "")) return write(writer, after, before);
+  // Re-create the object when its status changes, because a status patch would keep removed fields.
+  const isNew = before === undefined || JSON.stringify(after?.["status"]) !== JSON.stringify(before["status"]);
+  if (before !== undefined && (after === undefined || isNew)) await removeObject(admin, toKubeObject(before));
+  if (after !== undefined) await putObject(admin, toKubeObject(after));
 }

@@ -5,7 +5,7 @@ import { plainValue, type SyncerType, type SyncStatus } from "@bulrush/model";
 import { contentsOf } from "../../harness/lab/contents.ts";
 import type { State } from "./modes.ts";
 
-/** A syncer that is compared, and whose node's it is where it is one node's. */
+/** Identifies a syncer to compare. `nodeName` is empty unless the syncer is scoped to one node. */
 export interface ViewType {
   readonly type: SyncerType;
   readonly nodeName: string;
@@ -24,7 +24,7 @@ export function viewName({ type, nodeName }: ViewType): string {
   return nodeName === "" ? type : `${type} of ${nodeName}`;
 }
 
-/** What a client of a syncer knows, without what only the store can know. */
+/** Runs a syncer and accumulates its state, omitting datastore-specific metadata such as resource versions. */
 export class View {
   readonly #state = new Map<string, unknown>();
   readonly #syncer: Syncer;
@@ -61,17 +61,17 @@ export class View {
   }
 }
 
-/** What differs, in words, at most so many. */
-export function differencesOf(found: State, expected: State, limit = 10): string[] {
+/** Returns descriptions of up to `limit` differences between two syncer states. */
+export function diffStates(actual: State, expected: State, limit = 10): string[] {
   const out: string[] = [];
   for (const [path, value] of expected) {
-    if (!found.has(path)) out.push(`missing: ${path}`);
-    else if (!isDeepStrictEqual(found.get(path), value))
-      out.push(`${path} is\n    ${JSON.stringify(found.get(path))}\n  and not\n    ${JSON.stringify(value)}`);
+    if (!actual.has(path)) out.push(`missing: ${path}`);
+    else if (!isDeepStrictEqual(actual.get(path), value))
+      out.push(`${path} is\n    ${JSON.stringify(actual.get(path))}\n  expected\n    ${JSON.stringify(value)}`);
     if (out.length >= limit) return out;
   }
-  for (const path of found.keys()) {
-    if (!expected.has(path)) out.push(`too much: ${path}`);
+  for (const path of actual.keys()) {
+    if (!expected.has(path)) out.push(`unexpected: ${path}`);
     if (out.length >= limit) return out;
   }
   return out;

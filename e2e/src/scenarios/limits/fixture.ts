@@ -21,11 +21,11 @@ import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { CRDS } from "../../harness/paths.ts";
 
 const NAMESPACE = "calico-system";
-/** Of the lab's clock, between two looks at the sockets. */
+/** Simulated time that passes between two rounds of socket I/O. */
 const STEP_MS = 200;
-/** Turns of the event loop in which everybody in this process reads and writes what is there. */
-const TURNS = 20;
-const REAL_LIMIT_MS = 120_000;
+/** Number of event loop iterations per clock step, enough for the servers and clients to process pending I/O. */
+const IO_ITERATIONS = 20;
+const WALL_TIMEOUT_MS = 120_000;
 
 interface LimitsTypha {
   readonly name: string;
@@ -35,15 +35,12 @@ interface LimitsTypha {
 }
 
 /**
- * Typhas and clients in this process, on real sockets and with a real kube-apiserver, on one clock that moves only when
- * everybody has had their turn: five minutes pass in seconds, and nothing times out because a machine is slow.
+ * Runs Typha replicas and clients in this process, over real sockets and with a real API server. They share a manual
+ * clock that advances only after pending I/O, so five minutes pass in seconds and a slow machine causes no timeouts.
  *
- *     KubeServer <-- EndpointSlices (written here, as the controller would), Nodes
- *         ^   \--watch--> Typha 1..3 <--felix streams-- clients
- *         |                  \-- load of one another --/
- *     ManualClock: pass(minutes) in steps of 200 ms
+ *     fixture --EndpointSlices, Nodes--> API server <--watch-- Typha replicas <--felix streams-- clients
  */
-export class LimitsWorld {
+export class LimitsFixture {
   readonly clock: ManualClock = new ManualClock(Date.now());
   readonly #kube: KubeServer;
   readonly #config: KubernetesDatastoreConfig;
@@ -52,20 +49,20 @@ export class LimitsWorld {
   #servers: readonly ServerAddress[] = [];
   #serial = 0;
   #nodes = 0;
-  /** Requests to the API server that the clock waits for. */
-  #underWay = 0;
+  /** Number of API server requests in flight. A clock step does not finish until they complete. */
+  #inFlight = 0;
 
   private constructor(kube: KubeServer) {
     this.#kube = kube;
     this.#config = { type: "kubernetes", kubeconfig: [kube.kubeconfig], apiGroup: CALICO_V3, qps: 1000, burst: 1000 };
   }
 
-  static async start(): Promise<LimitsWorld> {
+  static async start(): Promise<LimitsFixture> {
     const kube = await KubeServer.start();
     for (const group of ["projectcalico.org", "policy.networking.k8s.io"])
       await kube.admin.installCrds(join(CRDS, group));
     await kube.admin.createNamespace(NAMESPACE);
-    return new LimitsWorld(kube);
+    return new LimitsFixture(kube);
   }
 
   get typhas(): number {
@@ -76,7 +73,7 @@ export class LimitsWorld {
     return this.#nodes;
   }
 
-  /** A new Typha; resolves when its endpoint is ready. */
+  /** Starts a Typha replica, waits until it is ready and publishes its EndpointSlice. */
   async startTypha(settings: Readonly<Record<string, string>>): Promise<void> {
     const name = `typha-${++this.#serial}`;
     const env = {
@@ -91,33 +88,35 @@ export class LimitsWorld {
       clock: this.clock,
       openDatastore: async () => withoutProbes(await openDatastore(this.#config, { clock: systemClock() })),
       openWriter: () => openDatastoreWriter(this.#config, { clock: systemClock() }),
-      openServices: async () => this.#counted(await openDatastoreWriter(this.#config, { clock: systemClock() })),
+      openServices: async () => this.#trackLists(await openDatastoreWriter(this.#config, { clock: systemClock() })),
       serverName: name,
     };
     const { typha, health, port, adminPort } = await startTestTypha(dependencies, env);
     this.#typhas.push({ name, typha, port, adminPort });
-    await this.until(`${name} is ready`, () => health.summary().ready);
+    await this.advanceUntil(`${name} is ready`, () => health.summary().ready);
     await this.#kube.admin.create(sliceOf(name, port, true));
     this.#servers = [...this.#servers, { host: FABRIC_ADDRESS, port }];
   }
 
-  /** The oldest one ends, as Kubernetes ends it. */
+  /**
+   * Stops the oldest Typha replica as Kubernetes would: marks its endpoint not ready, then shuts it down gracefully.
+   */
   async stopTypha(): Promise<void> {
     const { name, typha, port } = must(this.#typhas.shift(), "a Typha");
     this.#servers = this.#servers.filter((server) => server.port !== port);
     await this.#kube.admin.replace(sliceOf(name, port, false));
-    let isOver = false;
-    const stopped = typha.stop().then(() => (isOver = true));
-    await this.until(`${name} has ended`, () => isOver);
+    let isStopped = false;
+    const stopped = typha.stop().then(() => (isStopped = true));
+    await this.advanceUntil(`${name} has stopped`, () => isStopped);
     await stopped;
     await this.#kube.admin.delete(sliceOf(name, port, false));
   }
 
-  /** As many nodes, known to all Typhas. */
+  /** Creates or deletes Node objects until the cluster has `count` nodes. */
   async setNodes(count: number): Promise<void> {
-    const step = async (from: number, to: number, act: (name: string) => Promise<unknown>): Promise<void> => {
+    const step = async (from: number, to: number, action: (name: string) => Promise<unknown>): Promise<void> => {
       const names = Array.from({ length: to - from }, (_, i) => `node-${from + i}`);
-      await pMap(names, act, { concurrency: 32 });
+      await pMap(names, action, { concurrency: 32 });
     };
     const { admin } = this.#kube;
     await step(this.#nodes, count, (name) => admin.create({ apiVersion: "v1", kind: "Node", metadata: { name } }));
@@ -132,41 +131,41 @@ export class LimitsWorld {
     }
   }
 
-  /** How often each client has been taken by a server. */
+  /** Returns the number of successful connections of each client. */
   connects(): readonly number[] {
     return this.#clients.map((client) => client.state().counts.connects);
   }
 
-  /** How many times clients have gone from one server to another without a moment in between. */
+  /** Total number of handovers in which a client switched servers without being disconnected. */
   get moves(): number {
     return this.#clients.reduce((sum, client) => sum + client.state().counts.moves, 0);
   }
 
-  /** Keys that clients had to remove because a new server did not have them. */
-  get madeUpDeletes(): number {
-    return this.#clients.reduce((sum, client) => sum + client.state().counts.madeUpDeletes, 0);
+  /** Number of keys that clients deleted because a server they reconnected to did not have them. */
+  get synthesizedDeletes(): number {
+    return this.#clients.reduce((sum, client) => sum + client.state().counts.synthesizedDeletes, 0);
   }
 
   async statuses(): Promise<readonly StatusView[]> {
-    const answers = this.#typhas.map(async ({ adminPort }) => fetch(`http://127.0.0.1:${adminPort}/api/v1/status`));
-    return Promise.all(answers.map(async (answer) => (await (await answer).json()) as StatusView));
+    const responses = this.#typhas.map(async ({ adminPort }) => fetch(`http://127.0.0.1:${adminPort}/api/v1/status`));
+    return Promise.all(responses.map(async (response) => (await (await response).json()) as StatusView));
   }
 
-  /** All Typhas have counted what there is. */
-  async counted(): Promise<void> {
-    await this.until(`${this.typhas} Typhas and ${this.#nodes} nodes are counted`, async () => {
+  /** Waits until every Typha replica reports the current numbers of replicas and nodes. */
+  async waitForDiscovery(): Promise<void> {
+    await this.advanceUntil(`${this.typhas} Typhas and ${this.#nodes} nodes are discovered`, async () => {
       const statuses = await this.statuses();
       return statuses.every(({ balance }) => balance?.typhas === this.typhas && balance.nodes === this.#nodes);
     });
   }
 
-  async pass(minutes: number): Promise<void> {
+  async advanceMinutes(minutes: number): Promise<void> {
     for (let ms = 0; ms < minutes * 60_000; ms += STEP_MS) await this.#step();
   }
 
-  /** Lets time pass until something holds. */
-  async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    await waitFor(what, holds, { timeoutMs: REAL_LIMIT_MS, intervalMs: 0, onRetry: () => this.#step() });
+  /** Advances the simulated clock until `condition` is true. */
+  async advanceUntil(description: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+    await waitFor(description, condition, { timeoutMs: WALL_TIMEOUT_MS, intervalMs: 0, onRetry: () => this.#step() });
   }
 
   async stop(): Promise<void> {
@@ -177,20 +176,21 @@ export class LimitsWorld {
 
   async #step(): Promise<void> {
     await this.clock.advance(STEP_MS);
-    for (let turn = 0; turn < TURNS; turn++) await nextTurn();
-    const endMs = performance.now() + REAL_LIMIT_MS;
-    for (let turn = 1; this.#underWay > 0 || this.#clients.some((client) => isBusy(client)); turn++) {
-      if (performance.now() > endMs) throw new Error("Somebody is busy for ever");
+    for (let iteration = 0; iteration < IO_ITERATIONS; iteration++) await nextTurn();
+    const endMs = performance.now() + WALL_TIMEOUT_MS;
+    for (let iteration = 1; this.#inFlight > 0 || this.#clients.some((client) => isBusy(client)); iteration++) {
+      if (performance.now() > endMs)
+        throw new Error("Timed out waiting for API requests and client connections to complete");
       await nextTurn();
-      // A server may wait a few milliseconds before it goes on.
-      if (turn % TURNS === 0) await this.clock.advance(1);
+      // The server may be waiting on a short timer, so keep the clock moving slowly.
+      if (iteration % IO_ITERATIONS === 0) await this.clock.advance(1);
     }
   }
 
-  /** A reader whose lists the clock waits for. */
-  #counted(writer: DatastoreWriter): DatastoreWriter {
-    const begin = (): void => void this.#underWay++;
-    const end = (): void => void this.#underWay--;
+  /** Wraps a datastore writer so that clock steps wait for its list requests. */
+  #trackLists(writer: DatastoreWriter): DatastoreWriter {
+    const begin = (): void => void this.#inFlight++;
+    const end = (): void => void this.#inFlight--;
     return Object.assign(Object.create(writer) as DatastoreWriter, {
       async *list(request: Parameters<DatastoreWriter["list"]>[0], signal: AbortSignal) {
         begin();
@@ -210,7 +210,7 @@ function isBusy(client: SyncClient): boolean {
   return phase === "connecting" || phase === "handshake" || phase === "snapshot";
 }
 
-/** On the lab's clock half a minute of silence comes twice a second: nobody is asked for a sign of life. */
+/** Disables a driver's liveness probes, which the accelerated clock would trigger about twice per real second. */
 function withoutProbes(driver: DatastoreDriver): DatastoreDriver {
   return {
     type: driver.type,

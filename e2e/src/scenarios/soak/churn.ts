@@ -3,20 +3,20 @@ import type { Resource } from "@bulrush/model";
 
 const NAMESPACES = ["x", "y", "z"] as const;
 const PORTS = [80, 81] as const;
-/** So many of a kind at most, beside those of the world that is churned. */
-const MOST = { pods: 18, policies: 12, clusterPolicies: 6, sets: 6 } as const;
+/** Maximum number of generated objects of each kind, in addition to the base fixture. */
+const MAX_OBJECTS = { pods: 18, policies: 12, clusterPolicies: 6, sets: 6 } as const;
 
-type Kind = keyof typeof MOST;
+type Kind = keyof typeof MAX_OBJECTS;
 
 /**
- * Objects that come, change and go, a few at a time. Addresses are used again, as they are in a cluster.
+ * Creates, updates and deletes random objects, a few at a time. Pod addresses are reused, as in a real cluster.
  *
- * Invariant: `#held` has at most {@link MOST} of each kind.
+ * Invariant: `#objects` has at most {@link MAX_OBJECTS} objects of each kind.
  */
 export class SoakChurn {
   readonly #random: Random;
   readonly #nodes: readonly string[];
-  readonly #held: Readonly<Record<Kind, Map<number, Resource>>> = {
+  readonly #objects: Readonly<Record<Kind, Map<number, Resource>>> = {
     pods: new Map(),
     policies: new Map(),
     clusterPolicies: new Map(),
@@ -29,41 +29,45 @@ export class SoakChurn {
     this.#nodes = nodes;
   }
 
-  /** How many objects have been written or taken away. */
+  /** Number of writes and deletions so far. */
   get changes(): number {
     return this.#changes;
   }
 
-  /** One more turn of it: what is there now. */
-  turn(): Resource[] {
+  /** Makes four random changes and returns all generated objects that now exist. */
+  step(): Resource[] {
     for (let i = 0; i < 4; i++) {
       const kind = this.#pick(["pods", "pods", "policies", "policies", "clusterPolicies", "sets"] as const);
-      const slot = Math.floor(this.#random() * MOST[kind]);
-      const held = this.#held[kind];
+      const slot = Math.floor(this.#random() * MAX_OBJECTS[kind]);
+      const objects = this.#objects[kind];
       this.#changes++;
-      if (held.has(slot) && this.#random() < 0.5) held.delete(slot);
-      else held.set(slot, this.#make(kind, slot));
+      if (objects.has(slot) && this.#random() < 0.5) objects.delete(slot);
+      else objects.set(slot, this.#generate(kind, slot));
     }
-    return Object.values(this.#held).flatMap((held) => [...held.values()]);
+    return Object.values(this.#objects).flatMap((objects) => [...objects.values()]);
   }
 
   #pick<T>(items: readonly T[]): T {
     return items[Math.floor(this.#random() * items.length)] as T;
   }
 
-  #make(kind: Kind, slot: number): Resource {
+  #generate(kind: Kind, slot: number): Resource {
     const namespace = this.#pick(NAMESPACES);
     const name = `churn-${slot}`;
     const port = this.#pick(PORTS);
     const peer = this.#pick(NAMESPACES);
     switch (kind) {
       case "pods": {
-        // One that is there keeps its name, its place and its address; its labels change.
-        const own = NAMESPACES[slot % NAMESPACES.length] ?? "x";
+        // An existing pod keeps its name, namespace, node and address. Only its labels change.
+        const podNamespace = NAMESPACES[slot % NAMESPACES.length] ?? "x";
         return {
           apiVersion: "v1",
           kind: "Pod",
-          metadata: { name, namespace: own, labels: { pod: this.#pick(["a", "b", "c"]), turn: String(this.#changes) } },
+          metadata: {
+            name,
+            namespace: podNamespace,
+            labels: { pod: this.#pick(["a", "b", "c"]), turn: String(this.#changes) },
+          },
           spec: {
             nodeName: this.#nodes[slot % this.#nodes.length],
             containers: [{ name: "main", ports: PORTS.map((containerPort) => ({ containerPort, protocol: "TCP" })) }],

@@ -1,27 +1,27 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import type { ClusterWorld } from "../../harness/cluster/cluster-fixture.ts";
+import type { ClusterFixture } from "../../harness/cluster/cluster-fixture.ts";
 import { countKernelObjects, type KernelObjects } from "../../harness/cluster/kernel-objects.ts";
 import type { NodeProcess } from "../../harness/cluster/node-process.ts";
 
-/** One process at a moment at which nothing is to be done. */
+/** Resource usage of one Typha or agent process while the cluster is idle. */
 export interface SoakRow extends Partial<KernelObjects> {
   readonly process: string;
   readonly residentMB: number;
   readonly descriptors: number;
   readonly threads: number;
-  /** Of a Typha: open streams. */
+  /** Number of open client streams (Typha only). */
   readonly streams?: number;
-  /** Of a Typha: sequences that clients have not been handed, summed over them. */
+  /** Number of sequences not yet sent, summed over all clients (Typha only). */
   readonly queued?: number;
-  /** Of a Typha: what is kept for clients that come back. */
+  /** Size of the resume buffers for reconnecting clients, in KiB (Typha only). */
   readonly retainedKB?: number;
 }
 
-interface ClientsAnswer {
+interface ClientsResponse {
   readonly clients: readonly { readonly serverSequence: number; readonly sentSequence: number }[];
 }
 
-interface CachesAnswer {
+interface CachesResponse {
   readonly caches: readonly { readonly retained: { readonly bytes: number } }[];
 }
 
@@ -37,7 +37,7 @@ function procDirectoryOf(pid: number): string {
   throw new Error(`Cannot find process ${pid} in /proc`);
 }
 
-function ofProcess({ name, program }: NodeProcess): SoakRow {
+function sampleProcess({ name, program }: NodeProcess): SoakRow {
   const directory = procDirectoryOf(program.pid);
   const status = readFileSync(`${directory}/status`, "utf8");
   const field = (label: string): number => Number(new RegExp(`^${label}:\\s+(\\d+)`, "m").exec(status)?.[1] ?? 0);
@@ -49,20 +49,20 @@ function ofProcess({ name, program }: NodeProcess): SoakRow {
   };
 }
 
-/** A row for each process. */
-export async function soakSample(world: ClusterWorld): Promise<SoakRow[]> {
-  const typhas = world.typhas.map(async (typha): Promise<SoakRow> => {
-    const { clients } = (await world.askTypha(typha, "/api/v1/clients")) as ClientsAnswer;
-    const { caches } = (await world.askTypha(typha, "/api/v1/caches")) as CachesAnswer;
+/** Samples the resource usage of every Typha and agent process. */
+export async function sampleCluster(fixture: ClusterFixture): Promise<SoakRow[]> {
+  const typhas = fixture.typhas.map(async (typha): Promise<SoakRow> => {
+    const { clients } = (await fixture.queryTypha(typha, "/api/v1/clients")) as ClientsResponse;
+    const { caches } = (await fixture.queryTypha(typha, "/api/v1/caches")) as CachesResponse;
     return {
-      ...ofProcess(typha),
+      ...sampleProcess(typha),
       streams: clients.length,
       queued: clients.reduce((sum, { serverSequence, sentSequence }) => sum + serverSequence - sentSequence, 0),
       retainedKB: Math.round(caches.reduce((sum, { retained }) => sum + retained.bytes, 0) / 1024),
     };
   });
-  const agents = world.agents.map(
-    (agent): SoakRow => ({ ...ofProcess(agent), ...countKernelObjects(agent.node.network) }),
+  const agents = fixture.agents.map(
+    (agent): SoakRow => ({ ...sampleProcess(agent), ...countKernelObjects(agent.node.network) }),
   );
   return [...(await Promise.all(typhas)), ...agents];
 }
@@ -80,13 +80,13 @@ const COLUMNS = [
   "sets",
   "elements",
   "routes",
-  "neighbours",
+  "neighbors",
 ] as const;
 
-/** The rows below their titles, each with a label in front. */
-export function soakTable(samples: readonly (readonly [label: string, rows: readonly SoakRow[]])[]): string {
+/** Formats samples as an aligned text table, with each sample's label in the first column. */
+export function formatSamples(samples: readonly (readonly [label: string, rows: readonly SoakRow[]])[]): string {
   const lines = [
-    ["at", ...COLUMNS],
+    ["minute", ...COLUMNS],
     ...samples.flatMap(([label, rows]) =>
       rows.map((row) => [label, ...COLUMNS.map((column) => String(row[column] ?? "-"))]),
     ),

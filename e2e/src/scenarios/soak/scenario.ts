@@ -1,101 +1,105 @@
 import { seededRandom } from "@bulrush/base";
 import type { SyncClient } from "@bulrush/sync-client";
-import { ClusterWorld } from "../../harness/cluster/cluster-fixture.ts";
+import { ClusterFixture } from "../../harness/cluster/cluster-fixture.ts";
 import { SoakChurn } from "./churn.ts";
-import { soakSample, soakTable, type SoakRow } from "./sample.ts";
+import { sampleCluster, formatSamples, type SoakRow } from "./sample.ts";
 import { memoryGrowth } from "../../harness/memory-growth.ts";
-import { OracleWorld } from "../../harness/oracles/network-policy-fixture.ts";
-import { spread } from "../cluster.ts";
+import { OracleFixture } from "../../harness/oracles/network-policy-fixture.ts";
+import { spreadPods } from "../cluster.ts";
 import type { Scenario } from "../scenario.ts";
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
 const CLIENTS = 20;
-/** Allows for retries and for the pool of API server connections, which can still grow after a short first cycle. */
+/** Tolerated growth in file descriptors, for retries and for an API server connection pool that is still growing. */
 const SPARE_DESCRIPTORS = 12;
 const MAX_RESIDENT_MB = 700;
-const KERNEL = ["chains", "rules", "sets", "elements", "routes"] as const;
-/** The kernel has some of its own, which come and go. */
-const SPARE_NEIGHBOURS = 12;
+const KERNEL_COUNTS = ["chains", "rules", "sets", "elements", "routes"] as const;
+/** Tolerated growth in neighbor entries, because the kernel adds and expires dynamic entries. */
+const SPARE_NEIGHBORS = 12;
 
-/** Why a row is not what the first one at rest was. */
-function difference(first: SoakRow, now: SoakRow): string | undefined {
-  for (const field of KERNEL)
-    if (now[field] !== first[field]) return `${now.process}: ${field} ${first[field] ?? "-"}, now ${now[field] ?? "-"}`;
-  if (now.descriptors > first.descriptors + SPARE_DESCRIPTORS)
-    return `${now.process}: descriptors ${first.descriptors}, now ${now.descriptors}`;
-  if ((now.neighbours ?? 0) > (first.neighbours ?? 0) + SPARE_NEIGHBOURS)
-    return `${now.process}: neighbours ${first.neighbours ?? 0}, now ${now.neighbours ?? 0}`;
-  if ((now.queued ?? 0) > 0) return `${now.process}: ${now.queued ?? 0} sequences are queued`;
+/** Describes a resource leak or backlog relative to the baseline sample. Returns undefined if there is none. */
+function findLeak(baseline: SoakRow, current: SoakRow): string | undefined {
+  for (const field of KERNEL_COUNTS)
+    if (current[field] !== baseline[field])
+      return `${current.process}: ${field} ${baseline[field] ?? "-"}, now ${current[field] ?? "-"}`;
+  if (current.descriptors > baseline.descriptors + SPARE_DESCRIPTORS)
+    return `${current.process}: descriptors ${baseline.descriptors}, now ${current.descriptors}`;
+  if ((current.neighbors ?? 0) > (baseline.neighbors ?? 0) + SPARE_NEIGHBORS)
+    return `${current.process}: neighbors ${baseline.neighbors ?? 0}, now ${current.neighbors ?? 0}`;
+  if ((current.queued ?? 0) > 0) return `${current.process}: ${current.queued ?? 0} sequences are queued`;
   return undefined;
 }
 
 /**
- * Cycles of churn, each of which ends at rest, with the world that it began with. What is there then must be what was
- * there after the first one.
+ * Runs cycles of churn and restores the initial resources after each cycle. Resource usage must then return to the
+ * level measured after the first cycle.
  */
 export const soak: Scenario = {
   name: "soak",
-  summary: "churn of pods, policies and clients on a real API server: memory, descriptors, kernel objects, queues flat",
+  summary: "Memory, file descriptors, kernel objects and queues stay flat under churn of pods, policies and clients",
   needsKube: true,
   async run({ quick, seed, minutes = 10, progress }) {
     const durationMs = quick ? 5000 : minutes * 60_000;
     const cycleMs = quick ? 3000 : Math.min(60_000, Math.max(10_000, durationMs / 12));
     const random = seededRandom(seed);
-    const world = await ClusterWorld.create(NODES);
+    const fixture = await ClusterFixture.create(NODES);
     const clients: SyncClient[] = [];
     const samples: (readonly [string, readonly SoakRow[]])[] = [];
     let dials = 0;
     try {
-      await world.start(2);
-      const base = spread(new OracleWorld().resources());
+      await fixture.start(2);
+      const base = spreadPods(new OracleFixture().resources());
       const churn = new SoakChurn(random, NODES);
       const dial = async (): Promise<void> => {
-        clients.push(world.startClient(`soak-${dials++}`));
+        clients.push(fixture.startClient(`soak-${dials++}`));
       };
-      /** At rest with the base: waits until it looks like the first time. */
-      const rest = async (label: string): Promise<void> => {
+      /** Restores the initial resources, waits until usage returns to the baseline, and records a sample. */
+      const restoreAndSample = async (label: string): Promise<void> => {
         await Promise.all(clients.splice(0).map((client) => client.stop()));
-        await world.sync(base);
+        await fixture.sync(base);
         let rows: readonly SoakRow[] = [];
-        await world.until(`${label}: all is as it was`, async () => {
-          rows = await soakSample(world);
+        await fixture.until(`minute ${label}: resource usage returns to the baseline`, async () => {
+          rows = await sampleCluster(fixture);
           const streams = rows.reduce((sum, row) => sum + (row.streams ?? 0), 0);
-          const wanted = NODES.length + world.typhas.length;
-          if (streams !== wanted) return `${streams} streams, not ${wanted}`;
-          const [, first] = samples[0] ?? [];
-          return first && rows.map((row, i) => difference(first[i] ?? row, row)).find((why) => why !== undefined);
+          const expected = NODES.length + fixture.typhas.length;
+          if (streams !== expected) return `${streams} streams, expected ${expected}`;
+          const [, baseline] = samples[0] ?? [];
+          return (
+            baseline && rows.map((row, i) => findLeak(baseline[i] ?? row, row)).find((reason) => reason !== undefined)
+          );
         });
         samples.push([label, rows]);
       };
       const cycle = async (): Promise<void> => {
         for (const endMs = performance.now() + cycleMs; performance.now() < endMs; ) {
-          await world.write([...base, ...churn.turn()]);
+          await fixture.write([...base, ...churn.step()]);
           if (clients.length >= CLIENTS) await clients.shift()?.stop();
           await dial();
         }
       };
-      await world.sync(base);
-      // What is made once and kept (code, buffers, sockets to the API server) is there after it.
+      await fixture.sync(base);
+      // Warm up first, so that the baseline includes compiled code, buffers and API server connections.
       await cycle();
-      await rest("0");
+      await restoreAndSample("0");
       const startMs = performance.now();
       while (performance.now() - startMs < durationMs) {
         await cycle();
-        await rest(`${((performance.now() - startMs) / 60_000).toFixed(1)}`);
-        progress(soakTable(samples.slice(-1)));
+        await restoreAndSample(`${((performance.now() - startMs) / 60_000).toFixed(1)}`);
+        progress(formatSamples(samples.slice(-1)));
       }
-      progress(soakTable(samples));
-      const most = Math.max(...samples.flatMap(([, rows]) => rows.map(({ residentMB }) => residentMB)));
-      if (most > MAX_RESIDENT_MB) throw new Error(`A process had ${most} MB resident`);
+      progress(formatSamples(samples));
+      const peakMB = Math.max(...samples.flatMap(([, rows]) => rows.map(({ residentMB }) => residentMB)));
+      if (peakMB > MAX_RESIDENT_MB)
+        throw new Error(`A process used ${peakMB} MB of resident memory; the limit is ${MAX_RESIDENT_MB} MB`);
       for (const [i, { process }] of (samples[0]?.[1] ?? []).entries()) {
         const resident = samples.map(([, rows]) => ({ heapBytes: 0, rssBytes: (rows[i]?.residentMB ?? 0) << 20 }));
-        const grew = memoryGrowth(resident);
-        if (grew !== undefined) throw new Error(`${process}: ${grew}\n${soakTable(samples)}`);
+        const growth = memoryGrowth(resident);
+        if (growth !== undefined) throw new Error(`${process}: ${growth}\n${formatSamples(samples)}`);
       }
-      return { cycles: samples.length - 1, changes: churn.changes, dials, mostResidentMB: most };
+      return { cycles: samples.length - 1, changes: churn.changes, dials, mostResidentMB: peakMB };
     } finally {
       await Promise.all(clients.map((client) => client.stop()));
-      await world.stop();
+      await fixture.stop();
     }
   },
 };

@@ -9,7 +9,7 @@ import type { Resource } from "@bulrush/model";
 import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
-import { guardedWorld, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
@@ -17,10 +17,10 @@ import { CTL } from "../../harness/paths.ts";
 
 const SOCKET = join(WORK_DIR, "state-host-a", "agent.sock");
 const SERVER = "10.65.1.10";
-const STRANGER = "10.65.1.12";
-const FRIEND = "10.65.1.11";
+const DENIED_CLIENT = "10.65.1.12";
+const ALLOWED_CLIENT = "10.65.1.11";
 const STAGED_PORT = 7099;
-/** Would take one port away from friends. */
+/** Staged policy that would deny one UDP port that the enforced policy allows. */
 const STAGED: Resource = {
   apiVersion: "projectcalico.org/v3",
   kind: "StagedNetworkPolicy",
@@ -32,8 +32,8 @@ const STAGED: Resource = {
     ingress: [{ action: "Deny", protocol: "UDP", destination: { ports: [STAGED_PORT] } }],
   },
 };
-/** For what takes a moment on a machine that is busy with other things. */
-const PATIENCE_MS = 180_000;
+/** Deadline for polling loops. It is generous because the machine may be busy. */
+const TIMEOUT_MS = 180_000;
 
 interface FlowLine {
   readonly verdict: string;
@@ -68,22 +68,22 @@ interface StagedReport {
   }[];
 }
 
-interface Report {
+interface DriftReport {
   readonly ready: boolean;
   readonly pending: boolean;
   readonly differences: readonly unknown[];
   readonly repairs: readonly { readonly by: string; readonly items: readonly { readonly name: string }[] }[];
 }
 
-const ctlArguments = (words: readonly string[]): string[] => [
+const ctlArguments = (args: readonly string[]): string[] => [
   "--conditions=bulrush-source",
   CTL,
-  ...words,
+  ...args,
   "--socket",
   SOCKET,
 ];
-const ctl = (...words: readonly string[]): string =>
-  execFileSync(process.execPath, ctlArguments(words), { encoding: "utf8" });
+const ctl = (...args: readonly string[]): string =>
+  execFileSync(process.execPath, ctlArguments(args), { encoding: "utf8" });
 
 /** Returns the first value from `read` that `matches` accepts. */
 function firstMatch<T extends {}>(read: () => T | Promise<T>, matches: (value: T) => boolean): Promise<T> {
@@ -96,11 +96,11 @@ function firstMatch<T extends {}>(read: () => T | Promise<T>, matches: (value: T
 
 labTests(import.meta.filename, () => {
   let session: LabSession;
-  let follower: ChildProcess | undefined;
+  let flowsProcess: ChildProcess | undefined;
 
   before(async () => {
     const manifestDir = join(WORK_DIR, "manifests");
-    writeManifest(join(manifestDir, "world.json"), [...guardedWorld(), STAGED]);
+    writeManifest(join(manifestDir, "world.json"), [...guardedResources(), STAGED]);
     session = await LabSession.start({
       workDir: WORK_DIR,
       manifestDir,
@@ -109,26 +109,28 @@ labTests(import.meta.filename, () => {
     await session.refresh();
   });
   after(async () => {
-    follower?.kill("SIGKILL");
+    flowsProcess?.kill("SIGKILL");
     await session.stop();
   });
 
-  test("bulrushctl flows --follow tells which tier ended a connection that was denied", async () => {
+  test("bulrushctl flows --follow reports the tier that denied a connection", async () => {
     const { network, prober } = session.cluster;
-    const from = must(network.pod("world/stranger-near"), "the stranger").namespace;
-    const knock = (): Promise<readonly boolean[]> =>
+    const from = must(network.pod("world/stranger-near"), "the denied client").namespace;
+    const probe = (): Promise<readonly boolean[]> =>
       prober.run([{ from, to: must(parseAddress(SERVER), SERVER), protocol: "TCP", port: 7002, expect: false }]);
-    follower = spawn(process.execPath, ctlArguments(["flows", "--follow", "-o", "json"]), {
+    flowsProcess = spawn(process.execPath, ctlArguments(["flows", "--follow", "-o", "json"]), {
       stdio: ["ignore", "pipe", "inherit"],
     });
     const lines: FlowLine[] = [];
-    createInterface(must(follower.stdout, "its output")).on("line", (line) => lines.push(JSON.parse(line) as FlowLine));
+    createInterface(must(flowsProcess.stdout, "stdout of bulrushctl")).on("line", (line) =>
+      lines.push(JSON.parse(line) as FlowLine),
+    );
     const denied = (): FlowLine | undefined =>
-      lines.find(({ destinationPort, source }) => source === STRANGER && destinationPort === 7002);
-    const deadlineMs = performance.now() + PATIENCE_MS;
+      lines.find(({ destinationPort, source }) => source === DENIED_CLIENT && destinationPort === 7002);
+    const deadlineMs = performance.now() + TIMEOUT_MS;
     while (denied() === undefined) {
-      assert.ok(performance.now() < deadlineMs, "the flow is not told");
-      assert.deepEqual(await knock(), [false]);
+      assert.ok(performance.now() < deadlineMs, "Timed out waiting for the denied flow to be reported");
+      assert.deepEqual(await probe(), [false]);
     }
     const { destination, direction, endpoint, rule, tier, verdict } = denied() ?? assert.fail();
     assert.deepEqual(
@@ -144,18 +146,21 @@ labTests(import.meta.filename, () => {
     );
     assert.match(
       ctl("flows"),
-      new RegExp(`denied ingress world/server ${STRANGER}:\\d+ -> ${SERVER}:7002 tcp by tier default end of tier`),
+      new RegExp(`denied ingress world/server ${DENIED_CLIENT}:\\d+ -> ${SERVER}:7002 tcp by tier default end of tier`),
     );
   });
 
-  test("bulrushctl endpoints says what the host guards, by which policies, and that it is in the kernel", async () => {
+  test("bulrushctl endpoints lists local endpoints with their policies and programming status", async () => {
     const report = (): HostReport => JSON.parse(ctl("endpoints", "-o", "json")) as HostReport;
-    const serverOf = ({ endpoints }: HostReport): HostReport["endpoints"][number] | undefined =>
+    const findServer = ({ endpoints }: HostReport): HostReport["endpoints"][number] | undefined =>
       endpoints.find(({ name }) => name === "world/server");
-    const found = await firstMatch(report, (seen) => seen.phase === "in-sync" && serverOf(seen)?.status === "up");
-    const server = must(serverOf(found), "the server");
+    const found = await firstMatch(
+      report,
+      (current) => current.phase === "in-sync" && findServer(current)?.status === "up",
+    );
+    const server = must(findServer(found), "the server");
     assert.ok(server.addresses.includes(`${SERVER}/32`), JSON.stringify(server));
-    // What the flow log names when it denies: the end of this tier.
+    // The flow log attributes denied flows to the default tier, so the endpoint must have an ingress policy there.
     assert.ok((server.tiers.find(({ name }) => name === "default")?.ingress.length ?? 0) > 0, JSON.stringify(server));
     assert.match(
       ctl("endpoints", "world/server"),
@@ -163,19 +168,20 @@ labTests(import.meta.filename, () => {
     );
   });
 
-  test("bulrushctl staged names the connection that a staged policy would end", async () => {
+  test("bulrushctl staged lists a connection that a staged policy would deny", async () => {
     const { network, prober } = session.cluster;
-    const from = must(network.pod("world/friend-near"), "the friend").namespace;
+    const from = must(network.pod("world/friend-near"), "the allowed client").namespace;
     const to = must(parseAddress(SERVER), SERVER);
-    const changeOf = ({ changes }: StagedReport): StagedReport["changes"][number] | undefined =>
-      changes.find((change) => change.from === FRIEND && change.port === STAGED_PORT);
-    const deadlineMs = performance.now() + PATIENCE_MS;
+    const findChange = ({ changes }: StagedReport): StagedReport["changes"][number] | undefined =>
+      changes.find((change) => change.from === ALLOWED_CLIENT && change.port === STAGED_PORT);
+    const deadlineMs = performance.now() + TIMEOUT_MS;
     let found: StagedReport["changes"][number] | undefined;
     while (found === undefined) {
-      assert.ok(performance.now() < deadlineMs, "the connection is not named");
-      // Nobody listens there: what counts is that the host lets it through, and tracks it (a refused TCP it forgets).
+      assert.ok(performance.now() < deadlineMs, "Timed out waiting for the connection to be listed");
+      // The port has no listener; the test only needs a conntrack entry. UDP is used because conntrack discards the
+      // entry of a refused TCP connection.
       await prober.run([{ from, to, protocol: "UDP", port: STAGED_PORT, expect: false }]);
-      found = changeOf(JSON.parse(ctl("staged", "-o", "json")) as StagedReport);
+      found = findChange(JSON.parse(ctl("staged", "-o", "json")) as StagedReport);
     }
     assert.deepEqual(
       [found.fromPod, found.toPod, found.now, found.staged, found.by],
@@ -183,11 +189,11 @@ labTests(import.meta.filename, () => {
     );
   });
 
-  test("bulrushctl drift says what was repaired, and who had changed it", async () => {
-    const report = (): Report => JSON.parse(ctl("drift", "-o", "json")) as Report;
-    const isSettled = ({ differences, pending, ready }: Report): boolean =>
+  test("bulrushctl drift reports a repaired table and the process that deleted it", async () => {
+    const report = (): DriftReport => JSON.parse(ctl("drift", "-o", "json")) as DriftReport;
+    const isSettled = ({ differences, pending, ready }: DriftReport): boolean =>
       ready && !pending && differences.length === 0;
-    const ofTheTable = ({ repairs }: Report): Report["repairs"][number] | undefined =>
+    const findTableRepair = ({ repairs }: DriftReport): DriftReport["repairs"][number] | undefined =>
       repairs.find(({ items }) => items.some(({ name }) => name === "ip calico"));
     await firstMatch(report, isSettled);
     const nft = withNetworkNamespace(
@@ -196,12 +202,12 @@ labTests(import.meta.filename, () => {
     );
     nft.run(new Transaction().deleteTable({ family: "ip", name: "calico" }));
     nft.close();
-    const found = await firstMatch(report, (seen) => isSettled(seen) && ofTheTable(seen) !== undefined);
-    // As the kernel sees it: this process has another id in the lab.
-    assert.match(ofTheTable(found)?.by ?? "", /^\S.* \(\d+\)$/);
+    const found = await firstMatch(report, (current) => isSettled(current) && findTableRepair(current) !== undefined);
+    // Accept any PID: the kernel reports the host PID, which differs from the PID inside the lab's namespace.
+    assert.match(findTableRepair(found)?.by ?? "", /^\S.* \(\d+\)$/);
     await firstMatch(
       () => ctl("drift"),
-      (text) => text.startsWith("The kernel has what is meant.\nRepaired lately:\n"),
+      (text) => text.startsWith("No drift: the kernel matches the desired state.\nRecent repairs:\n"),
     );
   });
 });

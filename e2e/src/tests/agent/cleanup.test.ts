@@ -16,7 +16,7 @@ import { planLab } from "../../harness/lab/plan.ts";
 import { Prober } from "../../harness/lab/prober.ts";
 import { Program } from "../../harness/program.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { vxlanWorld } from "../networking/vxlan-fixture.ts";
+import { vxlanResources } from "../networking/vxlan-fixture.ts";
 
 const TIMEOUT = { timeout: 240_000 };
 const FILES = "/run/node";
@@ -44,13 +44,16 @@ const FOREIGN_OBJECTS = `
   ip rule add priority 512 from 10.98.0.1 table 1
   tc qdisc add dev eth0 root tbf rate 1gbit burst 1mb limit 1mb`;
 
-/** Link-local addresses and their routes are left out, because the kernel adds them asynchronously. */
+/**
+ * Shell script that lists kernel network state. It omits link-local addresses and their routes, because the kernel adds
+ * them asynchronously.
+ */
 const LIST_KERNEL = `
   nft list ruleset; ip -br link | cut -d' ' -f1; ip -4 rule; ip -6 rule; tc qdisc; ip neighbor show nud permanent | sort
   { ip -o address; ip route show table all; } | grep -Ev '(inet6|local|anycast|^) ?fe80:|^multicast|^anycast'`;
 
 const BANDWIDTH = { "qos.projectcalico.org/ingressBandwidth": "10M", "qos.projectcalico.org/egressBandwidth": "10M" };
-const WORLD = vxlanWorld({ vxlanMode: "Always", subnetBits: { 4: 32, 6: 128 } }).map((resource) =>
+const RESOURCES = vxlanResources({ vxlanMode: "Always", subnetBits: { 4: 32, 6: 128 } }).map((resource) =>
   resource.kind === "Pod" ? { ...resource, metadata: { ...resource.metadata, annotations: BANDWIDTH } } : resource,
 );
 
@@ -64,7 +67,7 @@ const calico = (kind: string, name: string, spec: object): Resource => ({
 labTests(import.meta.filename, () => {
   const network = new LabNetwork();
   const prober = new Prober();
-  const plan = planLab(WORLD, convertResources(WORLD).updates);
+  const plan = planLab(RESOURCES, convertResources(RESOURCES).updates);
   const { namespace } = network.addHost(
     must(
       plan.hosts.find(({ name }) => name === "host-a"),
@@ -98,7 +101,7 @@ labTests(import.meta.filename, () => {
       assert.ok(performance.now() < deadline, `The agent did not create ${missing.join(", ")}\n${agent.logTail()}`);
     }
   };
-  /** Over IPv4 and IPv6. Policy denies this direction. */
+  /** Probes from the server pod to the client pod over IPv4 and IPv6. Policy denies this direction. */
   const serverReachesClient = (expect: boolean): Promise<readonly boolean[]> => {
     const from = must(network.pod("world/server-host-a"), "the server").namespace;
     const { addresses } = must(network.pod("world/client-host-a"), "the client").plan;
@@ -116,7 +119,7 @@ labTests(import.meta.filename, () => {
     mkdirSync(FILES);
     const conflist = { cniVersion: "1.0.0", name: "other", plugins: [{ type: "calico" }] };
     writeFileSync(join(FILES, "10-other.conflist"), JSON.stringify(conflist));
-    writeManifest(join(MANIFESTS, "world.json"), WORLD);
+    writeManifest(join(MANIFESTS, "world.json"), RESOURCES);
   });
   after(async () => {
     await Promise.all(programs.map((program) => program.stop("SIGKILL")));
@@ -152,7 +155,7 @@ labTests(import.meta.filename, () => {
 
   test("finds routes by a protocol that only the FelixConfiguration sets", TIMEOUT, async () => {
     const settings = calico("FelixConfiguration", "default", { deviceRouteProtocol: 123 });
-    writeManifest(join(MANIFESTS, "world.json"), [...WORLD, settings]);
+    writeManifest(join(MANIFESTS, "world.json"), [...RESOURCES, settings]);
     await (await startAgent(["blackhole 10.65.1.0/29 proto 123", "journal."])).stop();
     await cleanup(0);
     assert.doesNotMatch(nodeState(), /blackhole (10\.65|fd65)/);
@@ -181,14 +184,14 @@ labTests(import.meta.filename, () => {
     }
   });
 
-  test("continues after a failure and names it", TIMEOUT, async (t) => {
+  test("continues after a failure and reports the item that it could not remove", TIMEOUT, async (t) => {
     mkdirSync(ENV.FELIX_MTUFILE);
     t.after(() => rmSync(ENV.FELIX_MTUFILE, { recursive: true }));
     mkdirSync(join(FILES, "endpoint-status"));
     assert.match(await cleanup(1), /Removed \/run\/node\/endpoint-status\n.*Not removed: \/run\/node\/mtu$/);
   });
 
-  test("refuses while another policy agent answers on the health port", TIMEOUT, async (t) => {
+  test("refuses while another policy agent responds on the health port", TIMEOUT, async (t) => {
     const script = `http.createServer((_, r) => r.end("| CalculationGraph |")).listen(9099, "127.0.0.1", console.log)`;
     const server = namespace.run(() => spawn(process.execPath, ["-e", script]));
     t.after(() => server.kill());

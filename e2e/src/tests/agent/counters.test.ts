@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { CTL } from "../../harness/paths.ts";
 
-/** A piece of a ruleset as the agent writes it, with counts. */
+/** Excerpt of an agent's nftables ruleset, with preset counter values. */
 const RULESET = `
 table ip calico {
   chain filter-cali-pi-gnp/web {
@@ -18,13 +18,13 @@ table ip calico {
   }
 }`;
 
-function counters(...words: readonly string[]): string[] {
-  const argv = ["--conditions=bulrush-source", CTL, "counters", ...words];
+function counters(...args: readonly string[]): string[] {
+  const argv = ["--conditions=bulrush-source", CTL, "counters", ...args];
   return execFileSync(process.execPath, argv, { encoding: "utf8" }).trimEnd().split("\n");
 }
 
 labTests(import.meta.filename, () => {
-  test("bulrushctl counters prints what the rules of a host have counted, by tier, policy and rule", () => {
+  test("bulrushctl counters prints packet and byte counts by tier, policy and rule", () => {
     assert.equal(counters().length, 1);
     execFileSync("nft", ["-f", "-"], { input: RULESET });
     assert.deepEqual(

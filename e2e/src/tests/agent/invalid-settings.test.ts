@@ -96,7 +96,7 @@ labTests(import.meta.filename, () => {
     const first = boot(t, state);
     await waitFor(() => ruleset().includes('"eni*"'));
 
-    // The second setting shows when the edit has reached the kernel.
+    // Also change the deny action, so that the test can detect when the edit has reached the kernel.
     write(felix({ interfacePrefix: TYPO, nftablesFilterDenyAction: "Reject" }));
     await waitFor(() => ruleset().includes("reject"));
     assert.deepEqual(podsReachingHost(), []);

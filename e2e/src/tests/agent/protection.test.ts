@@ -9,7 +9,7 @@ import { ADMIN_URL } from "../../harness/lab/cluster.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { guardedWorld, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { guardedResources, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { CTL } from "../../harness/paths.ts";
 
 const MANIFESTS = join(WORK_DIR, "manifests");
@@ -19,10 +19,10 @@ const FLOW = ["--from", "10.65.1.12", "--to", "10.65.1.10", "--port", "80"];
 const HEALTH_PORT = 9099;
 const METRICS_PORT = 9091;
 
-const ctl = (...words: string[]) =>
-  spawnSync(process.execPath, ["--conditions=bulrush-source", CTL, ...words], { encoding: "utf8" });
+const ctl = (...args: string[]) =>
+  spawnSync(process.execPath, ["--conditions=bulrush-source", CTL, ...args], { encoding: "utf8" });
 const wait = (seconds: number) => ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL, "--timeout", String(seconds));
-const explain = (...more: string[]): string => ctl("explain", "--agent", ...FLOW, ...SOCKET, ...more).stdout;
+const explain = (...extraArgs: string[]): string => ctl("explain", "--agent", ...FLOW, ...SOCKET, ...extraArgs).stdout;
 
 /** Returns the first value from `read` that `matches` accepts. */
 function firstMatch<T extends {}>(read: () => T | Promise<T>, matches: (value: T) => boolean): Promise<T> {
@@ -54,7 +54,7 @@ labTests(import.meta.filename, () => {
     );
 
   before(async () => {
-    writeManifest(join(MANIFESTS, "world.json"), guardedWorld());
+    writeManifest(join(MANIFESTS, "world.json"), guardedResources());
     session = await LabSession.start({
       workDir: WORK_DIR,
       manifestDir: MANIFESTS,
@@ -91,56 +91,64 @@ labTests(import.meta.filename, () => {
     ]);
   });
 
-  test("IPVS mode makes flows unprotected, and a restarted Typha hears of it", options, async () => {
-    onHost("ip link add kube-ipvs0 type bridge");
-    assert.match(await readiness(503), /0 of \d local pods protected\. UnsupportedProxyMode: .*Switch kube-proxy/);
-    assert.match(explain(), /^unprotected .*policy would deny/);
-    assert.partialDeepStrictEqual(JSON.parse(explain("-o", "json")), {
-      verdict: "unprotected",
-      policyVerdict: "deny",
-      problems: [{ kind: "UnsupportedProxyMode" }],
-    });
-    await session.cluster.typha.stop("SIGKILL");
-    session.cluster.startTypha();
-    await session.refresh();
-    assert.match(wait(0).stderr, /Node host-a: UnsupportedProxyMode/);
-    onHost("ip link del kube-ipvs0");
-    await readiness(200);
-  });
+  test(
+    "IPVS mode marks flows as unprotected, and the agent reports it again after Typha restarts",
+    options,
+    async () => {
+      onHost("ip link add kube-ipvs0 type bridge");
+      assert.match(await readiness(503), /0 of \d local pods protected\. UnsupportedProxyMode: .*Switch kube-proxy/);
+      assert.match(explain(), /^unprotected .*policy would deny/);
+      assert.partialDeepStrictEqual(JSON.parse(explain("-o", "json")), {
+        verdict: "unprotected",
+        policyVerdict: "deny",
+        problems: [{ kind: "UnsupportedProxyMode" }],
+      });
+      await session.cluster.typha.stop("SIGKILL");
+      session.cluster.startTypha();
+      await session.refresh();
+      assert.match(wait(0).stderr, /Node host-a: UnsupportedProxyMode/);
+      onHost("ip link del kube-ipvs0");
+      await readiness(200);
+    },
+  );
 
-  test("a running pod with no interface on its node is named everywhere", options, async () => {
-    const pod = {
-      apiVersion: "v1",
-      kind: "Pod",
-      metadata: { name: "detached", namespace: "world", labels: { role: "server" } },
-      spec: { nodeName: "host-a", containers: [{ name: "app", image: "app" }] },
-      status: { phase: "Running", podIP: "10.65.1.50" },
-    };
-    // Without a refresh the lab creates no veth for the pod.
-    writeManifest(join(MANIFESTS, "detached.json"), [pod]);
-    const problem = /UnprotectedPod: .*world\/detached/;
-    assert.match(await readiness(503), problem);
-    assert.match((await waitFails(/Node host-a: /)).stderr, problem);
-    assert.match(ctl("endpoints", ...SOCKET).stdout, /^world\/detached .* unprotected$/m);
-    const { stdout } = ctl(
-      "explain",
-      "--agent",
-      "--from",
-      "10.65.1.12",
-      "--to",
-      "10.65.1.50",
-      "--port",
-      "80",
-      ...SOCKET,
-    );
-    assert.match(stdout, /^unprotected /);
-    assert.match(stdout, problem);
-    assert.match(explain(), /^deny /);
-    await session.refresh();
-    await readiness(200);
-  });
+  test(
+    "readiness, wait, endpoints and explain report a running pod that has no interface on its node",
+    options,
+    async () => {
+      const pod = {
+        apiVersion: "v1",
+        kind: "Pod",
+        metadata: { name: "detached", namespace: "world", labels: { role: "server" } },
+        spec: { nodeName: "host-a", containers: [{ name: "app", image: "app" }] },
+        status: { phase: "Running", podIP: "10.65.1.50" },
+      };
+      // Without a refresh the lab creates no veth for the pod.
+      writeManifest(join(MANIFESTS, "detached.json"), [pod]);
+      const problem = /UnprotectedPod: .*world\/detached/;
+      assert.match(await readiness(503), problem);
+      assert.match((await waitFails(/Node host-a: /)).stderr, problem);
+      assert.match(ctl("endpoints", ...SOCKET).stdout, /^world\/detached .* unprotected$/m);
+      const { stdout } = ctl(
+        "explain",
+        "--agent",
+        "--from",
+        "10.65.1.12",
+        "--to",
+        "10.65.1.50",
+        "--port",
+        "80",
+        ...SOCKET,
+      );
+      assert.match(stdout, /^unprotected /);
+      assert.match(stdout, problem);
+      assert.match(explain(), /^deny /);
+      await session.refresh();
+      await readiness(200);
+    },
+  );
 
-  test("wait names a Node whose agent has stopped", options, async () => {
+  test("bulrushctl wait reports a Node whose agent has stopped", options, async () => {
     await session.cluster.agent("host-a").stop();
     await waitFails(/No agent is connected from host-a\./);
   });

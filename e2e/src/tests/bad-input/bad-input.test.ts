@@ -4,17 +4,17 @@ import { clientTests } from "./client-tests.ts";
 import { directoryTests, manifestTests } from "./manifest-tests.ts";
 import { nameTests } from "./name-tests.ts";
 import { serverTests } from "./server-tests.ts";
-import { World } from "./fixture.ts";
+import { BadInputFixture } from "./fixture.ts";
 
 labTests(import.meta.filename, () => {
-  let world: World;
+  let fixture: BadInputFixture;
   before(async () => {
-    world = await World.start();
+    fixture = await BadInputFixture.start();
   });
-  after(() => world.stop());
-  manifestTests(() => world);
-  directoryTests(() => world);
-  clientTests(() => world);
-  nameTests(() => world);
-  serverTests(() => world);
+  after(() => fixture.stop());
+  manifestTests(() => fixture);
+  directoryTests(() => fixture);
+  clientTests(() => fixture);
+  nameTests(() => fixture);
+  serverTests(() => fixture);
 });

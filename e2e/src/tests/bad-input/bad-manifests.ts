@@ -1,33 +1,33 @@
 import { GATE_POLICY } from "./fixture.ts";
 
-/** Who gets through to `edge/gate`, as `client port`; the others do not. */
-type Reach = readonly ("alice 8080" | "alice 8081" | "bob 8080" | "bob 8081")[];
+/** Flows that may reach the pod `edge/gate`, each as "CLIENT PORT". All other flows are denied. */
+type AllowedFlows = readonly ("alice 8080" | "alice 8081" | "bob 8080" | "bob 8081")[];
 
-/** A piece of bad input as it comes into the directory. */
+/** Invalid manifest files and their expected effect. */
 export interface BadManifest {
   readonly name: string;
-  /** Written into the directory, by name. The names that stood there before come back afterwards. */
+  /** File contents to write to the manifest directory, by file name. Overwritten files are restored after the test. */
   readonly files: Readonly<Record<string, string | Buffer>>;
-  /** Problems that must be named: in the admin API and in the log. */
-  readonly named: readonly RegExp[];
-  /** Default: as without it. */
-  readonly reach?: Reach;
+  /** Patterns for the problems that must appear in Typha's admin API and log. */
+  readonly expectedProblems: readonly RegExp[];
+  /** Flows expected to be allowed while the files exist. Defaults to `DEFAULT_ALLOWED_FLOWS`. */
+  readonly allowedFlows?: AllowedFlows;
 }
 
-/** What the gate's policy says: alice on 8080. */
-export const USUAL: Reach = ["alice 8080"];
+/** Probed flows that `GATE_POLICY` allows when no invalid manifest is present. */
+export const DEFAULT_ALLOWED_FLOWS: AllowedFlows = ["alice 8080"];
 
-const HEAD = "apiVersion: projectcalico.org/v3\nkind: NetworkPolicy\nmetadata: {name: bad, namespace: edge}\n";
+const POLICY_HEADER = "apiVersion: projectcalico.org/v3\nkind: NetworkPolicy\nmetadata: {name: bad, namespace: edge}\n";
 
-/** A policy before the gate's own, with one ingress rule and perhaps more fields. */
-function early(rule: string, more = ""): string {
-  return `${HEAD}spec:\n  order: 5\n  selector: name == 'gate'\n  types: [Ingress]\n${more}  ingress:\n  - ${rule}\n`;
+/** Returns a policy manifest with one ingress rule, ordered before `GATE_POLICY`. */
+function earlyPolicy(rule: string, extraFields = ""): string {
+  return `${POLICY_HEADER}spec:\n  order: 5\n  selector: name == 'gate'\n  types: [Ingress]\n${extraFields}  ingress:\n  - ${rule}\n`;
 }
 
-const ALL = "action: Allow";
+const ALLOW = "action: Allow";
 const TCP_8080 = "protocol: TCP, destination: {ports: [8080]}";
 
-/** Text that YAML readers choke on, of any size. */
+/** Returns deeply nested empty arrays, which can overflow the stack of a YAML or JSON parser. */
 function nested(levels: number): string {
   return `${"[".repeat(levels)}${"]".repeat(levels)}`;
 }
@@ -41,86 +41,86 @@ const ALIASES = ["a: &a [x, x, x, x, x, x, x, x, x]"]
   .concat("bcdefghi".split("").map((name, i) => `${name}: &${name} [${`*${"abcdefgh"[i]}, `.repeat(9)}]`))
   .join("\n");
 
-/** Every way in which a manifest can be wrong. All are about `edge/gate`, or about nothing. */
+/** Test cases for invalid manifests. None may affect traffic to a pod other than `edge/gate`. */
 export const BAD_MANIFESTS: readonly BadManifest[] = [
   {
-    name: "YAML that is none",
+    name: "malformed YAML",
     files: { "broken.yaml": "kind: NetworkPolicy\n  metadata: [\n" },
-    named: [/^broken\.yaml:\d+: Cannot read this document: /],
+    expectedProblems: [/^broken\.yaml:\d+: Cannot read this document: /],
   },
   {
-    name: "half of a JSON file",
+    name: "truncated JSON",
     files: { "half.json": '{"apiVersion": "v1", "kind": "List", "items": [{"apiVersion": "v1"' },
-    named: [/^half\.json:1: Cannot read this document: /],
+    expectedProblems: [/^half\.json:1: Cannot read this document: /],
   },
   {
     name: "unknown kinds",
     files: {
-      "kind.yaml": `${HEAD.replace("kind: NetworkPolicy", "kind: NetworkPolicies")}---\napiVersion: apps/v1\nkind: Deployment\n`,
+      "kind.yaml": `${POLICY_HEADER.replace("kind: NetworkPolicy", "kind: NetworkPolicies")}---\napiVersion: apps/v1\nkind: Deployment\n`,
     },
-    named: [
+    expectedProblems: [
       /^kind\.yaml:2: .*kind: Unknown kind "NetworkPolicies"/,
       /^kind\.yaml:6.*Unknown kind "Deployment".*ignored/,
     ],
   },
   {
-    name: "a bad CIDR in an allow rule: it matches nothing",
-    files: { "allow.yaml": early(`{${ALL}, source: {nets: [10.0.0.0/8, 10.65.0.0/99]}}`) },
-    named: [
+    name: "an allow rule with an invalid CIDR matches nothing",
+    files: { "allow.yaml": earlyPolicy(`{${ALLOW}, source: {nets: [10.0.0.0/8, 10.65.0.0/99]}}`) },
+    expectedProblems: [
       /^allow\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.nets\[1\]: .*10\.65\.0\.0\/99.*closed/,
     ],
   },
   {
-    name: "a bad CIDR in a deny rule: it denies all that its other fields match",
-    files: { "deny.yaml": early(`{action: Deny, ${TCP_8080}, source: {nets: [1.2.3]}}`) },
-    named: [/^deny\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.nets\[0\]: .*closed/],
-    reach: [],
+    name: "a deny rule with an invalid CIDR denies all traffic that its other fields match",
+    files: { "deny.yaml": earlyPolicy(`{action: Deny, ${TCP_8080}, source: {nets: [1.2.3]}}`) },
+    expectedProblems: [/^deny\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.nets\[0\]: .*closed/],
+    allowedFlows: [],
   },
   {
-    name: "a bad CIDR in notNets of an allow rule",
-    files: { "not-allow.yaml": early(`{${ALL}, source: {notNets: [10.65.1.22/x]}}`) },
-    named: [/^not-allow\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.notNets\[0\]/],
+    name: "an invalid CIDR in notNets of an allow rule",
+    files: { "not-allow.yaml": earlyPolicy(`{${ALLOW}, source: {notNets: [10.65.1.22/x]}}`) },
+    expectedProblems: [/^not-allow\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.notNets\[0\]/],
   },
   {
-    name: "a bad CIDR in notNets of a deny rule",
-    files: { "not-deny.yaml": early("{action: Deny, source: {notNets: [everything]}}") },
-    named: [/^not-deny\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.notNets\[0\]/],
-    reach: [],
+    name: "an invalid CIDR in notNets of a deny rule",
+    files: { "not-deny.yaml": earlyPolicy("{action: Deny, source: {notNets: [everything]}}") },
+    expectedProblems: [/^not-deny\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.notNets\[0\]/],
+    allowedFlows: [],
   },
   {
-    name: "an unparsable selector of a new policy: closed for its whole namespace",
-    files: { "selector.yaml": early(ALL).replace("name == 'gate'", "name = gate") },
-    named: [/^selector\.yaml:1: NetworkPolicy edge\/bad: spec\.selector: .*closed/],
+    name: "a new policy with an unparsable selector fails closed for its namespace",
+    files: { "selector.yaml": earlyPolicy(ALLOW).replace("name == 'gate'", "name = gate") },
+    expectedProblems: [/^selector\.yaml:1: NetworkPolicy edge\/bad: spec\.selector: .*closed/],
   },
   {
     name: "an unparsable selector of a new policy that denies",
-    files: { "selector.yaml": early(`{action: Deny, ${TCP_8080}}`).replace("name == 'gate'", "has(") },
-    named: [/^selector\.yaml:1: NetworkPolicy edge\/bad: spec\.selector: .*closed/],
-    reach: [],
+    files: { "selector.yaml": earlyPolicy(`{action: Deny, ${TCP_8080}}`).replace("name == 'gate'", "has(") },
+    expectedProblems: [/^selector\.yaml:1: NetworkPolicy edge\/bad: spec\.selector: .*closed/],
+    allowedFlows: [],
   },
   {
     name: "an unparsable selector in an allow rule",
-    files: { "rule.yaml": early(`{${ALL}, source: {selector: "name in {'bob'"}}`) },
-    named: [/^rule\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.selector/],
+    files: { "rule.yaml": earlyPolicy(`{${ALLOW}, source: {selector: "name in {'bob'"}}`) },
+    expectedProblems: [/^rule\.yaml:1: NetworkPolicy edge\/bad: spec\.ingress\[0\]\.source\.selector/],
   },
   {
-    name: "an unparsable selector of a global policy: closed for everybody, and no allowed flow is cut",
+    name: "a global policy with an unparsable selector fails closed without interrupting allowed flows",
     files: {
-      "global.yaml": early(ALL)
+      "global.yaml": earlyPolicy(ALLOW)
         .replace("NetworkPolicy", "GlobalNetworkPolicy")
         .replace(", namespace: edge", "")
         .replace("name == 'gate'", "name = gate"),
     },
-    named: [/^global\.yaml:1: GlobalNetworkPolicy bad: spec\.selector: .*closed/],
+    expectedProblems: [/^global\.yaml:1: GlobalNetworkPolicy bad: spec\.selector: .*closed/],
   },
   {
-    name: "a field that we do not know: everything is denied",
-    files: { "field.yaml": early(ALL, "  ingres: []\n") },
-    named: [/^field\.yaml:1: NetworkPolicy edge\/bad: spec\.ingres: Unknown field.*closed/],
-    reach: [],
+    name: "a policy with an unknown field denies all traffic",
+    files: { "field.yaml": earlyPolicy(ALLOW, "  ingres: []\n") },
+    expectedProblems: [/^field\.yaml:1: NetworkPolicy edge\/bad: spec\.ingres: Unknown field.*closed/],
+    allowedFlows: [],
   },
   {
-    name: "a Kubernetes policy with a bad operator",
+    name: "a Kubernetes policy with an invalid operator",
     files: {
       "k8s.yaml": `apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -128,76 +128,76 @@ metadata: {name: bad, namespace: edge}
 spec: {podSelector: {matchExpressions: [{key: name, operator: Like, values: [gate]}]}, ingress: [{}]}
 `,
     },
-    named: [/^k8s\.yaml:1: NetworkPolicy edge\/bad: spec\.podSelector.*closed/],
+    expectedProblems: [/^k8s\.yaml:1: NetworkPolicy edge\/bad: spec\.podSelector.*closed/],
   },
   {
-    name: "a tier whose order is text: last, and not open",
+    name: "a tier with a non-numeric order is evaluated last and fails closed",
     files: {
       "tier.yaml": `apiVersion: projectcalico.org/v3
 kind: Tier
 metadata: {name: early}
 spec: {order: first}
 ---
-${early(ALL, "  tier: early\n")}`,
+${earlyPolicy(ALLOW, "  tier: early\n")}`,
     },
-    named: [/^tier\.yaml:1: Tier early: spec\.order: .*"first".*closed/],
+    expectedProblems: [/^tier\.yaml:1: Tier early: spec\.order: .*"first".*closed/],
   },
   {
-    name: "a policy and a tier that were good",
+    name: "a policy that becomes invalid keeps its last valid version",
     files: { "gate.yaml": GATE_POLICY.replace("name == 'alice'", "name == 'bob' ||").replace("100", "many") },
-    named: [
+    expectedProblems: [
       /^gate\.yaml:1: NetworkPolicy edge\/gate: spec\.ingress\[0\]\.source\.selector: .*keeping the last good version/,
       /^gate\.yaml:1: NetworkPolicy edge\/gate: spec\.order: .*keeping the last good version/,
     ],
   },
   {
-    name: "a good file that breaks",
+    name: "a file that becomes malformed keeps its last valid contents",
     files: { "gate.yaml": `${GATE_POLICY}  - {action: Allow\n` },
-    named: [/^gate\.yaml:\d+: Cannot read.*the last good contents of the file stay in force/],
+    expectedProblems: [/^gate\.yaml:\d+: Cannot read.*keeping the last valid contents of the file/],
   },
   {
-    name: "a good policy under a group that is misspelt",
+    name: "a valid policy with a misspelled API group",
     files: { "gate.yaml": GATE_POLICY.replace("projectcalico.org", "project-calico.org") },
-    named: [
-      /^gate\.yaml:2: NetworkPolicy edge\/gate: kind: Unknown kind.*last good contents of the file stay in force/,
+    expectedProblems: [
+      /^gate\.yaml:2: NetworkPolicy edge\/gate: kind: Unknown kind.*keeping the last valid contents of the file/,
     ],
   },
   {
-    name: "a list whose items are misspelt",
+    name: "a List with a misspelled items field",
     files: { "gate.yaml": `apiVersion: v1\nkind: List\nitem:\n- ${GATE_POLICY.replaceAll("\n", "\n  ")}` },
-    named: [/^gate\.yaml:1: List: items: Expected a list; the last good contents of the file stay in force/],
+    expectedProblems: [/^gate\.yaml:1: List: items: Expected a list; keeping the last valid contents of the file/],
   },
   {
-    name: "a good file that becomes garbage",
+    name: "a valid file overwritten with binary garbage",
     files: { "gate.yaml": garbage(100_000) },
-    named: [/^gate\.yaml: Not UTF-8 text; the last good contents of the file stay in force/],
+    expectedProblems: [/^gate\.yaml: Not UTF-8 text; keeping the last valid contents of the file/],
   },
   {
     name: "one object in two files",
     files: { "zz.yaml": GATE_POLICY.replace("source: {selector: name == 'alice'}", "source: {}") },
-    named: [/^zz\.yaml:1: NetworkPolicy edge\/gate: Already defined in gate\.yaml:1; ignored/],
+    expectedProblems: [/^zz\.yaml:1: NetworkPolicy edge\/gate: Already defined in gate\.yaml:1; ignored/],
   },
   {
     name: "a file of 20 MB",
-    files: { "huge.yaml": Buffer.alloc(20_000_000, `# ${HEAD}`) },
-    named: [/^huge\.yaml: The file has 20000000 bytes, more than 16777216/],
+    files: { "huge.yaml": Buffer.alloc(20_000_000, `# ${POLICY_HEADER}`) },
+    expectedProblems: [/^huge\.yaml: File size is 20000000 bytes, limit is 16777216/],
   },
   {
     name: "binary garbage",
     files: { "garbage.yaml": garbage(50_000), "garbage.json": garbage(5000) },
-    named: [/^garbage\.yaml: Not UTF-8 text/, /^garbage\.json: Not UTF-8 text/],
+    expectedProblems: [/^garbage\.yaml: Not UTF-8 text/, /^garbage\.json: Not UTF-8 text/],
   },
   {
-    name: "what nests without end, and what multiplies",
+    name: "excessive nesting and exponential alias expansion",
     files: { "deep.yaml": `a: ${nested(3000)}`, "deep.json": nested(100_000), "aliases.yaml": ALIASES },
-    named: [
+    expectedProblems: [
       /^deep\.yaml:1: Cannot read this document/,
       /^deep\.json:1: Cannot read this document: Nested too deep/,
       /^aliases\.yaml:\d+: Cannot read this document: .*alias/,
     ],
   },
   {
-    name: "settings and objects of other kinds",
+    name: "invalid settings and non-policy resources",
     files: {
       "config.yaml": `apiVersion: projectcalico.org/v3
 kind: FelixConfiguration
@@ -240,7 +240,7 @@ metadata: {name: bad}
 spec: {ingress: [{action: Allow, source: {selector: "name ="}}]}
 `,
     },
-    named: [
+    expectedProblems: [
       /^config\.yaml:1: FelixConfiguration default: spec\.interfacePrefix: .*5/,
       /^config\.yaml:1: FelixConfiguration default: spec\.iptablesRefreshInterval: .*"soon"/,
       /^config\.yaml:1: FelixConfiguration default: spec\.failsafeInboundHostPorts/,
@@ -254,7 +254,7 @@ spec: {ingress: [{action: Allow, source: {selector: "name ="}}]}
     ],
   },
   {
-    name: "values that no agent could read",
+    name: "values that agents cannot decode",
     files: {
       "poison.yaml": `%YAML 1.1
 ---
@@ -274,7 +274,7 @@ metadata: {name: c, namespace: edge}
 spec: {ports: eighty}
 `,
     },
-    named: [
+    expectedProblems: [
       // Like kubectl, the reader decodes !!binary to a string, so the first document is valid.
       /^poison\.yaml:11 \(document 2\): .*Nested too deep/,
       /^poison\.yaml:\d+ \(document 3\): Service edge\/c: .*ports.*Expected a list/,

@@ -7,20 +7,20 @@ import {
   type Status,
   type Welcome,
 } from "@bulrush/proto";
-import type { Behaviour, FakeConnection } from "./fake-server.ts";
+import type { Behavior, FakeConnection } from "./fake-server.ts";
 
-/** A server that does something wrong, and the code that the agent's log must name it with. */
+/** A misbehaving sync server and the error code that the agent must log for it. */
 export interface BadServer {
   readonly name: string;
   readonly code: string;
   readonly reason?: RegExp;
   readonly certificate?: "wrongName" | "otherAuthority";
-  readonly behaviour: Behaviour;
+  readonly behavior: Behavior;
 }
 
-const EPOCH = "made up";
+const EPOCH = "fake-epoch";
 
-function welcome(more: Partial<Welcome> = {}): Welcome {
+function welcome(overrides: Partial<Welcome> = {}): Welcome {
   return {
     type: "welcome",
     version: 1,
@@ -30,7 +30,7 @@ function welcome(more: Partial<Welcome> = {}): Welcome {
     sequence: 10,
     connectionId: "fake",
     serverName: "fake",
-    ...more,
+    ...overrides,
   };
 }
 
@@ -41,15 +41,15 @@ function delta(fromSequence: number, sequence: number, kvs: readonly KV[] = []):
   return { type: "delta", fromSequence, sequence, kvs, seenAtMs: 0 };
 }
 
-function afterHello(act: (connection: FakeConnection) => void): Behaviour {
-  return { at: "hello", act };
+function afterHello(act: (connection: FakeConnection) => void): Behavior {
+  return { stage: "hello", act };
 }
 
-function says(...messages: readonly ServerMessage[]): Behaviour {
+function sendAndClose(...messages: readonly ServerMessage[]): Behavior {
   return afterHello((connection) => connection.send(...messages).end());
 }
 
-/** A server's websocket frame around any bytes (RFC 6455 section 5.2). */
+/** Wraps a payload of at most 125 bytes in an unmasked WebSocket frame (RFC 6455 section 5.2). */
 function frame(payload: Buffer, opcode = 2): Buffer {
   return Buffer.concat([Buffer.from([0x80 | opcode, payload.length]), payload]);
 }
@@ -58,114 +58,115 @@ function isPolicyOrTier({ path }: KV): boolean {
   return /^\/calico\/v1\/policy\/(?!profile\/)/.test(path);
 }
 
-/** Deletes of everything that the agents have. */
-function deletesOf(paths: Iterable<string>): KV[] {
+/** Returns a delete update for each datastore path. */
+function deleteUpdates(paths: Iterable<string>): KV[] {
   return [...paths].map((path) => ({ path, value: undefined, revision: "", updateType: "deleted" }));
 }
 
 /**
- * Every way in which a server can be wrong. `present`: what the agents have. None of them says in-sync but the last,
- * which is in sync with values that mean nothing.
+ * Returns the test cases for misbehaving sync servers. Only the last case completes a sync, and its policy values are
+ * invalid.
+ * @param currentKVs The key-value pairs that the agents already have.
  */
-export function badServers(present: readonly KV[]): readonly BadServer[] {
-  const deletes = deletesOf(present.map(({ path }) => path));
-  const garbled = present.map((kv) => (isPolicyOrTier(kv) ? { ...kv, value: { selector: 7, order: "x" } } : kv));
+export function badServers(currentKVs: readonly KV[]): readonly BadServer[] {
+  const deletes = deleteUpdates(currentKVs.map(({ path }) => path));
+  const garbled = currentKVs.map((kv) => (isPolicyOrTier(kv) ? { ...kv, value: { selector: 7, order: "x" } } : kv));
   return [
     {
-      name: "garbage in place of TLS",
+      name: "garbage instead of TLS",
       code: "SYNC_CLIENT_UPGRADE",
-      behaviour: { at: "tcp", act: (socket) => socket.end("SSH-2.0-OpenSSH_9.2\r\n") },
+      behavior: { stage: "tcp", act: (socket) => socket.end("SSH-2.0-OpenSSH_9.2\r\n") },
     },
     {
-      name: "a certificate of another name",
+      name: "a certificate with a wrong name",
       code: "SYNC_CLIENT_TLS_IDENTITY",
       certificate: "wrongName",
-      behaviour: says(welcome(), END),
+      behavior: sendAndClose(welcome(), END),
     },
     {
-      name: "a certificate of another CA",
+      name: "a certificate from an untrusted CA",
       code: "SYNC_CLIENT_TLS_UNTRUSTED",
       certificate: "otherAuthority",
-      behaviour: says(welcome(), END),
+      behavior: sendAndClose(welcome(), END),
     },
     {
-      name: "a web server",
+      name: "an HTTP response without an upgrade",
       code: "SYNC_CLIENT_UPGRADE",
-      behaviour: { at: "http", act: (socket) => socket.end("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi") },
+      behavior: { stage: "http", act: (socket) => socket.end("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi") },
     },
     {
-      name: "no HTTP",
+      name: "a response that is not HTTP",
       code: "SYNC_CLIENT_UPGRADE",
-      behaviour: { at: "http", act: (socket) => socket.end("\x00\x01\x02\r\n\r\n") },
+      behavior: { stage: "http", act: (socket) => socket.end("\x00\x01\x02\r\n\r\n") },
     },
     {
-      name: "a frame that breaks the rules of websockets",
+      name: "an invalid WebSocket frame",
       code: "SYNC_CLIENT_PROTOCOL",
-      behaviour: afterHello((connection) => connection.sendRaw(Buffer.from([0xff, 0xff, 0xff, 0xff])).end()),
+      behavior: afterHello((connection) => connection.sendRaw(Buffer.from([0xff, 0xff, 0xff, 0xff])).end()),
     },
     {
-      name: "a frame that says it is enormous",
+      name: "a frame header that declares an oversized payload",
       code: "SYNC_CLIENT_PROTOCOL",
-      behaviour: afterHello((connection) =>
+      behavior: afterHello((connection) =>
         connection.send(welcome()).sendRaw(Buffer.from([0x82, 127, 0, 0, 1, 0, 0, 0, 0, 0])),
       ),
     },
     {
       name: "a truncated message",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /ends inside a value/,
-      behaviour: afterHello((connection) => connection.sendRaw(frame(encodeMessage(welcome()).subarray(0, 20))).end()),
+      reason: /body is truncated/,
+      behavior: afterHello((connection) => connection.sendRaw(frame(encodeMessage(welcome()).subarray(0, 20))).end()),
     },
     {
-      name: "text in place of a message",
+      name: "a text message",
       code: "SYNC_CLIENT_PROTOCOL",
       reason: /text message/,
-      behaviour: afterHello((connection) => connection.sendRaw(frame(Buffer.from("welcome"), 1)).end()),
+      behavior: afterHello((connection) => connection.sendRaw(frame(Buffer.from("welcome"), 1)).end()),
     },
     {
-      name: "a stream cut inside a frame",
+      name: "a connection closed in the middle of a frame",
       code: "SYNC_CLIENT_CLOSED",
-      behaviour: afterHello((connection) => connection.sendRaw(frameMessage(welcome()).subarray(0, 12)).end()),
+      behavior: afterHello((connection) => connection.sendRaw(frameMessage(welcome()).subarray(0, 12)).end()),
     },
     {
-      name: "changes before the welcome",
+      name: "a delta before the welcome",
       code: "SYNC_CLIENT_PROTOCOL",
       reason: /delta during handshake/,
-      behaviour: says(delta(1, 2, deletes)),
+      behavior: sendAndClose(delta(1, 2, deletes)),
     },
     {
-      name: "a resume that nobody asked for",
+      name: "a resume that the client did not request",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /resumes at 10/,
-      behaviour: says(welcome({ resume: "deltas" }), delta(10, 11, deletes)),
+      reason: /resumed at sequence 10/,
+      behavior: sendAndClose(welcome({ resume: "deltas" }), delta(10, 11, deletes)),
     },
     {
-      name: "a snapshot that is not whole",
+      name: "an incomplete snapshot",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /0 KVs of a snapshot of 7/,
-      behaviour: says(welcome(), { ...END, count: 7 }, { ...RESYNC, status: "in-sync" }),
+      reason: /0 snapshot KVs, but reported 7/,
+      behavior: sendAndClose(welcome(), { ...END, count: 7 }, { ...RESYNC, status: "in-sync" }),
     },
     {
-      name: "a gap between changes",
+      name: "a sequence gap between deltas",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /from 12 to 13 after 10/,
-      behaviour: says(welcome(), END, RESYNC, delta(12, 13, deletes)),
+      reason: /12 to 13, but the client is at 10/,
+      behavior: sendAndClose(welcome(), END, RESYNC, delta(12, 13, deletes)),
     },
     {
       name: "a status that is ahead of its KVs",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /status of 99 at 10/,
-      behaviour: says(welcome(), END, { type: "status", sequence: 99, status: "in-sync" }),
+      reason: /status for sequence 99, but the client is at 10/,
+      behavior: sendAndClose(welcome(), END, { type: "status", sequence: 99, status: "in-sync" }),
     },
     {
-      name: "deletes of everything before in-sync",
+      name: "deletes of all keys before in-sync",
       code: "SYNC_CLIENT_CLOSED",
-      behaviour: says(welcome(), END, { ...RESYNC, status: "wait-for-ready" }, RESYNC, delta(10, 11, deletes)),
+      behavior: sendAndClose(welcome(), END, { ...RESYNC, status: "wait-for-ready" }, RESYNC, delta(10, 11, deletes)),
     },
     {
-      name: "policies that mean nothing",
+      name: "invalid policy values",
       code: "SYNC_CLIENT_CLOSED",
-      behaviour: says(
+      behavior: sendAndClose(
         welcome(),
         {
           type: "snapshot",

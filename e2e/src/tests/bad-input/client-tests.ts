@@ -4,98 +4,98 @@ import { parseAddress } from "@bulrush/ip";
 import { CertificateAuthority, waitFor } from "@bulrush/testkit";
 import { BAD_CLIENTS, type BadClient, type Identities } from "./bad-clients.ts";
 import type { RawClient } from "./raw-client.ts";
-import { PROMPTLY, type World } from "./fixture.ts";
+import { WAIT_OPTIONS, type BadInputFixture } from "./fixture.ts";
 
-function identitiesOf(world: World): Identities {
-  const { authority } = world.session.cluster.tls;
-  const other = new CertificateAuthority("Somebody's CA");
+function issueIdentities(fixture: BadInputFixture): Identities {
+  const { authority } = fixture.session.cluster.tls;
+  const other = new CertificateAuthority("Untrusted CA");
   const commonName = "typha-client";
   return {
-    good: authority.issue({ commonName }),
-    wrongName: authority.issue({ commonName: "somebody" }),
+    valid: authority.issue({ commonName }),
+    wrongName: authority.issue({ commonName: "impostor" }),
     otherAuthority: other.issue({ commonName }),
     expired: authority.issue({ commonName, isExpired: true }),
   };
 }
 
-/** What the peer was told last. */
-function answerTo(client: RawClient): string {
+/** Returns the last reject or goodbye message that the client received, or else the HTTP status line. */
+function lastResponse(client: RawClient): string {
   const last = client.messages.findLast(({ type }) => type === "reject" || type === "goodbye");
   return last !== undefined && "code" in last ? `${last.type} ${last.code}: ${last.reason}` : client.statusLine;
 }
 
-async function check(world: World, identities: Identities, bad: BadClient): Promise<void> {
-  const client = await bad.come(identities);
+async function assertRejected(fixture: BadInputFixture, identities: Identities, badClient: BadClient): Promise<void> {
+  const client = await badClient.connect(identities);
   const { name } = client;
   let isClosed = false;
   void client.closed.then(() => (isClosed = true));
-  await waitFor(`${bad.name}: disconnected`, () => isClosed, PROMPTLY);
+  await waitFor(`${badClient.name}: disconnected`, () => isClosed, WAIT_OPTIONS);
   await waitFor(
-    `${bad.name}: logged with the peer ${name} and the code ${bad.code}`,
+    `${badClient.name}: logged with the peer ${name} and the code ${badClient.code}`,
     () =>
-      world.log("typha").some((line) => {
-        const isOurs = line["peer"] === name && line["code"] === bad.code && line["level"] === "warn";
-        return isOurs && (bad.reason?.test(String(line["reason"])) ?? true);
+      fixture.log("typha").some((line) => {
+        const matchesClient = line["peer"] === name && line["code"] === badClient.code && line["level"] === "warn";
+        return matchesClient && (badClient.reason?.test(String(line["reason"])) ?? true);
       }),
-    PROMPTLY,
+    WAIT_OPTIONS,
   );
-  if (bad.answer !== undefined) assert.match(answerTo(client), bad.answer, bad.name);
+  if (badClient.response !== undefined) assert.match(lastResponse(client), badClient.response, badClient.name);
 }
 
-/** Bad peers on the sync port, all at once, while streams go on and new agents come. */
-export function clientTests(world: () => World): void {
+/** Registers tests that connect all misbehaving clients to Typha concurrently and check that agents are unaffected. */
+export function clientTests(getFixture: () => BadInputFixture): void {
   let streams: readonly string[] = [];
-  let done: Promise<readonly PromiseSettledResult<void>[]>;
+  let results: Promise<readonly PromiseSettledResult<void>[]>;
 
-  void test("bad clients: an established stream goes on, and a new agent comes, while all of them are there", async () => {
-    const w = world();
-    streams = (await w.clients()).map(({ connectionId }) => connectionId);
-    const identities = identitiesOf(w);
-    done = Promise.allSettled(BAD_CLIENTS.map((bad) => check(w, identities, bad)));
+  void test("existing streams continue and a new agent syncs while bad clients are connected", async () => {
+    const fixture = getFixture();
+    streams = (await fixture.clients()).map(({ connectionId }) => connectionId);
+    const identities = issueIdentities(fixture);
+    results = Promise.allSettled(BAD_CLIENTS.map((badClient) => assertRejected(fixture, identities, badClient)));
     const address = parseAddress("192.0.2.3");
     assert.ok(address !== undefined);
-    w.session.cluster.network.addHost({ name: "host-c", addresses: [address] });
-    w.session.cluster.startAgent("host-c");
-    for (let i = 0; i < 3; i++) await w.goodEdit("while bad clients are there");
+    fixture.session.cluster.network.addHost({ name: "host-c", addresses: [address] });
+    fixture.session.cluster.startAgent("host-c");
+    for (let i = 0; i < 3; i++) await fixture.applyValidEdit("while bad clients are connected");
     await waitFor(
       "a new agent is in sync",
       async () => {
-        const [client] = await w.clients("host-c");
+        const [client] = await fixture.clients("host-c");
         return client !== undefined && client.appliedSequence === client.serverSequence;
       },
-      PROMPTLY,
+      WAIT_OPTIONS,
     );
-    w.checkTraffic("bad clients");
+    fixture.checkTraffic("bad clients");
   });
 
   for (const [i, { name, code }] of BAD_CLIENTS.entries()) {
-    void test(`bad client: ${name}: ${code}`, async () => {
-      const result = (await done)[i];
+    void test(`rejects a client with ${code} for ${name}`, async () => {
+      const result = (await results)[i];
       if (result?.status !== "fulfilled") throw result?.reason;
     });
   }
 
-  void test("after bad clients: the same streams, nobody half accepted, and each refusal counted", async () => {
-    const w = world();
-    const after = (await w.clients()).filter(({ hostname }) => hostname !== "host-c");
+  void test("bad clients disturb no stream, leak no connection and are counted in metrics", async () => {
+    const fixture = getFixture();
+    const after = (await fixture.clients()).filter(({ hostname }) => hostname !== "host-c");
     assert.deepEqual(
       after.map(({ connectionId }) => connectionId),
       streams,
     );
     await waitFor(
-      "no connection is left over",
-      async () => (await w.metric("typha_connections_active")) === 4,
-      PROMPTLY,
+      "all rejected connections are closed",
+      async () => (await fixture.metric("typha_connections_active")) === 4,
+      WAIT_OPTIONS,
     );
-    const counted = new Map<string, number>();
-    for (const { code, answer } of BAD_CLIENTS) {
-      const name = answer?.source.startsWith("^goodbye") === true ? "goodbyes" : "connections_rejected";
-      counted.set(
+    const expectedCounts = new Map<string, number>();
+    for (const { code, response } of BAD_CLIENTS) {
+      const name = response?.source.startsWith("^goodbye") === true ? "goodbyes" : "connections_rejected";
+      expectedCounts.set(
         `bulrush_typha_${name}{code="${code}"}`,
-        (counted.get(`bulrush_typha_${name}{code="${code}"}`) ?? 0) + 1,
+        (expectedCounts.get(`bulrush_typha_${name}{code="${code}"}`) ?? 0) + 1,
       );
     }
-    for (const [name, count] of counted) assert.equal(await w.metric(name), count, name);
-    assert.equal((await w.status()).ready, true);
+    for (const [name, count] of expectedCounts) assert.equal(await fixture.metric(name), count, name);
+    assert.equal((await fixture.status()).ready, true);
   });
 }

@@ -10,23 +10,23 @@ import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 /** RFC 6455 section 1.3. */
 const HANDSHAKE_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
-/** What a server does with one connection. */
-export type Behaviour =
-  /** Speaks before any TLS. */
-  | { readonly at: "tcp"; readonly act: (socket: Socket) => void }
-  /** Answers the HTTP request. */
-  | { readonly at: "http"; readonly act: (socket: Socket) => void }
-  /** After a good upgrade and the client's hello. */
-  | { readonly at: "hello"; readonly act: (connection: FakeConnection) => void };
+/** The fake server's action on each connection, and the protocol stage at which the action runs. */
+export type Behavior =
+  /** Runs on the raw TCP connection, before any TLS handshake. */
+  | { readonly stage: "tcp"; readonly act: (socket: Socket) => void }
+  /** Runs after the HTTP upgrade request arrives. */
+  | { readonly stage: "http"; readonly act: (socket: Socket) => void }
+  /** Runs after the WebSocket upgrade and the client's hello message. */
+  | { readonly stage: "hello"; readonly act: (connection: FakeConnection) => void };
 
 export interface FakeServerOptions {
   readonly port: number;
   readonly identity: Identity;
   readonly caFile: string;
-  readonly behaviour: Behaviour;
+  readonly behavior: Behavior;
 }
 
-/** The server's side of a websocket, by hand. */
+/** Minimal server side of a WebSocket connection, which can also send invalid frames. */
 export class FakeConnection {
   readonly hello: Hello;
   readonly #socket: Socket;
@@ -41,19 +41,19 @@ export class FakeConnection {
     return this;
   }
 
-  /** Bytes as they are, in no frame. */
+  /** Writes bytes to the socket without WebSocket framing. */
   sendRaw(bytes: Buffer): this {
     this.#socket.write(bytes);
     return this;
   }
 
-  /** Ends the connection once everything is sent. */
+  /** Closes the connection after pending writes are flushed. */
   end(): void {
     this.#socket.end();
   }
 }
 
-/** A server that speaks to sync clients as far as it is told to. */
+/** Sync server that follows the protocol up to a configured stage and then runs a scripted action. */
 export class FakeServer {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -66,15 +66,15 @@ export class FakeServer {
     });
   }
 
-  static async start({ port, identity, caFile, behaviour }: FakeServerOptions): Promise<FakeServer> {
+  static async start({ port, identity, caFile, behavior }: FakeServerOptions): Promise<FakeServer> {
     const server =
-      behaviour.at === "tcp"
-        ? createServer((socket) => behaviour.act(socket))
+      behavior.stage === "tcp"
+        ? createServer((socket) => behavior.act(socket))
         : createTlsServer(
             { cert: identity.cert, key: identity.key, ca: readFileSync(caFile), requestCert: true },
             (socket) => {
               socket.on("error", () => undefined);
-              void serve(socket, behaviour);
+              void serve(socket, behavior);
             },
           );
     const fake = new FakeServer(server);
@@ -90,10 +90,10 @@ export class FakeServer {
   }
 }
 
-async function serve(socket: Socket, behaviour: Exclude<Behaviour, { at: "tcp" }>): Promise<void> {
+async function serve(socket: Socket, behavior: Exclude<Behavior, { stage: "tcp" }>): Promise<void> {
   let received = Buffer.alloc(0);
-  const readUntil = async (isThere: () => boolean): Promise<boolean> => {
-    while (!isThere()) {
+  const readUntil = async (isComplete: () => boolean): Promise<boolean> => {
+    while (!isComplete()) {
       const [chunk] = (await Promise.race([once(socket, "data"), once(socket, "close")])) as [Buffer | boolean];
       if (!Buffer.isBuffer(chunk)) return false;
       received = Buffer.concat([received, chunk]);
@@ -101,8 +101,8 @@ async function serve(socket: Socket, behaviour: Exclude<Behaviour, { at: "tcp" }
     return true;
   };
   if (!(await readUntil(() => received.includes("\r\n\r\n")))) return;
-  if (behaviour.at === "http") {
-    behaviour.act(socket);
+  if (behavior.stage === "http") {
+    behavior.act(socket);
     return;
   }
   const head = received.subarray(0, received.indexOf("\r\n\r\n")).toString("latin1");
@@ -120,5 +120,5 @@ async function serve(socket: Socket, behaviour: Exclude<Behaviour, { at: "tcp" }
   const mask = received.subarray(start(), start() + 4);
   const payload = received.subarray(start() + 4, start() + 4 + length()).map((byte, i) => byte ^ (mask[i % 4] ?? 0));
   const message = decodeClientMessage(payload);
-  if (message.type === "hello") behaviour.act(new FakeConnection(socket, message));
+  if (message.type === "hello") behavior.act(new FakeConnection(socket, message));
 }

@@ -12,23 +12,23 @@ import type { Traffic, TrafficFlow, TrafficReport } from "../../harness/lab/traf
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import {
   checkTraffic,
-  guardedWorld,
+  guardedResources,
   nftGeneration,
   startGuardedTraffic,
   WORK_DIR,
 } from "../../harness/lab/guarded-fixture.ts";
 import { runningPod } from "../../harness/resources.ts";
 
-/** A pause of allowed traffic that is not the machine's own. */
+/** Longest tolerated pause in allowed traffic, excluding stalls of the test machine. */
 const MAX_GAP_MS = 1500;
 const METRICS_PORT = 9093;
 
 function pod(namespace: string, name: string, node: string, ip: string, ports: readonly number[]): Resource {
-  const served = ports.map((containerPort) => ({ containerPort, protocol: "TCP" }));
-  return runningPod({ namespace, name, labels: { name }, node, ips: [ip], ports: served });
+  const containerPorts = ports.map((containerPort) => ({ containerPort, protocol: "TCP" }));
+  return runningPod({ namespace, name, labels: { name }, node, ips: [ip], ports: containerPorts });
 }
 
-/** What guards `edge/gate` while nothing is wrong: alice may reach two TCP ports, and that is all. */
+/** Valid policy for the pod `edge/gate`. It allows only the pod `alice`, on two TCP ports. */
 export const GATE_POLICY = `apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: gate, namespace: edge}
@@ -44,16 +44,15 @@ spec:
 `;
 
 /**
- * Beside the guarded world, whose pods nobody touches: a namespace `edge` that bad input is about, and a namespace
- * `edits` in which a good edit is made in the same moment.
+ * Returns the resources of two namespaces. Invalid manifests target `edge`, while valid edits are applied concurrently
+ * to `edits`.
  *
  * ```
- *   world/friend-*  ──allowed──> world/server <──denied── world/stranger-*       all kinds of traffic, all the time
- *   edge/alice      ──8080─────> edge/gate    <──denied── edge/bob               and denied ones to 8082, all the time
- *   edits/asker     ──on, off──> edits/target
+ *   edge/alice    ──TCP 8080──> edge/gate <──denied── edge/bob     denied traffic to port 8082 runs continuously
+ *   edits/client  ──toggled───> edits/target
  * ```
  */
-function edgeWorld(): Resource[] {
+function edgeResources(): Resource[] {
   return [
     { apiVersion: "v1", kind: "Namespace", metadata: { name: "edge" } },
     { apiVersion: "v1", kind: "Namespace", metadata: { name: "edits" } },
@@ -61,16 +60,16 @@ function edgeWorld(): Resource[] {
     pod("edge", "alice", "host-a", "10.65.1.21", []),
     pod("edge", "bob", "host-b", "10.65.2.22", []),
     pod("edits", "target", "host-b", "10.65.2.30", [8090]),
-    pod("edits", "asker", "host-a", "10.65.1.31", []),
+    pod("edits", "client", "host-a", "10.65.1.31", []),
   ];
 }
 
-/** A cluster that bad input is thrown at, and the questions that are asked of it afterwards. */
-export class World {
+/** Lab cluster that receives invalid input, with helpers to inspect its traffic, logs and metrics. */
+export class BadInputFixture {
   readonly session: LabSession;
   readonly manifestDir: string;
   readonly traffic: Traffic;
-  #isOpen = false;
+  #isAllowed = false;
 
   private constructor(session: LabSession, manifestDir: string, traffic: Traffic) {
     this.session = session;
@@ -78,10 +77,10 @@ export class World {
     this.traffic = traffic;
   }
 
-  static async start(): Promise<World> {
+  static async start(): Promise<BadInputFixture> {
     const manifestDir = join(WORK_DIR, "manifests");
     mkdirSync(manifestDir, { recursive: true });
-    writeManifest(join(manifestDir, "world.json"), [...guardedWorld(), ...edgeWorld()]);
+    writeManifest(join(manifestDir, "world.json"), [...guardedResources(), ...edgeResources()]);
     writeManifest(join(manifestDir, "gate.yaml"), GATE_POLICY);
     writeManifest(join(manifestDir, "edits.yaml"), togglePolicy(false));
     const typhaEnv = { TYPHA_SERVERHANDSHAKETIMEOUTSECS: "2" };
@@ -96,8 +95,8 @@ export class World {
       const name = `stranger ${client} ${kind}`;
       return from === undefined ? [] : [{ name, kind, from, to: gate.namespace, address, port: 8082 }];
     };
-    const more = [...denied("bob", "connects"), ...denied("alice", "datagrams")];
-    return new World(session, manifestDir, await startGuardedTraffic(session, more));
+    const extraFlows = [...denied("bob", "connects"), ...denied("alice", "datagrams")];
+    return new BadInputFixture(session, manifestDir, await startGuardedTraffic(session, extraFlows));
   }
 
   async stop(): Promise<void> {
@@ -111,11 +110,11 @@ export class World {
 
   pod(name: string): LabPod {
     const found = this.session.cluster.network.pod(name);
-    assert.ok(found !== undefined, `The lab lacks ${name}`);
+    assert.ok(found !== undefined, `The lab has no pod ${name}`);
     return found;
   }
 
-  /** Whether a connection comes about. Silence of a quarter of a second is a no. */
+  /** Returns whether a TCP connection between two pods succeeds. No response within 250 ms counts as failure. */
   async connects(from: string, to: string, port: number): Promise<boolean> {
     const address = this.pod(to).plan.addresses[0];
     assert.ok(address !== undefined);
@@ -123,17 +122,17 @@ export class World {
     return (await this.session.cluster.prober.run([probe]))[0] === true;
   }
 
-  /** Makes a good edit, and gives the promise that it is in force: seen by real packets. */
-  async goodEdit(what: string): Promise<void> {
-    this.#isOpen = !this.#isOpen;
-    writeManifest(this.file("edits.yaml"), togglePolicy(this.#isOpen));
-    const wanted = this.#isOpen;
+  /** Toggles a valid policy between allow and deny, and waits until probes show that the change is enforced. */
+  async applyValidEdit(context: string): Promise<void> {
+    this.#isAllowed = !this.#isAllowed;
+    writeManifest(this.file("edits.yaml"), togglePolicy(this.#isAllowed));
+    const expected = this.#isAllowed;
     await waitFor(
-      `${what}: a good edit is in force`,
+      `${context}: a valid edit is enforced`,
       async () => {
-        return (await this.connects("edits/asker", "edits/target", 8090)) === wanted;
+        return (await this.connects("edits/client", "edits/target", 8090)) === expected;
       },
-      PROMPTLY,
+      WAIT_OPTIONS,
     );
   }
 
@@ -150,32 +149,32 @@ export class World {
     return fetchMetric(METRICS_PORT, series);
   }
 
-  /** Each line of Typha's log, or of an agent's, as an object. */
+  /** Returns the parsed log lines of Typha or an agent. */
   log(program: "typha" | `agent-${string}`): readonly Readonly<Record<string, unknown>>[] {
     const { cluster } = this.session;
     return (program === "typha" ? cluster.typha : cluster.agent(program.slice("agent-".length))).log();
   }
 
-  /** Both hosts' numbers of changes to nf_tables. */
+  /** Returns the nftables generation IDs of both hosts, which change with every committed transaction. */
   generations(): string {
     return ["host-a", "host-b"].map((host) => nftGeneration(this.session, host)).join();
   }
 
-  /** No denied packet has passed and no allowed flow has paused since the last call. */
-  checkTraffic(what: string): void {
+  /** Asserts that no denied packet has passed and no allowed flow has paused since the previous call. */
+  checkTraffic(context: string): void {
     const reports: readonly TrafficReport[] = this.traffic.report();
-    checkTraffic(reports, what, MAX_GAP_MS);
+    checkTraffic(reports, context, MAX_GAP_MS);
     this.traffic.reset();
   }
 }
 
-function togglePolicy(isOpen: boolean): string {
+function togglePolicy(isAllowed: boolean): string {
   return `apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
 metadata: {name: toggle, namespace: edits}
-spec: {selector: name == 'target', types: [Ingress], ingress: [{action: ${isOpen ? "Allow" : "Deny"}}]}
+spec: {selector: name == 'target', types: [Ingress], ingress: [{action: ${isAllowed ? "Allow" : "Deny"}}]}
 `;
 }
 
 /** Options for `waitFor`. Bad input must be handled before a connection would time out by itself. */
-export const PROMPTLY = { timeoutMs: 45_000, intervalMs: 10 } as const;
+export const WAIT_OPTIONS = { timeoutMs: 45_000, intervalMs: 10 } as const;

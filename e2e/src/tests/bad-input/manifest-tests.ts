@@ -3,186 +3,202 @@ import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, write
 import { test } from "node:test";
 import { waitFor } from "@bulrush/testkit";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { BAD_MANIFESTS, USUAL } from "./bad-manifests.ts";
-import { GATE_POLICY, PROMPTLY, type World } from "./fixture.ts";
+import { BAD_MANIFESTS, DEFAULT_ALLOWED_FLOWS } from "./bad-manifests.ts";
+import { GATE_POLICY, WAIT_OPTIONS, type BadInputFixture } from "./fixture.ts";
 
 const FLOWS = ["alice 8080", "alice 8081", "bob 8080", "bob 8081"] as const;
 
-/** Who really reaches the gate. */
-async function reachOf(world: World): Promise<string[]> {
-  const answers = await Promise.all(
+/** Probes each flow to the pod `edge/gate` and returns the flows that connect. */
+async function probeAllowedFlows(fixture: BadInputFixture): Promise<string[]> {
+  const results = await Promise.all(
     FLOWS.map((flow) => {
       const [client = "", port] = flow.split(" ");
-      return world.connects(`edge/${client}`, "edge/gate", Number(port));
+      return fixture.connects(`edge/${client}`, "edge/gate", Number(port));
     }),
   );
-  return FLOWS.filter((_, i) => answers[i]);
+  return FLOWS.filter((_, i) => results[i]);
 }
 
-async function problemsAre(world: World, what: string, named: readonly RegExp[]): Promise<void> {
+async function waitForProblems(fixture: BadInputFixture, context: string, patterns: readonly RegExp[]): Promise<void> {
   let problems: readonly string[] = [];
   await waitFor(
-    `${what}: named in /api/v1/status: ${named.join(" ")}`,
+    `${context}: reported in /api/v1/status: ${patterns.join(" ")}`,
     async () => {
-      ({ problems } = await world.status());
-      return named.length === 0
+      ({ problems } = await fixture.status());
+      return patterns.length === 0
         ? problems.length === 0
-        : named.every((pattern) => problems.some((line) => pattern.test(line)));
+        : patterns.every((pattern) => problems.some((line) => pattern.test(line)));
     },
     { timeoutMs: 45_000, diagnostics: () => problems.join("\n") },
   );
 }
 
-function logged(world: World): readonly string[] {
-  return world.log("typha").flatMap(({ problem }) => (typeof problem === "string" ? [problem] : []));
+function loggedProblems(fixture: BadInputFixture): readonly string[] {
+  return fixture.log("typha").flatMap(({ problem }) => (typeof problem === "string" ? [problem] : []));
 }
 
-/** Bad manifests, one after the other, while everything else goes on. `world` is called when the tests run. */
-export function manifestTests(world: () => World): void {
-  for (const { name, files, named, reach = USUAL } of BAD_MANIFESTS) {
-    void test(`bad manifest: ${name}`, async () => {
-      const w = world();
+/** Registers one test per invalid manifest. Each checks that other traffic and valid edits are unaffected. */
+export function manifestTests(getFixture: () => BadInputFixture): void {
+  for (const { name, files, expectedProblems, allowedFlows = DEFAULT_ALLOWED_FLOWS } of BAD_MANIFESTS) {
+    void test(`reports an invalid manifest: ${name}`, async () => {
+      const fixture = getFixture();
       const before = new Map(
-        Object.keys(files).map((file) => [file, file === "gate.yaml" ? readFileSync(w.file(file)) : undefined]),
+        Object.keys(files).map((file) => [file, file === "gate.yaml" ? readFileSync(fixture.file(file)) : undefined]),
       );
       try {
-        for (const [file, content] of Object.entries(files)) writeFileSync(w.file(file), content);
-        await w.goodEdit(name);
-        await problemsAre(w, name, named);
-        // Whoever has the problem in its report may still have the line in a buffer.
-        for (const pattern of named)
-          await waitFor(`${name}: logged: ${pattern}`, () => logged(w).some((line) => pattern.test(line)), PROMPTLY);
-        assert.equal((await w.status()).ready, true);
+        for (const [file, content] of Object.entries(files)) writeFileSync(fixture.file(file), content);
+        await fixture.applyValidEdit(name);
+        await waitForProblems(fixture, name, expectedProblems);
+        // Logs are buffered, so a problem can appear in the status API before it appears in the log.
+        for (const pattern of expectedProblems)
+          await waitFor(
+            `${name}: logged: ${pattern}`,
+            () => loggedProblems(fixture).some((line) => pattern.test(line)),
+            WAIT_OPTIONS,
+          );
+        assert.equal((await fixture.status()).ready, true);
         await waitFor(
-          `${name}: only [${reach.join(", ")}] reach the gate`,
-          async () => (await reachOf(w)).join() === reach.join(),
-          PROMPTLY,
+          `${name}: only [${allowedFlows.join(", ")}] reach edge/gate`,
+          async () => (await probeAllowedFlows(fixture)).join() === allowedFlows.join(),
+          WAIT_OPTIONS,
         );
-        w.checkTraffic(name);
+        fixture.checkTraffic(name);
       } finally {
         for (const [file, content] of before)
-          if (content === undefined) rmSync(w.file(file));
-          else writeManifest(w.file(file), content.toString());
+          if (content === undefined) rmSync(fixture.file(file));
+          else writeManifest(fixture.file(file), content.toString());
       }
-      await problemsAre(w, `${name}, mended`, []);
-      await waitFor(`${name}, mended`, async () => (await reachOf(w)).join() === USUAL.join(), PROMPTLY);
-      w.checkTraffic(`${name}, mended`);
+      await waitForProblems(fixture, `${name}, fixed`, []);
+      await waitFor(
+        `${name}, fixed`,
+        async () => (await probeAllowedFlows(fixture)).join() === DEFAULT_ALLOWED_FLOWS.join(),
+        WAIT_OPTIONS,
+      );
+      fixture.checkTraffic(`${name}, fixed`);
     });
   }
 
-  void test("a file that is written anew, replaced, or away for a moment changes nothing", async () => {
-    const w = world();
-    const before = w.generations();
-    const ways: readonly (() => void)[] = [
+  void test("rewriting, replacing or briefly removing a file does not change the ruleset", async () => {
+    const fixture = getFixture();
+    const before = fixture.generations();
+    const operations: readonly (() => void)[] = [
       () => {
-        rmSync(w.file("gate.yaml"));
-        writeFileSync(w.file("gate.yaml"), GATE_POLICY);
+        rmSync(fixture.file("gate.yaml"));
+        writeFileSync(fixture.file("gate.yaml"), GATE_POLICY);
       },
-      () => writeManifest(w.file("gate.yaml"), GATE_POLICY),
+      () => writeManifest(fixture.file("gate.yaml"), GATE_POLICY),
       () => {
-        writeFileSync(w.file("gate.yaml"), "");
-        writeFileSync(w.file("gate.yaml"), GATE_POLICY);
+        writeFileSync(fixture.file("gate.yaml"), "");
+        writeFileSync(fixture.file("gate.yaml"), GATE_POLICY);
       },
-      () => renameSync(w.file("gate.yaml"), w.file("gate2.yaml")),
-      () => renameSync(w.file("gate2.yaml"), w.file("gate.yaml")),
+      () => renameSync(fixture.file("gate.yaml"), fixture.file("gate2.yaml")),
+      () => renameSync(fixture.file("gate2.yaml"), fixture.file("gate.yaml")),
     ];
-    for (const way of ways) {
-      way();
-      // A warning that the directory was read after it.
-      writeFileSync(w.file("seen.yaml"), "apiVersion: x/v1\nkind: Seen\n");
-      await problemsAre(w, "the directory was read", [/^seen\.yaml/]);
-      rmSync(w.file("seen.yaml"));
-      await problemsAre(w, "the directory was read", []);
+    for (const operation of operations) {
+      operation();
+      // Typha's warning about this marker file proves that it has reread the directory since the operation.
+      writeFileSync(fixture.file("seen.yaml"), "apiVersion: x/v1\nkind: Seen\n");
+      await waitForProblems(fixture, "the directory was read", [/^seen\.yaml/]);
+      rmSync(fixture.file("seen.yaml"));
+      await waitForProblems(fixture, "the directory was read", []);
     }
-    assert.equal(w.generations(), before);
-    assert.deepEqual(await reachOf(w), USUAL);
-    w.checkTraffic("a file that comes and goes");
+    assert.equal(fixture.generations(), before);
+    assert.deepEqual(await probeAllowedFlows(fixture), DEFAULT_ALLOWED_FLOWS);
+    fixture.checkTraffic("a file that is removed and recreated");
   });
 }
 
-/** What `work` does to the directory as a whole: the policies in it stay in force, and good edits do too. */
-export function directoryTests(world: () => World): void {
-  void test("a directory that is replaced, or cannot be looked at", async () => {
-    const w = world();
+/** Registers tests that replace or remove manifest directories and check that their policies stay enforced. */
+export function directoryTests(getFixture: () => BadInputFixture): void {
+  void test("keeps policies when their directory is replaced or becomes unreadable", async () => {
+    const fixture = getFixture();
     const policy = (allow: string): string => GATE_POLICY.replace("name: gate,", "name: more,").replace("alice", allow);
-    writeManifest(w.file("more/policy.yaml"), policy("nobody"));
+    writeManifest(fixture.file("more/policy.yaml"), policy("nobody"));
     writeManifest(
-      w.file("more/deny.yaml"),
+      fixture.file("more/deny.yaml"),
       policy("x")
         .replace("more,", "deny,")
-        .replace(/spec:[^]*/, DENY_8080),
+        .replace(/spec:[^]*/, DENY_ALL_SPEC),
     );
-    await waitFor("the directory is read", async () => (await reachOf(w)).length === 0, PROMPTLY);
+    await waitFor("the directory is read", async () => (await probeAllowedFlows(fixture)).length === 0, WAIT_OPTIONS);
 
-    // A directory of the same name in its place, with a file that cannot be read: the others count.
-    mkdirSync(w.file("other"));
-    writeFileSync(w.file("other/deny.yaml"), "kind: [");
-    writeFileSync(w.file("other/policy.yaml"), policy("nobody"));
-    renameSync(w.file("more"), w.file("../gone"));
-    renameSync(w.file("other"), w.file("more"));
-    await w.goodEdit("a directory in a directory's place");
-    await problemsAre(w, "a file in the new directory", [/^more\/deny\.yaml:1: .*last good contents of the file stay/]);
-    assert.deepEqual(await reachOf(w), []);
+    // Swap in a directory with the same name that contains one malformed file and one valid file.
+    mkdirSync(fixture.file("other"));
+    writeFileSync(fixture.file("other/deny.yaml"), "kind: [");
+    writeFileSync(fixture.file("other/policy.yaml"), policy("nobody"));
+    renameSync(fixture.file("more"), fixture.file("../removed"));
+    renameSync(fixture.file("other"), fixture.file("more"));
+    await fixture.applyValidEdit("a replaced directory");
+    await waitForProblems(fixture, "a file in the new directory", [
+      /^more\/deny\.yaml:1: .*keeping the last valid contents of the file/,
+    ]);
+    assert.deepEqual(await probeAllowedFlows(fixture), []);
 
-    // Links that lead to themselves: neither the file nor the directory can be looked at.
-    rmSync(w.file("more/deny.yaml"));
-    symlinkSync("deny.yaml", w.file("more/deny.yaml"));
-    await w.goodEdit("a link to itself in a file's place");
-    await problemsAre(w, "a link in a file's place", [/^more\/deny\.yaml: Cannot (read|look)/]);
-    assert.deepEqual(await reachOf(w), []);
-    rmSync(w.file("more"), { recursive: true });
-    symlinkSync("more", w.file("more"));
-    await w.goodEdit("a link to itself in a directory's place");
-    await problemsAre(w, "a link in a directory's place", [/^more: Cannot (read|look)/]);
-    assert.deepEqual(await reachOf(w), []);
-    w.checkTraffic("directories that cannot be looked at");
+    // Use symlink loops to make first the file and then the directory unreadable.
+    rmSync(fixture.file("more/deny.yaml"));
+    symlinkSync("deny.yaml", fixture.file("more/deny.yaml"));
+    await fixture.applyValidEdit("a file replaced by a symlink loop");
+    await waitForProblems(fixture, "a file replaced by a symlink loop", [/^more\/deny\.yaml: Cannot (read|access)/]);
+    assert.deepEqual(await probeAllowedFlows(fixture), []);
+    rmSync(fixture.file("more"), { recursive: true });
+    symlinkSync("more", fixture.file("more"));
+    await fixture.applyValidEdit("a directory replaced by a symlink loop");
+    await waitForProblems(fixture, "a directory replaced by a symlink loop", [/^more: Cannot (read|access)/]);
+    assert.deepEqual(await probeAllowedFlows(fixture), []);
+    fixture.checkTraffic("unreadable directories");
 
-    rmSync(w.file("more"));
-    await problemsAre(w, "the directory is gone", []);
-    await waitFor("what was in it is gone", async () => (await reachOf(w)).join() === USUAL.join(), PROMPTLY);
+    rmSync(fixture.file("more"));
+    await waitForProblems(fixture, "the directory is removed", []);
+    await waitFor(
+      "the directory's policies are removed",
+      async () => (await probeAllowedFlows(fixture)).join() === DEFAULT_ALLOWED_FLOWS.join(),
+      WAIT_OPTIONS,
+    );
   });
 
-  void test("the whole directory away: nothing changes until it is back", async () => {
-    const w = world();
-    const before = w.generations();
-    renameSync(w.manifestDir, `${w.manifestDir}.away`);
-    await problemsAre(w, "the directory is away", [/manifests: .*Nothing at.*the last good contents stay in force/]);
-    assert.deepEqual(await reachOf(w), USUAL);
-    cpSync(`${w.manifestDir}.away`, w.manifestDir, { recursive: true });
-    await problemsAre(w, "another directory with the same files", []);
-    assert.equal(w.generations(), before);
-    await w.goodEdit("another directory with the same files");
-    w.checkTraffic("the whole directory away");
+  void test("keeps the ruleset unchanged while the manifest directory is missing", async () => {
+    const fixture = getFixture();
+    const before = fixture.generations();
+    renameSync(fixture.manifestDir, `${fixture.manifestDir}.away`);
+    await waitForProblems(fixture, "the directory is missing", [
+      /manifests: .*No such file or directory.*keeping the last valid contents/,
+    ]);
+    assert.deepEqual(await probeAllowedFlows(fixture), DEFAULT_ALLOWED_FLOWS);
+    cpSync(`${fixture.manifestDir}.away`, fixture.manifestDir, { recursive: true });
+    await waitForProblems(fixture, "another directory with the same files", []);
+    assert.equal(fixture.generations(), before);
+    await fixture.applyValidEdit("another directory with the same files");
+    fixture.checkTraffic("a missing manifest directory");
   });
 
-  void test("a large file that takes long to read holds up nobody", async () => {
-    const w = world();
-    writeFileSync(w.file("large.yaml"), "- {a: [b, {c: d}]}\n--- ]\n".repeat(200_000));
+  void test("parsing a large file does not delay edits to other files", async () => {
+    const fixture = getFixture();
+    writeFileSync(fixture.file("large.yaml"), "- {a: [b, {c: d}]}\n--- ]\n".repeat(200_000));
     const startMs = performance.now();
-    for (let i = 0; i < 4; i++) await w.goodEdit("while a large file is read");
-    // The thread is still at it: the edits did not wait for it.
-    assert.deepEqual((await w.status()).problems, [], `after ${performance.now() - startMs} ms`);
-    assert.match((await w.status()).health, /felix-cache.*in sync/);
-    rmSync(w.file("large.yaml"));
-    await w.goodEdit("after a large file");
-    w.checkTraffic("a large file");
+    for (let i = 0; i < 4; i++) await fixture.applyValidEdit("while a large file is read");
+    // The large file's errors are not reported yet, which proves that the edits did not wait for it to be parsed.
+    assert.deepEqual((await fixture.status()).problems, [], `after ${performance.now() - startMs} ms`);
+    assert.match((await fixture.status()).health, /felix-cache.*in sync/);
+    rmSync(fixture.file("large.yaml"));
+    await fixture.applyValidEdit("after a large file");
+    fixture.checkTraffic("a large file");
   });
 
-  void test("after all of it: the same agents on the same connections, and Typha ready", async () => {
-    const w = world();
-    const ids = (await w.clients()).map(({ connectionId }) => connectionId.replace(/^.*-/, ""));
+  void test("agents keep their connections and Typha stays ready after all invalid manifests", async () => {
+    const fixture = getFixture();
+    const ids = (await fixture.clients()).map(({ connectionId }) => connectionId.replace(/^.*-/, ""));
     assert.deepEqual(ids, ["1", "2", "3"]);
     for (const host of ["host-a", "host-b"] as const) {
-      assert.ok(w.session.cluster.agent(host).isRunning);
-      const lines = w.log(`agent-${host}`).filter(({ level }) => level === "error" || level === "fatal");
+      assert.ok(fixture.session.cluster.agent(host).isRunning);
+      const lines = fixture.log(`agent-${host}`).filter(({ level }) => level === "error" || level === "fatal");
       assert.deepEqual(lines, []);
     }
-    const { ready, problems } = await w.status();
+    const { ready, problems } = await fixture.status();
     assert.deepEqual([ready, problems], [true, []]);
   });
 }
 
-const DENY_8080 = `spec:
+const DENY_ALL_SPEC = `spec:
   order: 1
   selector: name == 'gate'
   types: [Ingress]

@@ -2,8 +2,8 @@ import type { Resource } from "@bulrush/model";
 
 type Path = readonly (string | number)[];
 
-/** What a slip, a broken tool or an attacker may put in the place of any value. */
-const ODD_VALUES: readonly unknown[] = [
+/** Unexpected field values that a typo, a faulty tool or an attacker could put in a manifest. */
+const FUZZ_VALUES: readonly unknown[] = [
   null,
   true,
   -1,
@@ -29,58 +29,60 @@ const ODD_VALUES: readonly unknown[] = [
 
 export interface Mutation {
   readonly resource: Resource;
-  /** `GlobalNetworkPolicy p: spec.order = "x"`. */
+  /** Description of the mutation, such as `GlobalNetworkPolicy p: spec.order = "x"`. */
   readonly name: string;
 }
 
-/** Every place of a value, from the outside in. */
-function* placesOf(value: unknown, at: Path = []): Generator<Path> {
-  if (at.length > 0) yield at;
+/** Yields the path of every nested field and array item, parents before children. */
+function* fieldPaths(value: unknown, prefix: Path = []): Generator<Path> {
+  if (prefix.length > 0) yield prefix;
   if (typeof value !== "object" || value === null) return;
   for (const [key, item] of Object.entries(value))
-    yield* placesOf(item, [...at, Array.isArray(value) ? Number(key) : key]);
+    yield* fieldPaths(item, [...prefix, Array.isArray(value) ? Number(key) : key]);
 }
 
-function withValueAt(resource: Resource, place: Path, value: unknown): Resource {
+function withValueAt(resource: Resource, path: Path, value: unknown): Resource {
   const copy = structuredClone(resource);
   let container = copy as unknown as Record<string | number, unknown>;
-  for (const step of place.slice(0, -1)) container = container[step] as Record<string | number, unknown>;
-  container[place.at(-1) ?? ""] = value;
+  for (const step of path.slice(0, -1)) container = container[step] as Record<string | number, unknown>;
+  container[path.at(-1) ?? ""] = value;
   return copy;
 }
 
-/** Of a place: the same for all items of a list. */
-function shapeOf({ apiVersion, kind }: Resource, place: Path): string {
-  return [apiVersion, kind, ...place.map((step) => (typeof step === "number" ? "[]" : step))].join(" ");
+/** Returns a deduplication key for a field path. Paths that differ only in array indexes share a key. */
+function pathShape({ apiVersion, kind }: Resource, path: Path): string {
+  return [apiVersion, kind, ...path.map((step) => (typeof step === "number" ? "[]" : step))].join(" ");
 }
 
 /**
- * Each resource with each of its values below `field` (all, where it is "") replaced by each odd value; places of one
- * shape once. `share` of them, as `random` picks.
+ * Yields copies of the resources with one field replaced by a value from `FUZZ_VALUES`. Each field is mutated in only
+ * one resource per kind.
+ * @param field The top-level field to mutate, or "" for all fields.
+ * @param sampleRate The fraction of mutations to yield, from 0 to 1.
  */
-export function* mutationsOf(
+export function* generateMutations(
   resources: readonly Resource[],
   field: string,
-  share: number,
+  sampleRate: number,
   random: () => number,
-): Generator<Mutation & { readonly of: Resource }> {
+): Generator<Mutation & { readonly original: Resource }> {
   const seen = new Set<string>();
   for (const resource of resources) {
-    for (const place of placesOf(resource)) {
-      if (field !== "" && place[0] !== field) continue;
-      const shape = shapeOf(resource, place);
+    for (const path of fieldPaths(resource)) {
+      if (field !== "" && path[0] !== field) continue;
+      const shape = pathShape(resource, path);
       if (seen.has(shape)) continue;
       seen.add(shape);
-      for (const value of ODD_VALUES) {
-        if (random() >= share) continue;
-        const name = `${resource.kind} ${resource.metadata.name}: ${place.join(".")} = ${JSON.stringify(value).slice(0, 40)}`;
-        yield { of: resource, resource: withValueAt(resource, place, value), name };
+      for (const value of FUZZ_VALUES) {
+        if (random() >= sampleRate) continue;
+        const name = `${resource.kind} ${resource.metadata.name}: ${path.join(".")} = ${JSON.stringify(value).slice(0, 40)}`;
+        yield { original: resource, resource: withValueAt(resource, path, value), name };
       }
     }
   }
 }
 
-/** Numbers in [0, 1) from a seed. */
+/** Returns a seeded generator of pseudorandom numbers in [0, 1). */
 export function seededRandom(seed: number): () => number {
   let state = (seed % 0x7fff_fffe) + 1;
   return () => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff;

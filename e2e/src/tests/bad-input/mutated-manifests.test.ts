@@ -7,11 +7,11 @@ import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { type Resource, type Update, validateResource } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, ProtoError } from "@bulrush/proto";
-import { Judge } from "../../harness/lab/verdicts.ts";
+import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { allFlows } from "../../harness/lab/matrix.ts";
 import { planLab } from "../../harness/lab/plan.ts";
 import { loadSemanticsCases } from "../../harness/oracles/semantics-cases.ts";
-import { mutationsOf, seededRandom } from "./mutate.ts";
+import { generateMutations, seededRandom } from "./mutate.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
 const IS_LONG: boolean = process.env["BULRUSH_LONG_TESTS"] === "1";
@@ -27,18 +27,18 @@ async function read(text: string): Promise<readonly Resource[]> {
   return resources.map(({ resource }) => resource);
 }
 
-const WORLD: readonly Resource[] = await read(readFileSync(join(TESTDATA, "semantics", "world.yaml"), "utf8"));
-const HOSTNAME: string = WORLD.find(({ kind }) => kind === "Node")?.metadata.name ?? "";
+const BASE_RESOURCES: readonly Resource[] = await read(readFileSync(join(TESTDATA, "semantics", "base.yaml"), "utf8"));
+const HOSTNAME: string = BASE_RESOURCES.find(({ kind }) => kind === "Node")?.metadata.name ?? "";
 const SAMPLES: readonly Resource[] = await read(readFileSync(join(TESTDATA, "bad-input", "samples.yaml"), "utf8"));
 
-/** Onto the wire, and off it again. */
+/** Encodes and decodes each update with the sync protocol. Throws if an encoded update cannot be decoded. */
 function sendAndReceive(updates: readonly Update[]): void {
   for (const { path, value, revision } of updates) {
     let frame: Buffer;
     try {
       frame = encodeMessage({ type: "snapshot", kvs: [{ path, value, revision, updateType: "new" }] });
     } catch (error) {
-      // Typha leaves it out, and names it.
+      // A ProtoError is acceptable here: Typha drops and logs an update that it cannot encode.
       assert.ok(error instanceof ProtoError, String(error));
       continue;
     }
@@ -53,22 +53,22 @@ const SILENT: CommandIo["out"] = {
   style: (_style, text) => text,
 };
 
-/** Through the graph and into a ruleset. Throws where that trips. */
+/** Runs the resources through the calculation graph and the ruleset renderer, propagating any exception. */
 async function render(resources: readonly Resource[]): Promise<void> {
   const stdin = streamOf(JSON.stringify({ apiVersion: "v1", kind: "List", items: resources }));
   await main(["render", "-f", "-", "--hostname", HOSTNAME], { out: SILENT, err: SILENT, stdin, env: {} });
 }
 
-test(`no odd value anywhere in any kind stops the pipe (seed ${SEED})`, async () => {
+test(`mutated fields never crash validation, conversion, encoding or rendering (seed ${SEED})`, async () => {
   const random = seededRandom(SEED);
   let count = 0;
-  for (const { resource, name } of mutationsOf([...SAMPLES, ...WORLD], "", IS_LONG ? 1 : 0.05, random)) {
+  for (const { resource, name } of generateMutations([...SAMPLES, ...BASE_RESOURCES], "", IS_LONG ? 1 : 0.05, random)) {
     try {
-      for (const readable of await read(JSON.stringify(resource))) {
-        validateResource(readable);
-        sendAndReceive(convertResources([readable]).updates);
+      for (const parsed of await read(JSON.stringify(resource))) {
+        validateResource(parsed);
+        sendAndReceive(convertResources([parsed]).updates);
       }
-      await render([...WORLD, resource]);
+      await render([...BASE_RESOURCES, resource]);
     } catch (error) {
       throw new Error(`${name}: ${(error as Error).stack}`);
     }
@@ -77,47 +77,50 @@ test(`no odd value anywhere in any kind stops the pipe (seed ${SEED})`, async ()
   assert.ok(count > 300, `${count} mutations`);
 });
 
-/** Verdict of each flow between the pods, by name. */
-function verdictsOf(resources: readonly Resource[]): {
+/** Returns the verdict of every pod-to-pod flow, and the names of the invalid resources. */
+function evaluateFlows(resources: readonly Resource[]): {
   readonly verdicts: ReadonlyMap<string, string>;
-  readonly unreadable: ReadonlySet<string>;
+  readonly invalidNames: ReadonlySet<string>;
 } {
   const { updates, problems } = convertResources(resources);
-  const judge = new Judge();
-  judge.update(updates);
+  const evaluator = new FlowEvaluator();
+  evaluator.update(updates);
   const flows = allFlows(planLab(resources, updates).pods);
   return {
     verdicts: new Map(
       flows.map((flow) => [
         `${flow.from.name} -> ${flow.to.name} ${flow.protocol}/${flow.port}`,
-        judge.explainPodFlow(flow).verdict,
+        evaluator.explainPodFlow(flow).verdict,
       ]),
     ),
-    unreadable: new Set(problems.filter(({ severity }) => severity === "error").map(({ name }) => name ?? "")),
+    invalidNames: new Set(problems.filter(({ severity }) => severity === "error").map(({ name }) => name ?? "")),
   };
 }
 
-test(`no policy of which something cannot be read lets through what the whole one stops (seed ${SEED})`, async () => {
+test(`an invalid policy never allows a flow that its valid original denies (seed ${SEED})`, async () => {
   const random = seededRandom(SEED);
   let count = 0;
   for (const { name: caseName, manifests, reportsProblems } of loadSemanticsCases()) {
     if (reportsProblems) continue;
     const resources: Resource[] = [];
     for (const file of manifests) resources.push(...(await read(readFileSync(file, "utf8"))));
-    // A cluster policy that its API does not know is none: what its rules are worth is said there.
+    // Skip ClusterNetworkPolicy, because its upstream API defines its own handling of invalid rules.
     const policies = resources.filter(
       ({ apiVersion, kind }) => kind.endsWith("NetworkPolicy") && !apiVersion.startsWith("policy."),
     );
-    const whole = verdictsOf(resources);
-    for (const { of, resource, name } of mutationsOf(policies, "spec", IS_LONG ? 0.5 : 0.012, random)) {
-      const [readable] = await read(JSON.stringify(resource));
-      assert.ok(readable !== undefined, `${caseName}: ${name}: nothing is left of it`);
-      const { verdicts, unreadable } = verdictsOf([...resources.filter((other) => other !== of), readable]);
-      if (!unreadable.has(of.metadata.name)) continue;
+    const baseline = evaluateFlows(resources);
+    for (const { original, resource, name } of generateMutations(policies, "spec", IS_LONG ? 0.5 : 0.012, random)) {
+      const [parsed] = await read(JSON.stringify(resource));
+      assert.ok(parsed !== undefined, `${caseName}: ${name}: the loader dropped the resource`);
+      const { verdicts, invalidNames } = evaluateFlows([...resources.filter((other) => other !== original), parsed]);
+      if (!invalidNames.has(original.metadata.name)) continue;
       count++;
       for (const [flow, verdict] of verdicts)
-        assert.ok(verdict === "deny" || whole.verdicts.get(flow) === "allow", `${caseName}: ${name}: opens ${flow}`);
+        assert.ok(
+          verdict === "deny" || baseline.verdicts.get(flow) === "allow",
+          `${caseName}: ${name}: wrongly allows ${flow}`,
+        );
     }
   }
-  assert.ok(count > 60, `${count} mutations that cannot be read`);
+  assert.ok(count > 60, `Only ${count} mutations were invalid`);
 });

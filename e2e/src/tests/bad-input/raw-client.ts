@@ -8,18 +8,18 @@ import { SYNC_PORT } from "../../harness/lab/cluster.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { FrameReader, OPCODE_BINARY } from "../../load/frame-reader.ts";
 
-/** Opcodes of RFC 6455 section 5.2. */
+/** WebSocket text frame opcode (RFC 6455 section 5.2). */
 const OPCODE_TEXT = 1;
 
 export interface FrameOptions {
   readonly opcode?: number;
-  /** A client must mask; a bad one does not. */
+  /** Whether to mask the payload, as RFC 6455 requires of clients. Defaults to true. */
   readonly isMasked?: boolean;
-  /** What the header says; default: the truth. */
+  /** Payload length in bytes to declare in the frame header. Defaults to the actual length. */
   readonly length?: number;
 }
 
-/** A websocket frame as a client sends it (RFC 6455 section 5.2), or nearly so. */
+/** Builds a client WebSocket frame (RFC 6455 section 5.2). The options can make the frame invalid. */
 export function clientFrame(payload: Uint8Array, options: FrameOptions = {}): Buffer {
   const { opcode = OPCODE_BINARY, isMasked = true, length = payload.length } = options;
   const mask = isMasked ? randomBytes(4) : Buffer.alloc(0);
@@ -38,22 +38,28 @@ export interface UpgradeOptions {
   readonly path?: string;
   readonly protocol?: string;
   readonly upgrade?: string;
-  readonly more?: string;
+  readonly extraHeaders?: string;
 }
 
-/** The HTTP request that a sync client begins with, or nearly so. */
+/** Builds the HTTP upgrade request of a sync client. The options can make the request invalid. */
 export function upgradeRequest(options: UpgradeOptions = {}): string {
-  const { method = "GET", path = SYNC_PATH, protocol = SYNC_SUBPROTOCOL, upgrade = "websocket", more = "" } = options;
+  const {
+    method = "GET",
+    path = SYNC_PATH,
+    protocol = SYNC_SUBPROTOCOL,
+    upgrade = "websocket",
+    extraHeaders = "",
+  } = options;
   return (
     `${method} ${path} HTTP/1.1\r\nHost: typha\r\nConnection: Upgrade\r\nUpgrade: ${upgrade}\r\n` +
     `Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${randomBytes(16).toString("base64")}\r\n` +
-    `Sec-WebSocket-Protocol: ${protocol}\r\n${more}\r\n`
+    `Sec-WebSocket-Protocol: ${protocol}\r\n${extraHeaders}\r\n`
   );
 }
 
-/** A connection to the sync port by hand: sends what it is told, and keeps what comes back. */
+/** Raw connection to the sync port that sends arbitrary bytes and records the response. */
 export class RawClient {
-  /** This end, as a server names its peer. */
+  /** Local `address:port` of the connection, which Typha logs as the peer. */
   readonly name: string;
   readonly closed: Promise<void>;
   readonly #socket: Socket;
@@ -73,10 +79,10 @@ export class RawClient {
     return new RawClient(socket);
   }
 
-  /** Does not look at the server's certificate, and shows this one, if any. */
+  /** Connects over TLS with an optional client certificate. Does not verify the server certificate. */
   static async tls(identity: Identity | undefined): Promise<RawClient> {
-    const own = identity === undefined ? {} : { cert: identity.cert, key: identity.key };
-    const socket = connectTls({ host: FABRIC_ADDRESS, port: SYNC_PORT, rejectUnauthorized: false, ...own });
+    const credentials = identity === undefined ? {} : { cert: identity.cert, key: identity.key };
+    const socket = connectTls({ host: FABRIC_ADDRESS, port: SYNC_PORT, rejectUnauthorized: false, ...credentials });
     await once(socket, "secureConnect");
     return new RawClient(socket);
   }
@@ -85,28 +91,28 @@ export class RawClient {
     this.#socket.write(bytes);
   }
 
-  hangUp(): void {
+  end(): void {
     this.#socket.end();
   }
 
-  /** Resolves when the answer to the upgrade is there. */
-  async upgraded(request: string = upgradeRequest()): Promise<void> {
+  /** Sends the upgrade request and waits for the response headers. */
+  async upgrade(request: string = upgradeRequest()): Promise<void> {
     this.send(request);
     while (!this.#received.includes("\r\n\r\n") && !this.#socket.closed) await once(this.#socket, "data");
   }
 
-  /** Resolves when the whole snapshot and its status are there. */
-  async following(): Promise<void> {
+  /** Waits for the snapshot and the status message that follows it. */
+  async waitForSnapshot(): Promise<void> {
     while (!this.messages.some(({ type }) => type === "status") && !this.#socket.closed)
       await once(this.#socket, "data");
   }
 
-  /** The status line of the HTTP answer. */
+  /** The status line of the HTTP response. */
   get statusLine(): string {
     return this.#received.toString("latin1").split("\r\n", 1)[0] ?? "";
   }
 
-  /** What came in whole websocket messages after the upgrade. */
+  /** The complete sync messages received since the WebSocket upgrade. */
   get messages(): readonly ServerMessage[] {
     const messages: ServerMessage[] = [];
     const [head = ""] = this.#received.toString("latin1").split("\r\n\r\n", 1);

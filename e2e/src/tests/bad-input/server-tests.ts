@@ -9,15 +9,15 @@ import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { SERVER_NAME } from "../../harness/tls.ts";
 import { type BadServer, badServers } from "./bad-servers.ts";
 import { FakeServer } from "./fake-server.ts";
-import type { World } from "./fixture.ts";
+import type { BadInputFixture } from "./fixture.ts";
 
 const FIRST_PORT = 6001;
 const OTHER_PORT = 5474;
 const HOSTS = ["host-a", "host-b", "host-c"] as const;
 
-/** What the agents have: what the manifests say. */
-async function presentKVs(world: World): Promise<KV[]> {
-  const { resources } = await loadManifests(world.manifestDir);
+/** Converts the manifests to the key-value pairs that the agents currently have. */
+async function currentKVs(fixture: BadInputFixture): Promise<KV[]> {
+  const { resources } = await loadManifests(fixture.manifestDir);
   return convertResources(resources).updates.map(({ path, value }) => ({
     path,
     value,
@@ -26,60 +26,60 @@ async function presentKVs(world: World): Promise<KV[]> {
   }));
 }
 
-interface LostServer {
+interface ConnectionError {
   readonly code: string;
   readonly message: string;
 }
 
-/** Before the welcome, and after it. */
-const LOST: readonly unknown[] = ["Cannot follow sync server", "Lost sync server"];
+/** Agent log messages for a connection failure before and after the welcome message. */
+const FAILURE_MESSAGES: readonly unknown[] = ["Failed to connect to sync server", "Lost connection to sync server"];
 
-/** What an agent said about a server that it could not follow, or not any more. */
-function lossOf(world: World, host: string, port: number): LostServer | undefined {
-  const line = world
+/** Returns the first connection error that an agent logged for the server on `port`. */
+function findConnectionError(fixture: BadInputFixture, host: string, port: number): ConnectionError | undefined {
+  const line = fixture
     .log(`agent-${host}`)
-    .find(({ msg, server }) => LOST.includes(msg) && server === `${FABRIC_ADDRESS}:${port}`);
-  return line?.["error"] as LostServer | undefined;
+    .find(({ msg, server }) => FAILURE_MESSAGES.includes(msg) && server === `${FABRIC_ADDRESS}:${port}`);
+  return line?.["error"] as ConnectionError | undefined;
 }
 
-/** Servers with the right certificate, or nearly, in Typha's place. */
-export function serverTests(world: () => World): void {
+/** Registers tests that replace Typha with misbehaving servers. */
+export function serverTests(getFixture: () => BadInputFixture): void {
   let servers: readonly BadServer[] = [];
   const portOf = (index: number): number => FIRST_PORT + index;
   const hostOf = (index: number): (typeof HOSTS)[number] => HOSTS[index % HOSTS.length] ?? "host-a";
 
-  void test("bad servers in Typha's place: the kernel stays as it is, and the agents find another Typha", async () => {
-    const w = world();
-    const { cluster } = w.session;
-    const right = cluster.tls.server;
+  void test("agents keep their rulesets and fail over to another Typha when servers misbehave", async () => {
+    const fixture = getFixture();
+    const { cluster } = fixture.session;
+    const validIdentity = cluster.tls.server;
     const certificates = {
-      wrongName: cluster.tls.authority.issue({ commonName: "somebody" }),
-      otherAuthority: new CertificateAuthority("Somebody's CA").issue({ commonName: SERVER_NAME }),
+      wrongName: cluster.tls.authority.issue({ commonName: "impostor" }),
+      otherAuthority: new CertificateAuthority("Untrusted CA").issue({ commonName: SERVER_NAME }),
     };
-    servers = badServers(await presentKVs(w));
-    const before = w.generations();
-    const { caFile } = right;
+    servers = badServers(await currentKVs(fixture));
+    const before = fixture.generations();
+    const { caFile } = validIdentity;
     const fakes: FakeServer[] = [];
     await cluster.typha.stop("SIGKILL");
-    for (const [i, { certificate, behaviour }] of servers.entries()) {
-      const identity = certificate === undefined ? right : certificates[certificate];
-      fakes.push(await FakeServer.start({ port: portOf(i), identity, caFile, behaviour }));
+    for (const [i, { certificate, behavior }] of servers.entries()) {
+      const identity = certificate === undefined ? validIdentity : certificates[certificate];
+      fakes.push(await FakeServer.start({ port: portOf(i), identity, caFile, behavior }));
     }
-    // Sends each agent to its share of them, and then to the real one.
-    const sent = new Set<string>();
-    const reason = "Ask somebody else";
+    // The server on Typha's usual port redirects each agent first to its assigned bad servers, then to the real Typha.
+    const redirected = new Set<string>();
+    const reason = "Try another server";
     fakes.push(
       await FakeServer.start({
         port: SYNC_PORT,
-        identity: right,
+        identity: validIdentity,
         caFile,
-        behaviour: {
-          at: "hello",
+        behavior: {
+          stage: "hello",
           act(connection) {
             const { hostname } = connection.hello;
-            const own = servers.flatMap((_, i) => (hostOf(i) === hostname ? [portOf(i)] : []));
-            const ports = sent.has(hostname) ? [OTHER_PORT] : own;
-            sent.add(hostname);
+            const assignedPorts = servers.flatMap((_, i) => (hostOf(i) === hostname ? [portOf(i)] : []));
+            const ports = redirected.has(hostname) ? [OTHER_PORT] : assignedPorts;
+            redirected.add(hostname);
             const peers = ports.map((port) => `${FABRIC_ADDRESS}:${port}`);
             connection.send({ type: "reject", code: "shutting-down", reason, retryAfterMs: 0, peers }).end();
           },
@@ -89,11 +89,11 @@ export function serverTests(world: () => World): void {
     try {
       cluster.startTypha({ TYPHA_SERVERPORT: String(OTHER_PORT) });
       await waitFor(
-        "each agent has met its bad servers and follows another Typha",
+        "each agent has tried its bad servers and synced with another Typha",
         async () => {
-          const clients = await w.clients().catch(() => []);
+          const clients = await fixture.clients().catch(() => []);
           return HOSTS.every((host) =>
-            clients.some((one) => one.hostname === host && one.appliedSequence === one.serverSequence),
+            clients.some((client) => client.hostname === host && client.appliedSequence === client.serverSequence),
           );
         },
         { timeoutMs: 60_000, diagnostics: () => HOSTS.map((host) => cluster.agent(host).logTail(8)).join("\n") },
@@ -101,25 +101,25 @@ export function serverTests(world: () => World): void {
     } finally {
       for (const fake of fakes) await fake.close();
     }
-    w.checkTraffic("bad servers");
-    assert.equal(w.generations(), before);
-    for (const host of HOSTS) assert.ok(cluster.agent(host).isRunning, `The agent on ${host} has ended`);
-    await w.goodEdit("after bad servers");
-    w.checkTraffic("after bad servers");
+    fixture.checkTraffic("bad servers");
+    assert.equal(fixture.generations(), before);
+    for (const host of HOSTS) assert.ok(cluster.agent(host).isRunning, `The agent on ${host} has exited`);
+    await fixture.applyValidEdit("after bad servers");
+    fixture.checkTraffic("after bad servers");
   });
 
-  // Their names must be known when the tests are defined.
+  // Test titles are needed before the fixture starts, so build the cases without datastore contents.
   for (const [i, { name, code, reason }] of badServers([]).entries()) {
-    void test(`bad server: ${name}: ${code}`, () => {
-      const loss = lossOf(world(), hostOf(i), portOf(i));
-      assert.equal(loss?.code, code, loss?.message ?? "not met");
-      assert.match(loss.message, reason ?? /./);
+    void test(`the agent logs ${code} for ${name}`, () => {
+      const error = findConnectionError(getFixture(), hostOf(i), portOf(i));
+      assert.equal(error?.code, code, error?.message ?? "The agent logged no error for this server");
+      assert.match(error.message, reason ?? /./);
     });
   }
 
-  void test("policies that mean nothing: the last good ones stay, and the agent says so", () => {
-    const host = hostOf(servers.findIndex(({ name }) => name === "policies that mean nothing"));
-    const invalid = world()
+  void test("the agent keeps the last valid policies and logs invalid policy values", () => {
+    const host = hostOf(servers.findIndex(({ name }) => name === "invalid policy values"));
+    const invalid = getFixture()
       .log(`agent-${host}`)
       .filter(({ msg }) => msg === "Invalid update");
     for (const path of ["edge/gate", "world/friends-only", "edits/toggle", "tier/default/metadata"]) {

@@ -4,35 +4,35 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Page } from "puppeteer-core";
 import { launchPage, skipWithoutBrowser } from "./browser.ts";
-import { type ConsoleWorld, startConsoleWorld } from "./fixture.ts";
+import { type ConsoleFixture, startConsoleFixture } from "./fixture.ts";
 
 const CLIENTS = 5;
 const skip = skipWithoutBrowser();
 
-let world: ConsoleWorld;
+let fixture: ConsoleFixture;
 let page: Page;
 if (skip === false) {
   before(async () => {
-    world = await startConsoleWorld(CLIENTS);
+    fixture = await startConsoleFixture(CLIENTS);
     page = await launchPage();
     await page.setViewport({ width: 1280, height: 900 });
   });
   after(async () => {
     await page.browser().close();
-    await world.stop();
+    await fixture.stop();
   });
 }
 
 const text = (): Promise<string> => page.evaluate("document.querySelector('main').innerText").then(String);
 
 async function openPage(hash: string): Promise<void> {
-  // Another address first: a change of the hash alone would not load the page anew.
+  // Navigate away first, because changing only the URL hash would not reload the page.
   await page.goto("about:blank");
-  await page.goto(`${world.url}${hash}`);
+  await page.goto(`${fixture.url}${hash}`);
   await page.waitForSelector("main h1");
 }
 
-test("the clients are listed with their place, found and ordered by keyboard alone", { skip }, async () => {
+test("the client list can be filtered and sorted with the keyboard", { skip }, async () => {
   await openPage("#/clients");
   await page.waitForFunction(`document.querySelectorAll('main tbody tr').length === ${CLIENTS}`);
   assert.match(await text(), /node-0003[\s\S]*felix[\s\S]*bulrush-agent 0\.1\.0/);
@@ -50,7 +50,7 @@ test("the clients are listed with their place, found and ordered by keyboard alo
   await page.waitForFunction("document.querySelector('tbody td').innerText.startsWith('node-0005')");
 });
 
-test("the number keys go to the pages, but not while somebody types", { skip }, async () => {
+test("number keys switch pages unless an input has focus", { skip }, async () => {
   await openPage("");
   await page.keyboard.press("2");
   await page.waitForFunction("location.hash === '#/limit' && document.querySelector('h1').innerText === 'Limit'");
@@ -65,7 +65,7 @@ test("the number keys go to the pages, but not while somebody types", { skip }, 
   assert.match(await text(), /felix in-sync/);
 });
 
-test("what if: the limit is the one that the server works out", { skip }, async () => {
+test("the limit calculator shows the server's projected limit and rejects invalid input", { skip }, async () => {
   await openPage("#/limit");
   await page.waitForSelector("[name=typhas]");
   for (const [name, value] of [
@@ -76,25 +76,25 @@ test("what if: the limit is the one that the server works out", { skip }, async 
     await page.evaluate(`document.querySelector('[name=${name}]').select()`);
     await page.keyboard.sendCharacter(value);
   }
-  // 4 * (1 + floor(1.2 * 1000 / 6)) is 804.
-  await page.waitForFunction("/Limit would be\\s+804/.test(document.body.innerText)");
+  // The connection limit for 1000 nodes and 7 replicas is 4 * (1 + floor(1.2 * 1000 / 6)) = 804.
+  await page.waitForFunction("/Projected limit\\s+804/.test(document.body.innerText)");
   await page.evaluate("document.querySelector('[name=nodes]').select()");
   await page.keyboard.sendCharacter("1000x");
   await page.waitForFunction("document.body.innerText.includes('nodes: must be an integer')");
 });
 
-test("policies stand in the order of evaluation, with what they apply to", { skip }, async () => {
+test("lists policies in evaluation order with their matching endpoints", { skip }, async () => {
   await openPage("#/policies");
   await page.waitForSelector(".policies");
-  const all = await text();
-  assert.ok(all.indexOf("Tier platform") < all.indexOf("Tier default"), all);
-  assert.match(all, /NetworkPolicy\/shop\/backend-to-db order 100\s+applies to 1\b/);
+  const pageText = await text();
+  assert.ok(pageText.indexOf("Tier platform") < pageText.indexOf("Tier default"), pageText);
+  assert.match(pageText, /NetworkPolicy\/shop\/backend-to-db order 100\s+matching endpoints: 1\b/);
   await openPage("#/policies?policy=NetworkPolicy%2Fshop%2Fbackend-to-db");
   await page.waitForSelector("details[open]");
   assert.match(await text(), /Selects .*\n[\s\S]*Ingress[\s\S]*allow tcp from/);
 });
 
-test("a blocked connection is explained on the live snapshot, and again after a change", { skip }, async () => {
+test("explains a denied connection and updates the verdict after a policy change", { skip }, async () => {
   await openPage("#/explain");
   await page.waitForSelector("[name=from]");
   for (const [name, value] of [
@@ -111,7 +111,7 @@ test("a blocked connection is explained on the live snapshot, and again after a 
   assert.match(await text(), /NetworkPolicy\/shop\/backend-to-db, rule 0[\s\S]*not-matched/);
   assert.equal(await page.evaluate("new URLSearchParams(location.hash.split('?')[1]).get('to')"), "shop/db");
   writeFileSync(
-    join(world.directory, "99-open.yaml"),
+    join(fixture.directory, "99-open.yaml"),
     JSON.stringify({
       apiVersion: "projectcalico.org/v3",
       kind: "NetworkPolicy",
@@ -119,41 +119,41 @@ test("a blocked connection is explained on the live snapshot, and again after a 
       spec: { order: 1, selector: "app == 'db'", types: ["Ingress"], ingress: [{ action: "Allow" }] },
     }),
   );
-  // The server sees the file in its own time: the page is asked until it has it.
+  // Typha reads the file asynchronously, so click Refresh until the verdict changes.
   await page.waitForFunction(`(() => {
     if (document.querySelector('main h2 .tag')?.innerText === 'allow') return true;
-    const again = document.querySelector('.bar button');
-    if (!again.disabled) again.click();
+    const refresh = document.querySelector('.bar button');
+    if (!refresh.disabled) refresh.click();
     return false;
   })()`);
   assert.match(await text(), /by NetworkPolicy\/shop\/open, rule 0/);
 });
 
-test("what cannot be asked is said", { skip }, async () => {
+test("shows an error when asked to explain an unknown pod", { skip }, async () => {
   await openPage("#/explain?from=shop%2Fnobody&to=shop%2Fdb&protocol=tcp&port=1");
   await page.waitForFunction("document.body.innerText.includes('Unknown pod \"shop/nobody\"')");
 });
 
-test("light and dark follow the system until the button says otherwise", { skip }, async () => {
+test("follows the system color scheme until the theme button overrides it", { skip }, async () => {
   await openPage("#/streams");
-  const back = (): Promise<string> =>
+  const backgroundColor = (): Promise<string> =>
     page.evaluate("getComputedStyle(document.documentElement).backgroundColor").then(String);
   await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: "light" }]);
-  const light = await back();
+  const light = await backgroundColor();
   await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: "dark" }]);
-  const dark = await back();
+  const dark = await backgroundColor();
   assert.notEqual(light, dark);
   await page.evaluate("document.querySelector('header button').click()");
   await page.waitForFunction(`getComputedStyle(document.documentElement).backgroundColor === ${JSON.stringify(light)}`);
   await page.evaluate("localStorage.clear()");
 });
 
-test("nothing is wider than a narrow window", { skip }, async () => {
+test("no page overflows a narrow viewport", { skip }, async () => {
   await page.setViewport({ width: 360, height: 740 });
   for (const hash of ["#/clients", "#/limit", "#/streams", "#/policies"]) {
     await openPage(hash);
     await page.waitForSelector("main dl, main ol, main table, main .bar");
-    const wide = Number(await page.evaluate("document.documentElement.scrollWidth"));
-    assert.ok(wide <= 360, `${hash} is ${wide} wide`);
+    const width = Number(await page.evaluate("document.documentElement.scrollWidth"));
+    assert.ok(width <= 360, `${hash} is ${width} px wide`);
   }
 });

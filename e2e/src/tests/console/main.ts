@@ -2,12 +2,12 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { launchPage } from "./browser.ts";
-import { startConsoleWorld } from "./fixture.ts";
+import { startConsoleFixture } from "./fixture.ts";
 
 const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main.ts [--clients N] DIRECTORY
 
-Takes pictures of every page of the console, light and dark, wide and narrow, on the sample cluster with N clients
-(default 5), into a directory.
+Save screenshots of every console page to DIRECTORY, in light and dark themes and in wide and narrow viewports.
+The console shows the demo cluster with N clients (default 5).
 `;
 
 const PAGES = ["clients", "limit", "streams", "policies", "explain?from=shop%2Fweb&to=shop%2Fdb&protocol=tcp&port=80"];
@@ -22,7 +22,7 @@ if (values.help || directory === undefined) {
   process.stdout.write(HELP);
 } else {
   mkdirSync(directory, { recursive: true });
-  const world = await startConsoleWorld(Number(values.clients));
+  const fixture = await startConsoleFixture(Number(values.clients));
   const page = await launchPage();
   try {
     for (const route of PAGES)
@@ -31,9 +31,9 @@ if (values.help || directory === undefined) {
           await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
           await page.setViewport({ width, height });
           await page.goto("about:blank");
-          await page.goto(`${world.url}#/${route}`);
+          await page.goto(`${fixture.url}#/${route}`);
           await page.waitForFunction(
-            "document.querySelector('main h1') && !document.body.innerText.includes('Reading')",
+            "document.querySelector('main h1') && !document.body.innerText.includes('Loading')",
           );
           if (route.startsWith("clients"))
             await page.waitForFunction(
@@ -47,6 +47,6 @@ if (values.help || directory === undefined) {
         }
   } finally {
     await page.browser().close();
-    await world.stop();
+    await fixture.stop();
   }
 }

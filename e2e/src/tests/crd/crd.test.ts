@@ -1,11 +1,11 @@
-/** deploy/crds on a real kube-apiserver. */
+/** Tests the CRDs in deploy/crds against a real kube-apiserver. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { applyDefaults, CALICO_CRD_V1, CALICO_V3, type Resource, validateResource } from "@bulrush/model";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
-import { KubeAdmin, type KubeObject, type KubeRefusal } from "../../harness/kube/kube-admin.ts";
+import { KubeAdmin, type KubeObject, type KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
@@ -16,33 +16,46 @@ function readJson<T>(...path: readonly string[]): T {
   return JSON.parse(readFileSync(join(REPOSITORY, ...path), "utf8")) as T;
 }
 
-/** Objects as Calico's own clients write them. */
+/** Sample resources in the form that Calico's clients write. */
 const UPSTREAM = readJson<readonly KubeObject[]>("e2e", "testdata", "crd", "upstream.json");
 
-interface RuleRow {
+interface RuleCase {
   readonly valid: boolean;
   readonly resource: KubeObject;
 }
 
-interface AcceptanceRow {
+interface AcceptanceCase {
   readonly row: string;
   readonly resource?: KubeObject;
   readonly server?: "accepts" | "refuses";
 }
 
-/** What our definitions refuse, which is what validation refuses. */
-const RULES = readJson<readonly RuleRow[]>("e2e", "testdata", "crd", "rules.json");
-const ACCEPTANCE = readJson<readonly AcceptanceRow[]>("packages", "model", "testdata", "acceptance", "validation.json");
+/** Resources that the CRD schemas and `validateResource` must both accept or both reject. */
+const RULES = readJson<readonly RuleCase[]>("e2e", "testdata", "crd", "rules.json");
+const ACCEPTANCE = readJson<readonly AcceptanceCase[]>(
+  "packages",
+  "model",
+  "testdata",
+  "acceptance",
+  "validation.json",
+);
 
-/** The same object in the other group, where its kind is there too. */
+/** Returns a Calico resource with its `apiVersion` replaced. Other resources are returned unchanged. */
 function inGroup(object: KubeObject, apiVersion: string): KubeObject {
   return object.apiVersion === CALICO_CRD_V1 || object.apiVersion === CALICO_V3 ? { ...object, apiVersion } : object;
 }
 
-/** What an author wrote of it: without what a server adds. */
-function written({ metadata, ...rest }: KubeObject): unknown {
-  const { uid: _u, resourceVersion: _r, creationTimestamp: _c, generation: _g, managedFields: _m, ...own } = metadata;
-  return { ...rest, metadata: own };
+/** Returns the object without the metadata fields that the API server sets. */
+function withoutServerFields({ metadata, ...rest }: KubeObject): unknown {
+  const {
+    uid: _u,
+    resourceVersion: _r,
+    creationTimestamp: _c,
+    generation: _g,
+    managedFields: _m,
+    ...userMetadata
+  } = metadata;
+  return { ...rest, metadata: userMetadata };
 }
 
 function nameOf({ kind, metadata, apiVersion }: KubeObject): string {
@@ -50,7 +63,7 @@ function nameOf({ kind, metadata, apiVersion }: KubeObject): string {
 }
 
 for (const object of UPSTREAM) {
-  test(`validation names in ${nameOf(object)} only what it does not know`, () => {
+  test(`validation reports only unsupported fields in ${nameOf(object)}`, () => {
     for (const { path, message } of validateResource(object as unknown as Resource))
       assert.match(message, /^Unknown field|^Peers of kind "domainNames"/, path.join("."));
   });
@@ -67,20 +80,24 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
   });
   after(() => kube.stop());
 
-  test("every definition is established, with a structural schema and its names", async () => {
+  test("every CRD is established with a structural schema and accepted names", async () => {
     const definitions = await kube.admin.list("apiextensions.k8s.io/v1", "CustomResourceDefinition");
     assert.deepEqual(definitions.map(({ metadata }) => metadata.name ?? "").sort(), [...installed].sort());
     assert.equal(installed.length, 45);
     for (const { metadata, status } of definitions) {
       const { conditions } = status as { conditions: readonly { type: string; status: string; message: string }[] };
-      for (const { type, status: holds, message } of conditions) {
+      for (const { type, status: conditionStatus, message } of conditions) {
         if (type === "KubernetesAPIApprovalPolicyConformant") continue;
-        assert.equal(holds, type === "NonStructuralSchema" ? "False" : "True", `${metadata.name} ${type}: ${message}`);
+        assert.equal(
+          conditionStatus,
+          type === "NonStructuralSchema" ? "False" : "True",
+          `${metadata.name} ${type}: ${message}`,
+        );
       }
     }
   });
 
-  test("there is an object of each kind as upstream writes it", async () => {
+  test("the Calico samples cover every CRD kind", async () => {
     const definitions = await kube.admin.list("apiextensions.k8s.io/v1", "CustomResourceDefinition");
     const kinds = definitions.map(({ spec }) => (spec as { readonly names: { readonly kind: string } }).names.kind);
     assert.deepEqual([...new Set(kinds)].sort(), [...new Set(UPSTREAM.map(({ kind }) => kind))].sort());
@@ -92,14 +109,14 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
       await kube.admin.create(rest as KubeObject);
       if (status !== undefined) await kube.admin.patch(object, { status }, "status");
       const stored = await kube.admin.get(object);
-      assert.deepEqual(written(stored), object);
-      // Nothing is lost by an update either, and the status is not part of it.
+      assert.deepEqual(withoutServerFields(stored), object);
+      // An update must preserve every field and must not modify the status subresource.
       await kube.admin.replace({ ...stored, ...(status !== undefined && { status: {} }) });
-      assert.deepEqual(written(await kube.admin.get(object)), object);
+      assert.deepEqual(withoutServerFields(await kube.admin.get(object)), object);
     });
   }
 
-  test("a condition that we do not know is not cut off", async () => {
+  test("unknown rule fields are not pruned", async () => {
     const policy: KubeObject = {
       apiVersion: CALICO_V3,
       kind: "GlobalNetworkPolicy",
@@ -116,7 +133,7 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
   const DEFAULTS: readonly (readonly [object: KubeObject, spec: object])[] = [
     [
       { apiVersion: CALICO_V3, kind: "IPPool", metadata: { name: "bare" }, spec: { cidr: "10.9.0.0/16" } },
-      // The size of a block depends on the family, which a schema does not see.
+      // The default block size depends on the IP family, so the CRD schema cannot set it.
       { blockSize: undefined },
     ],
     [
@@ -138,19 +155,19 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
       {},
     ],
   ];
-  for (const [object, beside] of DEFAULTS) {
+  for (const [object, overrides] of DEFAULTS) {
     for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
-      test(`a bare ${object.kind} of ${apiVersion} is given the defaults that every driver gives`, async () => {
-        const bare = inGroup(object, apiVersion);
-        await kube.admin.create(bare);
-        const { spec } = await kube.admin.get(bare);
-        const wanted = { ...(applyDefaults(object as unknown as Resource).spec as object), ...beside };
-        assert.deepEqual(spec, JSON.parse(JSON.stringify(wanted)));
+      test(`a minimal ${object.kind} in ${apiVersion} gets the same defaults as from applyDefaults()`, async () => {
+        const minimal = inGroup(object, apiVersion);
+        await kube.admin.create(minimal);
+        const { spec } = await kube.admin.get(minimal);
+        const expected = { ...(applyDefaults(object as unknown as Resource).spec as object), ...overrides };
+        assert.deepEqual(spec, JSON.parse(JSON.stringify(expected)));
       });
     }
   }
 
-  test("the network and the block size of a pool cannot be changed", async () => {
+  test("the CIDR and block size of an IPPool are immutable", async () => {
     const pool: KubeObject = {
       apiVersion: CALICO_V3,
       kind: "IPPool",
@@ -164,8 +181,8 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
     await assert.rejects(kube.admin.patch(pool, { spec: { blockSize: null } }), /blockSize cannot be changed/);
   });
 
-  /** Whether the server takes a new object, and what it says if not. */
-  async function refusal(object: KubeObject): Promise<string | undefined> {
+  /** Tries to create the object. Returns the API server's error message, or undefined on success. */
+  async function tryCreate(object: KubeObject): Promise<string | undefined> {
     await kube.admin.delete(object);
     try {
       await kube.admin.create(object);
@@ -176,7 +193,7 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
     return undefined;
   }
 
-  test("the role of Typha lets its account list what it names, and change nothing", async () => {
+  test("Typha's ClusterRole allows listing the watched resources and denies writes", async () => {
     const rbac = "/apis/rbac.authorization.k8s.io/v1";
     const role = readFileSync(join(REPOSITORY, "deploy/helm/bulrush/files/typha-role.yaml"), "utf8");
     assert.equal((await kube.admin.request("POST", `${rbac}/clusterroles`, role, "application/yaml")).status, 201);
@@ -193,7 +210,7 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
       roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "bulrush-typha" },
       subjects: [{ kind: "ServiceAccount", name: "typha", namespace: NAMESPACE }],
     });
-    const token = await kube.admin.tokenOf(NAMESPACE, "typha");
+    const token = await kube.admin.createToken(NAMESPACE, "typha");
     const typha = new KubeAdmin({ url: kube.url, caPem: kube.files.caPem, token });
     try {
       const crds = installed.filter((name) => !/^(?:ipamconfig|ipamhandle|ipreservation|kubecontrollers)/.test(name));
@@ -213,7 +230,7 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
         assert.equal((await typha.request("DELETE", path)).status, 403, path);
       }
       const set = { apiVersion: CALICO_V3, kind: "GlobalNetworkSet", metadata: { name: "mine" }, spec: {} };
-      await assert.rejects(typha.create(set), (error: KubeRefusal) => error.status === 403);
+      await assert.rejects(typha.create(set), (error: KubeResponseError) => error.status === 403);
       assert.equal((await typha.request("GET", "/api/v1/secrets")).status, 403);
     } finally {
       typha.close();
@@ -225,21 +242,21 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
       if (resource === undefined || server === undefined) continue;
       const object = inGroup(resource, apiVersion);
       const { metadata } = object;
-      const placed =
+      const namespaced =
         metadata.namespace === undefined ? object : { ...object, metadata: { ...metadata, namespace: NAMESPACE } };
-      test(`${row}: the server ${server} ${nameOf(placed)}`, async () => {
-        const found = await refusal(placed);
-        assert.equal(found === undefined, server === "accepts", found);
+      test(`${row}: the server ${server} ${nameOf(namespaced)}`, async () => {
+        const errorMessage = await tryCreate(namespaced);
+        assert.equal(errorMessage === undefined, server === "accepts", errorMessage);
       });
     }
     for (const { resource, valid } of RULES) {
       const object = inGroup(resource, apiVersion);
       if (object === resource && apiVersion === CALICO_CRD_V1) continue;
-      test(`the server and validation ${valid ? "accept" : "refuse"} ${nameOf(object)}`, async () => {
+      test(`the server and validation ${valid ? "accept" : "reject"} ${nameOf(object)}`, async () => {
         const issues = validateResource(applyDefaults(resource as unknown as Resource));
         assert.equal(issues.length === 0, valid, JSON.stringify(issues));
-        const found = await refusal(object);
-        assert.equal(found === undefined, valid, found);
+        const errorMessage = await tryCreate(object);
+        assert.equal(errorMessage === undefined, valid, errorMessage);
       });
     }
   }

@@ -1,4 +1,4 @@
-/** NetworkPolicies of all sorts: validation says of each what a real kube-apiserver says. */
+/** Checks that `validateResource` and a real kube-apiserver accept and reject the same Kubernetes NetworkPolicies. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,13 +8,13 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
-interface Row {
+interface PolicyCase {
   readonly server: "accepts" | "refuses";
   readonly spec: unknown;
 }
 
 const FILE = join(REPOSITORY, "e2e/testdata/crd/network-policies.json");
-const ROWS = JSON.parse(readFileSync(FILE, "utf8")) as readonly Row[];
+const CASES = JSON.parse(readFileSync(FILE, "utf8")) as readonly PolicyCase[];
 const NAMESPACE = "policies";
 
 function policy(i: number, spec: unknown): Resource {
@@ -22,7 +22,7 @@ function policy(i: number, spec: unknown): Resource {
   return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec };
 }
 
-for (const [i, { server, spec }] of ROWS.entries()) {
+for (const [i, { server, spec }] of CASES.entries()) {
   test(`validation ${server} ${JSON.stringify(spec).slice(0, 120)}`, () => {
     const issues = validateResource(applyDefaults(policy(i, spec)));
     assert.equal(issues.length === 0 ? "accepts" : "refuses", server, JSON.stringify(issues));
@@ -38,7 +38,7 @@ describe("a kube-apiserver", { skip: skipWithoutKube() }, () => {
   });
   after(() => kube.stop());
 
-  for (const [i, { server, spec }] of ROWS.entries()) {
+  for (const [i, { server, spec }] of CASES.entries()) {
     test(`${server} ${JSON.stringify(spec).slice(0, 120)}`, async () => {
       const created = kube.admin.create(policy(i, spec) as Parameters<typeof kube.admin.create>[0]);
       if (server === "accepts") await created;

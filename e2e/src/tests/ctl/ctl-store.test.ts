@@ -1,4 +1,4 @@
-/** `bulrushctl get|apply|delete|initialise|migrate` on a directory, a real etcd and a real kube-apiserver. */
+/** Tests `bulrushctl get|apply|delete|initialize|migrate` against a directory, etcd and kube-apiserver. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CRDS } from "../../harness/paths.ts";
 
 interface Store {
-  /** As `migrate` calls it. */
+  /** Datastore name to pass to `bulrushctl migrate --from` or `--to`. */
   readonly name: string;
   readonly env: Readonly<Record<string, string>>;
   stop(): Promise<void>;
@@ -71,8 +71,8 @@ function ipam(kind: string, name: string, spec: object): object {
   return { apiVersion: CALICO_V3, kind, metadata: { name }, spec };
 }
 
-/** One address of a block is in use. */
-const ADDRESSES = [
+/** IPAM resources for a block with one allocated address. */
+const IPAM_RESOURCES = [
   ipam("IPAMBlock", "10-1-0-0-30", {
     cidr: "10.1.0.0/30",
     affinity: "host:n1",
@@ -93,7 +93,7 @@ function items(out: string): readonly Resource[] {
   return (JSON.parse(out) as { items: readonly Resource[] }).items;
 }
 
-/** What is in a store of the things above, without what it counts. */
+/** Exports the test resources from a datastore, without built-in tiers or server-assigned metadata. */
 async function contents(env: Store["env"]): Promise<readonly unknown[]> {
   const kinds = "tiers,networkpolicies,globalnetworksets,ippools,ipamblocks,blockaffinities,ipamhandles,ipamconfigs";
   const { code, out, err } = await runCli(["get", kinds, "-A", "--export", "-o", "json"], "", env);
@@ -114,13 +114,13 @@ async function isReady(env: Store["env"]): Promise<unknown> {
 
 const STORES = { directory, etcd, kubernetes } as const;
 
-/** Each is started once: the real ones take seconds. */
+/** Datastores are started once and shared between tests, because etcd and kube-apiserver take seconds to start. */
 const started = new Map<keyof typeof STORES, Promise<Store>>();
 after(async () => {
   for (const store of started.values()) await (await store).stop();
 });
 
-function storeOf(title: keyof typeof STORES): Promise<Store> {
+function getStore(title: keyof typeof STORES): Promise<Store> {
   let store = started.get(title);
   if (store === undefined) started.set(title, (store = STORES[title]()));
   return store;
@@ -130,30 +130,31 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
   describe(`bulrushctl on ${title}`, { skip: title === "directory" ? false : skipWithoutKube() }, () => {
     let store: Store;
     before(async () => {
-      store = await storeOf(title);
+      store = await getStore(title);
     });
     const run = (args: readonly string[], input = "") => runCli(args, input, store.env);
 
-    test("initialises it, once", async () => {
-      const first = await run(["initialise", "--cluster-type", "lab"]);
+    test("initialize is idempotent", async () => {
+      const first = await run(["initialize", "--cluster-type", "lab"]);
       assert.equal(first.code, 0, first.err);
-      assert.match(first.out, /^The datastore is initialised, cluster [0-9a-f]{32}, ready\n$/);
-      assert.deepEqual(await run(["initialise"]), first);
+      assert.match(first.out, /^The datastore is initialized, cluster [0-9a-f]{32}, ready\n$/);
+      assert.deepEqual(await run(["initialize"]), first);
       const { out } = await run(["get", "tiers", "-o", "name"]);
       assert.equal(out, "tiers/default\ntiers/kube-admin\ntiers/kube-baseline\n");
     });
 
-    test("applies, leaves alone, changes and deletes", async () => {
+    test("creates, updates and deletes resources, and skips unchanged resources", async () => {
       const names = ["tiers/t", "ippools/p", "networkpolicies/shop/t.web", "globalnetworksets/s"];
-      const said = (actions: readonly string[]): string => names.map((name, i) => `${name} ${actions[i]}\n`).join("");
+      const expectedOutput = (actions: readonly string[]): string =>
+        names.map((name, i) => `${name} ${actions[i]}\n`).join("");
       const apply = async (order: number): Promise<string> => {
         const { out, err } = await run(["apply", "-f", "-"], manifest(tier(order), POLICY, SET, POOL));
         assert.equal(err, "");
         return out;
       };
-      assert.equal(await apply(7), said(["created", "created", "created", "created"]));
-      assert.equal(await apply(7), said(["unchanged", "unchanged", "unchanged", "unchanged"]));
-      assert.equal(await apply(8), said(["configured", "unchanged", "unchanged", "unchanged"]));
+      assert.equal(await apply(7), expectedOutput(["created", "created", "created", "created"]));
+      assert.equal(await apply(7), expectedOutput(["unchanged", "unchanged", "unchanged", "unchanged"]));
+      assert.equal(await apply(8), expectedOutput(["configured", "unchanged", "unchanged", "unchanged"]));
       const { code, out } = await run(["get", "np", "-n", "shop"]);
       assert.deepEqual(
         [code, out],
@@ -162,14 +163,14 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
       const refused = await run(["delete", "tier", "t"]);
       assert.equal(refused.code, 1);
       assert.match(refused.err, /still has 1 policy/);
-      const gone = await run(["delete", "-f", "-"], manifest(...ALL));
-      assert.deepEqual([gone.code, gone.err], [0, ""]);
+      const deleted = await run(["delete", "-f", "-"], manifest(...ALL));
+      assert.deepEqual([deleted.code, deleted.err], [0, ""]);
       assert.deepEqual(await contents(store.env), []);
       assert.equal((await run(["delete", "ippool", "p"])).code, 1);
       assert.equal((await run(["delete", "ippool", "p", "--ignore-not-found"])).code, 0);
     });
 
-    test("does not overwrite what somebody changed since it was read", async () => {
+    test("apply rejects a resource that was modified since it was read", async () => {
       assert.equal((await run(["apply", "-f", "-"], manifest(SET))).code, 0);
       const [read] = [JSON.parse((await run(["get", "gns", "s", "-o", "json"])).out) as Resource];
       const changed = { ...SET, spec: { nets: ["10.2.0.0/16"] } };
@@ -179,14 +180,14 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
         JSON.stringify({ ...read, spec: { nets: ["10.3.0.0/16"] } }),
       );
       assert.equal(code, 1);
-      assert.match(err, /^error: globalnetworksets\/s: .*somebody else changed it/);
+      assert.match(err, /^error: globalnetworksets\/s: .*get the latest version and retry/);
       assert.deepEqual((JSON.parse((await run(["get", "gns", "s", "-o", "json"])).out) as Resource).spec, changed.spec);
       assert.equal((await run(["delete", "gns", "s"])).code, 0);
     });
 
-    test("writes nothing when anything is bad", async () => {
-      const bad = { ...SET, spec: { nets: ["10.0.0.0/99"] } };
-      const { code, out, err } = await run(["apply", "-f", "-"], manifest(POOL, bad));
+    test("apply writes nothing if any resource is invalid", async () => {
+      const invalid = { ...SET, spec: { nets: ["10.0.0.0/99"] } };
+      const { code, out, err } = await run(["apply", "-f", "-"], manifest(POOL, invalid));
       assert.deepEqual([code, out], [1, ""]);
       assert.match(err, /GlobalNetworkSet s: spec\.nets\[0\]/);
       assert.deepEqual(await contents(store.env), []);
@@ -197,41 +198,41 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
 describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
   const stores: Store[] = [];
   let kube: Store;
-  let inEtcd: Store;
+  let etcdStore: Store;
   before(async () => {
-    [kube, inEtcd] = [await storeOf("kubernetes"), await storeOf("etcd")];
+    [kube, etcdStore] = [await getStore("kubernetes"), await getStore("etcd")];
   });
   after(async () => {
     for (const store of stores) await store.stop();
   });
 
-  test("takes everything from a directory to etcd, to Kubernetes, and back into a directory", async () => {
+  test("migrates all resources from a directory through etcd and Kubernetes to another directory", async () => {
     const from = await directory();
-    const back = await directory();
-    stores.push(from, back);
-    assert.equal((await runCli(["apply", "-f", "-"], manifest(...ALL, ...ADDRESSES), from.env)).code, 0);
+    const destination = await directory();
+    stores.push(from, destination);
+    assert.equal((await runCli(["apply", "-f", "-"], manifest(...ALL, ...IPAM_RESOURCES), from.env)).code, 0);
     const before = await contents(from.env);
-    const env = { ...kube.env, ...inEtcd.env };
+    const env = { ...kube.env, ...etcdStore.env };
     let previous = from;
-    for (const next of [inEtcd, kube, back]) {
+    for (const next of [etcdStore, kube, destination]) {
       const { code, err } = await runCli(["migrate", "--from", previous.name, "--to", next.name], "", env);
       assert.equal(code, 0, err);
       assert.deepEqual([await isReady(previous.env), await isReady(next.env)], [false, true], next.name);
       previous = next;
     }
-    // A server's policies have the label of their tier.
-    const labelled = before.map((one) => {
-      const { kind, metadata } = one as Resource;
-      if (kind !== "NetworkPolicy") return one;
+    // The etcd and Kubernetes datastores store each policy with a tier label.
+    const labeled = before.map((resource) => {
+      const { kind, metadata } = resource as Resource;
+      if (kind !== "NetworkPolicy") return resource;
       return {
-        ...(one as object),
+        ...(resource as object),
         metadata: { ...metadata, labels: { ...metadata.labels, "projectcalico.org/tier": "t" } },
       };
     });
-    assert.deepEqual(await contents(back.env), labelled);
+    assert.deepEqual(await contents(destination.env), labeled);
   });
 
-  test("refuses a target that holds something, and says what", async () => {
+  test("rejects a nonempty target and lists its contents", async () => {
     const from = await directory();
     stores.push(from);
     const { code, err } = await runCli(["migrate", "--from", from.name, "--to", "kubernetes"], "", kube.env);
@@ -242,11 +243,11 @@ describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
     );
   });
 
-  test("refuses namespaces that Kubernetes does not have", async () => {
+  test("rejects resources whose namespace does not exist in Kubernetes", async () => {
     const from = await directory();
     stores.push(from);
-    const elsewhere = { ...POLICY, metadata: { name: "t.x", namespace: "nowhere" } };
-    assert.equal((await runCli(["apply", "-f", "-"], manifest(tier(1), elsewhere), from.env)).code, 0);
+    const orphanPolicy = { ...POLICY, metadata: { name: "t.x", namespace: "nowhere" } };
+    assert.equal((await runCli(["apply", "-f", "-"], manifest(tier(1), orphanPolicy), from.env)).code, 0);
     const { code, err } = await runCli(["migrate", "--from", from.name, "--to", "kubernetes", "--merge"], "", kube.env);
     assert.equal(code, 1);
     assert.match(err, /kubernetes has no namespace nowhere: create it first; nothing was written/);

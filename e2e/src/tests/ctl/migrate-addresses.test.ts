@@ -1,4 +1,4 @@
-/** Address management moves from a real etcd into a real Kubernetes API, in either group of Calico's, and back. */
+/** Migrates IPAM data from etcd to a kube-apiserver and back, for both Calico API groups. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -11,8 +11,8 @@ import { CRDS } from "../../harness/paths.ts";
 
 const IPAM = "/calico/ipam/v2";
 
-/** As Calico's own client stores them: bare values, of which part is in the key. */
-const STORED: ReadonlyMap<string, object> = new Map<string, object>([
+/** IPAM entries in Calico's etcd format. Values have no resource envelope, and some fields are encoded in the key. */
+const IPAM_ENTRIES: ReadonlyMap<string, object> = new Map<string, object>([
   [
     `${IPAM}/assignment/ipv4/block/10.1.0.0-30`,
     {
@@ -42,7 +42,7 @@ const STORED: ReadonlyMap<string, object> = new Map<string, object>([
   [`${IPAM}/config`, { strict_affinity: true, auto_allocate_blocks: true, maxBlocksPerHost: 20 }],
 ]);
 
-async function stored(etcd: EtcdServer): Promise<ReadonlyMap<string, unknown>> {
+async function readIpamEntries(etcd: EtcdServer): Promise<ReadonlyMap<string, unknown>> {
   const { kvs = [] } = JSON.parse(await etcd.ctl("get", IPAM, "--prefix", "-w", "json")) as {
     kvs?: readonly { readonly key: string; readonly value: string }[];
   };
@@ -50,7 +50,7 @@ async function stored(etcd: EtcdServer): Promise<ReadonlyMap<string, unknown>> {
   return new Map(kvs.map(({ key, value }) => [text(key), JSON.parse(text(value)) as unknown]));
 }
 
-describe("bulrushctl migrate with the kinds of address management", { skip: skipWithoutKube() }, () => {
+describe("bulrushctl migrate with IPAM resources", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   const etcds: EtcdServer[] = [];
   before(async () => {
@@ -72,10 +72,10 @@ describe("bulrushctl migrate with the kinds of address management", { skip: skip
   ] as const;
 
   for (const [apiVersion, directory, deleted] of groups) {
-    test(`etcd to ${apiVersion} and back is what it was`, async () => {
+    test(`a round trip from etcd through ${apiVersion} preserves IPAM data`, async () => {
       await kube.admin.installCrds(join(CRDS, directory));
-      const [from, back] = [await startEtcd(), await startEtcd()];
-      for (const [key, value] of STORED) await from.ctl("put", key, JSON.stringify(value));
+      const [from, destination] = [await startEtcd(), await startEtcd()];
+      for (const [key, value] of IPAM_ENTRIES) await from.ctl("put", key, JSON.stringify(value));
       const env = { KUBECONFIG: kube.kubeconfig, CALICO_API_GROUP: apiVersion };
       const migrate = async (source: string, target: string, etcd: EtcdServer): Promise<void> => {
         const args = ["migrate", "--from", source, "--to", target, "-o", "json"];
@@ -87,8 +87,8 @@ describe("bulrushctl migrate with the kinds of address management", { skip: skip
       const affinities = await kube.admin.list(apiVersion, "BlockAffinity");
       const flags = affinities.map(({ spec }) => spec as { readonly node: string; readonly deleted?: unknown });
       assert.deepEqual(Object.fromEntries(flags.map((spec) => [spec.node, spec.deleted])), deleted);
-      await migrate("kubernetes", "etcdv3", back);
-      assert.deepEqual(await stored(back), STORED);
+      await migrate("kubernetes", "etcdv3", destination);
+      assert.deepEqual(await readIpamEntries(destination), IPAM_ENTRIES);
     });
   }
 });

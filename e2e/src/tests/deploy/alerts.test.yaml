@@ -9,7 +9,7 @@ tests:
       - {series: 'bulrush_typha_certificate_expiry_timestamp_seconds{job="pods", instance="typha"}', values: 31536000+0x90}
       - {series: 'felix_resync_state{job="pods", instance="a"}', values: 1 2 3+0x88}
       - {series: 'bulrush_source_connected{job="pods", instance="a"}', values: 0 1+0x89}
-      # A problem that clears within a minute, as after a reboot.
+      # A protection problem that clears quickly, as after a reboot, must not fire an alert.
       - {series: 'bulrush_agent_protection_problems{job="pods", instance="a", kind="UnprotectedPod"}', values: 0 3 3 0+0x87}
       - {series: 'process_resident_memory_bytes{job="pods", instance="database"}', values: 8000000000+0x90}
     promql_expr_test:
@@ -43,7 +43,7 @@ tests:
               summary: Network policy is not enforced for 2 pod(s) on a.
               description: >-
                 The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
-                See docs/troubleshooting.md#unprotectedpod.
+                See docs/how-to/troubleshooting.md#unprotectedpod.
 
   - name: a missing Typha and an oversized agent fire
     interval: 1m
@@ -56,4 +56,4 @@ tests:
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="TyphaDown"}', value: 1}
-          - {labels: '{alertname="AgentMemoryGrows"}', value: 1}
+          - {labels: '{alertname="AgentHighMemoryUsage"}', value: 1}

@@ -16,7 +16,7 @@ export const HELM_VERSIONS: ReadonlyMap<string, () => Promise<string>> = new Map
   ["Helm 4", helmBinary],
 ]);
 
-/** Helm arguments that together reach every optional part of the chart that needs no third-party CRD. */
+/** Sets of Helm arguments that together enable every optional chart feature that needs no third-party CRD. */
 export const VARIANTS: Readonly<Record<string, readonly string[]>> = {
   defaults: [],
   networking: ["--set=networking.enabled=true,networking.mtu=1400,monitoring.enabled=true,typha.replicas=3"],
@@ -24,13 +24,13 @@ export const VARIANTS: Readonly<Record<string, readonly string[]>> = {
   WireGuard: ["--set=agent.wireguard=true,typha.autoscaler.enabled=true,crds.apiGroup=crd.projectcalico.org/v1"],
 };
 
-/** Output of `helm template`, by default for kube-system. Rejects with execa's error if Helm fails. */
+/** Returns the output of `helm template`, by default for kube-system. Rejects with execa's error if Helm fails. */
 export async function template(args: readonly string[], helm: () => Promise<string> = helmBinary): Promise<string> {
   const defaults = ["--namespace=kube-system", "--kube-version=1.29.0"];
   return (await execa(await helm(), ["template", "bulrush", CHART, ...defaults, ...args])).stdout;
 }
 
-/** The rendered objects, including hooks and the DaemonSet that the cleanup hook creates. */
+/** Returns the chart's rendered objects, including hooks and the DaemonSet that the cleanup hook creates. */
 export async function render(args: readonly string[] = [], helm?: () => Promise<string>): Promise<KubeObject[]> {
   const objects = parseObjects(await template(args, helm));
   return [...objects, ...objects.flatMap((object) => parseObjects(dataOf(object)["daemonset.yaml"] ?? ""))];
@@ -44,17 +44,19 @@ export function parseObjects(text: string): KubeObject[] {
   });
 }
 
-/** Throws if there is no such object. */
+/** Returns the object with the given kind and name, or throws if it does not exist. */
 export function find(objects: readonly KubeObject[], kind: string, name: string): KubeObject {
-  return objects.find((one) => one.kind === kind && one.metadata.name === name) ?? assert.fail(`No ${kind} ${name}`);
+  return (
+    objects.find((object) => object.kind === kind && object.metadata.name === name) ?? assert.fail(`No ${kind} ${name}`)
+  );
 }
 
-/** The `data` of a ConfigMap or Secret; empty for other kinds. */
+/** Returns the `data` of a ConfigMap or Secret, or an empty object for other kinds. */
 export function dataOf(object: KubeObject): Readonly<Record<string, string>> {
   return (object["data"] ?? {}) as Record<string, string>;
 }
 
-/** The pod spec of every workload and Pod, by object name. */
+/** Returns the pod spec of every workload and Pod, by object name. */
 export function podsOf(objects: readonly KubeObject[]): ReadonlyMap<string, V1PodSpec> {
   const workloads = objects.filter(({ kind }) => ["Deployment", "DaemonSet", "Job", "Pod"].includes(kind));
   return new Map(
@@ -65,13 +67,13 @@ export function podsOf(objects: readonly KubeObject[]): ReadonlyMap<string, V1Po
   );
 }
 
-/** The container that starts first in the named workload. Throws if there is none. */
+/** Returns the container that starts first in the named workload. Throws if the workload does not exist. */
 export function containerOf(objects: readonly KubeObject[], name: string): V1Container {
   const pod = podsOf(objects).get(name);
   return pod?.initContainers?.[0] ?? pod?.containers[0] ?? assert.fail(`No workload ${name}`);
 }
 
-/** The environment variables that have a literal value. */
+/** Returns the container's environment variables that have a literal value. */
 export function envOf({ env = [] }: V1Container): Record<string, string> {
   return Object.fromEntries(env.flatMap(({ name, value }) => (value === undefined ? [] : [[name, value]])));
 }

@@ -1,4 +1,4 @@
-/** The chart's initialize hook on a real API server, with and without Calico's CRDs. */
+/** Tests the chart's initialize hook against a real API server, with and without Calico's CRDs. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -61,7 +61,7 @@ describe("initialize hook", { skip: skipWithoutKube() }, () => {
       assert.deepEqual(versionsOf(await kube.admin.get(tiers)), otherVersions);
     });
 
-    await t.test("refuses to read an empty group while the other one holds policies", async () => {
+    await t.test("rejects an empty API group while the other group contains policies", async () => {
       const policy = { kind: "NetworkPolicy", metadata: { name: "deny", namespace: "kube-system" }, spec: {} };
       await kube.admin.create({ apiVersion: CALICO_V3, ...policy });
       const refusal = /policies are stored in projectcalico.org\/v3.*crds.apiGroup/;
@@ -74,7 +74,7 @@ describe("initialize hook", { skip: skipWithoutKube() }, () => {
   });
 
   for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
-    test(`completes an existing ${apiVersion} without changing its CRDs or adding the other group`, async () => {
+    test(`installs missing ${apiVersion} CRDs without changing existing CRDs or adding the other group`, async () => {
       await using kube = await KubeServer.start();
       const [group = ""] = apiVersion.split("/");
       const existing: KubeObject[] = [];

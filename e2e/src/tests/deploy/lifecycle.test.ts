@@ -1,6 +1,6 @@
 /**
- * The chart under a real API server, scheduler and controller manager, for cluster sizes and failures that the
- * two-node real-cluster scenario cannot reach. No kubelet runs, so no container starts: the tests set pod status.
+ * Tests the chart against a real API server, scheduler and controller manager, covering cluster sizes and failures that
+ * the two-node real-cluster scenario cannot. No kubelet runs, so the tests set pod status themselves.
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -47,14 +47,16 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     return all.filter(({ metadata }) => metadata?.labels?.["k8s-app"] === app);
   }
 
-  /** Waits until the scheduler has placed `count` pods and rejected `rejected`; returns the former by node. */
+  /** Waits until `count` pods are scheduled and `rejected` are unschedulable. Returns scheduled pod names by node. */
   async function scheduled(app: string, count: number, rejected = 0): Promise<ReadonlyMap<string, string>> {
     let placed: V1Pod[] = [];
     await waitFor(`${count} ${app} pods are scheduled and ${rejected} are not`, async () => {
       const all = await pods(app);
       placed = all.filter(({ spec }) => spec?.nodeName !== undefined);
-      const others = all.filter(({ status }) => status?.conditions?.some(({ reason }) => reason === "Unschedulable"));
-      return placed.length === count && others.length === rejected;
+      const unschedulable = all.filter(({ status }) =>
+        status?.conditions?.some(({ reason }) => reason === "Unschedulable"),
+      );
+      return placed.length === count && unschedulable.length === rejected;
     });
     return new Map(placed.map(({ spec, metadata }) => [spec?.nodeName ?? "", metadata?.name ?? ""]));
   }
@@ -100,7 +102,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
 
   for (const [version, binary] of HELM_VERSIONS) {
     test(`${version} keeps the certificates on upgrade and replaces them together, under any name`, async () => {
-      // Both names would be numbers in unquoted YAML.
+      // The release name 456 and the namespace 123 would parse as numbers if a template left them unquoted.
       const helm = (...args: string[]): Promise<string> => run(binary, ...args, "--namespace=123", "--no-hooks");
       const upgrade = async (): Promise<string[]> => {
         await helm("upgrade", "--install", "456", CHART, "--create-namespace");
@@ -145,7 +147,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     await kubectl("delete", "node", ...nodes.filter((node) => !typhas.has(node)));
     for (const [index, [node, pod]] of [...typhas].slice(0, 2).entries()) {
       await kubectl("drain", node, "--ignore-daemonsets", "--grace-period=0", "--timeout=120s");
-      // The replacement has nowhere to go and must not return to the drained node.
+      // The replacement Typha pod must stay unschedulable instead of returning to the drained node.
       assert.ok(!(await scheduled("calico-typha", 2 - index, 1 + index)).has(node), pod);
     }
     await deploy();
@@ -153,7 +155,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     assert.deepEqual(await kube.admin.list("policy/v1", "PodDisruptionBudget"), []);
   });
 
-  test("the test hook names a node whose agent is not ready, and passes once it is", async () => {
+  test("the test hook reports a node whose agent is not ready, and passes once it is", async () => {
     for (const node of ["a", "b"]) await addNode(node);
     await deploy();
     const objects = await render();
@@ -165,7 +167,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     assert.equal((await runHook(kube, objects, "bulrush-test")).code, 0);
   });
 
-  test("cleanup waits for the agent to exit, and names an unreachable node without waiting for it", async () => {
+  test("cleanup waits for the agent to exit, and reports an unreachable node without waiting for it", async () => {
     await addNode("alive", { unschedulable: true, taints: NO_NETWORK });
     await kube.admin.patch(
       await addNode("dead"),

@@ -1,4 +1,4 @@
-/** Every metric that a dashboard or an alert asks for is on the page of the process. */
+/** Checks that Typha or the agent exports every metric that a dashboard or alert queries. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,12 +12,12 @@ import { Program } from "../../harness/program.ts";
 import { CHART } from "./chart.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
-const NAME = /\b(?:typha|felix|bulrush|process|nodejs)_[a-z_]+\b/g;
-/** What stands where a metric does. */
-const NO_METRICS: ReadonlySet<string> = new Set(["process_metrics"]);
+const METRIC_NAME = /\b(?:typha|felix|bulrush|process|nodejs)_[a-z_]+\b/g;
+/** Identifiers in PromQL expressions that look like metric names but are not. */
+const NON_METRIC_NAMES: ReadonlySet<string> = new Set(["process_metrics"]);
 
-/** What Felix and Typha serve, but for what belongs to the devices of WireGuard. */
-const REFERENCE_METRICS: readonly string[] = [
+/** Metrics that Calico's Felix and Typha export, excluding the per-device WireGuard metrics. */
+const CALICO_METRICS: readonly string[] = [
   "felix_host",
   "felix_resync_state",
   "felix_resyncs_started",
@@ -77,7 +77,7 @@ function alerts(): readonly Rule[] {
   return groups.flatMap(({ rules }) => rules);
 }
 
-/** All expressions of a dashboard, by the title of their panel. */
+/** Returns every PromQL expression in a dashboard, paired with its panel title. */
 function expressions(name: string): readonly (readonly [title: string, expr: string])[] {
   const { panels } = JSON.parse(readFileSync(join(CHART, "files", name), "utf8")) as {
     panels: readonly { title: string; targets?: readonly { expr: string }[] }[];
@@ -86,24 +86,26 @@ function expressions(name: string): readonly (readonly [title: string, expr: str
 }
 
 labTests(import.meta.filename, () => {
-  const pages = new Map<string, ReadonlySet<string>>();
+  const metricsByJob = new Map<string, ReadonlySet<string>>();
   const programs: Program[] = [];
   let directory = "";
 
-  /** The names on a page; without those of buckets, which belong to a histogram. */
-  const readPage = async (port: number): Promise<ReadonlySet<string>> => {
+  /** Scrapes a metrics port and returns the metric family names, without suffixes such as `_bucket`. */
+  const scrapeMetricNames = async (port: number): Promise<ReadonlySet<string>> => {
     const lines = await waitFor(() => fetchMetricLines(port, "# TYPE "), { timeoutMs: 300_000 });
     return new Set(lines.map((line) => line.split(" ")[2] ?? ""));
   };
 
   before(async () => {
-    // Before it there is no loopback device that is up.
+    // Creating the lab network brings up the loopback device.
     new LabNetwork();
     directory = tempDirectory();
     const [sync = 0, typha = 0, agent = 0] = await freePorts(3);
-    const quiet = { LOGFILEPATH: "none", PROMETHEUSMETRICSENABLED: "true" };
-    const env = (prefix: string, more: Readonly<Record<string, string>>): Record<string, string> =>
-      Object.fromEntries(Object.entries({ ...quiet, ...more }).map(([name, value]) => [`${prefix}${name}`, value]));
+    const commonEnv = { LOGFILEPATH: "none", PROMETHEUSMETRICSENABLED: "true" };
+    const env = (prefix: string, overrides: Readonly<Record<string, string>>): Record<string, string> =>
+      Object.fromEntries(
+        Object.entries({ ...commonEnv, ...overrides }).map(([name, value]) => [`${prefix}${name}`, value]),
+      );
     programs.push(
       Program.start({
         name: "bulrush-typha",
@@ -111,7 +113,7 @@ labTests(import.meta.filename, () => {
         env: {
           DATASTORE_TYPE: "file",
           BULRUSH_DATASTORE_DIR: directory,
-          // Nobody is there either: it cannot count the others, and has the metrics that say so.
+          // The API server address is unreachable. Replica discovery fails, but Typha still exports its metrics.
           KUBERNETES_SERVICE_HOST: "127.0.0.1",
           KUBERNETES_SERVICE_PORT: "1",
           ...env("TYPHA_", {
@@ -125,66 +127,68 @@ labTests(import.meta.filename, () => {
       Program.start({
         name: "bulrush-agent",
         logFile: join(directory, "agent.log"),
-        // Nobody is there: metrics come before that matters.
+        // The Typha address is unreachable, but the agent serves metrics before it connects.
         env: env("FELIX_", { TYPHAADDR: "127.0.0.1:1", PROMETHEUSMETRICSPORT: String(agent), STATEDIR: directory }),
       }),
     );
-    pages.set("calico-typha", await readPage(typha));
-    pages.set("bulrush-agent", await readPage(agent));
+    metricsByJob.set("calico-typha", await scrapeMetricNames(typha));
+    metricsByJob.set("bulrush-agent", await scrapeMetricNames(agent));
   });
   after(async () => {
     await Promise.all(programs.map((program) => program.stop("SIGKILL")));
   });
 
-  test("every metric of the reference system is there, or the documentation says why not", () => {
-    const page = readFileSync(join(REPOSITORY, "docs/from-calico.md"), "utf8");
-    const section = /^## Metrics that are not here\n([^]*?)^## /m.exec(page)?.[1] ?? "";
+  test("every Calico metric is either exported or documented as unsupported", () => {
+    const page = readFileSync(join(REPOSITORY, "docs/reference/calico-compatibility.md"), "utf8");
+    const section = /^## Unsupported metrics\n([^]*?)^## /m.exec(page)?.[1] ?? "";
     const firstCells = section.split("\n").map((line) => /^\| (`[^|]*) \|/.exec(line)?.[1] ?? "");
     const absent = firstCells.join();
-    const served = new Set([...pages.values()].flatMap((names) => [...names]));
-    for (const name of REFERENCE_METRICS)
+    const served = new Set([...metricsByJob.values()].flatMap((names) => [...names]));
+    for (const name of CALICO_METRICS)
       assert.equal(
         absent.includes(`\`${name}\``),
         !served.has(name),
-        `${name} is served, or it is in the list, not both`,
+        `${name} must be either exported or listed as unsupported in the docs, but not both`,
       );
   });
 
-  /** @throws AssertionError where nobody has it, or not those that are asked. */
-  const check = (expr: string, where: string, job?: string): void => {
-    const names = (expr.match(NAME) ?? []).filter((name) => !NO_METRICS.has(name));
+  /** Asserts that every metric in the expression is exported, by `job` if specified or else by any process. */
+  const assertExported = (expr: string, context: string, job?: string): void => {
+    const names = (expr.match(METRIC_NAME) ?? []).filter((name) => !NON_METRIC_NAMES.has(name));
     for (const name of names) {
-      const bare = name.replace(/_(?:bucket|sum|count)$/, "");
-      const homes = [...pages].filter(([, page]) => page.has(name) || page.has(bare)).map(([home]) => home);
-      assert.ok(homes.length > 0, `${where}: ${name} is nowhere`);
-      if (job !== undefined) assert.ok(homes.includes(job), `${where}: ${name} is not a metric of ${job}`);
+      const family = name.replace(/_(?:bucket|sum|count)$/, "");
+      const exporters = [...metricsByJob]
+        .filter(([, metrics]) => metrics.has(name) || metrics.has(family))
+        .map(([exporter]) => exporter);
+      assert.ok(exporters.length > 0, `${context}: ${name} is not exported`);
+      if (job !== undefined) assert.ok(exporters.includes(job), `${context}: ${name} is not a metric of ${job}`);
     }
   };
 
-  test("the dashboards ask for metrics that are there", () => {
+  test("dashboards query only exported metrics", () => {
     for (const [name, job] of [
       ["calico-typha.json", "calico-typha"],
       ["calico-felix.json", "bulrush-agent"],
     ] as const) {
       const all = expressions(name);
       assert.ok(all.length > 20, name);
-      for (const [title, expr] of all) check(expr, title, job);
+      for (const [title, expr] of all) assertExported(expr, title, job);
     }
   });
 
-  test("the alerts ask for metrics that are there, say what is wrong, and how bad it is", () => {
+  test("alerts query only exported metrics and have a summary and a severity", () => {
     const all = alerts();
     assert.ok(all.length > 15);
     assert.equal(new Set(all.map(({ alert }) => alert)).size, all.length);
     for (const { alert, expr, annotations, labels } of all) {
-      check(expr, alert);
+      assertExported(expr, alert);
       assert.ok(annotations["summary"], alert);
       assert.match(labels["severity"] ?? "", /^(?:critical|warning|info)$/, alert);
-      for (const [, job = ""] of expr.matchAll(/job="([^"]+)"/g)) assert.ok(pages.has(job), `${alert}: ${job}`);
+      for (const [, job = ""] of expr.matchAll(/job="([^"]+)"/g)) assert.ok(metricsByJob.has(job), `${alert}: ${job}`);
     }
   });
 
-  test("labels by which alerts choose have these values in the code", () => {
+  test("label values that alerts select exist in the source code", () => {
     const source = (path: string): string => readFileSync(join(REPOSITORY, "packages", path), "utf8");
     const text = alerts()
       .map(({ expr }) => expr)

@@ -4,14 +4,14 @@ import { DEPLOY, template } from "./chart.ts";
 const HEADER = '# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.\n';
 const HELM_METADATA = /^(?: +annotations:\n)?(?: +(?:helm\.sh\/.*|app\.kubernetes\.io\/managed-by: Helm)\n)+/gm;
 
-/** The templates in each file. The hooks become separate steps. */
+/** Chart templates to render into each manifest file. Hooks get their own files because they are applied separately. */
 const FILES = {
   "initialize.yaml": ["hooks/initialize.yaml"],
   "bulrush.yaml": ["typha/*", "agent/*"],
   "cleanup.yaml": ["hooks/cleanup.yaml"],
 };
 
-/** The contents of `deploy/manifests`, by absolute path. They contain no certificates. */
+/** Renders the files of `deploy/manifests`, keyed by absolute path. The files contain no certificates. */
 export async function plainManifests(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
   for (const [name, templates] of Object.entries(FILES)) {

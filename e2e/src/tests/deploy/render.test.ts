@@ -1,4 +1,4 @@
-/** Checks the rendered chart against the programs' own settings. */
+/** Checks the rendered chart, including its consistency with the settings that Typha and the agent accept. */
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -108,7 +108,9 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       ] as const) {
         const container = containerOf(objects, name);
         const known = Object.keys(table).map((setting) => prefix + setting.toUpperCase());
-        const unknown = container.env?.filter((one) => one.name.startsWith(prefix) && !known.includes(one.name));
+        const unknown = container.env?.filter(
+          (variable) => variable.name.startsWith(prefix) && !known.includes(variable.name),
+        );
         assert.deepEqual(unknown, []);
         // The TLS files exist only in the container.
         const env = Object.fromEntries(Object.entries(envOf(container)).filter(([key]) => !key.endsWith("FILE")));
@@ -142,7 +144,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       assert.equal(canWrite("bulrush-agent"), ["networking", "WireGuard"].includes(variant));
     });
 
-    test("gives cleanup the agent's volumes, except the certificates that Helm has deleted by then", () => {
+    test("mounts the agent's volumes in the cleanup pod, except the certificates that Helm has already deleted", () => {
       const pods = podsOf(objects);
       const expected = pods.get("bulrush-agent")?.volumes?.filter(({ name }) => name !== "tls");
       assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, expected);
@@ -172,7 +174,7 @@ test("passes extraEnv to cleanup, except for the connection to Typha", async () 
   assert.deepEqual([env["FELIX_DEVICEROUTEPROTOCOL"], env["FELIX_TYPHAURISAN"]], ["90", undefined]);
 });
 
-test("tells Typha which nodes the agent's selector and affinity match", async () => {
+test("passes the agent's node selector and affinity to Typha", async () => {
   const nodeSelectorTerms = [
     {
       matchExpressions: [

@@ -23,7 +23,7 @@ export async function runHook(
     if (rule !== undefined) await waitFor(`${object.kind} ${name} is in effect`, () => isAllowed(kube, name, rule));
   }
   const container = containerOf(objects, name);
-  const token = await kube.admin.tokenOf("kube-system", name);
+  const token = await kube.admin.createToken("kube-system", name);
   const env = { ...envOf(container), KUBECONFIG: kube.kubeconfigFor(name, token) };
   const written: string[] = [];
   const out: Output = {

@@ -1,4 +1,4 @@
-/** The chart's RBAC for agent.tunnelAddresses is sufficient in both API groups, on a real API server. */
+/** Checks on a real API server that the chart's RBAC for agent.tunnelAddresses is sufficient in both API groups. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -11,8 +11,8 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { DEPLOY, render } from "./chart.ts";
 
-const LIMIT_MS = 120_000;
-const RIGHTS: ReadonlySet<string> = new Set([
+const TIMEOUT_MS = 120_000;
+const RBAC_KINDS: ReadonlySet<string> = new Set([
   "ServiceAccount",
   "Role",
   "RoleBinding",
@@ -21,7 +21,7 @@ const RIGHTS: ReadonlySet<string> = new Set([
 ]);
 
 for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
-  test(`tunnel addresses are taken, and given back, with the shipped rights (${apiVersion})`, {
+  test(`the chart's RBAC allows allocating and releasing tunnel addresses (${apiVersion})`, {
     skip: skipWithoutKube(),
   }, async () => {
     await using kube = await KubeServer.start();
@@ -29,7 +29,7 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
     await admin.installCrds(join(DEPLOY, "crds", apiVersion.split("/")[0] ?? ""));
     await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "kube-system" } });
     for (const object of await render(["--no-hooks", "--set=agent.tunnelAddresses=true"]))
-      if (RIGHTS.has(object.kind)) await admin.apply(object);
+      if (RBAC_KINDS.has(object.kind)) await admin.apply(object);
     const node = { apiVersion: "v1", kind: "Node", metadata: { name: "n1" } };
     await admin.create(node);
     const pool = {
@@ -39,15 +39,15 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
       spec: { cidr: "10.10.0.0/24", blockSize: 26, vxlanMode: "Always", ipipMode: "Never", nodeSelector: "all()" },
     };
     await admin.create(pool);
-    const token = await admin.tokenOf("kube-system", "bulrush-agent");
+    const token = await admin.createToken("kube-system", "bulrush-agent");
     const clock = systemClock({ keepAlive: true });
     const config = { type: "kubernetes", kubeconfig: [kube.kubeconfigFor("agent", token)] } as const;
-    /** What the node says after a pass. A role takes a moment to be in force. */
-    const pass = async (): Promise<string | undefined> => {
+    /** Reconciles and returns the Node's VXLAN tunnel address. Retries because RBAC changes apply asynchronously. */
+    const reconcile = async (): Promise<string | undefined> => {
       await waitFor("a reconciliation succeeds", async () => {
         const writer = await openDatastoreWriter(config, { clock });
         try {
-          const signal = AbortSignal.timeout(LIMIT_MS);
+          const signal = AbortSignal.timeout(TIMEOUT_MS);
           await reconcileTunnelAddresses(writer, { node: "n1", signal, now: () => clock.nowMs() });
         } finally {
           await writer.close();
@@ -58,12 +58,12 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
       };
       return annotations["projectcalico.org/IPv4VXLANTunnelAddr"];
     };
-    assert.match((await pass()) ?? "", /^10\.10\.0\.\d+$/);
+    assert.match((await reconcile()) ?? "", /^10\.10\.0\.\d+$/);
     await admin.delete(pool);
-    assert.equal(await pass(), undefined);
+    assert.equal(await reconcile(), undefined);
     for (const kind of ["IPAMBlock", "IPAMHandle"]) {
-      const left = await admin.list(apiVersion, kind);
-      const inUse = left.filter((object) => /"allocations":\[[^\]]*\d/.test(JSON.stringify(object)));
+      const remaining = await admin.list(apiVersion, kind);
+      const inUse = remaining.filter((object) => /"allocations":\[[^\]]*\d/.test(JSON.stringify(object)));
       assert.deepEqual(inUse, [], kind);
     }
   });

@@ -11,14 +11,14 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import {
   calico,
-  changes,
+  readChanges,
   codeOf,
   listAll,
   nextBookmark,
   openDriver,
   openWriter,
-  set,
-  soon,
+  networkSet,
+  timeoutSignal,
   watchFrom,
 } from "./fixture.ts";
 
@@ -43,19 +43,19 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
   });
 
   const create = (...resources: readonly Parameters<DatastoreWriter["create"]>[0][]): Promise<unknown> =>
-    Promise.all(resources.map((resource) => writer.create(resource, soon())));
+    Promise.all(resources.map((resource) => writer.create(resource, timeoutSignal())));
   const remove = (kind: string, name: string, namespace = ""): Promise<void> =>
-    writer.delete({ apiVersion: "projectcalico.org/v3", kind, namespace, name }, undefined, soon());
+    writer.delete({ apiVersion: "projectcalico.org/v3", kind, namespace, name }, undefined, timeoutSignal());
 
-  test("list() gives one state in pages, whatever is written meanwhile", async () => {
+  test("list() pages through a consistent snapshot despite concurrent writes", async () => {
     const names = Array.from({ length: 230 }, (_, i) => `page-${String(i).padStart(3, "0")}`);
-    await create(...names.map((name) => set(name)));
+    await create(...names.map((name) => networkSet(name)));
     const driver = await open({ pageItems: 50 });
     const seen: string[] = [];
     let pages = 0;
-    for await (const { items } of driver.list({ kind: "GlobalNetworkSet", revision: "0", signal: soon() })) {
+    for await (const { items } of driver.list({ kind: "GlobalNetworkSet", revision: "0", signal: timeoutSignal() })) {
       if (pages++ === 0) {
-        await create(set("page-000a"), set("page-999"));
+        await create(networkSet("page-000a"), networkSet("page-999"));
         await remove("GlobalNetworkSet", "page-200");
       }
       seen.push(...items.map((item) => item.name));
@@ -66,34 +66,34 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     assert.equal(items.length, 231);
   });
 
-  // Servers tell from these whether they have read as far as the one that a client comes from.
-  test("lists, events and bookmarks name revisions that servers can compare", async () => {
+  // Typha compares revisions to check that it has caught up with a reconnecting client's previous replica.
+  test("lists, events and bookmarks carry comparable revisions", async () => {
     const driver = await open({ watchIdleMs: 100 });
-    await create(set("compared"));
+    await create(networkSet("compared"));
     const { revision } = await listAll(driver, "GlobalNetworkSet");
     const listed = must(revisionNumber(revision), revision);
-    const stream = await driver.watch({ kind: "GlobalNetworkSet", revision, signal: soon() });
+    const stream = await driver.watch({ kind: "GlobalNetworkSet", revision, signal: timeoutSignal() });
     await remove("GlobalNetworkSet", "compared");
     const [event] = must(await stream.next(), "an event");
     assert.ok(event?.type === "deleted");
     assert.ok(must(revisionNumber(event.revision), event.revision) > listed);
-    const bookmark = await nextBookmark(await driver.watch({ kind: "Tier", revision, signal: soon() }));
+    const bookmark = await nextBookmark(await driver.watch({ kind: "Tier", revision, signal: timeoutSignal() }));
     assert.ok(must(revisionNumber(bookmark), bookmark) > listed);
   });
 
-  test("list() whose state is compacted away between two pages is expired", async () => {
+  test("list() fails as expired when its revision is compacted between pages", async () => {
     const driver = await open({ pageItems: 50 });
     const list = async (): Promise<void> => {
-      for await (const page of driver.list({ kind: "GlobalNetworkSet", revision: "0", signal: soon() })) {
+      for await (const page of driver.list({ kind: "GlobalNetworkSet", revision: "0", signal: timeoutSignal() })) {
         assert.ok(page.items.length > 0);
-        await create(set(`later-${testRandom()}`));
+        await create(networkSet(`later-${testRandom()}`));
         await etcd.compact();
       }
     };
     assert.equal(await codeOf(list()), "DATASTORE_EXPIRED");
   });
 
-  test("watch() goes on from a list, in order, and from any event after it", async () => {
+  test("watch() resumes in order from a list revision or an event revision", async () => {
     const driver = await open();
     await create(calico("NetworkSet", "old", "ns"));
     const { items, revision } = await listAll(driver, "NetworkSet");
@@ -103,23 +103,23 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     );
     const stream = await watchFrom(driver, "NetworkSet", revision);
     await create(calico("NetworkSet", "new", "ns"));
-    await create(set("of-another-kind"));
+    await create(networkSet("of-another-kind"));
     const first = await stream.next();
     stream.close();
     assert.ok(first?.[0]?.type === "added");
     await create(calico("NetworkSet", "newer", "ns"));
     await remove("NetworkSet", "old", "ns");
     const resumed = await watchFrom(driver, "NetworkSet", first[0].revision ?? "");
-    assert.deepEqual(await changes(resumed, 2), ["added ns/newer", "deleted ns/old"]);
+    assert.deepEqual(await readChanges(resumed, 2), ["added ns/newer", "deleted ns/old"]);
     resumed.close();
   });
 
-  test("list() and watch() of a namespace and of a name tell of those only", async () => {
+  test("list() and watch() filter by namespace and name", async () => {
     const driver = await open();
     const { revision } = await listAll(driver, "StagedNetworkPolicy");
-    const inA = await watchFrom(driver, "StagedNetworkPolicy", revision, { namespace: "a" });
-    const named = await watchFrom(driver, "StagedNetworkPolicy", revision, { name: "x" });
-    const one = await watchFrom(driver, "StagedNetworkPolicy", revision, { namespace: "a", name: "x" });
+    const byNamespace = await watchFrom(driver, "StagedNetworkPolicy", revision, { namespace: "a" });
+    const byName = await watchFrom(driver, "StagedNetworkPolicy", revision, { name: "x" });
+    const byNamespaceAndName = await watchFrom(driver, "StagedNetworkPolicy", revision, { namespace: "a", name: "x" });
     for (const [namespace, name] of [
       ["a", "y"],
       ["ab", "x"],
@@ -127,32 +127,32 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
       ["b", "x"],
     ] as const)
       await create(calico("StagedNetworkPolicy", name, namespace));
-    assert.deepEqual(await changes(inA, 2), ["added a/y", "added a/x"]);
-    assert.deepEqual(await changes(named, 3), ["added ab/x", "added a/x", "added b/x"]);
-    assert.deepEqual(await changes(one, 1), ["added a/x"]);
-    for (const stream of [inA, named, one]) stream.close();
-    const listed = async (request: object): Promise<string[]> =>
+    assert.deepEqual(await readChanges(byNamespace, 2), ["added a/y", "added a/x"]);
+    assert.deepEqual(await readChanges(byName, 3), ["added ab/x", "added a/x", "added b/x"]);
+    assert.deepEqual(await readChanges(byNamespaceAndName, 1), ["added a/x"]);
+    for (const stream of [byNamespace, byName, byNamespaceAndName]) stream.close();
+    const listNames = async (request: object): Promise<string[]> =>
       (await listAll(driver, "StagedNetworkPolicy", request)).items.map((item) => `${item.namespace}/${item.name}`);
-    assert.deepEqual(await listed({ namespace: "a" }), ["a/x", "a/y"]);
-    assert.deepEqual(await listed({ name: "x" }), ["a/x", "ab/x", "b/x"]);
-    assert.deepEqual(await listed({ namespace: "b", name: "x" }), ["b/x"]);
+    assert.deepEqual(await listNames({ namespace: "a" }), ["a/x", "a/y"]);
+    assert.deepEqual(await listNames({ name: "x" }), ["a/x", "ab/x", "b/x"]);
+    assert.deepEqual(await listNames({ namespace: "b", name: "x" }), ["b/x"]);
   });
 
-  test("watch() from a revision that is compacted away is expired", async () => {
+  test("watch() from a compacted revision fails as expired", async () => {
     const driver = await open();
     const { revision } = await listAll(driver, "Tier");
     await create(calico("Tier", "compacted-a"), calico("Tier", "compacted-b"));
     await etcd.compact();
     const stream = await watchFrom(driver, "Tier", revision);
-    assert.deepEqual(await changes(stream, 1), ["error DATASTORE_EXPIRED"]);
+    assert.deepEqual(await readChanges(stream, 1), ["error DATASTORE_EXPIRED"]);
     assert.equal(await stream.next(), undefined);
   });
 
-  test("bookmarks move a quiet watch on, so that a compaction does not make it list again", async () => {
+  test("bookmarks advance an idle watch so that it can resume after compaction", async () => {
     const driver = await open({ watchIdleMs: 50 });
     const { revision } = await listAll(driver, "BGPFilter");
     const stream = await watchFrom(driver, "BGPFilter", revision);
-    await create(set("noise-1"), set("noise-2"));
+    await create(networkSet("noise-1"), networkSet("noise-2"));
     const newest = await etcd.revision();
     let reached = revision;
     while (Number.parseInt(reached, 10) < newest) reached = await nextBookmark(stream);
@@ -160,19 +160,19 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     await etcd.compact();
     const resumed = await watchFrom(driver, "BGPFilter", reached);
     await create(calico("BGPFilter", "after"));
-    assert.deepEqual(await changes(resumed, 1), ["added after"]);
+    assert.deepEqual(await readChanges(resumed, 1), ["added after"]);
     resumed.close();
   });
 
-  test("a big answer comes in pieces, and no revision is ever cut", async () => {
+  test("delivers a large watch response in batches without splitting a revision", async () => {
     const driver = await open();
     const { revision } = await listAll(driver, "IPReservation");
-    // Three keys a transaction, 0.4 MB each: pieces end at 2 MB, in the middle of one.
+    // Each transaction writes three 0.4 MB values, so etcd's 2 MB fragments end in the middle of a transaction.
     const spec = { reservedCIDRs: ["10.0.0.0/8"], padding: "x".repeat(400_000) };
     const script = (tag: string): string => {
       const put = (n: number): string => {
         const value = JSON.stringify(calico("IPReservation", `${tag}-${n}`, "", spec));
-        // The quotes of Go: etcdctl cuts what stands in single ones.
+        // Use Go-style double quotes, because etcdctl truncates single-quoted values.
         return `put /calico/resources/v3/projectcalico.org/ipreservations/${tag}-${n} ${JSON.stringify(value)}`;
       };
       return `\n${put(1)}\n${put(2)}\n${put(3)}\n\n\n`;
@@ -180,63 +180,63 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     for (let i = 0; i < 8; i++) await etcd.transaction(script(`t${i}`));
     const stream = await watchFrom(driver, "IPReservation", revision);
     let count = 0;
-    let pieces = 0;
+    let batches = 0;
     while (count < 24) {
       const events = await stream.next();
       assert.ok(events !== undefined);
       assert.ok(events.every((event) => event.type === "added" && event.item.value !== undefined));
       assert.equal(events.length % 3, 0);
       count += events.length;
-      pieces++;
+      batches++;
     }
     assert.equal(count, 24);
-    assert.ok(pieces > 1, `${pieces} pieces`);
+    assert.ok(batches > 1, `${batches} batches`);
     stream.close();
   });
 
-  test("a server that stops speaking is noticed, and the driver goes on when it is back", async () => {
-    const driver = await open({ watchIdleMs: 100, watchAnswerTimeoutMs: 200 });
+  test("a watch times out while etcd is paused and can resume afterward", async () => {
+    const driver = await open({ watchIdleMs: 100, watchResponseTimeoutMs: 200 });
     const { revision } = await listAll(driver, "BGPPeer");
     const stream = await watchFrom(driver, "BGPPeer", revision);
     etcd.daemon.pause();
     try {
-      assert.deepEqual(await changes(stream, 1), ["error DATASTORE_TIMEOUT"]);
+      assert.deepEqual(await readChanges(stream, 1), ["error DATASTORE_TIMEOUT"]);
     } finally {
       etcd.daemon.resume();
     }
     await create(calico("BGPPeer", "after-pause"));
     const resumed = await watchFrom(driver, "BGPPeer", revision);
-    assert.deepEqual(await changes(resumed, 1), ["added after-pause"]);
+    assert.deepEqual(await readChanges(resumed, 1), ["added after-pause"]);
     resumed.close();
   });
 
-  test("a connection that swallows everything is noticed", async () => {
+  test("a watch times out on a black-holed connection", async () => {
     using proxy = await FaultProxy.start(etcd.port);
-    const driver = await open({ endpoints: [proxy.url], watchIdleMs: 100, watchAnswerTimeoutMs: 200 });
+    const driver = await open({ endpoints: [proxy.url], watchIdleMs: 100, watchResponseTimeoutMs: 200 });
     const { revision } = await listAll(driver, "BGPPeer");
     const stream = await watchFrom(driver, "BGPPeer", revision);
     proxy.blackHole();
-    assert.deepEqual(await changes(stream, 1), ["error DATASTORE_TIMEOUT"]);
+    assert.deepEqual(await readChanges(stream, 1), ["error DATASTORE_TIMEOUT"]);
     assert.equal(await codeOf(watchFrom(driver, "BGPPeer", revision)), "DATASTORE_TIMEOUT");
   });
 
-  test("a server that is killed ends its watches, and gives the same revisions when it is back", async () => {
+  test("a watch fails when etcd is killed and resumes from the same revision after a restart", async () => {
     const driver = await open();
     const { revision } = await listAll(driver, "HostEndpoint");
     const stream = await watchFrom(driver, "HostEndpoint", revision);
     await etcd.daemon.kill();
-    assert.deepEqual(await changes(stream, 1), ["error DATASTORE_CONNECTION_REFUSED"]);
+    assert.deepEqual(await readChanges(stream, 1), ["error DATASTORE_CONNECTION_REFUSED"]);
     assert.equal(await codeOf(listAll(driver, "HostEndpoint")), "DATASTORE_CONNECTION_REFUSED");
-    assert.equal(await codeOf(driver.probe("Tier", soon())), "DATASTORE_CONNECTION_REFUSED");
+    assert.equal(await codeOf(driver.probe("Tier", timeoutSignal())), "DATASTORE_CONNECTION_REFUSED");
     await etcd.daemon.restart();
-    await driver.probe("Tier", soon());
+    await driver.probe("Tier", timeoutSignal());
     await create(calico("HostEndpoint", "after-restart"));
     const resumed = await watchFrom(driver, "HostEndpoint", revision);
-    assert.deepEqual(await changes(resumed, 1), ["added after-restart"]);
+    assert.deepEqual(await readChanges(resumed, 1), ["added after-restart"]);
     resumed.close();
   });
 
-  test("a full list of profiles has the allow profile, a watch never", async () => {
+  test("the built-in allow profile appears in unfiltered lists but not in watches", async () => {
     const driver = await open();
     await create(calico("Profile", "kns.default"));
     const { items, revision } = await listAll(driver, "Profile");
@@ -250,11 +250,11 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     assert.equal((await listAll(driver, "Profile", { name: "kns.default" })).items.length, 1);
     const stream = await watchFrom(driver, "Profile", revision);
     await remove("Profile", "kns.default");
-    assert.deepEqual(await changes(stream, 1), ["deleted kns.default"]);
+    assert.deepEqual(await readChanges(stream, 1), ["deleted kns.default"]);
     stream.close();
   });
 
-  test("kinds that live only in Kubernetes are not found; migrations are none", async () => {
+  test("Kubernetes-only kinds are not found, and LiveMigration lists as empty", async () => {
     const driver = await open();
     assert.equal(await codeOf(listAll(driver, "KubernetesService")), "DATASTORE_NOT_FOUND");
     const { items, revision } = await listAll(driver, "LiveMigration");
@@ -262,7 +262,7 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     assert.match(revision, /^\d+@[0-9a-f]+$/);
   });
 
-  test("keys that are none of the kind are named and do no harm", async () => {
+  test("reports and skips malformed keys under a kind's prefix", async () => {
     const driver = await open();
     await etcd.ctl("put", "/calico/resources/v3/projectcalico.org/caliconodestatuses/a/b", "{}");
     await create(calico("CalicoNodeStatus", "good"));
@@ -277,16 +277,16 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     assert.deepEqual(driver.problems(), []);
   });
 
-  test("a cluster that was set up anew behind the same address expires what was known", async () => {
+  test("rejects old revisions after the cluster is recreated at the same address", async () => {
     await using other = await EtcdServer.start();
     const driver = await open({ endpoints: [other.endpoint] });
     for (let i = 0; i < 5; i++) await other.ctl("put", "/x", String(i));
     const { revision } = await listAll(driver, "Tier");
-    const atFive = revision.replace(/^\d+/, "6");
+    const oldRevision = revision.replace(/^\d+/, "6");
     await other.daemon.kill();
     await rm(join(other.directory, "data"), { recursive: true });
     await other.daemon.restart();
-    const code = await codeOf(watchFrom(driver, "Tier", atFive));
+    const code = await codeOf(watchFrom(driver, "Tier", oldRevision));
     assert.ok(code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE", code);
     assert.deepEqual((await listAll(driver, "Tier")).items, []);
   });
@@ -299,49 +299,49 @@ describe("EtcdDriver on a real etcd with TLS", { skip: skipWithoutKube() }, () =
   });
   after(() => etcd.stop());
 
-  const tryWith = async (settings: object): Promise<string> => {
+  const probeWith = async (settings: object): Promise<string> => {
     const driver = await openDriver({ endpoints: [etcd.endpoint], ...settings });
-    const code = await codeOf(driver.probe("Tier", soon()));
+    const code = await codeOf(driver.probe("Tier", timeoutSignal()));
     await driver.close();
     return code;
   };
 
-  test("files and texts of certificates open it", async () => {
+  test("connects with certificates from files or inline PEM", async () => {
     const { caFile: ca, certFile: cert, keyFile: key } = etcd.tls ?? assert.fail("TLS is off");
-    assert.equal(await tryWith({ caFile: ca, certFile: cert, keyFile: key }), "done");
+    assert.equal(await probeWith({ caFile: ca, certFile: cert, keyFile: key }), "done");
     const pem = (file: string): string => readFileSync(file, "utf8");
-    assert.equal(await tryWith({ caPem: pem(ca), certPem: pem(cert), keyPem: pem(key) }), "done");
-    const bare = etcd.endpoint.replace("https://", "");
-    assert.equal(await tryWith({ endpoints: [bare], caFile: ca, certFile: cert, keyFile: key }), "done");
+    assert.equal(await probeWith({ caPem: pem(ca), certPem: pem(cert), keyPem: pem(key) }), "done");
+    const hostPort = etcd.endpoint.replace("https://", "");
+    assert.equal(await probeWith({ endpoints: [hostPort], caFile: ca, certFile: cert, keyFile: key }), "done");
   });
 
-  test("without a certificate, with another CA or without TLS nobody gets in", async () => {
+  test("fails without a client certificate, with an untrusted CA or without TLS", async () => {
     const { caFile: ca, certFile: cert, keyFile: key } = etcd.tls ?? assert.fail("TLS is off");
-    const stranger = new CertificateAuthority("stranger");
-    const identity = stranger.issue({ commonName: "bulrush" });
+    const untrustedCa = new CertificateAuthority("untrusted");
+    const identity = untrustedCa.issue({ commonName: "bulrush" });
     const refused = "DATASTORE_CONNECTION_REFUSED";
-    assert.equal(await tryWith({ caFile: ca }), refused);
+    assert.equal(await probeWith({ caFile: ca }), refused);
     const pem = (file: string): string => readFileSync(file, "utf8");
-    assert.equal(await tryWith({ caPem: pem(stranger.caFile), certPem: pem(cert), keyPem: pem(key) }), refused);
+    assert.equal(await probeWith({ caPem: pem(untrustedCa.caFile), certPem: pem(cert), keyPem: pem(key) }), refused);
     assert.equal(
-      await tryWith({ caPem: pem(ca), certPem: pem(identity.certFile), keyPem: pem(identity.keyFile) }),
+      await probeWith({ caPem: pem(ca), certPem: pem(identity.certFile), keyPem: pem(identity.keyFile) }),
       refused,
     );
-    assert.equal(await tryWith({ endpoints: [etcd.endpoint.replace("https", "http")] }), refused);
-    assert.equal(await tryWith({ caFile: join(etcd.directory, "none") }), "DATASTORE_BAD_CONFIG");
+    assert.equal(await probeWith({ endpoints: [etcd.endpoint.replace("https", "http")] }), refused);
+    assert.equal(await probeWith({ caFile: join(etcd.directory, "none") }), "DATASTORE_BAD_CONFIG");
   });
 
-  test("the certificate must be of the name or address of the endpoint", async () => {
+  test("requires the server certificate to match the endpoint's hostname or IP address", async () => {
     const { caFile: ca, certFile: cert, keyFile: key } = etcd.tls ?? assert.fail("TLS is off");
     const files = { caFile: ca, certFile: cert, keyFile: key };
-    assert.equal(await tryWith({ ...files, endpoints: [`https://localhost:${etcd.port}`] }), "done");
+    assert.equal(await probeWith({ ...files, endpoints: [`https://localhost:${etcd.port}`] }), "done");
     using proxy = await FaultProxy.start(etcd.port, { listenHost: "127.0.0.2" });
-    const elsewhere = `https://127.0.0.2:${proxy.port}`;
-    assert.equal(await tryWith({ ...files, endpoints: [elsewhere] }), "DATASTORE_CONNECTION_REFUSED");
+    const mismatchedEndpoint = `https://127.0.0.2:${proxy.port}`;
+    assert.equal(await probeWith({ ...files, endpoints: [mismatchedEndpoint] }), "DATASTORE_CONNECTION_REFUSED");
   });
 });
 
-describe("EtcdDriver on a real etcd with users", { skip: skipWithoutKube() }, () => {
+describe("EtcdDriver on a real etcd with authentication", { skip: skipWithoutKube() }, () => {
   let etcd: EtcdServer;
   before(async () => {
     etcd = await EtcdServer.start({ rootPassword: "secret", extraArgs: ["--auth-token-ttl=1"] });
@@ -353,7 +353,7 @@ describe("EtcdDriver on a real etcd with users", { skip: skipWithoutKube() }, ()
   });
   after(() => etcd.stop());
 
-  test("a user may what its role says", async () => {
+  test("reports requests outside the user's role as unauthorized", async () => {
     const driver = await openDriver({ endpoints: [etcd.endpoint], username: "bulrush", password: "pw" });
     const { revision } = await listAll(driver, "Tier");
     const stream = await watchFrom(driver, "Tier", revision);
@@ -361,25 +361,25 @@ describe("EtcdDriver on a real etcd with users", { skip: skipWithoutKube() }, ()
     assert.equal(await codeOf(watchFrom(driver, "Node", revision)), "DATASTORE_UNAUTHORIZED");
     stream.close();
     const writer = await openWriter({ endpoints: [etcd.endpoint], username: "bulrush", password: "pw" });
-    assert.equal(await codeOf(writer.create(calico("Tier", "t"), soon())), "DATASTORE_UNAUTHORIZED");
+    assert.equal(await codeOf(writer.create(calico("Tier", "t"), timeoutSignal())), "DATASTORE_UNAUTHORIZED");
     await writer.close();
     await driver.close();
   });
 
-  test("a token that has become too old, or older than the users, is renewed", async () => {
+  test("renews a token that an auth change or a restart invalidated", async () => {
     const driver = await openDriver({ endpoints: [etcd.endpoint], username: "bulrush", password: "pw" });
     await listAll(driver, "Tier");
-    // Changes the revision of the users.
+    // Adding a user increments etcd's auth revision, which makes existing tokens stale.
     await etcd.ctl("user", "add", "somebody:else");
     await listAll(driver, "Tier");
-    // Simple tokens live in the memory of the server.
+    // etcd keeps simple tokens in memory, so a restart invalidates them.
     await etcd.daemon.restart();
     await codeOf(listAll(driver, "Tier"));
     await listAll(driver, "Tier");
     await driver.close();
   });
 
-  test("a wrong password, or none, is refused", async () => {
+  test("reports a wrong or missing password as unauthorized", async () => {
     for (const login of [{ username: "bulrush", password: "wrong" }, { username: "bulrush" }, {}]) {
       const driver = await openDriver({ endpoints: [etcd.endpoint], ...login });
       assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_UNAUTHORIZED");

@@ -4,11 +4,11 @@ import { systemClock } from "@bulrush/base";
 import { openStatusStore, type StatusStore } from "@bulrush/datastore";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
-import { soon } from "./fixture.ts";
+import { timeoutSignal } from "./fixture.ts";
 
 const HOST = "/calico/felix/v2/no-region/host/h/";
 
-describe("the statuses of a real etcd", { skip: skipWithoutKube() }, () => {
+describe("StatusStore on a real etcd", { skip: skipWithoutKube() }, () => {
   let etcd: EtcdServer;
   let store: StatusStore;
   before(async () => {
@@ -25,37 +25,37 @@ describe("the statuses of a real etcd", { skip: skipWithoutKube() }, () => {
     await etcd.stop();
   });
 
-  test("put() and delete() write one key whatever it says, list() gives what is below a prefix", async () => {
-    await store.put(`${HOST}status`, "1", soon());
-    await store.put(`${HOST}status`, "2", soon());
-    await store.put(`${HOST}endpoint/eth0`, "up", soon());
-    await store.put("/calico/felix/v2/no-region/host/h2/status", "other", soon());
+  test("put() and delete() are unconditional, and list() returns the keys under a prefix", async () => {
+    await store.put(`${HOST}status`, "1", timeoutSignal());
+    await store.put(`${HOST}status`, "2", timeoutSignal());
+    await store.put(`${HOST}endpoint/eth0`, "up", timeoutSignal());
+    await store.put("/calico/felix/v2/no-region/host/h2/status", "other", timeoutSignal());
     assert.deepEqual(
-      await store.list(HOST, soon()),
+      await store.list(HOST, timeoutSignal()),
       new Map([
         [`${HOST}endpoint/eth0`, "up"],
         [`${HOST}status`, "2"],
       ]),
     );
-    await store.delete(`${HOST}endpoint/eth0`, soon());
-    await store.delete(`${HOST}endpoint/eth0`, soon());
-    assert.deepEqual([...(await store.list(HOST, soon())).keys()], [`${HOST}status`]);
+    await store.delete(`${HOST}endpoint/eth0`, timeoutSignal());
+    await store.delete(`${HOST}endpoint/eth0`, timeoutSignal());
+    assert.deepEqual([...(await store.list(HOST, timeoutSignal())).keys()], [`${HOST}status`]);
     assert.equal((await etcd.ctl("get", `${HOST}status`, "--print-value-only")).trim(), "2");
   });
 
-  test("put() with an end has a lease, and one without it takes it away", async () => {
+  test("put() attaches a lease with a TTL and removes the lease without a TTL", async () => {
     const leaseOf = async (): Promise<unknown> => {
       const text = await etcd.ctl("get", `${HOST}status`, "-w", "json");
       return (JSON.parse(text) as { kvs: readonly { lease?: number }[] }).kvs[0]?.lease ?? 0;
     };
-    await store.put(`${HOST}status`, "3", soon(), 90);
+    await store.put(`${HOST}status`, "3", timeoutSignal(), 90);
     assert.notEqual(await leaseOf(), 0);
-    await store.put(`${HOST}status`, "4", soon());
+    await store.put(`${HOST}status`, "4", timeoutSignal());
     assert.equal(await leaseOf(), 0);
   });
 });
 
-test("a directory and the Kubernetes API have no place for statuses", async () => {
+test("the file and Kubernetes datastores have no status store", async () => {
   const clock = systemClock();
   assert.equal(await openStatusStore({ type: "kubernetes" }, { clock }), undefined);
   assert.equal(await openStatusStore({ type: "file", directory: "/nowhere" }, { clock }), undefined);

@@ -14,12 +14,12 @@ import { formatKey, type Resource, type SyncStatus, type SyncerType, type Update
 import { Choices, FaultProxy, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
-import { calico, openDriver, openWriter, soon } from "./fixture.ts";
+import { calico, openDriver, openWriter, timeoutSignal } from "./fixture.ts";
 
 const clock = systemClock({ keepAlive: true });
 
-/** What a client of a syncer knows. */
-class Follower {
+/** Runs a syncer and records the state, deletions and statuses that it emits. */
+class SyncerRecorder {
   readonly state = new Map<string, unknown>();
   readonly deleted: string[] = [];
   readonly statuses: SyncStatus[] = [];
@@ -38,20 +38,20 @@ class Follower {
     this.syncer.start();
   }
 
-  /** Waits until it is in sync and what it knows is `want`; says what it knows instead. */
-  async reaches(want: () => Promise<ReadonlyMap<string, unknown>>): Promise<void> {
+  /** Waits until the syncer is in sync with the expected state. On timeout, fails with a diff. */
+  async waitForState(expected: () => Promise<ReadonlyMap<string, unknown>>): Promise<void> {
     try {
-      await waitFor(async () => this.statuses.at(-1) === "in-sync" && isDeepStrictEqual(this.state, await want()));
+      await waitFor(async () => this.statuses.at(-1) === "in-sync" && isDeepStrictEqual(this.state, await expected()));
     } catch {
       assert.equal(this.statuses.at(-1), "in-sync");
-      assert.deepEqual(this.state, await want());
+      assert.deepEqual(this.state, await expected());
     }
   }
 
-  /** Waits until it is in sync; it must know exactly these then. */
-  async hasKeys(want: readonly string[]): Promise<void> {
+  /** Waits until the syncer is in sync, then asserts that it has exactly the expected keys. */
+  async assertKeys(expected: readonly string[]): Promise<void> {
     await waitFor(() => this.statuses.at(-1) === "in-sync");
-    assert.deepEqual([...this.state.keys()].sort(), [...want].sort());
+    assert.deepEqual([...this.state.keys()].sort(), [...expected].sort());
   }
 
   #apply({ key, value }: Update): void {
@@ -63,7 +63,7 @@ class Follower {
   }
 }
 
-/** A driver that says when somebody watches. */
+/** Wraps a driver so that `onWatch` is called whenever a watch starts. */
 function withWatchCount(driver: DatastoreDriver, onWatch: () => void): DatastoreDriver {
   return {
     type: driver.type,
@@ -88,17 +88,17 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
   let driver: DatastoreDriver;
   let watches = 0;
   const syncers: Syncer[] = [];
-  const follow = (type: SyncerType, nodeName?: string): Follower => {
-    const follower = new Follower(type, driver, nodeName);
-    syncers.push(follower.syncer);
-    return follower;
+  const startSyncer = (type: SyncerType, nodeName?: string): SyncerRecorder => {
+    const recorder = new SyncerRecorder(type, driver, nodeName);
+    syncers.push(recorder.syncer);
+    return recorder;
   };
 
   before(async () => {
     etcd = await EtcdServer.start();
     proxy = await FaultProxy.start(etcd.port);
     writer = await openWriter({ endpoints: [etcd.endpoint] });
-    const settings = { endpoints: [proxy.url], watchIdleMs: 200, watchAnswerTimeoutMs: 500, pageItems: 20 };
+    const settings = { endpoints: [proxy.url], watchIdleMs: 200, watchResponseTimeoutMs: 500, pageItems: 20 };
     driver = withWatchCount(await openDriver(settings), () => {
       watches++;
     });
@@ -106,7 +106,7 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
       version: "v3.32.0",
       clusterType: "lab",
       clock,
-      signal: soon(),
+      signal: timeoutSignal(),
       newGuid: () => "0".repeat(32),
     });
   });
@@ -118,35 +118,35 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
     await etcd.stop();
   });
 
-  const stored = async (): Promise<Resource[]> => {
+  const listResources = async (): Promise<Resource[]> => {
     const all: Resource[] = [];
     for (const kind of [...KINDS, "ClusterInformation", "Node", "IPAMBlock", "BlockAffinity"]) {
       const type = { apiVersion: "projectcalico.org/v3", kind };
-      for await (const page of writer.list(type, soon())) all.push(...page.map(({ resource }) => resource));
+      for await (const page of writer.list(type, timeoutSignal())) all.push(...page.map(({ resource }) => resource));
     }
     return all;
   };
 
-  /** What a fresh look at the store says that the felix syncer must have sent. */
-  const wanted = async (): Promise<Map<string, unknown>> =>
-    new Map(convertResources(await stored()).updates.map(({ path, value }) => [path, value]));
+  /** Lists the datastore directly and returns the state that the felix syncer should have emitted. */
+  const expectedState = async (): Promise<Map<string, unknown>> =>
+    new Map(convertResources(await listResources()).updates.map(({ path, value }) => [path, value]));
 
-  test("felix: after random changes, restarts, silence and compactions it knows what a fresh list says", async () => {
+  test("the felix syncer matches a fresh list after random changes, a restart, a pause and a compaction", async () => {
     const choices = new Choices(seededRandom(7));
-    const felix = follow("felix");
-    await felix.reaches(wanted);
+    const felix = startSyncer("felix");
+    await felix.waitForState(expectedState);
     const removed = new Set<string>();
     for (let i = 0; i < 300; i++) {
       if (i === 80) await etcd.daemon.restart();
       if (i === 160) {
-        await felix.reaches(wanted);
+        await felix.waitForState(expectedState);
         etcd.daemon.pause();
-        // The silence is noticed: somebody watches anew.
+        // A new watch shows that the syncer has detected the unresponsive etcd.
         const before = watches;
         await waitFor(() => watches > before);
         etcd.daemon.resume();
       }
-      // Changes that nobody sees, and that are forgotten before somebody asks.
+      // Disconnect the syncer and compact the revisions that it misses, which forces a relist.
       if (i === 220) proxy.refuse();
       if (i === 280) {
         await etcd.compact();
@@ -156,45 +156,45 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
       const n = choices.below(12);
       const resource = randomResource(kind, n, i);
       const id = resourceIdOf(resource);
-      const known = await writer.get(id, soon());
-      if (known === undefined) await writer.create(resource, soon());
-      else if (choices.chance(2 / 3)) await writer.update(resource, known.revision, soon());
+      const existing = await writer.get(id, timeoutSignal());
+      if (existing === undefined) await writer.create(resource, timeoutSignal());
+      else if (choices.chance(2 / 3)) await writer.update(resource, existing.revision, timeoutSignal());
       else {
-        for (const { path } of convertResources([known.resource]).updates) removed.add(path);
-        await writer.delete(id, known.revision, soon());
+        for (const { path } of convertResources([existing.resource]).updates) removed.add(path);
+        await writer.delete(id, existing.revision, timeoutSignal());
       }
     }
-    await felix.reaches(wanted);
-    for (const path of felix.deleted) assert.ok(removed.has(path), `${path} was deleted by nobody`);
+    await felix.waitForState(expectedState);
+    for (const path of felix.deleted) assert.ok(removed.has(path), `The syncer emitted a spurious delete for ${path}`);
     assert.ok(felix.deleted.length > 0);
-    // The compaction was felt: kinds had to list again.
+    // A second resync status proves that the compaction forced a relist.
     assert.ok(felix.statuses.filter((status) => status === "resync").length > 1, felix.statuses.join());
   });
 
-  test("bgp and tunnel-ip-allocation: pools, nodes and the affinities of one node", async () => {
+  test("the bgp and tunnel-ip-allocation syncers emit pools, nodes and only the local node's block affinities", async () => {
     for (const name of ["n1", "n2"]) {
-      await writer.create(calico("Node", name), soon());
+      await writer.create(calico("Node", name), timeoutSignal());
       const affinity = {
         node: name,
         type: "host",
         state: "confirmed",
         cidr: name === "n1" ? "10.1.0.0/26" : "10.2.0.0/26",
       };
-      await writer.create(calico("BlockAffinity", `${name}-x`, "", affinity), soon());
+      await writer.create(calico("BlockAffinity", `${name}-x`, "", affinity), timeoutSignal());
     }
-    await writer.create(calico("BGPPeer", "peer", "", { peerIP: "10.0.0.9", asNumber: 64_512 }), soon());
-    const bgp = follow("bgp", "n1");
-    const tunnel = follow("tunnel-ip-allocation", "n2");
-    const pools = [...(await wanted()).keys()].filter((path) => path.startsWith("/calico/v1/ipam/"));
+    await writer.create(calico("BGPPeer", "peer", "", { peerIP: "10.0.0.9", asNumber: 64_512 }), timeoutSignal());
+    const bgp = startSyncer("bgp", "n1");
+    const tunnel = startSyncer("tunnel-ip-allocation", "n2");
+    const pools = [...(await expectedState()).keys()].filter((path) => path.startsWith("/calico/v1/ipam/"));
     const v3 = "/calico/resources/v3/projectcalico.org";
-    await bgp.hasKeys([
+    await bgp.assertKeys([
       ...pools,
       `${v3}/nodes/n1`,
       `${v3}/nodes/n2`,
       `${v3}/bgppeers/peer`,
       "/calico/ipam/v2/host/n1/ipv4/block/10.1.0.0-26",
     ]);
-    await tunnel.hasKeys([...pools, `${v3}/nodes/n2`]);
+    await tunnel.assertKeys([...pools, `${v3}/nodes/n2`]);
   });
 });
 
@@ -214,7 +214,7 @@ function randomResource(kind: string, n: number, salt: number): Resource {
     case "Profile":
       return calico(kind, name, "", { labelsToApply: { salt: String(salt) }, ingress: [{ action: "Allow" }] });
     default:
-      // Some share a CIDR.
+      // Some IPPools deliberately share a CIDR.
       return calico(kind, name, "", { cidr: `10.${n % 5}.0.0/16`, natOutgoing: salt % 2 === 0, blockSize: 26 });
   }
 }

@@ -12,12 +12,12 @@ import {
 import type { EtcdDatastoreConfig, Item } from "@bulrush/datastore/testing";
 import type { DatastoreKind, Resource } from "@bulrush/model";
 
-const LIMIT_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 const context = { clock: systemClock({ keepAlive: true }) };
 
-/** For one step of a test. */
-export function soon(): AbortSignal {
-  return AbortSignal.timeout(LIMIT_MS);
+/** Returns an abort signal that bounds the duration of one datastore operation. */
+export function timeoutSignal(): AbortSignal {
+  return AbortSignal.timeout(TIMEOUT_MS);
 }
 
 type Settings = Omit<EtcdDatastoreConfig, "type">;
@@ -30,7 +30,7 @@ export function openWriter(settings: Settings): Promise<DatastoreWriter> {
   return openDatastoreWriter({ type: "etcdv3", ...settings }, context);
 }
 
-/** A whole list. */
+/** Lists all pages of a resource kind and returns the items, the revision and the page count. */
 export async function listAll(
   driver: DatastoreDriver,
   kind: DatastoreKind,
@@ -39,7 +39,7 @@ export async function listAll(
   const items: Item[] = [];
   let revision = "";
   let pages = 0;
-  for await (const page of driver.list({ kind, revision: "0", signal: soon(), ...request })) {
+  for await (const page of driver.list({ kind, revision: "0", signal: timeoutSignal(), ...request })) {
     items.push(...page.items);
     ({ revision } = page);
     pages++;
@@ -53,10 +53,10 @@ export function watchFrom(
   revision: string,
   request: { readonly name?: string; readonly namespace?: string } = {},
 ): Promise<WatchStream> {
-  return driver.watch({ kind, revision, signal: soon(), ...request });
+  return driver.watch({ kind, revision, signal: timeoutSignal(), ...request });
 }
 
-function shown(event: WatchEvent): string {
+function formatEvent(event: WatchEvent): string {
   switch (event.type) {
     case "error":
       return `error ${datastoreCodeOf(event.error)}`;
@@ -67,18 +67,18 @@ function shown(event: WatchEvent): string {
   }
 }
 
-/** The next `count` events, without bookmarks, in short form. */
-export async function changes(stream: WatchStream, count: number): Promise<string[]> {
+/** Reads at least `count` watch events, skipping bookmarks, and formats each like "added ns/name". */
+export async function readChanges(stream: WatchStream, count: number): Promise<string[]> {
   const out: string[] = [];
   while (out.length < count) {
     const events = await stream.next();
     assert.ok(events !== undefined, `The watch ended after ${out.join(", ")}`);
-    out.push(...events.map(shown).filter((text) => text !== "bookmark"));
+    out.push(...events.map(formatEvent).filter((text) => text !== "bookmark"));
   }
   return out;
 }
 
-/** The revision of the next bookmark. */
+/** Waits for the next bookmark event and returns its revision. */
 export async function nextBookmark(stream: WatchStream): Promise<string> {
   for (;;) {
     const events = await stream.next();
@@ -88,19 +88,20 @@ export async function nextBookmark(stream: WatchStream): Promise<string> {
   }
 }
 
-export function codeOf(work: Promise<unknown>): Promise<string> {
-  return work.then(
+/** Resolves to the datastore error code if the operation rejects, or to "done" if it succeeds. */
+export function codeOf(operation: Promise<unknown>): Promise<string> {
+  return operation.then(
     () => "done",
     (error: unknown) => datastoreCodeOf(error),
   );
 }
 
-/** A resource of Calico's. */
+/** Builds a projectcalico.org/v3 resource. */
 export function calico(kind: string, name: string, namespace = "", spec: object = {}, labels?: object): Resource {
   const metadata = { name, ...(namespace !== "" && { namespace }), ...(labels !== undefined && { labels }) };
   return { apiVersion: "projectcalico.org/v3", kind, metadata, spec } as Resource;
 }
 
-export function set(name: string, net = "10.0.0.0/8"): Resource {
+export function networkSet(name: string, net = "10.0.0.0/8"): Resource {
   return calico("GlobalNetworkSet", name, "", { nets: [net] });
 }

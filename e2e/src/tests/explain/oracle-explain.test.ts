@@ -2,44 +2,49 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertResources } from "@bulrush/convert";
 import type { Cell } from "../../harness/lab/cells.ts";
-import { Judge } from "../../harness/lab/verdicts.ts";
+import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import { cellsOf, loadOracleCases } from "../../harness/oracles/network-policy-cases.ts";
-import { OracleWorld } from "../../harness/oracles/network-policy-fixture.ts";
+import { OracleFixture } from "../../harness/oracles/network-policy-fixture.ts";
 
-function wrongCells(judge: Judge, cells: readonly Cell[]): string[] {
+function findMismatches(evaluator: FlowEvaluator, cells: readonly Cell[]): string[] {
   return cells.flatMap((cell) => {
     const { from, to, protocol, port } = cell;
-    const answer = judge.explain({ source: { workload: from }, destination: { workload: to }, protocol, port });
-    if ((answer.verdict === "allow") === cell.connects) return [];
-    const why = [answer.egress?.why, answer.ingress?.why].join(" / ");
+    const explanation = evaluator.explain({
+      source: { workload: from },
+      destination: { workload: to },
+      protocol,
+      port,
+    });
+    if ((explanation.verdict === "allow") === cell.connects) return [];
+    const reasons = [explanation.egress?.why, explanation.ingress?.why].join(" / ");
     return [
-      `${from} -> ${to} ${protocol}/${port}: ${cell.connects ? "connects" : "does not"}, explained ${answer.verdict} (${why})`,
+      `${from} -> ${to} ${protocol}/${port}: expected ${cell.connects ? "allow" : "deny"}, got ${explanation.verdict} (${reasons})`,
     ];
   });
 }
 
 /**
- * Every step is reached three times: by increments on one graph, by increments in reversed order on another, and at once
- * on a new one.
+ * Each step is checked on three calculation graphs: updated incrementally, updated incrementally in reverse order, and
+ * built from scratch.
  */
 for (const [number, { description, steps }] of loadOracleCases().entries()) {
   test(`oracle case ${number}: ${description}`, () => {
-    const world = new OracleWorld();
-    const incremental = new Judge();
-    const reversed = new Judge();
+    const fixture = new OracleFixture();
+    const incremental = new FlowEvaluator();
+    const reversed = new FlowEvaluator();
     for (const [i, step] of steps.entries()) {
-      for (const action of step.actions) world.apply(action);
-      const { updates, problems } = convertResources(world.resources());
+      for (const action of step.actions) fixture.apply(action);
+      const { updates, problems } = convertResources(fixture.resources());
       assert.deepEqual(problems, []);
       incremental.update(updates);
       reversed.update(updates.toReversed());
-      const fresh = new Judge();
+      const fresh = new FlowEvaluator();
       fresh.update(updates);
       const cells = cellsOf(step);
       assert.ok(cells.length > 0);
-      assert.deepEqual(wrongCells(incremental, cells), [], `step ${i}, by increments`);
-      assert.deepEqual(wrongCells(reversed, cells), [], `step ${i}, in reversed order`);
-      assert.deepEqual(wrongCells(fresh, cells), [], `step ${i}, at once`);
+      assert.deepEqual(findMismatches(incremental, cells), [], `step ${i}, incremental`);
+      assert.deepEqual(findMismatches(reversed, cells), [], `step ${i}, reverse order`);
+      assert.deepEqual(findMismatches(fresh, cells), [], `step ${i}, from scratch`);
     }
   });
 }

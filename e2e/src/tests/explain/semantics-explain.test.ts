@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
-import { Judge } from "../../harness/lab/verdicts.ts";
+import { FlowEvaluator } from "../../harness/lab/verdicts.ts";
 import {
   describeSemanticsFlow,
   loadSemanticsCases,
@@ -22,11 +22,11 @@ async function load({ manifests }: SemanticsCase): Promise<LoadedCase> {
   return { updates, problems: [...loaded.flatMap((manifest) => manifest.problems), ...problems] };
 }
 
-/** Each flow that the graph judges otherwise than its file, with place and reasons. */
-function disagreements(judge: Judge, { flowFile, flows }: SemanticsCase): string[] {
+/** Returns a message, with source line and reasons, for each flow whose verdict differs from its .flows file. */
+function findMismatches(evaluator: FlowEvaluator, { flowFile, flows }: SemanticsCase): string[] {
   return flows.flatMap((flow) => {
     const { from, to, protocol, port, sourcePort, ipVersion } = flow;
-    const answer = judge.explain({
+    const explanation = evaluator.explain({
       source: { workload: from },
       destination: { workload: to },
       protocol,
@@ -34,10 +34,10 @@ function disagreements(judge: Judge, { flowFile, flows }: SemanticsCase): string
       ...(sourcePort === undefined ? {} : { sourcePort }),
       ...(ipVersion === undefined ? {} : { ipVersion }),
     });
-    if (answer.verdict === flow.verdict) return [];
-    const why = `egress: ${answer.egress?.why}; ingress: ${answer.ingress?.why}`;
+    if (explanation.verdict === flow.verdict) return [];
+    const reasons = `egress: ${explanation.egress?.why}; ingress: ${explanation.ingress?.why}`;
     return [
-      `${flowFile}:${flow.line}: ${describeSemanticsFlow(flow)} is to be ${flow.verdict}, explained ${answer.verdict} (${why})`,
+      `${flowFile}:${flow.line}: ${describeSemanticsFlow(flow)}: expected ${flow.verdict}, got ${explanation.verdict} (${reasons})`,
     ];
   });
 }
@@ -49,17 +49,17 @@ for (const semantics of cases)
     const { updates, problems } = await load(semantics);
     if (semantics.reportsProblems) assert.notDeepEqual(problems, []);
     else assert.deepEqual(problems, []);
-    const judge = new Judge();
-    judge.update(updates);
-    assert.deepEqual(disagreements(judge, semantics), []);
+    const evaluator = new FlowEvaluator();
+    evaluator.update(updates);
+    assert.deepEqual(findMismatches(evaluator, semantics), []);
   });
 
-test("semantics cases one after another on one graph, to the last and back, agree as well", async () => {
-  const judge = new Judge();
-  const wrong: string[] = [];
+test("all semantics cases pass when applied to one graph in forward and then reverse order", async () => {
+  const evaluator = new FlowEvaluator();
+  const mismatches: string[] = [];
   for (const semantics of [...cases, ...cases.toReversed()]) {
-    judge.update((await load(semantics)).updates);
-    wrong.push(...disagreements(judge, semantics));
+    evaluator.update((await load(semantics)).updates);
+    mismatches.push(...findMismatches(evaluator, semantics));
   }
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(mismatches, []);
 });

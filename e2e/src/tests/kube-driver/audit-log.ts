@@ -2,12 +2,12 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { tempDirectory } from "@bulrush/testkit";
 
-/** What one account has asked for, in one way, with one outcome (audit/v1 `Event`). */
+/** An API request and its outcome, summarized from an audit.k8s.io/v1 `Event`. */
 export interface AuditedRequest {
   readonly verb: string;
   readonly group: string;
   readonly resource: string;
-  /** HTTP's. */
+  /** HTTP status code of the response. */
   readonly status: number;
 }
 
@@ -19,7 +19,7 @@ interface AuditEvent {
   readonly responseStatus?: { readonly code?: number };
 }
 
-/** A kube-apiserver's own account of who asked for what: give it `args`. */
+/** Reads a kube-apiserver audit log. Pass `args` to the API server to enable the log. */
 export class AuditLog {
   readonly args: readonly string[];
   readonly #file: string;
@@ -29,13 +29,13 @@ export class AuditLog {
     this.#directory = tempDirectory();
     this.#file = join(this.#directory, "audit.log");
     const policy = join(this.#directory, "policy.json");
-    // A watch is told when it begins, too: it may well not end.
+    // Keep the ResponseStarted stage, so that watches that are still open appear in the log.
     const rules = [{ level: "Metadata", omitStages: ["RequestReceived"] }];
     writeFileSync(policy, JSON.stringify({ apiVersion: "audit.k8s.io/v1", kind: "Policy", rules }));
     this.args = [`--audit-policy-file=${policy}`, `--audit-log-path=${this.#file}`, "--audit-log-mode=blocking"];
   }
 
-  /** What an account has asked for so far, each kind of request once. Requests that are for no resource have none. */
+  /** Returns the distinct requests of a ServiceAccount. For non-resource requests, `resource` is the URL path. */
   requestsOf(namespace: string, serviceAccount: string): readonly AuditedRequest[] {
     if (!existsSync(this.#file)) return [];
     const username = `system:serviceaccount:${namespace}:${serviceAccount}`;

@@ -1,4 +1,4 @@
-/** Connections that swallow everything and stay open, between a syncer and a real kube-apiserver or etcd. */
+/** Tests that a syncer recovers when its connections to kube-apiserver or etcd stay open but drop all data. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -23,33 +23,36 @@ import { REPOSITORY } from "../../harness/paths.ts";
 const CRDS = join(REPOSITORY, "deploy/crds/crd.projectcalico.org");
 const HOST = "127.0.0.1";
 const clock = systemClock({ keepAlive: true });
-/** Silence that counts as death. */
+/** Idle time after which the driver considers a watch dead. */
 const IDLE_MS = 3000;
-/** Until what was missed is there. Without a replacement it would take at least as long as an answer may, a minute. */
-const LIMIT_MS = 40_000;
+/**
+ * Deadline for missed updates to arrive. It is below the one-minute response timeout, so the test fails if the driver
+ * reuses a dead connection.
+ */
+const TIMEOUT_MS = 40_000;
 
-interface Line {
+interface LogLine {
   readonly message: string;
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-function loggerTo(lines: Line[]): DatastoreLogger {
+function loggerTo(lines: LogLine[]): DatastoreLogger {
   const write = (message: string, fields: Readonly<Record<string, unknown>> = {}): void => {
     lines.push({ message, fields });
   };
   return { debug: write, info: write, warn: write, error: write };
 }
 
-/** A syncer of the felix stream, what it has told, and its log. */
-class Follower {
-  readonly known: Set<string> = new Set<string>();
+/** Runs a felix syncer and records its updates, statuses and log lines. */
+class SyncerRecorder {
+  readonly paths: Set<string> = new Set<string>();
   readonly deleted: string[] = [];
   readonly statuses: SyncStatus[] = [];
-  readonly log: readonly Line[];
+  readonly log: readonly LogLine[];
   readonly driver: DatastoreDriver;
   readonly syncer: Syncer;
 
-  private constructor(driver: DatastoreDriver, logger: DatastoreLogger, log: readonly Line[]) {
+  private constructor(driver: DatastoreDriver, logger: DatastoreLogger, log: readonly LogLine[]) {
     this.driver = driver;
     this.log = log;
     this.syncer = createSyncer("felix", {
@@ -58,38 +61,50 @@ class Follower {
       logger,
       callbacks: {
         onStatusUpdated: (status) => void this.statuses.push(status),
-        onUpdates: (updates) => updates.forEach((update) => this.#take(update)),
+        onUpdates: (updates) => updates.forEach((update) => this.#apply(update)),
       },
     });
     this.syncer.start();
   }
 
-  static async start(config: DatastoreConfig): Promise<Follower> {
-    const log: Line[] = [];
+  static async start(config: DatastoreConfig): Promise<SyncerRecorder> {
+    const log: LogLine[] = [];
     const logger = loggerTo(log);
-    return new Follower(await openDatastore(config, { clock, logger }), logger, log);
+    return new SyncerRecorder(await openDatastore(config, { clock, logger }), logger, log);
   }
 
-  #take({ path, value }: Update): void {
-    if (value !== undefined) this.known.add(path);
+  #apply({ path, value }: Update): void {
+    if (value !== undefined) this.paths.add(path);
     else {
-      this.known.delete(path);
+      this.paths.delete(path);
       this.deleted.push(path);
     }
   }
 
-  /** Everything goes into black holes; meanwhile things change; what changed is told, and nothing else. */
-  async survives(proxy: FaultProxy, change: () => Promise<void>, made: readonly string[], gone: string): Promise<void> {
-    await waitFor("in sync", () => this.statuses.at(-1) === "in-sync", { timeoutMs: LIMIT_MS });
-    await waitFor("the first state", () => this.known.has(gone), { timeoutMs: LIMIT_MS });
+  /**
+   * Black-holes all open connections, runs `change`, and asserts that the syncer emits the changes with no spurious
+   * delete or status.
+   */
+  async assertRecovers(
+    proxy: FaultProxy,
+    change: () => Promise<void>,
+    createdPaths: readonly string[],
+    deletedPath: string,
+  ): Promise<void> {
+    await waitFor("in sync", () => this.statuses.at(-1) === "in-sync", { timeoutMs: TIMEOUT_MS });
+    await waitFor("the initial state", () => this.paths.has(deletedPath), { timeoutMs: TIMEOUT_MS });
     const statuses = this.statuses.length;
     assert.ok(proxy.serverConnections > 0);
     proxy.silenceConnections();
     await change();
-    await waitFor("what was made meanwhile", () => made.every((path) => this.known.has(path)), { timeoutMs: LIMIT_MS });
-    await waitFor("what was deleted meanwhile", () => this.deleted.includes(gone), { timeoutMs: LIMIT_MS });
-    assert.deepEqual(this.deleted.splice(0), [gone]);
-    assert.deepEqual(this.statuses.slice(statuses), [], "A state that is known does not become unknown");
+    await waitFor("the resources created during the outage", () => createdPaths.every((path) => this.paths.has(path)), {
+      timeoutMs: TIMEOUT_MS,
+    });
+    await waitFor("the deletion during the outage", () => this.deleted.includes(deletedPath), {
+      timeoutMs: TIMEOUT_MS,
+    });
+    assert.deepEqual(this.deleted.splice(0), [deletedPath]);
+    assert.deepEqual(this.statuses.slice(statuses), [], "The syncer must stay in sync during the outage");
   }
 
   async stop(): Promise<void> {
@@ -115,7 +130,7 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
   });
 
   for (const listMode of ["auto", "paged"] as const) {
-    test(`watches that are silent are replaced at once on connections that are new, lists ${listMode}`, async () => {
+    test(`restarts idle watches on new connections (listMode ${listMode})`, async () => {
       const calico = (kind: string, name: string, spec: object = {}) => ({
         apiVersion: CALICO_CRD_V1,
         kind,
@@ -123,7 +138,7 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
         spec,
       });
       await kube.admin.create(calico("Tier", "old", { order: 1 }));
-      const follower = await Follower.start({
+      const recorder = await SyncerRecorder.start({
         type: "kubernetes",
         kubeconfig: [kube.kubeconfig],
         server: `https://${HOST}:${proxy.port}`,
@@ -132,12 +147,12 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
         qps: 100,
       });
       try {
-        await waitFor("in sync", () => follower.statuses.at(-1) === "in-sync", { timeoutMs: LIMIT_MS });
-        // Connections that wait for their next request go down with the rest.
+        await waitFor("in sync", () => recorder.statuses.at(-1) === "in-sync", { timeoutMs: TIMEOUT_MS });
+        // Fill the keep-alive pool so that idle connections are black-holed too.
         await Promise.all(
-          Array.from({ length: 12 }, () => follower.driver.probe("Node", AbortSignal.timeout(LIMIT_MS))),
+          Array.from({ length: 12 }, () => recorder.driver.probe("Node", AbortSignal.timeout(TIMEOUT_MS))),
         );
-        await follower.survives(
+        await recorder.assertRecovers(
           proxy,
           async () => {
             await kube.admin.create(calico("Tier", "new", { order: 2 }));
@@ -147,17 +162,19 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
           [tierPath(`new-${listMode}`), setPath(`new-${listMode}`)],
           tierPath(`old-${listMode}`),
         );
-        const said = follower.log.filter(({ message }) => message === "A watch was silent and is replaced");
-        assert.ok(said.length > 0);
-        for (const { fields } of said) assert.equal(fields["idleMs"], IDLE_MS);
+        const timeoutLogs = recorder.log.filter(
+          ({ message }) => message === "Watch idle timeout expired; restarting the watch",
+        );
+        assert.ok(timeoutLogs.length > 0);
+        for (const { fields } of timeoutLogs) assert.equal(fields["idleMs"], IDLE_MS);
       } finally {
-        await follower.stop();
+        await recorder.stop();
       }
     });
   }
 });
 
-describe("a black-holed connection to an etcd", { skip: skipWithoutKube() }, () => {
+describe("a black-holed connection to etcd", { skip: skipWithoutKube() }, () => {
   let etcd: EtcdServer;
   let proxy: FaultProxy;
   before(async () => {
@@ -169,40 +186,40 @@ describe("a black-holed connection to an etcd", { skip: skipWithoutKube() }, () 
     await etcd.stop();
   });
 
-  test("watches that do not say how far they are are replaced", async () => {
+  test("restarts watches that do not respond to progress requests", async () => {
     const resource = (kind: string, name: string, spec: object): Resource =>
       ({ apiVersion: CALICO_V3, kind, metadata: { name }, spec }) as Resource;
     const writer = await openDatastoreWriter({ type: "etcdv3", endpoints: [etcd.endpoint] }, { clock });
-    const soon = (): AbortSignal => AbortSignal.timeout(LIMIT_MS);
+    const timeoutSignal = (): AbortSignal => AbortSignal.timeout(TIMEOUT_MS);
     const old = resource("Tier", "old", { order: 1 });
-    await writer.create(old, soon());
-    const follower = await Follower.start({
+    await writer.create(old, timeoutSignal());
+    const recorder = await SyncerRecorder.start({
       type: "etcdv3",
       endpoints: [`http://${HOST}:${proxy.port}`],
       watchIdleMs: IDLE_MS / 3,
-      watchAnswerTimeoutMs: IDLE_MS / 3,
+      watchResponseTimeoutMs: IDLE_MS / 3,
     });
     try {
-      await follower.survives(
+      await recorder.assertRecovers(
         proxy,
         async () => {
-          await writer.create(resource("Tier", "new", { order: 2 }), soon());
-          await writer.create(resource("GlobalNetworkSet", "new", { nets: ["10.0.0.0/8"] }), soon());
-          await writer.delete(resourceIdOf(old), undefined, soon());
+          await writer.create(resource("Tier", "new", { order: 2 }), timeoutSignal());
+          await writer.create(resource("GlobalNetworkSet", "new", { nets: ["10.0.0.0/8"] }), timeoutSignal());
+          await writer.delete(resourceIdOf(old), undefined, timeoutSignal());
         },
         [tierPath("new"), setPath("new")],
         tierPath("old"),
       );
-      const said = follower.log.filter(({ fields }) => fields["code"] === "DATASTORE_TIMEOUT");
-      assert.ok(said.length > 0, "Nobody said what was wrong");
+      const timeoutLogs = recorder.log.filter(({ fields }) => fields["code"] === "DATASTORE_TIMEOUT");
+      assert.ok(timeoutLogs.length > 0, "The watch timeout was not logged");
       await waitFor(
-        "all in order again",
+        "all resource kinds recover",
         () =>
-          follower.syncer.report().every(({ reason, code }) => reason === undefined || code === "DATASTORE_NOT_FOUND"),
-        { timeoutMs: LIMIT_MS },
+          recorder.syncer.report().every(({ reason, code }) => reason === undefined || code === "DATASTORE_NOT_FOUND"),
+        { timeoutMs: TIMEOUT_MS },
       );
     } finally {
-      await follower.stop();
+      await recorder.stop();
       await writer.close();
     }
   });

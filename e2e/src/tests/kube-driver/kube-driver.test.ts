@@ -4,16 +4,16 @@ import { openDatastore } from "@bulrush/datastore";
 import { COMPLIANCE_SETUP, type ComplianceServer, driverCompliance } from "@bulrush/datastore/testing";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
-import { KubeRefusal } from "../../harness/kube/kube-admin.ts";
+import { KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { ShippedRole } from "../../harness/kube/shipped-role.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
 const CRDS = join(REPOSITORY, "deploy/crds/crd.projectcalico.org");
 
-/** The suite of the driver on a real API server, with the shipped role of Typha. */
+/** Starts a real API server for the driver compliance suite, which runs with the chart's ClusterRole for Typha. */
 async function start(): Promise<ComplianceServer> {
-  // Without a watch cache, so that a compaction of etcd is felt at once.
+  // Disable the watch cache for Services so that an etcd compaction expires their revisions immediately.
   const server = await KubeServer.start({ uncached: ["services"] });
   const { admin } = server;
   await admin.installCrds(CRDS);
@@ -23,13 +23,13 @@ async function start(): Promise<ComplianceServer> {
     kind: "CustomResourceDefinition",
     metadata: { name: missing },
   });
-  // No syncer reads IPReservation, the kind that the suite wants forbidden: the role does not have it.
+  // The suite expects IPReservation to be forbidden. Typha's ClusterRole omits that kind because no syncer reads it.
   const kubeconfig = server.kubeconfigFor("reader", (await ShippedRole.install(admin)).token);
   const put = async (object: KubeObject): Promise<void> => {
     try {
       await admin.create(object);
     } catch (error) {
-      if (!(error instanceof KubeRefusal && error.status === 409)) throw error;
+      if (!(error instanceof KubeResponseError && error.status === 409)) throw error;
       await admin.apply(object);
     }
   };
@@ -43,11 +43,11 @@ async function start(): Promise<ComplianceServer> {
     remove: async (object) => {
       await admin.delete(object);
     },
-    forgetServices: async () => {
+    compactServices: async () => {
       await server.etcd.compact();
     },
     stop: () => server.stop(),
   };
 }
 
-driverCompliance("a real kube-apiserver, with the shipped role", start, { skip: skipWithoutKube() });
+driverCompliance("a real kube-apiserver with Typha's ClusterRole", start, { skip: skipWithoutKube() });

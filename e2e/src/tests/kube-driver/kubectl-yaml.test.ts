@@ -19,9 +19,9 @@ function readWithBoth(body: string): unknown {
   return expected.spec;
 }
 
-/** Every string of one to `length` characters from `alphabet`. */
-function words(alphabet: string, length: number): string[] {
-  const tails = length === 1 ? [""] : ["", ...words(alphabet, length - 1)];
+/** Returns every string of 1 to `length` characters from `alphabet`. */
+function allStrings(alphabet: string, length: number): string[] {
+  const tails = length === 1 ? [""] : ["", ...allStrings(alphabet, length - 1)];
   return alphabet.split("").flatMap((char) => tails.map((tail) => char + tail));
 }
 
@@ -29,23 +29,23 @@ const SCALARS = [
   ..."y Y yes Yes YES yEs n N no NO on On ON oN off OFF true True tRUE FALSE ~ null Null nULL = <<".split(" "),
   ..."0777 0o17 0O17 0X1f -0x1F 0b101 -0b11 1_000 1e+3 1.5E-3 1e999 0x1p4 0x1ffffffffffffffff".split(" "),
   ..."2001-01-01 2001-01-01T10:00:00Z 1:30 80:90 190:20:30.15 10.0.0.1 10.0.0.0/8 inf NaN".split(" "),
-  ...words("018._-ex", 4).filter((word) => word !== "-"),
+  ...allStrings("018._-ex", 4).filter((word) => word !== "-"),
 ];
 
 test("both parsers resolve unquoted scalars as kubectl does", () => {
   const body = `spec:\n${SCALARS.map((scalar) => `  "${scalar}": ${scalar}\n`).join("")}`.replace('"<<"', "merge");
   readWithBoth(body);
-  // A merge key selects the full parser.
+  // A merge key forces the full YAML parser instead of the fast path.
   readWithBoth(`${body}<<: {}\n`);
 });
 
-test("non-string keys become the strings that kubectl makes of them", () => {
+test("converts non-string keys to strings as kubectl does", () => {
   const body = "spec: {y: a, off: b, 0x10: c, 010: d, 1.0: e, 2.50: f, 2001-01-01: g, __proto__: h}\n";
   readWithBoth(body);
   readWithBoth(`${body}<<: {}\n`);
 });
 
-test("aliases, merge keys and tags mean what they mean to kubectl", () => {
+test("resolves aliases, merge keys and tags as kubectl does", () => {
   readWithBoth(`spec:
   base: &base {a: 1, b: 2}
   alias: *base
@@ -62,7 +62,7 @@ test("aliases, merge keys and tags mean what they mean to kubectl", () => {
 `);
 });
 
-test("kubectl reads back what formatYaml() wrote", () => {
+test("formatYaml() output round-trips through kubectl", () => {
   const unit = fc.constantFrom(..."a0-:#?<%*'\"\\[, \t\n\r\0\u007f\u0085\u00a0\u2028\ufeff".split(""), "😀", "---");
   fc.assert(
     fc.property(fc.array(fc.string({ unit, maxLength: 5 }), { minLength: 2000 }), (random) => {

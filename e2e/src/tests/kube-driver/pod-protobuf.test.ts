@@ -29,7 +29,10 @@ const http = { name: "http", containerPort: 81, hostPort: 0, hostIP: "", protoco
 const app = { name: "app", image: "app", ports: [dns] };
 const sidecar = { name: "proxy", image: "proxy", restartPolicy: "Always", ports: [http] };
 
-/** Stops compiling when the model's Pod gains a field, which the protobuf schema then needs too. */
+/**
+ * Sets every field of the model's Pod. A new model field breaks compilation here, as a reminder to add it to the
+ * protobuf schema.
+ */
 const EVERY_FIELD: Complete<Pick<PodResource, "spec" | "status">> = {
   spec: {
     nodeName: "node",
@@ -46,7 +49,7 @@ const FULL = pod("full", EVERY_FIELD.spec, {
   annotations: { note: "é😀" },
 });
 
-/** The protobuf form must be a subset of the JSON form, and convert to the same endpoint. */
+/** Asserts that Pods decoded from protobuf are a subset of their JSON form and convert to the same endpoints. */
 function assertEquivalent(protobuf: readonly unknown[], json: readonly unknown[]): void {
   assert.partialDeepStrictEqual(json, protobuf);
   assert.doesNotMatch(JSON.stringify(protobuf), /managedFields|image/);

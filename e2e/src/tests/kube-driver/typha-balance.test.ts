@@ -34,12 +34,12 @@ function sliceOf({ sync }: Ports): KubeObject {
   };
 }
 
-async function statusOf({ admin }: Ports): Promise<StatusView> {
+async function fetchStatus({ admin }: Ports): Promise<StatusView> {
   return (await (await fetch(`http://127.0.0.1:${admin}/api/v1/status`)).json()) as StatusView;
 }
 
-function define(): void {
-  test("real Typhas count one another and the nodes, and tell their load over mutual TLS", async () => {
+function defineTests(): void {
+  test("Typha replicas discover each other, count nodes and exchange their load over mutual TLS", async () => {
     new LabNetwork();
     await using kube = await KubeServer.start();
     const { admin } = kube;
@@ -50,11 +50,11 @@ function define(): void {
     const certificates = issueSyncTls();
     const [typha, felix] = [typhaTlsEnv(certificates.server), agentTlsEnv(certificates.client)];
     const [a = 0, b = 0, c = 0, d = 0] = await freePorts(4);
-    const both: readonly Ports[] = [
+    const replicaPorts: readonly Ports[] = [
       { sync: a, admin: b },
       { sync: c, admin: d },
     ];
-    const programs = both.map((ports) =>
+    const programs = replicaPorts.map((ports) =>
       Program.start({
         name: "bulrush-typha",
         logFile: join(directory, `typha-${ports.sync}.log`),
@@ -76,7 +76,7 @@ function define(): void {
       }),
     );
     const [first, second] = programs as [Program, Program];
-    const [one, other] = both as [Ports, Ports];
+    const [firstPorts, secondPorts] = replicaPorts as [Ports, Ports];
     const tls = tlsFromParameters({
       caFile: felix.FELIX_TYPHACAFILE,
       certFile: felix.FELIX_TYPHACERTFILE,
@@ -85,7 +85,7 @@ function define(): void {
     });
     assert.ok(tls);
     const client = createSyncClient({
-      servers: [{ host: FABRIC_ADDRESS, port: other.sync }],
+      servers: [{ host: FABRIC_ADDRESS, port: secondPorts.sync }],
       tls,
       hostname: "n1",
       info: "test",
@@ -95,41 +95,50 @@ function define(): void {
       callbacks: { onUpdates: () => undefined, onStatusUpdated: () => undefined },
     });
     try {
-      for (const ports of both) await admin.create(sliceOf(ports));
+      for (const ports of replicaPorts) await admin.create(sliceOf(ports));
       client.start();
       await waitFor(
-        "counted",
+        "Typha discovers its peer and the nodes",
         async () => {
-          const { balance, ready, health } = await statusOf(one);
+          const { balance, ready, health } = await fetchStatus(firstPorts);
           assert.ok(ready, health);
-          // 4 * (1 + floor(1.2 * 3 / 1)).
+          // The connection limit for 3 nodes and 2 replicas is 4 * (1 + floor(1.2 * 3 / 1)) = 16.
           const { limit, reason, typhas, nodes, problem } = balance ?? {};
           assert.deepEqual(
             { limit, reason, typhas, nodes, problem },
             { limit: 16, reason: "fraction+20%", typhas: 2, nodes: 3, problem: null },
           );
-          const told = balance?.peers.map(({ address, streams, takesClients }) => ({ address, streams, takesClients }));
-          assert.deepEqual(told, [{ address: `${FABRIC_ADDRESS}:${other.sync}`, streams: 1, takesClients: true }]);
+          const peers = balance?.peers.map(({ address, streams, acceptsClients }) => ({
+            address,
+            streams,
+            acceptsClients,
+          }));
+          assert.deepEqual(peers, [
+            { address: `${FABRIC_ADDRESS}:${secondPorts.sync}`, streams: 1, acceptsClients: true },
+          ]);
         },
         first.whileRunning,
       );
-      const limits = await runCli(["limits", "--admin", `http://127.0.0.1:${one.admin}`, "-o", "json"]);
+      const limits = await runCli(["limits", "--admin", `http://127.0.0.1:${firstPorts.admin}`, "-o", "json"]);
       assert.equal((JSON.parse(limits.out) as { readonly limit: number }).limit, 16, limits.err);
-      const check = await runCli(["tls-check", "--addr", `${FABRIC_ADDRESS}:${one.sync}`], "", { ...felix, ...typha });
+      const check = await runCli(["tls-check", "--addr", `${FABRIC_ADDRESS}:${firstPorts.sync}`], "", {
+        ...felix,
+        ...typha,
+      });
       assert.equal(check.code, 0, `${check.out}${check.err}`);
       const watched = await runCli(
-        ["watch", "--syncer", "bgp", "--once", "--addr", `${FABRIC_ADDRESS}:${one.sync}`],
+        ["watch", "--syncer", "bgp", "--once", "--addr", `${FABRIC_ADDRESS}:${firstPorts.sync}`],
         "",
         felix,
       );
       assert.match(watched.out, /nodes\/n1.*\{"type":"status","status":"in-sync"\}\n$/s);
 
       await second.stop("SIGKILL");
-      await admin.delete(sliceOf(other));
+      await admin.delete(sliceOf(secondPorts));
       await waitFor(
-        "alone",
+        "Typha detects that it is the only replica",
         async () => {
-          const { balance } = await statusOf(one);
+          const { balance } = await fetchStatus(firstPorts);
           assert.deepEqual([balance?.limit, balance?.reason, balance?.peers], [10_000, "lone typha", []]);
         },
         first.whileRunning,
@@ -142,5 +151,5 @@ function define(): void {
 }
 
 const skip = skipWithoutKube();
-if (skip === false) labTests(import.meta.filename, define);
-else test("real Typhas count one another", { skip }, () => undefined);
+if (skip === false) labTests(import.meta.filename, defineTests);
+else test("Typha replicas discover each other", { skip }, () => undefined);

@@ -22,8 +22,11 @@ function slice(name: string, service: string, addresses: readonly string[], read
   };
 }
 
-/** What a pod of an agent has: an account that may read EndpointSlices, and nothing else. */
-async function accountOf({ admin, files }: KubeServer): Promise<string> {
+/**
+ * Creates a ServiceAccount that can only read EndpointSlices. Returns a directory with its token and CA certificate, as
+ * mounted in a pod.
+ */
+async function createServiceAccount({ admin, files }: KubeServer): Promise<string> {
   const [name, group] = ["bulrush-agent", "rbac.authorization.k8s.io"];
   await admin.createNamespace(NAMESPACE);
   await admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace: NAMESPACE } });
@@ -37,16 +40,16 @@ async function accountOf({ admin, files }: KubeServer): Promise<string> {
     subjects: [{ kind: "ServiceAccount", name, namespace: NAMESPACE }],
   });
   const directory = tempDirectory();
-  writeFileSync(join(directory, "token"), await admin.tokenOf(NAMESPACE, name));
+  writeFileSync(join(directory, "token"), await admin.createToken(NAMESPACE, name));
   writeFileSync(join(directory, "ca.crt"), files.caPem);
   return directory;
 }
 
-test("an agent finds Typha by its Service on a real API server, and hears of every change", {
+test("discovers Typha through its Service and tracks EndpointSlice changes", {
   skip: skipWithoutKube(),
 }, async () => {
   await using kube = await KubeServer.start();
-  const directory = await accountOf(kube);
+  const directory = await createServiceAccount(kube);
   const clock = systemClock({ keepAlive: true });
   const feed = sliceFeed({
     kube: { inCluster: { host: "127.0.0.1", port: String(kube.port) }, serviceAccountDirectory: directory },
@@ -54,27 +57,28 @@ test("an agent finds Typha by its Service on a real API server, and hears of eve
     serviceName: "calico-typha",
     clock,
   });
-  const wanted = { serviceName: "calico-typha", portName: "calico-typha" };
-  const servers = serviceServers({ feed, ...wanted, clock, random: testRandom });
+  const service = { serviceName: "calico-typha", portName: "calico-typha" };
+  const servers = serviceServers({ feed, ...service, clock, random: testRandom });
   try {
     const { admin } = kube;
     await admin.create(slice("a", "calico-typha", ["10.0.0.1"]));
     await admin.create(slice("other", "other", ["10.0.0.99"]));
     const hosts = async (): Promise<string[]> => (await servers.list()).map(({ host }) => host).sort();
-    const discovers = (expected: readonly string[]) => waitFor(async () => assert.deepEqual(await hosts(), expected));
-    await discovers(["10.0.0.1"]);
+    const waitForHosts = (expected: readonly string[]) =>
+      waitFor(async () => assert.deepEqual(await hosts(), expected));
+    await waitForHosts(["10.0.0.1"]);
     assert.deepEqual(await servers.list(), [{ host: "10.0.0.1", port: 5473, nodeName: "n-10.0.0.1" }]);
     await admin.create(slice("b", "calico-typha", ["10.0.0.2", "10.0.0.3"]));
-    await discovers(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
+    await waitForHosts(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
     await admin.replace(slice("b", "calico-typha", ["10.0.0.3"]));
-    await discovers(["10.0.0.1", "10.0.0.3"]);
+    await waitForHosts(["10.0.0.1", "10.0.0.3"]);
     await admin.replace(slice("b", "calico-typha", ["10.0.0.3"], false));
-    await discovers(["10.0.0.1"]);
+    await waitForHosts(["10.0.0.1"]);
     await kube.apiserver.kill();
-    assert.deepEqual(await hosts(), ["10.0.0.1"], "an API server that is away takes no Typha away");
+    assert.deepEqual(await hosts(), ["10.0.0.1"], "Known Typha endpoints must survive an API server outage");
     await kube.restart();
     await admin.delete(slice("a", "calico-typha", []));
-    await discovers([]);
+    await waitForHosts([]);
   } finally {
     servers.close();
   }

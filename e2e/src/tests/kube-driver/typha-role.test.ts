@@ -1,4 +1,4 @@
-/** A real bulrush-typha, and every syncer, on a real kube-apiserver with the shipped role and nothing else. */
+/** Checks on a real kube-apiserver that the chart's ClusterRole is sufficient for Typha and every syncer. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,8 +19,8 @@ import { CRDS } from "../../harness/paths.ts";
 
 const READ_VERBS = ["get", "list", "watch"];
 
-/** Somebody else's resource, as far as Typha looks at it. */
-function definition(group: string, kind: string, scope: "Namespaced" | "Cluster"): KubeObject {
+/** Returns a minimal schemaless CRD for a third-party kind that Typha reads. */
+function minimalCrd(group: string, kind: string, scope: "Namespaced" | "Cluster"): KubeObject {
   const plural = `${kind.toLowerCase()}s`;
   const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
   const versions = [{ name: "v1", served: true, storage: true, schema }];
@@ -32,11 +32,11 @@ function definition(group: string, kind: string, scope: "Namespaced" | "Cluster"
   };
 }
 
-const MIGRATIONS = definition("kubevirt.io", "VirtualMachineInstanceMigration", "Namespaced");
-const GLOBAL_CONFIGS = definition("crd.projectcalico.org", "GlobalConfig", "Cluster");
+const MIGRATION_CRD = minimalCrd("kubevirt.io", "VirtualMachineInstanceMigration", "Namespaced");
+const GLOBAL_CONFIG_CRD = minimalCrd("crd.projectcalico.org", "GlobalConfig", "Cluster");
 
-/** One new object of every list that Typha's stream is made from, and the path under which it arrives. */
-function objects(apiVersion: string): readonly (readonly [object: KubeObject, path: string])[] {
+/** Returns one sample object per kind that Typha watches, with its expected sync path, or "" to skip that check. */
+function sampleObjects(apiVersion: string): readonly (readonly [object: KubeObject, path: string])[] {
   const v3 = "/calico/resources/v3/projectcalico.org";
   const calico = (kind: string, name: string, spec: unknown, namespace?: string): KubeObject => ({
     apiVersion,
@@ -44,11 +44,11 @@ function objects(apiVersion: string): readonly (readonly [object: KubeObject, pa
     metadata: { name, ...(namespace !== undefined && { namespace }) },
     spec,
   });
-  const native = (kind: string, name: string, more: object = {}, namespace?: string, version = "v1"): KubeObject => ({
+  const native = (kind: string, name: string, fields: object = {}, namespace?: string, version = "v1"): KubeObject => ({
     apiVersion: version,
     kind,
     metadata: { name, ...(namespace !== undefined && { namespace }) },
-    ...more,
+    ...fields,
   });
   const ns = "role";
   const pod = {
@@ -121,7 +121,7 @@ function objects(apiVersion: string): readonly (readonly [object: KubeObject, pa
 }
 
 for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
-  describe(`bulrush-typha with the shipped role, CRDs of ${apiVersion}`, { skip: skipWithoutKube() }, () => {
+  describe(`bulrush-typha with the chart's ClusterRole and ${apiVersion} CRDs`, { skip: skipWithoutKube() }, () => {
     let kube: KubeServer;
     let audit: AuditLog;
     let role: ShippedRole;
@@ -132,7 +132,7 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       kube = await KubeServer.start({ extraArgs: audit.args });
       await kube.admin.installCrds(join(CRDS, apiVersion.split("/")[0] ?? ""));
       await kube.admin.installCrds(join(CRDS, "policy.networking.k8s.io"));
-      await kube.admin.create(MIGRATIONS);
+      await kube.admin.create(MIGRATION_CRD);
       role = await ShippedRole.install(kube.admin);
       kubeconfig = kube.kubeconfigFor("typha", role.token);
     });
@@ -141,7 +141,7 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       audit.remove();
     });
 
-    test("the role has no verb but get, list and watch, no wildcard and nothing beside resources", () => {
+    test("the role grants only get, list and watch, with no wildcards, subresources, Secrets or non-resource URLs", () => {
       assert.ok(role.rules.length > 5);
       for (const { apiGroups = [], resources = [], nonResourceURLs, verbs } of role.rules) {
         assert.deepEqual(verbs, READ_VERBS);
@@ -151,25 +151,25 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       }
     });
 
-    test("a Typha that is to initialise nothing does not even try to write", async () => {
-      const typha = await TyphaProcess.start({ kubeconfig, env: { TYPHA_INITIALISEDATASTORE: "never" } });
+    test("Typha attempts no writes with InitializeDatastore=never", async () => {
+      const typha = await TyphaProcess.start({ kubeconfig, env: { TYPHA_INITIALIZEDATASTORE: "never" } });
       try {
-        await typha.until("told that ClusterInformation is missing", async () => {
-          assert.match((await typha.readiness()).text, /NOT READY .*DATASTORE_NOT_INITIALISED/);
+        await typha.until("Typha reports that ClusterInformation is missing", async () => {
+          assert.match((await typha.readiness()).text, /NOT READY .*DATASTORE_NOT_INITIALIZED/);
           assert.equal(typha.statuses.at(-1), "in-sync");
         });
         const requests = audit.requestsOf("default", "bulrush-typha");
         assert.ok(requests.some(({ verb, resource }) => verb === "watch" && resource === "tiers"));
-        const others = requests.filter(({ verb, status }) => !READ_VERBS.includes(verb) || status === 403);
-        assert.deepEqual(others, []);
+        const unexpected = requests.filter(({ verb, status }) => !READ_VERBS.includes(verb) || status === 403);
+        assert.deepEqual(unexpected, []);
       } finally {
         await typha.stop();
       }
     });
 
     if (apiVersion === CALICO_CRD_V1) {
-      test("v1 data of an old Calico is seen with that role, and not taken for an empty datastore", async () => {
-        await kube.admin.create(GLOBAL_CONFIGS);
+      test("detects legacy Calico v1 data instead of treating the datastore as empty", async () => {
+        await kube.admin.create(GLOBAL_CONFIG_CRD);
         const config: KubeObject = {
           apiVersion,
           kind: "GlobalConfig",
@@ -179,13 +179,13 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
         await waitFor(() => kube.admin.create(config));
         const typha = await TyphaProcess.start({ kubeconfig });
         try {
-          await typha.until("told that this is v1 data", async () => {
+          await typha.until("Typha reports legacy v1 data", async () => {
             assert.match((await typha.readiness()).text, /NOT READY .*v2\.6\.12.*DATASTORE_LEGACY_DATA/);
           });
           assert.equal(typha.state.size, 0);
-          await kube.admin.delete(GLOBAL_CONFIGS);
-          await typha.until("going on, now that it is gone", async () => {
-            assert.match((await typha.readiness()).text, /DATASTORE_NOT_INITIALISED/);
+          await kube.admin.delete(GLOBAL_CONFIG_CRD);
+          await typha.until("Typha continues startup after the legacy data is removed", async () => {
+            assert.match((await typha.readiness()).text, /DATASTORE_NOT_INITIALIZED/);
           });
         } finally {
           await typha.stop();
@@ -193,23 +193,23 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       });
     }
 
-    test("Typha starts, is in sync, follows every list, and needs no write", async () => {
+    test("Typha syncs and watches every kind without write permissions", async () => {
       const typha = await TyphaProcess.start({ kubeconfig });
       try {
-        // Nobody has initialised the datastore, and Typha may not.
-        await typha.until("told that ClusterInformation is missing", async () => {
+        // The datastore is not initialized, and Typha lacks the permissions to initialize it.
+        await typha.until("Typha reports that ClusterInformation is missing", async () => {
           const { ready, text } = await typha.readiness();
           assert.equal(ready, false);
-          assert.match(text, /DATASTORE_NOT_INITIALISED/);
+          assert.match(text, /DATASTORE_NOT_INITIALIZED/);
           assert.equal(typha.statuses.at(-1), "in-sync");
         });
-        for (const [object, path] of objects(apiVersion)) {
-          assert.ok(path === "" || !typha.state.has(path), `${path} was there before its object`);
+        for (const [object, path] of sampleObjects(apiVersion)) {
+          assert.ok(path === "" || !typha.state.has(path), `${path} existed before its object was created`);
           await putObject(kube.admin, object);
         }
-        await typha.until("in possession of an object of every kind", async () => {
+        await typha.until("Typha serves an object of every kind", async () => {
           assert.deepEqual(
-            objects(apiVersion).flatMap(([, path]) => (path === "" || typha.state.has(path) ? [] : [path])),
+            sampleObjects(apiVersion).flatMap(([, path]) => (path === "" || typha.state.has(path) ? [] : [path])),
             [],
           );
           const { ready, text } = await typha.readiness();
@@ -220,14 +220,14 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
         const inSync = await typha.metrics("bulrush_typha_kind_in_sync");
         assert.ok(inSync.length >= 23, String(inSync.length));
         for (const line of inSync) assert.match(line, / 1$/);
-        assert.deepEqual(await typha.metrics("bulrush_typha_kind_amiss"), []);
+        assert.deepEqual(await typha.metrics("bulrush_typha_kind_degraded"), []);
         assert.equal(await typha.stop(), 0);
       } finally {
         await typha.stop();
       }
     });
 
-    test("a CalicoAPIConfig file opens the same server, by token and by a kubeconfig in it", async () => {
+    test("connects through a CalicoAPIConfig file with a token or an inline kubeconfig", async () => {
       const clock = systemClock({ keepAlive: true });
       const caFile = join(kube.directory, "api-config-ca.pem");
       writeFileSync(caFile, kube.files.caPem);
@@ -245,7 +245,7 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
     });
 
     for (const type of SYNCER_TYPES) {
-      test(`the syncer ${type} reads all of its kinds`, async () => {
+      test(`the ${type} syncer can read all of its kinds`, async () => {
         const clock = systemClock({ keepAlive: true });
         const driver = await openDatastore({ type: "kubernetes", kubeconfig: [kubeconfig], qps: 100 }, { clock });
         const inSync = Promise.withResolvers<void>();
@@ -269,25 +269,30 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       });
     }
 
-    test("the server says that the account only read: it listed and watched each resource, and was refused one attempt to write", () => {
+    test("the audit log shows a watch for every granted resource and no successful write", () => {
       const requests = audit.requestsOf("default", "bulrush-typha");
       const group = apiVersion.split("/")[0] ?? "";
-      const other = apiVersion === CALICO_V3 ? "crd.projectcalico.org" : "projectcalico.org";
+      const otherGroup = apiVersion === CALICO_V3 ? "crd.projectcalico.org" : "projectcalico.org";
       for (const { apiGroups = [], resources = [] } of role.rules) {
-        if (apiGroups.includes(other)) continue;
+        if (apiGroups.includes(otherGroup)) continue;
         for (const resource of resources) {
           if (resource === "globalconfigs") continue;
-          const own = requests.filter((request) => apiGroups.includes(request.group) && request.resource === resource);
-          const verbs = new Set(own.filter(({ status }) => status === 200).map(({ verb }) => verb));
-          assert.ok(verbs.has("watch"), `${resource}: ${JSON.stringify(own)}`);
+          const matching = requests.filter(
+            (request) => apiGroups.includes(request.group) && request.resource === resource,
+          );
+          const verbs = new Set(matching.filter(({ status }) => status === 200).map(({ verb }) => verb));
+          assert.ok(verbs.has("watch"), `${resource}: ${JSON.stringify(matching)}`);
         }
       }
-      // What is not to be had is asked for once, at the start, and does no harm: nobody gave Typha the right to it.
-      const refused = requests.filter(({ status }) => status === 403);
-      for (const { verb, group: of, resource } of refused)
-        assert.ok(verb === "create" && of === group && ["clusterinformations", "tiers"].includes(resource), resource);
-      const written = requests.filter(({ verb, status }) => !READ_VERBS.includes(verb) && status < 400);
-      assert.deepEqual(written, []);
+      // The only forbidden requests must be Typha's harmless attempts to initialize the datastore at startup.
+      const forbidden = requests.filter(({ status }) => status === 403);
+      for (const { verb, group: requestGroup, resource } of forbidden)
+        assert.ok(
+          verb === "create" && requestGroup === group && ["clusterinformations", "tiers"].includes(resource),
+          resource,
+        );
+      const writes = requests.filter(({ verb, status }) => !READ_VERBS.includes(verb) && status < 400);
+      assert.deepEqual(writes, []);
     });
   });
 }

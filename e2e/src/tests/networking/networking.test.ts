@@ -13,8 +13,8 @@ import { ip, serveClientAddress, sourceSeenBy, TestNode, type TestPod } from "./
 const PLUGINS = "/usr/lib/cni";
 const RBAC = "rbac.authorization.k8s.io";
 
-// The tests are successive steps in the life of one cluster. The lab routes between two subnets but not to pod CIDRs.
-// labTests would add a PID namespace, in which the CNI plugins cannot find themselves in /proc.
+// The tests run in order on one cluster. The lab routes between two subnets but not to pod CIDRs. labTests is not used
+// because it adds a PID namespace, in which the CNI plugins cannot find themselves in /proc.
 kernelTests(import.meta.filename, () => {
   const skip = skipWithoutKube() || (!existsSync(PLUGINS) && "containernetworking-plugins is not installed");
   const options = { skip, timeout: 240_000 };
@@ -30,7 +30,7 @@ kernelTests(import.meta.filename, () => {
   before(async () => {
     if (skip) return;
     prepareLab();
-    // host-local keeps its allocations there.
+    // The host-local IPAM plugin stores its allocations under /var/lib.
     mountTmpfs("/var/lib");
     ip("link set lo up");
     for (const n of [1, 2])
@@ -59,7 +59,7 @@ kernelTests(import.meta.filename, () => {
       roleRef: { apiGroup: RBAC, kind: "ClusterRole", ...metadata },
       subjects: [{ kind: "ServiceAccount", ...account }],
     });
-    kubeconfig = store.server.kubeconfigFor("agent", await admin.tokenOf("default", "agent"));
+    kubeconfig = store.server.kubeconfigFor("agent", await admin.createToken("default", "agent"));
     typha = Program.start({
       name: "bulrush-typha",
       logFile: join(directory, "typha.log"),
@@ -74,7 +74,7 @@ kernelTests(import.meta.filename, () => {
 
   const withLogs = { intervalMs: 250, diagnostics: () => nodes.map(({ agent }) => agent?.logTail()).join("\n\n") };
 
-  /** Registers a Node that reports only its IPv4 address, so that the agent has to detect the IPv6 one. */
+  /** Registers a Node that reports only its IPv4 address, so that the agent has to detect the IPv6 address. */
   async function addNode(subnet: number, id: number, podCIDRs: readonly string[]): Promise<TestNode> {
     const node = new TestNode(store.server, subnet, id, {
       KUBECONFIG: kubeconfig,
@@ -97,7 +97,7 @@ kernelTests(import.meta.filename, () => {
     return node;
   }
 
-  const reports = (node: TestNode, text: RegExp) =>
+  const waitForReadiness = (node: TestNode, text: RegExp) =>
     waitFor(async () => assert.match(await node.readiness(), text), withLogs);
   const routeTo = (address = "") => first.namespace.run(() => ip(`route get ${address}`));
 
@@ -117,20 +117,24 @@ kernelTests(import.meta.filename, () => {
     }
   }
 
-  test("is not ready without pod CIDRs or behind another CNI, and leaves the node alone", options, async () => {
-    first = await addNode(1, 11, []);
-    await reports(first, /^503.*Node n11 has no spec.podCIDRs/s);
-    writeFileSync(join(first.dir, "net.d/05-other.conflist"), "{}");
-    await reports(first, /^503.*05-other.conflist takes precedence/s);
-    const podCIDRs = ["10.244.1.0/24", "fd44:1::/64"];
-    await store.server.admin.patch(first.object, { spec: { podCIDR: podCIDRs[0], podCIDRs } });
-    assert.deepEqual(readdirSync(join(first.dir, "net.d")), ["05-other.conflist"]);
-    assert.equal((await conditions(first))["NetworkUnavailable"], "True");
-  });
+  test(
+    "stays unready and changes nothing without pod CIDRs or when another CNI takes precedence",
+    options,
+    async () => {
+      first = await addNode(1, 11, []);
+      await waitForReadiness(first, /^503.*Node n11 has no spec.podCIDRs/s);
+      writeFileSync(join(first.dir, "net.d/05-other.conflist"), "{}");
+      await waitForReadiness(first, /^503.*05-other.conflist takes precedence/s);
+      const podCIDRs = ["10.244.1.0/24", "fd44:1::/64"];
+      await store.server.admin.patch(first.object, { spec: { podCIDR: podCIDRs[0], podCIDRs } });
+      assert.deepEqual(readdirSync(join(first.dir, "net.d")), ["05-other.conflist"]);
+      assert.equal((await conditions(first))["NetworkUnavailable"], "True");
+    },
+  );
 
   test("provides a dual-stack network with outgoing NAT and clears NetworkUnavailable", options, async () => {
     rmSync(join(first.dir, "net.d/05-other.conflist"));
-    await reports(first, /^200/);
+    await waitForReadiness(first, /^200/);
     assert.deepEqual(await conditions(first), { Ready: "True", NetworkUnavailable: "False" });
     client = await first.addPod("client");
     assert.deepEqual(client.addresses, ["10.244.1.2", "fd44:1::2"]);
@@ -148,7 +152,7 @@ kernelTests(import.meta.filename, () => {
 
   test("tunnels to a node that joins in another subnet", options, async () => {
     remote = await addNode(2, 12, ["172.20.0.64/26", "fd44:2::/64"]);
-    await reports(remote, /^200/);
+    await waitForReadiness(remote, /^200/);
     remotePod = await remote.addPod("remote");
     await assertReachable(remotePod);
     for (const address of remotePod.addresses) assert.match(routeTo(address), /dev vxlan/);
@@ -160,7 +164,7 @@ kernelTests(import.meta.filename, () => {
   ] as const)
     test(`routes directly to single-stack ${cidr} in the same subnet until its Node is deleted`, options, async () => {
       const node = await addNode(1, id, [cidr]);
-      await reports(node, /^200/);
+      await waitForReadiness(node, /^200/);
       const pod = await node.addPod(`pod-${id}`);
       await assertReachable(pod);
       const direct = new RegExp(`via \\S+${id} dev eth0`);
@@ -174,7 +178,7 @@ kernelTests(import.meta.filename, () => {
     remote.namespace.run(() =>
       ip("addr add fd00:2::99/64 dev eth0 nodad", "addr del fd00:2::12/64 dev eth0", "link set eth0 mtu 1400"),
     );
-    await reports(remote, /^200.*MTU 1330/s);
+    await waitForReadiness(remote, /^200.*MTU 1330/s);
     await assertReachable(remotePod);
   });
 
@@ -187,7 +191,7 @@ kernelTests(import.meta.filename, () => {
     await remote.reboot();
     await assert.rejects(remote.addPod("too-early"), { stdout: /"code":11/ });
     remote.startAgent();
-    await reports(remote, /Pod network/);
+    await waitForReadiness(remote, /Pod network/);
     await assertReachable(await remote.addPod("after-reboot"));
   });
 
@@ -195,10 +199,10 @@ kernelTests(import.meta.filename, () => {
     const { admin } = store.server;
     await admin.delete(remote.object);
     await putObject(admin, { ...remote.object, status: { conditions: [{ type: "Ready", status: "True" }] } });
-    await reports(remote, /has no spec.podCIDRs/);
+    await waitForReadiness(remote, /has no spec.podCIDRs/);
     await assert.rejects(remote.addPod("stale-cidr"), { stdout: /"code":11/ });
     await admin.patch(remote.object, { spec: { podCIDR: "10.244.9.0/24" } });
-    await reports(remote, /Pod network 10.244.9.0.24;/);
+    await waitForReadiness(remote, /Pod network 10.244.9.0.24;/);
     const pod = await remote.addPod("new-cidr");
     assert.deepEqual(pod.addresses, ["10.244.9.2"]);
     await assertReachable(pod);

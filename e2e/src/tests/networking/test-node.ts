@@ -17,7 +17,7 @@ export function ip(...commands: string[]): string {
   return execFileSync("ip", ["-batch", "-"], { input: commands.join("\n"), encoding: "utf8" });
 }
 
-/** Answers each connection in the current network namespace with the client's address. */
+/** Starts a TCP server in the current network namespace that responds with each client's source address. */
 export function serveClientAddress(): void {
   createServer((socket) => socket.on("error", () => {}).end(socket.remoteAddress?.replace("::ffff:", "") ?? ""))
     .listen(ECHO_PORT)
@@ -33,7 +33,7 @@ export async function sourceSeenBy(address: string, from: NetNamespace): Promise
 
 export interface TestPod {
   readonly namespace: NetNamespace;
-  /** In the order of the node's pod CIDRs. */
+  /** Pod IP addresses, in the order of the node's pod CIDRs. */
   readonly addresses: readonly string[];
 }
 
@@ -62,7 +62,7 @@ export class TestNode {
     this.namespace = this.#boot();
   }
 
-  /** Cuts the power: the kernel's state and /run are lost, the disk stays, and the agent is not started again. */
+  /** Simulates a power failure: discards kernel state and /run, but keeps files on disk. Does not restart the agent. */
   async reboot(): Promise<void> {
     await this.agent?.stop("SIGKILL");
     ip(`link del ${this.name}`);
@@ -86,7 +86,7 @@ export class TestNode {
         `route add default via 192.168.${subnet}.1`,
         `route add ::/0 via fd00:${subnet}::1`,
       );
-      // The API server listens only on the lab's loopback interface.
+      // Proxy the API server into the node's namespace, because it listens only on the lab's loopback interface.
       createServer((client) => {
         const server = connect(port, "127.0.0.1").on("error", () => client.destroy());
         client
@@ -130,7 +130,7 @@ export class TestNode {
     return `${response.status} ${await response.text()}`;
   }
 
-  /** Runs ADD on the installed plugins of the active configuration, then creates the Pod. Rejects if a plugin fails. */
+  /** Runs CNI ADD with each plugin of the active configuration, then creates the Pod. Rejects if a plugin fails. */
   async addPod(name: string): Promise<TestPod> {
     const namespace = NetNamespace.create(name);
     const [file = ""] = readdirSync(join(this.dir, "net.d"))

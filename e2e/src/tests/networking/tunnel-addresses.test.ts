@@ -1,4 +1,4 @@
-/** Tunnel addresses on a real etcd, and on both groups of a real kube-apiserver: ten nodes at once, few blocks. */
+/** Tests concurrent tunnel address allocation with scarce IPAM blocks, on etcd and on both Calico API groups. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, test } from "node:test";
@@ -17,7 +17,7 @@ const { signal } = new AbortController();
 
 interface Store {
   readonly config: DatastoreConfig;
-  /** Of the node, as its author writes it in this store. */
+  /** The apiVersion with which Nodes are created in this datastore. */
   readonly nodeVersion: string;
   stop(): Promise<void>;
 }
@@ -45,17 +45,17 @@ function pool(name: string, spec: object): Resource {
   return { apiVersion: CALICO_V3, kind: "IPPool", metadata: { name }, spec };
 }
 
-async function all(writer: DatastoreWriter, kind: string): Promise<readonly Resource[]> {
+async function listAll(writer: DatastoreWriter, kind: string): Promise<readonly Resource[]> {
   const out: Resource[] = [];
   for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal))
     out.push(...page.map(({ resource }) => resource));
   return out;
 }
 
-const wordsOf = (results: readonly (readonly TunnelAddressResult[])[]): readonly string[] =>
+const distinctActions = (results: readonly (readonly TunnelAddressResult[])[]): readonly string[] =>
   [...new Set(results.flat().map(({ kind, plan }) => `${kind} ${plan.action}`))].sort();
 
-describe("ten nodes at once get tunnel addresses, keep them and lose them", { skip: skipWithoutKube() }, () => {
+describe("ten nodes concurrently allocate, keep and release tunnel addresses", { skip: skipWithoutKube() }, () => {
   for (const [label, start] of Object.entries(STORES)) {
     test(label, async (t) => {
       const store = await start();
@@ -66,7 +66,7 @@ describe("ten nodes at once get tunnel addresses, keep them and lose them", { sk
         return opened;
       };
       const writer = await open();
-      // Eight blocks for ten nodes: two have to borrow.
+      // The IPv4 pool has eight blocks for ten nodes, so two nodes must borrow an address from another node's block.
       await writer.create(pool("p4", { cidr: "10.7.0.0/26", blockSize: 29, ipipMode: "Always" }), signal);
       await writer.create(pool("p6", { cidr: "fd00:7::/118", vxlanMode: "Always" }), signal);
       for (const name of NODES)
@@ -74,30 +74,30 @@ describe("ten nodes at once get tunnel addresses, keep them and lose them", { sk
       const writers = await Promise.all(NODES.map(() => open()));
       const reconcile = (): Promise<readonly (readonly TunnelAddressResult[])[]> =>
         Promise.all(
-          writers.map((one, i) =>
-            reconcileTunnelAddresses(one, { node: NODES[i] ?? "", signal, now: () => clock.nowMs() }),
+          writers.map((nodeWriter, i) =>
+            reconcileTunnelAddresses(nodeWriter, { node: NODES[i] ?? "", signal, now: () => clock.nowMs() }),
           ),
         );
 
       const first = await reconcile();
-      const given = first.flat().flatMap(({ after }) => (after === undefined || after === "" ? [] : [after]));
-      assert.deepEqual([given.length, new Set(given).size], [20, 20]);
+      const allocated = first.flat().flatMap(({ after }) => (after === undefined || after === "" ? [] : [after]));
+      assert.deepEqual([allocated.length, new Set(allocated).size], [20, 20]);
       for (const kind of ["IPAMBlock", "BlockAffinity", "IPAMHandle"])
-        for (const resource of await all(writer, kind)) assert.deepEqual(validateResource(resource), []);
+        for (const resource of await listAll(writer, kind)) assert.deepEqual(validateResource(resource), []);
       assert.deepEqual(
-        new Set((await all(writer, "BlockAffinity")).map(({ spec }) => (spec as { state: string }).state)),
+        new Set((await listAll(writer, "BlockAffinity")).map(({ spec }) => (spec as { state: string }).state)),
         new Set(["confirmed"]),
       );
 
-      const words = ["ipip keep", "vxlan clear", "vxlanV6 keep", "wireguard clear", "wireguardV6 clear"];
-      assert.deepEqual(wordsOf(await reconcile()), words);
+      const expectedActions = ["ipip keep", "vxlan clear", "vxlanV6 keep", "wireguard clear", "wireguardV6 clear"];
+      assert.deepEqual(distinctActions(await reconcile()), expectedActions);
 
-      const known = await writer.get({ apiVersion: CALICO_V3, kind: "IPPool", namespace: "", name: "p4" }, signal);
-      assert.ok(known !== undefined);
-      const spec = { ...(known.resource.spec as object), allowedUses: ["Workload"] };
-      await writer.update({ ...known.resource, spec }, known.revision, signal);
-      assert.ok(wordsOf(await reconcile()).includes("ipip clear"));
-      const handles = (await all(writer, "IPAMHandle")).map(({ metadata }) => metadata.name);
+      const storedPool = await writer.get({ apiVersion: CALICO_V3, kind: "IPPool", namespace: "", name: "p4" }, signal);
+      assert.ok(storedPool !== undefined);
+      const spec = { ...(storedPool.resource.spec as object), allowedUses: ["Workload"] };
+      await writer.update({ ...storedPool.resource, spec }, storedPool.revision, signal);
+      assert.ok(distinctActions(await reconcile()).includes("ipip clear"));
+      const handles = (await listAll(writer, "IPAMHandle")).map(({ metadata }) => metadata.name);
       assert.deepEqual(handles.sort(), NODES.map((name) => `vxlan-v6-tunnel-addr-${name}`).sort());
     });
   }

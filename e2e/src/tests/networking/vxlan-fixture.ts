@@ -5,26 +5,26 @@ import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { runningPod } from "../../harness/resources.ts";
 
-/** What changes from run to run. */
-export interface VxlanWorldOptions {
+/** Encapsulation mode and host subnet size of the VXLAN fixture. */
+export interface VxlanFixtureOptions {
   readonly vxlanMode: "Always" | "CrossSubnet";
-  /** The networks that the hosts believe to share a subnet with. */
+  /** Prefix length of the Node addresses by IP family. It determines whether the hosts share a subnet. */
   readonly subnetBits: { readonly 4: number; readonly 6: number };
 }
 
-/** One host with its ends of the tunnels and the blocks that its pods have addresses of. */
-interface WorldHost {
+/** A host's IP addresses, IPAM blocks and VXLAN tunnel addresses. */
+interface VxlanHost {
   readonly name: string;
   readonly ip: string;
   readonly ip6: string;
   readonly block: string;
   readonly block6: string;
-  /** The first address of each block is the tunnel's end, the second is unused, pods follow. */
+  /** VXLAN tunnel address, which is the first address of the host's IPAM block. Pods start at the third address. */
   readonly tunnel: string;
   readonly tunnel6: string;
 }
 
-export const HOSTS: readonly [WorldHost, WorldHost] = [
+export const HOSTS: readonly [VxlanHost, VxlanHost] = [
   {
     name: "host-a",
     ip: "192.0.2.1",
@@ -49,7 +49,7 @@ function calico(kind: string, name: string, spec: unknown): Resource {
   return { apiVersion: "crd.projectcalico.org/v1", kind, metadata: { name }, spec } as Resource;
 }
 
-function node(host: WorldHost, { subnetBits }: VxlanWorldOptions): Resource {
+function node(host: VxlanHost, { subnetBits }: VxlanFixtureOptions): Resource {
   const annotations = {
     "projectcalico.org/IPv4Address": `${host.ip}/${subnetBits[4]}`,
     "projectcalico.org/IPv6Address": `${host.ip6}/${subnetBits[6]}`,
@@ -64,9 +64,9 @@ function node(host: WorldHost, { subnetBits }: VxlanWorldOptions): Resource {
   } as Resource;
 }
 
-/** `number`: the pod's place in its host's blocks. */
-function pod(host: WorldHost, name: string, number: number, role: string): Resource {
-  const ips = [host.tunnel.replace(/0$/, String(number)), `${host.tunnel6}${number}`];
+/** Builds a dual-stack pod whose addresses are at `offset` in its host's IPAM blocks. */
+function pod(host: VxlanHost, name: string, offset: number, role: string): Resource {
+  const ips = [host.tunnel.replace(/0$/, String(offset)), `${host.tunnel6}${offset}`];
   const ports = [
     { containerPort: 80, protocol: "TCP" },
     { containerPort: 53, protocol: "UDP" },
@@ -85,10 +85,10 @@ function block(cidr: string, host: string): Resource {
 }
 
 /**
- * Two hosts with a server and a client each, in pools of VXLAN of both families. Clients may reach servers, servers
- * nobody.
+ * Returns the resources for two hosts with IPv4 and IPv6 VXLAN pools. Each host runs a server pod and a client pod.
+ * Policy allows only traffic from client pods.
  */
-export function vxlanWorld(options: VxlanWorldOptions): Resource[] {
+export function vxlanResources(options: VxlanFixtureOptions): Resource[] {
   const policy = {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -114,11 +114,11 @@ export function vxlanWorld(options: VxlanWorldOptions): Resource[] {
   ];
 }
 
-/** The hosts with their agents and pods, once every agent has the policy in its kernel. */
-export async function startVxlanWorld(workDir: string, options: VxlanWorldOptions): Promise<LabSession> {
+/** Starts the VXLAN lab cluster and waits until every agent has programmed its policy. */
+export async function startVxlanFixture(workDir: string, options: VxlanFixtureOptions): Promise<LabSession> {
   const manifestDir = join(workDir, "manifests");
   mkdirSync(manifestDir, { recursive: true });
-  writeManifest(join(manifestDir, "world.json"), vxlanWorld(options));
+  writeManifest(join(manifestDir, "world.json"), vxlanResources(options));
   const session = await LabSession.start({ workDir, manifestDir });
   await session.refresh();
   return session;

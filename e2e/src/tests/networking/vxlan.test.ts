@@ -6,22 +6,22 @@ import { openRouteConnection } from "@bulrush/netlink";
 import { waitFor } from "@bulrush/testkit";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import type { LabSession } from "../../harness/lab/session.ts";
-import { HOSTS, startVxlanWorld } from "./vxlan-fixture.ts";
+import { HOSTS, startVxlanFixture } from "./vxlan-fixture.ts";
 
 function run(command: string, input = ""): string {
-  const [program = "", ...words] = command.split(" ");
-  return execFileSync(program, words, { encoding: "utf8", input });
+  const [program = "", ...args] = command.split(" ");
+  return execFileSync(program, args, { encoding: "utf8", input });
 }
 
-/** In a host's namespace. */
+/** Runs a command in a host's network namespace and returns its output. */
 function onHost(session: LabSession, name: string, command: string): string {
   const host = session.cluster.network.host(name);
   assert.ok(host !== undefined);
   return run(`nsenter --net=${host.namespace.path} ${command}`);
 }
 
-/** From now on the fabric knows the hosts, but no pod: what is not in a tunnel is lost on it. */
-function forgetPods(session: LabSession): void {
+/** Removes the pod routes from the underlay network, so that only encapsulated pod traffic can cross hosts. */
+function removeUnderlayPodRoutes(session: LabSession): void {
   const fabric = openRouteConnection();
   for (const { plan } of session.cluster.network.pods)
     for (const address of plan.addresses) {
@@ -31,7 +31,7 @@ function forgetPods(session: LabSession): void {
   fabric.close();
 }
 
-/** Packets that the fabric has carried between hosts: those of tunnels, and those of pods as they are. */
+/** nftables rules that count the VXLAN packets and the unencapsulated pod packets that the underlay forwards. */
 const COUNTERS = `
 table ip probe { chain c { type filter hook forward priority 0;
   udp dport 4789 counter; ip saddr 10.65.0.0/16 ip daddr 10.65.0.0/16 counter; }; }
@@ -45,21 +45,21 @@ function counts(family: "ip" | "ip6"): { tunnel: number; plain: number } {
 }
 
 /**
- * Every pod tries every other one, on each address and port. What is other than the policy says: clients reach everybody,
- * servers nobody.
+ * Probes all pod pairs on every address and port. Returns the results that contradict the policy, which allows only
+ * traffic from client pods.
  */
-async function mistakes(session: LabSession): Promise<string[]> {
+async function findPolicyViolations(session: LabSession): Promise<string[]> {
   const { network, prober } = session.cluster;
-  const tries = network.pods.flatMap((from) =>
+  const probes = network.pods.flatMap((from) =>
     network.pods
       .filter((to) => to !== from)
       .flatMap((to) =>
         to.plan.addresses.flatMap((address) => to.plan.ports.map((port) => ({ from, to, address, ...port }))),
       ),
   );
-  const expected = tries.map(({ from }) => from.plan.name.includes("/client-"));
-  const answers = await prober.run(
-    tries.map(({ address, from, port, protocol }, i) => ({
+  const expected = probes.map(({ from }) => from.plan.name.includes("/client-"));
+  const results = await prober.run(
+    probes.map(({ address, from, port, protocol }, i) => ({
       from: from.namespace,
       to: address,
       protocol,
@@ -67,20 +67,22 @@ async function mistakes(session: LabSession): Promise<string[]> {
       expect: expected[i] === true,
     })),
   );
-  return tries.flatMap(({ address, from, port, protocol }, i) =>
-    answers[i] === expected[i]
+  return probes.flatMap(({ address, from, port, protocol }, i) =>
+    results[i] === expected[i]
       ? []
-      : [`${from.plan.name} to ${formatAddress(address)} ${protocol} ${port}: ${answers[i] === true ? "yes" : "no"}`],
+      : [
+          `${from.plan.name} to ${formatAddress(address)} ${protocol} ${port}: ${results[i] === true ? "allowed" : "denied"}`,
+        ],
   );
 }
 
 labTests(import.meta.filename, () => {
-  describe("pods of two hosts with VXLAN between them", () => {
+  describe("VXLAN between two hosts", () => {
     let session: LabSession;
 
     before(async () => {
-      session = await startVxlanWorld("/run/bulrush", { vxlanMode: "Always", subnetBits: { 4: 24, 6: 64 } });
-      forgetPods(session);
+      session = await startVxlanFixture("/run/bulrush", { vxlanMode: "Always", subnetBits: { 4: 24, 6: 64 } });
+      removeUnderlayPodRoutes(session);
       run("nft -f -", COUNTERS);
       for (const [i, { name }] of HOSTS.entries()) {
         const other = HOSTS[1 - i];
@@ -97,16 +99,16 @@ labTests(import.meta.filename, () => {
     });
     after(() => session.stop());
 
-    it("reach each other as the policy says, IPv4 and IPv6, TCP and UDP, and only by the tunnel", async () => {
-      assert.deepEqual(await mistakes(session), []);
+    it("enforces policy and encapsulates all cross-host pod traffic for IPv4, IPv6, TCP and UDP", async () => {
+      assert.deepEqual(await findPolicyViolations(session), []);
       for (const family of ["ip", "ip6"] as const) {
         const { plain, tunnel } = counts(family);
-        assert.ok(tunnel > 0, `no packet in the tunnel of ${family}`);
-        assert.equal(plain, 0, `packets of ${family} outside of the tunnel`);
+        assert.ok(tunnel > 0, `No ${family} packets were encapsulated`);
+        assert.equal(plain, 0, `Some ${family} packets bypassed the tunnel`);
       }
     });
 
-    it("have devices, routes and blackholes as the blocks say", () => {
+    it("programs VXLAN devices, routes and blackhole routes for the IPAM blocks", () => {
       const [{ name, ip, block, block6 }, other] = HOSTS;
       const routes = onHost(session, name, "ip route");
       assert.match(routes, new RegExp(`^${other.block} via ${other.tunnel} dev vxlan.calico proto 80 onlink`, "m"));
@@ -122,12 +124,12 @@ labTests(import.meta.filename, () => {
       assert.match(onHost(session, name, "ip addr show vxlan-v6.calico"), /mtu 1430/);
     });
 
-    it("V8: are reached from the other host, though it sends from another address than the tunnel's", async () => {
+    it("accepts VXLAN packets from the other host and applies policy to host-to-pod traffic", async () => {
       const [from, to] = HOSTS;
       const host = session.cluster.network.host(from.name);
       const server = session.cluster.network.pod(`world/client-${to.name}`);
       assert.ok(host !== undefined && server !== undefined);
-      const answers = await session.cluster.prober.run(
+      const results = await session.cluster.prober.run(
         server.plan.addresses.map((address) => ({
           from: host.namespace,
           to: address,
@@ -136,42 +138,42 @@ labTests(import.meta.filename, () => {
           expect: false,
         })),
       );
-      // The policy lets clients in and nobody else: a host is none. What counts is that its packet came by the tunnel.
-      assert.deepEqual(answers, [false, false]);
+      // Policy denies the probes because a host is not a client pod. The rule counter shows that VXLAN packets arrived.
+      assert.deepEqual(results, [false, false]);
       assert.match(
         onHost(session, to.name, "nft list chain ip calico filter-cali-INPUT"),
         /packets [1-9]\d* .*Allow IPv4 VXLAN/s,
       );
     });
 
-    it("keep their connections over a kill of both agents, and the restart writes nothing", async () => {
+    it("keeps pods connected and the VXLAN device unchanged when both agents are killed and restarted", async () => {
       await Promise.all(HOSTS.map(({ name }) => session.cluster.agent(name).stop("SIGKILL")));
-      assert.deepEqual(await mistakes(session), []);
+      assert.deepEqual(await findPolicyViolations(session), []);
       const before = HOSTS.map(({ name }) => onHost(session, name, "ip -d link show vxlan.calico"));
       for (const { name } of HOSTS) session.cluster.startAgent(name);
       await session.refresh();
-      assert.deepEqual(await mistakes(session), []);
+      assert.deepEqual(await findPolicyViolations(session), []);
       assert.deepEqual(
         HOSTS.map(({ name }) => onHost(session, name, "ip -d link show vxlan.calico")),
         before,
       );
     });
 
-    it("are together again when somebody deletes the device, an entry or a route", async () => {
+    it("restores a VXLAN device or FDB entry that another process deleted", async () => {
       const [{ name }, other] = HOSTS;
       const entries = (): string => onHost(session, name, "bridge fdb show dev vxlan.calico");
       onHost(session, name, "ip link del vxlan.calico");
       await waitFor(
-        "the device is back",
+        "the VXLAN device and its route are restored",
         () => onHost(session, name, "ip route").includes(`${other.block} via ${other.tunnel} dev vxlan.calico`),
         { timeoutMs: 30_000 },
       );
-      await waitFor("its entries are back", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
-      assert.deepEqual(await mistakes(session), []);
+      await waitFor("the FDB entries are restored", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
+      assert.deepEqual(await findPolicyViolations(session), []);
       const [mac = ""] = entries().split(" ");
       onHost(session, name, `bridge fdb del ${mac} dev vxlan.calico dst ${other.ip} self`);
-      await waitFor("the entry is back", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
-      assert.deepEqual(await mistakes(session), []);
+      await waitFor("the FDB entry is restored", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
+      assert.deepEqual(await findPolicyViolations(session), []);
     });
   });
 });

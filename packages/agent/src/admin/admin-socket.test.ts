@@ -12,8 +12,8 @@ import { FlowRing } from "./flow-ring.ts";
 const REPORT: DriftReport = {
   ready: true,
   pending: false,
-  differences: [{ kind: "set", name: "ip s", what: "changed", detail: "1 element missing" }],
-  more: 0,
+  differences: [{ kind: "set", name: "ip s", state: "changed", detail: "1 element missing" }],
+  omitted: 0,
   problems: [],
   repairs: [],
 };
@@ -35,14 +35,14 @@ const FLOW: FlowRecord = {
 const directory = tempDirectory();
 let serial = 0;
 
-interface Served {
+interface TestServer {
   readonly path: string;
   readonly clock: ManualClock;
   readonly close: () => Promise<void>;
 }
 
-/** Listens when it resolves. */
-async function serve(options: Partial<AdminSocketOptions> = {}): Promise<Served> {
+/** Starts an admin server and resolves once its socket file exists. */
+async function serve(options: Partial<AdminSocketOptions> = {}): Promise<TestServer> {
   const path = options.path ?? join(directory, String(serial++), "agent.sock");
   const clock = new ManualClock();
   const close = serveAdminSocket({
@@ -56,11 +56,11 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<Served>
     flows: () => undefined,
     ...options,
   });
-  await waitFor(() => isThere(path));
+  await waitFor(() => socketExists(path));
   return { path, clock, close };
 }
 
-function isThere(path: string): boolean {
+function socketExists(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isSocket() === true;
 }
 
@@ -70,62 +70,62 @@ function get(socketPath: string, path: string, method = "GET"): Promise<Incoming
   });
 }
 
-async function textOf(answer: IncomingMessage): Promise<string> {
+async function readBody(response: IncomingMessage): Promise<string> {
   let text = "";
-  for await (const piece of answer.setEncoding("utf8") as AsyncIterable<string>) text += piece;
+  for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>) text += chunk;
   return text;
 }
 
 describe("serveAdminSocket()", { timeout: 120_000 }, () => {
-  it("answers with the drift report, on a socket that is the owner's alone", async () => {
+  it("serves the drift report on a socket that only its owner can access", async () => {
     const { close, path } = await serve();
-    const answer = await get(path, "/api/v1/drift");
-    assert.deepEqual([answer.statusCode, JSON.parse(await textOf(answer))], [200, REPORT]);
+    const response = await get(path, "/api/v1/drift");
+    assert.deepEqual([response.statusCode, JSON.parse(await readBody(response))], [200, REPORT]);
     assert.equal(statSync(path).mode & 0o777, 0o600);
     await close();
-    assert.equal(isThere(path), false);
+    assert.equal(socketExists(path), false);
   });
 
-  it("answers with what the host guards", async () => {
-    const report: HostReport = { phase: "in-sync", reason: "all is written", problems: [], endpoints: [] };
-    const staged = { judged: 1, left: 0, changes: [] };
+  it("serves the endpoint and staged-policy reports", async () => {
+    const report: HostReport = { phase: "in-sync", reason: "In sync", problems: [], endpoints: [] };
+    const staged = { evaluated: 1, skipped: 0, changes: [] };
     const { close, path } = await serve({ report: () => report, staged: () => Promise.resolve(staged) });
-    for (const [name, found] of [
+    for (const [name, expected] of [
       ["endpoints", report],
       ["staged", staged],
     ] as const) {
-      const answer = await get(path, `/api/v1/${name}`);
-      assert.deepEqual([answer.statusCode, JSON.parse(await textOf(answer))], [200, found]);
+      const response = await get(path, `/api/v1/${name}`);
+      assert.deepEqual([response.statusCode, JSON.parse(await readBody(response))], [200, expected]);
     }
     await close();
   });
 
-  it("explains the flow that is asked for, and says what is wrong with it", async () => {
-    const asked: unknown[] = [];
-    let answers: (() => HostExplanation)[] = [
+  it("explains the requested flow, returning 400 for an invalid flow and 500 for an exception", async () => {
+    const requests: unknown[] = [];
+    let results: (() => HostExplanation)[] = [
       () => ({ verdict: { verdict: "deny", ipVersion: 4 } }),
       () => ({ problem: "Unknown pod" }),
       () => assert.fail("a bug"),
     ];
     const { close, path } = await serve({
       explain(flow) {
-        asked.push(flow);
-        const [next, ...rest] = answers;
-        answers = rest;
+        requests.push(flow);
+        const [next, ...rest] = results;
+        results = rest;
         return next?.();
       },
     });
-    const found: unknown[] = [];
+    const responses: unknown[] = [];
     for (const query of ["from=a%2Fb&to=10.0.0.1&port=80", "from=a%2Fb&protocol=icmp&icmpType=8", ""]) {
-      const answer = await get(path, `/api/v1/explain?${query}`);
-      found.push([answer.statusCode, (await textOf(answer)).trimEnd()]);
+      const response = await get(path, `/api/v1/explain?${query}`);
+      responses.push([response.statusCode, (await readBody(response)).trimEnd()]);
     }
-    assert.deepEqual(found, [
+    assert.deepEqual(responses, [
       [200, '{"verdict":"deny","ipVersion":4}'],
       [400, "Unknown pod"],
       [500, "a bug"],
     ]);
-    assert.deepEqual(asked, [
+    assert.deepEqual(requests, [
       { from: "a/b", to: "10.0.0.1", protocol: "tcp", port: "80" },
       { from: "a/b", to: "", protocol: "icmp", icmpType: "8" },
       { from: "", to: "", protocol: "tcp" },
@@ -133,9 +133,9 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     await close();
   });
 
-  it("says what it has not", async () => {
+  it("returns an error status for an unavailable report or an invalid request", async () => {
     const { close, path } = await serve({ inspect: () => undefined });
-    const answers: [string, string, number, RegExp][] = [
+    const cases: [string, string, number, RegExp][] = [
       ["GET", "/api/v1/drift", 503, /has not started/],
       ["GET", "/api/v1/endpoints", 503, /has not started/],
       ["GET", "/api/v1/staged", 503, /has not started/],
@@ -146,37 +146,37 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
       ["GET", "//", 400, /Invalid request path/],
       ["GET", "/api/v1/drift", 503, /has not started/],
     ];
-    for (const [method, target, status, text] of answers) {
-      const answer = await get(path, target, method);
-      assert.equal(answer.statusCode, status);
-      assert.match(await textOf(answer), text);
+    for (const [method, target, status, text] of cases) {
+      const response = await get(path, target, method);
+      assert.equal(response.statusCode, status);
+      assert.match(await readBody(response), text);
     }
     await close();
   });
 
-  it("answers with 500 where the kernel cannot be inspected, and goes on", async () => {
+  it("returns 500 when kernel inspection fails, and keeps serving", async () => {
     let fails = true;
     const logger = recordingLogger();
     const inspect = () => (fails ? Promise.reject(new Error("List rules failed: EINTR")) : Promise.resolve(REPORT));
     const { close, path } = await serve({ inspect, logger });
     const failed = await get(path, "/api/v1/drift");
-    assert.deepEqual([failed.statusCode, await textOf(failed)], [500, "List rules failed: EINTR\n"]);
+    assert.deepEqual([failed.statusCode, await readBody(failed)], [500, "List rules failed: EINTR\n"]);
     assert.ok(logger.records.some(({ message }) => message === "Failed to handle HTTP request"));
     fails = false;
     assert.equal((await get(path, "/api/v1/drift")).statusCode, 200);
     await close();
   });
 
-  it("gives the last flows, and to those who follow what comes", async () => {
+  it("returns recent flows, and streams new flows with follow=1", async () => {
     const ring = new FlowRing();
     ring.add({ flows: [FLOW], lost: 0 });
     const { close, path } = await serve({ flows: () => ring });
-    assert.equal(await textOf(await get(path, "/api/v1/flows")), `${JSON.stringify(FLOW)}\n`);
+    assert.equal(await readBody(await get(path, "/api/v1/flows")), `${JSON.stringify(FLOW)}\n`);
 
-    const answer = (await get(path, "/api/v1/flows?follow=1")).setEncoding("utf8");
+    const response = (await get(path, "/api/v1/flows?follow=1")).setEncoding("utf8");
     let text = "";
-    answer.on("data", (piece: string) => (text += piece));
-    answer.on("error", () => {});
+    response.on("data", (chunk: string) => (text += chunk));
+    response.on("error", () => {});
     await waitFor(() => text.endsWith("\n"));
     ring.add({ flows: [{ ...FLOW, atMs: 2000 }], lost: 3 });
     await waitFor(() => text.split("\n").length > 3);
@@ -190,26 +190,26 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     await close();
   });
 
-  it("takes the place of a socket that a dead process has left, and waits for a living one to go", async () => {
+  it("waits for another listener to release the socket path", async () => {
     const path = join(directory, "shared.sock");
-    const living = createServer();
-    await new Promise<void>((resolve) => void living.listen(path, resolve));
+    const otherServer = createServer();
+    await new Promise<void>((resolve) => void otherServer.listen(path, resolve));
     const logger = recordingLogger();
     const { clock, close } = await serve({ path, logger });
     await waitFor(() => logger.records.some(({ message }) => /Failed to listen/.test(message)));
-    await new Promise((resolve) => void living.close(resolve));
+    await new Promise((resolve) => void otherServer.close(resolve));
     await clock.advance(10_000);
-    await waitFor(() => isThere(path));
+    await waitFor(() => socketExists(path));
     assert.equal((await get(path, "/api/v1/drift")).statusCode, 200);
     await close();
   });
 });
 
 describe("FlowRing", () => {
-  it("keeps the last 1,000 flows, and tells nothing to those who have stopped following", () => {
+  it("keeps the last 1,000 flows and stops notifying a removed subscriber", () => {
     const ring = new FlowRing();
     const seen: unknown[] = [];
-    const stop = ring.follow((lines) => seen.push(...lines));
+    const stop = ring.subscribe((lines) => seen.push(...lines));
     ring.add({ flows: Array.from({ length: 1500 }, (_, i) => ({ ...FLOW, atMs: i })), lost: 0 });
     stop();
     ring.add({ flows: [FLOW], lost: 1 });

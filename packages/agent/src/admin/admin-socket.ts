@@ -6,22 +6,22 @@ import { type Logger, type Reply, type Routes, serveUnixSocket, simpleRouter, te
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import type { FlowLine, FlowRing } from "./flow-ring.ts";
 
-/** A follower who is this far behind misses lines, and is told how many. */
-const MAX_BEHIND_BYTES = 1024 * 1024;
+/** Buffer limit per streaming client. Further flow records are dropped, and the client receives the dropped count. */
+const MAX_BUFFERED_BYTES = 1024 * 1024;
 
 export interface AdminSocketOptions {
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** `undefined` while there is no dataplane. */
+  /** Compares the desired and actual kernel state. Returns undefined until the dataplane has started. */
   readonly inspect: () => Promise<DriftReport> | undefined;
-  /** `undefined` while there is no dataplane. */
+  /** Returns the local endpoints and their status, or undefined until the dataplane has started. */
   readonly report: () => HostReport | undefined;
-  /** `undefined` while there is no dataplane. */
+  /** Evaluates a flow against local policy. Returns undefined until the dataplane has started. */
   readonly explain: (flow: FlowText) => HostExplanation | undefined;
-  /** `undefined` while there is no dataplane. */
+  /** Evaluates staged policies against current connections. Returns undefined until the dataplane has started. */
   readonly staged: () => Promise<StagedConnections> | undefined;
-  /** `undefined` while the flow log is off. */
+  /** Returns the buffer of recent flows, or undefined if flow logging is disabled. */
   readonly flows: () => FlowRing | undefined;
 }
 
@@ -47,9 +47,8 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
     "/api/v1/staged": async () => jsonReply(await options.staged()),
     "/api/v1/flows": (query) => {
       const flows = options.flows();
-      if (flows === undefined)
-        return textReply(404, "The flow log is off: the setting FlowLogsLocalReporter switches it on\n");
-      const body = query.has("follow") ? followFlows(flows) : textOf(flows.recent());
+      if (flows === undefined) return textReply(404, "Flow logging is disabled. Set FlowLogsLocalReporter=Enabled\n");
+      const body = query.has("follow") ? followFlows(flows) : toJsonLines(flows.recent());
       return { status: 200, contentType: "application/x-ndjson", body };
     },
   };
@@ -64,18 +63,18 @@ function jsonReply(report: object | undefined): Reply {
 
 function followFlows(flows: FlowRing): Readable {
   const stream = new Readable({ read() {} });
-  stream.push(textOf(flows.recent()));
+  stream.push(toJsonLines(flows.recent()));
   let missed = 0;
-  const unsubscribe = flows.follow((lines) => {
-    if (stream.readableLength > MAX_BEHIND_BYTES) missed += lines.length;
+  const unsubscribe = flows.subscribe((lines) => {
+    if (stream.readableLength > MAX_BUFFERED_BYTES) missed += lines.length;
     else {
-      stream.push(textOf(missed > 0 ? [{ lost: missed }, ...lines] : lines));
+      stream.push(toJsonLines(missed > 0 ? [{ lost: missed }, ...lines] : lines));
       missed = 0;
     }
   });
   return stream.once("close", unsubscribe);
 }
 
-function textOf(lines: readonly FlowLine[]): string {
+function toJsonLines(lines: readonly FlowLine[]): string {
   return lines.map((line) => `${JSON.stringify(line)}\n`).join("");
 }

@@ -2,29 +2,29 @@ import type { FlowBatch, FlowRecord } from "@bulrush/dataplane";
 
 const MAX_RECORDS = 1000;
 
-/** One line of the stream of flows: a flow, or the number of packets that nobody was told of. */
+/** A line of the flow stream: either a flow record or a count of dropped records. */
 export type FlowLine = FlowRecord | { readonly lost: number };
 
-/** The last 1,000 flows that were denied or logged on this host, and who follows them. */
+/** Buffers the last 1,000 denied or logged flows on this host and forwards new flows to subscribers. */
 export class FlowRing {
   readonly #records: FlowRecord[] = [];
-  readonly #followers = new Set<(lines: readonly FlowLine[]) => void>();
+  readonly #subscribers = new Set<(lines: readonly FlowLine[]) => void>();
 
   add({ flows, lost }: FlowBatch): void {
     this.#records.push(...flows);
     this.#records.splice(0, Math.max(0, this.#records.length - MAX_RECORDS));
     const lines: FlowLine[] = lost > 0 ? [...flows, { lost }] : [...flows];
-    for (const follower of this.#followers) follower(lines);
+    for (const subscriber of this.#subscribers) subscriber(lines);
   }
 
-  /** Oldest first. */
+  /** Returns the buffered flows, oldest first. */
   recent(): readonly FlowRecord[] {
     return [...this.#records];
   }
 
-  /** Calls back for each batch from now on, until the returned function is called. */
-  follow(follower: (lines: readonly FlowLine[]) => void): () => void {
-    this.#followers.add(follower);
-    return () => void this.#followers.delete(follower);
+  /** Subscribes to future batches of flows. Returns a function that unsubscribes. */
+  subscribe(subscriber: (lines: readonly FlowLine[]) => void): () => void {
+    this.#subscribers.add(subscriber);
+    return () => void this.#subscribers.delete(subscriber);
   }
 }

@@ -100,7 +100,7 @@ function withSavedSettings({ sources }: LocalSettings): FelixConfig {
   return loadFelixConfig({ ...sources, layers: [{ name: "saved settings", values }] }).values;
 }
 
-/** Returns the paths that existed. */
+/** Removes the given paths and returns the paths that existed. */
 async function removePaths(paths: readonly string[], options = { recursive: false }): Promise<string[]> {
   const removed: string[] = [];
   for (const path of paths)
@@ -121,12 +121,12 @@ async function withdrawNetwork({ config, env, clock }: Context): Promise<string[
 }
 
 async function releaseTunnelAddresses({ config, env, clock }: Context): Promise<string[]> {
-  // Otherwise the addresses belong to another allocator.
+  // Unless the agent allocates tunnel addresses, they belong to another allocator and must stay.
   if (config.TunnelAddresses !== "Enabled") return [];
   const datastore = datastoreOf(config, env);
   if (datastore.usePodCIDR === true) return [];
   const node = config.FelixHostname;
-  const results = await withDatastoreWriter(datastore, { clock, limitMs: DATASTORE_TIMEOUT_MS }, (writer, signal) =>
+  const results = await withDatastoreWriter(datastore, { clock, timeoutMs: DATASTORE_TIMEOUT_MS }, (writer, signal) =>
     reconcileTunnelAddresses(writer, { node, signal, now: () => clock.nowMs(), releaseAll: true }),
   );
   return results.flatMap(({ kind, before }) =>
@@ -139,7 +139,7 @@ async function withdrawWireguardKeys({ config, env, clock }: Context): Promise<s
   const node = config.FelixHostname;
   return withDatastoreWriter(
     datastoreOf(config, env),
-    { clock, limitMs: DATASTORE_TIMEOUT_MS },
+    { clock, timeoutMs: DATASTORE_TIMEOUT_MS },
     async (writer, signal) => {
       const removed: string[] = [];
       for (const family of [4, 6] as const)
@@ -150,7 +150,7 @@ async function withdrawWireguardKeys({ config, env, clock }: Context): Promise<s
   );
 }
 
-/** Only etcd stores status reports. */
+/** Deletes this node's status reports. Only etcd stores status reports. */
 async function deleteStatusReports({ config, env, clock }: Context): Promise<string[]> {
   const store = await openStatusStore(datastoreOf(config, env), { clock });
   if (store === undefined) return [];

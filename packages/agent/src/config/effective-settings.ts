@@ -13,7 +13,7 @@ import { AgentError } from "../errors.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { type LocalSettings, saveLastGood } from "./local-settings.ts";
 
-/** A configuration and its differences from the effective one. The first configuration has no differences. */
+/** A proposed configuration and its differences from the effective configuration, which are empty on the first load. */
 export interface SettingsChange {
   readonly loaded: LoadedConfig<FelixConfig>;
   readonly reload: ReadonlySet<ReloadClass>;
@@ -36,7 +36,7 @@ export class EffectiveSettings {
     this.#logProblems(local.loaded);
   }
 
-  /** The effective settings; only the local ones until the first {@link commit}. */
+  /** The effective settings. Datastore settings are not included until the first {@link commit}. */
   get current(): LoadedConfig<FelixConfig> {
     return this.#committed ?? this.#local.loaded;
   }

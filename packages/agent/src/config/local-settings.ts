@@ -10,18 +10,18 @@ import {
   loadFelixConfig,
 } from "@bulrush/config";
 import { readLocalSources } from "@bulrush/config/node";
-import type { TriedSettings } from "@bulrush/service";
+import type { SettingsReadResult } from "@bulrush/service";
 
 export const DEFAULT_CONFIG_FILE = "/etc/calico/felix.cfg";
 
 export interface ProcessOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Defaults to {@link DEFAULT_CONFIG_FILE}. The file may be missing. */
+  /** Path of the configuration file, which need not exist. Defaults to {@link DEFAULT_CONFIG_FILE}. */
   readonly configFile?: string | undefined;
 }
 
 /** The settings that are known before the datastore is read. */
-export interface LocalSettings extends TriedSettings {
+export interface LocalSettings extends SettingsReadResult {
   readonly sources: ConfigSources;
   readonly loaded: LoadedConfig<FelixConfig>;
 }
@@ -62,7 +62,7 @@ function readLastGood({ StateDir, FelixHostname }: FelixConfig): ReadonlyMap<str
     const isUsable = saved.hostname === FelixHostname && origins.every(([, { text }]) => typeof text === "string");
     return isUsable ? new Map(origins) : undefined;
   } catch {
-    // A missing or corrupt file only makes start-up stricter.
+    // Treat a missing or corrupt file as having no last good values; an invalid critical setting then blocks startup.
     return undefined;
   }
 }

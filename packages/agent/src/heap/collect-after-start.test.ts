@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import { collectAfterStart } from "./collect-after-start.ts";
 
-test("the heap is collected once after a start, five seconds after the last of source and kernel has all", async () => {
+test("collects garbage once, five seconds after the last in-sync event", async () => {
   const clock = new ManualClock();
   let collections = 0;
   const listener = collectAfterStart(clock, () => {
@@ -21,7 +21,7 @@ test("the heap is collected once after a start, five seconds after the last of s
   assert.equal(collections, 1);
   await clock.advance(600_000);
   assert.equal(collections, 1);
-  // A new dataplane: the settings have changed.
+  // Simulate a replacement dataplane after a settings change.
   listener.onDataplane?.({ msg: "DataplaneInSync" });
   await clock.advance(5_000);
   assert.equal(collections, 2);

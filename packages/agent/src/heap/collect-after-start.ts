@@ -1,23 +1,23 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { AgentListener } from "../agent.ts";
 
-/** The kernel's and the source's "all is there" often come one after the other: one collection for both. */
-const QUIET_MS = 5_000;
+/** Debounce delay, so that the in-sync events of the source and the dataplane trigger a single garbage collection. */
+const DEBOUNCE_MS = 5_000;
 
 /**
- * Has the heap collected once a start is over. A start leaves as much garbage as the cluster is large (each value as it
- * came, what was kept for the first in-sync), and an agent in a quiet cluster allocates too little to be rid of it ever.
+ * Returns a listener that forces a garbage collection after startup. The initial sync leaves garbage proportional to
+ * the cluster size, and an idle agent allocates too little to trigger a collection.
  */
 export function collectAfterStart(clock: Clock, collect: () => Promise<void>): AgentListener {
   let cancel: CancelTimer = () => undefined;
-  const soon = (): void => {
+  const schedule = (): void => {
     cancel();
-    cancel = clock.after(QUIET_MS, () => void collect());
+    cancel = clock.after(DEBOUNCE_MS, () => void collect());
   };
   return {
-    onInSync: soon,
+    onInSync: schedule,
     onDataplane({ msg }) {
-      if (msg === "DataplaneInSync") soon();
+      if (msg === "DataplaneInSync") schedule();
     },
   };
 }

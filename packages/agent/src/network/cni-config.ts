@@ -9,10 +9,10 @@ import { AgentError } from "../errors.ts";
 import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
 import { GATE_PLUGIN } from "./gate.ts";
 
-/** File name of the configuration of our own pod network. */
+/** File name of the CNI configuration for Bulrush's pod network. */
 export const NETWORK_CONFIG = "10-bulrush.conflist";
 
-/** "-" sorts before ".", so a gated copy always sorts before its original. */
+/** File name suffix of a CNI configuration's gated copy. "-" sorts before ".", so the copy takes precedence. */
 const GATED_SUFFIX = `-${GATE_PLUGIN}.conflist`;
 
 interface ConfigList {
@@ -20,15 +20,18 @@ interface ConfigList {
   readonly plugins: readonly unknown[];
 }
 
-/** Returns the name of the configuration that the container runtime would use if ours were absent. */
+/** Returns the name of the CNI configuration that the container runtime would use if Bulrush's files were absent. */
 export async function firstForeignConfig(confDir: string): Promise<string | undefined> {
   return (await listConfigs(confDir)).find((name) => !isOwn(name));
 }
 
-/** Makes ptp, host-local, portmap and the gate our only configuration. `mtu` is in bytes. */
+/**
+ * Writes the pod network's CNI configuration (ptp, host-local, the gate and portmap) and removes Bulrush's other
+ * configurations. `mtu` is in bytes.
+ */
 export function writeNetworkConfig(confDir: string, networks: readonly PodNetwork[], mtu: number): Promise<void> {
   return activate(confDir, NETWORK_CONFIG, {
-    // Plugins that were already on the host may predate version 1.0.0.
+    // Use CNI specification 0.4.0, because plugins already on the host may not support 1.0.0.
     cniVersion: "0.4.0",
     name: CNI_NETWORK_NAME,
     plugins: [
@@ -39,7 +42,7 @@ export function writeNetworkConfig(confDir: string, networks: readonly PodNetwor
   });
 }
 
-/** Whether our configuration on disk allocates addresses from exactly these networks. */
+/** Returns whether Bulrush's CNI configuration on disk allocates addresses from exactly `networks`. */
 export async function isConfiguredFor(confDir: string, networks: readonly PodNetwork[]): Promise<boolean> {
   const [ptp] = (await readOwnConfig(join(confDir, NETWORK_CONFIG)))?.plugins ?? [];
   return isObject(ptp) && isDeepStrictEqual(ptp["ipam"], ipamConfig(networks));
@@ -74,7 +77,7 @@ export async function writeGatedCopy(confDir: string, original: string): Promise
   await activate(confDir, name + GATED_SUFFIX, { ...list, plugins: [...list.plugins, { type: GATE_PLUGIN }] });
 }
 
-/** Removes the configurations that we wrote, except the one named `keep`. Returns the removed paths. */
+/** Removes the CNI configurations that the agent wrote, except the file named `keep`. Returns the removed paths. */
 export async function removeOwnConfigs(confDir: string, keep?: string): Promise<string[]> {
   const names = (await listConfigs(confDir)).filter((name) => isOwn(name) && name !== keep);
   return removeFiles(names.map((name) => join(confDir, name)));
@@ -87,12 +90,15 @@ async function activate(confDir: string, name: string, list: ConfigList): Promis
   await removeOwnConfigs(confDir, name);
 }
 
-/** Tolerates appended plugins: service meshes add theirs to the active file and restore it whenever it is removed. */
-function isCurrent(found: ConfigList | undefined, wanted: ConfigList): boolean {
-  return isDeepStrictEqual({ ...found, plugins: found?.plugins.slice(0, wanted.plugins.length) }, wanted);
+/**
+ * Compares two CNI configurations, ignoring appended plugins. Service meshes append a plugin to the active file and
+ * restore it whenever it is removed.
+ */
+function isCurrent(actual: ConfigList | undefined, desired: ConfigList): boolean {
+  return isDeepStrictEqual({ ...actual, plugins: actual?.plugins.slice(0, desired.plugins.length) }, desired);
 }
 
-/** A damaged file counts as missing, so that it is rewritten. */
+/** Reads a CNI configuration that the agent wrote. A corrupt file counts as missing, so that it is rewritten. */
 async function readOwnConfig(path: string): Promise<ConfigList | undefined> {
   const text = await readText(path);
   try {
@@ -114,7 +120,7 @@ function parseConfig(text: string, extension: string): ConfigList {
   return { ...config, plugins };
 }
 
-/** The files that containerd and CRI-O consider, in order of precedence. */
+/** Lists the CNI configuration files that containerd and CRI-O consider, in order of precedence. */
 async function listConfigs(confDir: string): Promise<string[]> {
   const entries = (await readdir(confDir, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
   return entries

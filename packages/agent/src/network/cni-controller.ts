@@ -26,11 +26,11 @@ import { installStandardPlugins } from "./standard-plugins.ts";
 
 const INTERVAL_MS = 5000;
 const WAITING_INTERVAL_MS = 1000;
-/** Bounds the rate of passes when events keep arriving. */
+/** Minimum interval between reconciliation passes when events keep arriving. */
 const MIN_INTERVAL_MS = 100;
-/** Conditions are not part of the sync stream, so the Node is also read periodically. */
+/** Node conditions are not part of the sync stream, so the Node is also read periodically. */
 const NODE_RECHECK_MS = 60_000;
-/** Being unready for less than this is a normal part of starting a node. */
+/** Delay before warning that CNI is not ready. Shorter periods are normal while a node starts. */
 const WARN_AFTER_MS = 30_000;
 
 interface CniControllerOptions {
@@ -117,7 +117,10 @@ export class CniController implements AgentListener {
     this.#kernel?.close();
   }
 
-  /** The executables stay, because a runtime may delete running pods with their cached configuration. */
+  /**
+   * Removes the agent's CNI configurations. The executables stay, because the runtime may use a cached configuration to
+   * delete running pods.
+   */
   async #disable(): Promise<void> {
     const { logger } = this.#options;
     try {
@@ -182,7 +185,8 @@ export class CniController implements AgentListener {
     const { CNIConfDir, CNIGateFile } = this.#config;
     const original = await firstForeignConfig(CNIConfDir);
     if (original === undefined) {
-      // A gated copy stays: a CNI that deletes its file at shutdown must still be gated at the next boot.
+      // Keep the gated copy of the configuration, so that a CNI that deletes its file at shutdown is still gated at the
+      // next boot.
       await removeFiles([join(CNIConfDir, NETWORK_CONFIG)]);
       await this.#closeGate();
       return notReady(
@@ -200,7 +204,7 @@ export class CniController implements AgentListener {
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     const foreign = await firstForeignConfig(CNIConfDir);
     if (foreign !== undefined && foreign < NETWORK_CONFIG) {
-      // That configuration may delegate to ours, as Multus does.
+      // The other CNI configuration may delegate to Bulrush's network, as Multus does, so the gate must still open.
       await openGate(CNIGateFile);
       return notReady(
         `CNI configuration ${foreign} takes precedence over ${NETWORK_CONFIG}. Remove it, or set networking.enabled=false`,
@@ -249,7 +253,7 @@ export class CniController implements AgentListener {
 
   async #publish(node: NodeResource, network: NodeNetwork): Promise<void> {
     const { clock, config, env, logger } = this.#options;
-    // Includes the Node's spec, so that an annotation that someone else changed is restored immediately.
+    // The cache key includes the Node's spec, so that an annotation changed by another client is restored immediately.
     const json = JSON.stringify([network, node.spec]);
     const previous = this.#published?.json === json ? this.#published : undefined;
     if (previous !== undefined && clock.monotonicMs() - previous.atMs < NODE_RECHECK_MS) return;

@@ -20,7 +20,10 @@ export async function openGate(gateFile: string): Promise<void> {
   await ensureFile(gateFile, await readFile(BOOT_ID), 0o644);
 }
 
-/** The protocol is https://www.cni.dev/docs/spec/, version 1.1.0. Uses only shell builtins and, if present, sleep. */
+/**
+ * Returns the gate plugin's shell script, which implements https://www.cni.dev/docs/spec/ version 1.1.0. It uses only
+ * shell builtins and, if present, sleep.
+ */
 function gateScript(gateFile: string): string {
   return `#!/bin/sh
 # Chained CNI plugin installed by bulrush-agent. Delays new pods until the agent's rules are in the kernel.

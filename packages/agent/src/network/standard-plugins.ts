@@ -6,23 +6,28 @@ import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
 /** containerd runs `loopback` for every pod, although no configuration names it. */
 const PLUGINS = ["ptp", "host-local", "portmap", "loopback"];
 
-/** Lists the SHA-256 digest of every binary that we installed, one per line. */
+/** File that lists the SHA-256 digest of every plugin binary that the agent installed, one per line. */
 const RECORD = ".bulrush-installed";
 
-/** Installs missing plugins and upgrades those that we installed. Binaries that someone else installed are kept. */
+/**
+ * Installs missing CNI plugins and upgrades the plugins that the agent installed. Other binaries are left unchanged.
+ */
 export async function installStandardPlugins(sourceDir: string, binDir: string): Promise<void> {
   const digests = await readRecord(binDir);
   for (const name of PLUGINS) {
     const path = join(binDir, name);
     if (await isForeign(path, digests)) continue;
     const binary = await readFile(join(sourceDir, name));
-    // Recorded first, so that a crash cannot leave a binary that looks foreign.
+    // Record the digest first, so that a crash cannot leave a binary that appears to belong to another installer.
     await ensureFile(join(binDir, RECORD), [...digests.add(hash("sha256", binary))].join("\n"), 0o644);
     await ensureFile(path, binary, 0o755);
   }
 }
 
-/** Removes the plugins that we installed and returns the removed paths. With `inUse`, only gives up their ownership. */
+/**
+ * Removes the CNI plugins that the agent installed and returns the removed paths. With `inUse`, removes only the
+ * ownership record.
+ */
 export async function removeStandardPlugins(binDir: string, inUse: boolean): Promise<string[]> {
   const digests = await readRecord(binDir);
   const own: string[] = [];

@@ -3,24 +3,24 @@ import { test } from "node:test";
 import type { CalcMessage } from "@bulrush/calc";
 import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
-import { CalcDriver, type RunParts } from "./calc-driver.ts";
+import { CalcDriver, type GraphSetup } from "./calc-driver.ts";
 
-/** A KV whose key is short to write: a global setting. */
+/** Returns an update of the global setting `name`, used as a minimal key-value pair. */
 function kv(name: string): Update {
   const key = { type: "GlobalConfig", name } as const;
   return { key, path: formatKey(key), value: "v", revision: "", type: "new" };
 }
 
-const gone = (name: string): Update => ({ ...kv(name), value: undefined, type: "deleted" });
+const deletionOf = (name: string): Update => ({ ...kv(name), value: undefined, type: "deleted" });
 
 interface Rig {
   readonly driver: CalcDriver;
   readonly clock: ManualClock;
-  /** What the graph and the dataplane saw, in order. */
+  /** Calls that the graph and the dataplane received, in order. */
   readonly log: string[];
-  /** Lets the dataplane take the oldest send that waits. */
-  take(): Promise<void>;
-  /** Queued for the graph's next flush. */
+  /** Completes the oldest pending send to the dataplane. */
+  completeSend(): Promise<void>;
+  /** Messages that the graph emits at its next flush. */
   readonly queue: CalcMessage[];
   ready: boolean;
 }
@@ -30,7 +30,7 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
   const log: string[] = [];
   const waiting: (() => void)[] = [];
   const queue: CalcMessage[] = [];
-  const parts: RunParts = {
+  const graphSetup: GraphSetup = {
     graph: {},
     filter: (update) => update,
     dataplane: {
@@ -50,14 +50,14 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
     validate: (updates) => updates.filter(({ value }) => value !== "invalid"),
     begin: (contents) => {
       log.push(`begin ${[...contents].length}`);
-      return Promise.resolve(state.ready ? parts : undefined);
+      return Promise.resolve(state.ready ? graphSetup : undefined);
     },
     events: {
       onConfig: () => void log.push("config"),
       onEncapsulation: () => void log.push("encapsulation"),
       onDatastoreNotReady: () => void log.push("not ready"),
     },
-    makeGraph: ({ sink }) => ({
+    createGraph: ({ sink }) => ({
       stats: {
         hosts: 0,
         workloadEndpoints: 0,
@@ -81,7 +81,7 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
     clock,
     log,
     queue,
-    async take() {
+    async completeSend() {
       waiting.shift()?.();
       await clock.advance(0);
     },
@@ -102,11 +102,11 @@ async function toInSync(setup: Rig, updates: readonly Update[] = []): Promise<vo
   await setup.driver.onStatusUpdated("in-sync");
 }
 
-test("CalcDriver gathers the newest values until in-sync, then starts, feeds and flushes at once", async () => {
+test("CalcDriver buffers the newest values until in-sync, then builds and flushes the graph", async () => {
   const setup = rig();
   await setup.driver.onStatusUpdated("resync");
   await setup.driver.onUpdates([kv("a"), kv("b")]);
-  await setup.driver.onUpdates([gone("b"), kv("c")]);
+  await setup.driver.onUpdates([deletionOf("b"), kv("c")]);
   assert.deepEqual(setup.log, []);
   assert.deepEqual([setup.driver.running, setup.driver.collected], [false, 2]);
   setup.queue.push(message("r1"));
@@ -116,7 +116,7 @@ test("CalcDriver gathers the newest values until in-sync, then starts, feeds and
   assert.equal(setup.driver.running, true);
 });
 
-test("CalcDriver asks again after each change, while the datastore is not ready", async () => {
+test("CalcDriver retries begin() after each update while the datastore is not ready", async () => {
   const setup = rig();
   setup.ready = false;
   await toInSync(setup, [kv("a")]);
@@ -126,13 +126,13 @@ test("CalcDriver asks again after each change, while the datastore is not ready"
   assert.deepEqual(setup.log.slice(1), ["begin 2", "graph resync", "graph a Ready", "graph in-sync", "flush"]);
 });
 
-test("CalcDriver flushes a quiet update at once and a burst at most once a tick", async () => {
+test("CalcDriver flushes immediately when idle and once per tick after a burst", async () => {
   const setup = rig();
   await toInSync(setup);
   await setup.clock.advance(200);
   setup.log.length = 0;
   for (let index = 0; index < 13; index++) await setup.driver.onUpdates([kv(`k${index}`)]);
-  // Ten flushes were saved up in the quiet; the rest waits for the tick.
+  // The idle period accumulated ten flush tokens; the remaining updates wait for the next tick.
   assert.equal(setup.log.filter((line) => line === "flush").length, 10);
   assert.equal(setup.log.at(-1), "graph k12");
   await setup.clock.advance(10);
@@ -141,7 +141,7 @@ test("CalcDriver flushes a quiet update at once and a burst at most once a tick"
   assert.equal(setup.clock.pending, 0);
 });
 
-test("CalcDriver takes updates but does not flush, while the dataplane is busy", async () => {
+test("CalcDriver accepts updates but defers flushing while the dataplane is busy", async () => {
   const setup = rig({ slowDataplane: true });
   setup.queue.push(message("r1"));
   await toInSync(setup);
@@ -151,17 +151,17 @@ test("CalcDriver takes updates but does not flush, while the dataplane is busy",
   await setup.driver.onUpdates([kv("b")]);
   await setup.clock.advance(1000);
   assert.deepEqual(setup.log, ["graph a", "graph b"]);
-  await setup.take();
+  await setup.completeSend();
   assert.deepEqual(setup.log.slice(2), ["flush", "send r2"]);
 });
 
-test("onSequence() marks at once what needs no flush, and after the flush what does", async () => {
+test("onSequence() marks the sequence immediately, or after the flush if updates are pending", async () => {
   const setup = rig();
   await toInSync(setup);
   setup.log.length = 0;
   setup.driver.onSequence(1);
   assert.deepEqual(setup.log, ["mark 1"]);
-  // No flush is saved up: the first one took the only one.
+  // The initial flush used the only flush token, so this update waits for the next tick.
   await setup.driver.onUpdates([kv("a")]);
   setup.driver.onSequence(2);
   setup.driver.onSequence(3);
@@ -171,7 +171,7 @@ test("onSequence() marks at once what needs no flush, and after the flush what d
   assert.deepEqual(setup.log.slice(2), ["flush", "send r1", "mark 3"]);
 });
 
-test("CalcDriver keeps the datastore's own messages from the dataplane", async () => {
+test("CalcDriver does not forward ConfigUpdate or DatastoreNotReady to the dataplane", async () => {
   const setup = rig();
   setup.queue.push(
     { msg: "ConfigUpdate", config: new Map(), source_to_raw_config: new Map() },
@@ -189,7 +189,7 @@ test("CalcDriver keeps the datastore's own messages from the dataplane", async (
   assert.deepEqual(setup.log.slice(-5), ["flush", "config", "encapsulation", "not ready", "send Encapsulation InSync"]);
 });
 
-test("CalcDriver passes later statuses on and sends nothing after stop()", async () => {
+test("CalcDriver forwards later statuses to the graph and sends nothing after stop()", async () => {
   const setup = rig();
   await toInSync(setup);
   setup.log.length = 0;
@@ -212,11 +212,11 @@ test("validates restored, received and reloaded updates", async () => {
   const batch = ["valid", "invalid"].map(
     (name): Update => ({ key: { type: "GlobalConfig", name }, path: name, value: name, revision: "1", type: "new" }),
   );
-  driver.hold(batch);
-  await driver.beginFromHeld();
+  driver.restore(batch);
+  await driver.beginFromSavedState();
   await driver.onUpdates(batch);
-  await driver.rebuild((take) => {
-    take(batch);
+  await driver.rebuild((onUpdates) => {
+    onUpdates(batch);
     return Promise.resolve(true);
   });
   assert.deepEqual(

@@ -14,33 +14,33 @@ import type { ConfigUpdate, Encapsulation, ToDataplane } from "@bulrush/proto";
 import { SerialQueue } from "../serial-queue.ts";
 import type { SourceCallbacks } from "../source/source.ts";
 import type { StateStore } from "../state/state-store.ts";
-import { StartCollector } from "./start-collector.ts";
+import { SnapshotBuffer } from "./snapshot-buffer.ts";
 
-/** What a run needs once the datastore's contents are known. */
-export interface RunParts {
+/** The configuration and dataplane for a new calculation graph, chosen once the datastore's contents are known. */
+export interface GraphSetup {
   readonly graph: Partial<CalcGraphConfig>;
   /** Replaces updates that this node's settings forbid. */
   readonly filter: (update: Update) => Update;
-  /** The driver only sends to it; whoever started it stops it. */
+  /** Receives the graph's output. The caller is responsible for stopping the dataplane. */
   readonly dataplane: Pick<DataplaneHandle, "send" | "mark">;
 }
 
-/** What the driver needs of a graph. */
+/** The subset of `CalcGraph` that the driver uses. */
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
   Partial<Pick<CalcGraph, "describeIpSet">>;
 
 export interface CalcDriverEvents {
-  /** After each batch that went into the graph. */
-  onProcessed?(updates: readonly Update[], tookMs: number): void;
-  /** After each flush, with its messages, before they go to the dataplane. */
+  /** Called after the graph has processed a batch of updates. */
+  onProcessed?(updates: readonly Update[], durationMs: number): void;
+  /** Called with the messages of each graph flush, before they are sent to the dataplane. */
   onFlushed?(messages: readonly ToDataplane[]): void;
   onStatus?(status: SyncStatus): void;
-  /** The graph has everything and is about to be flushed for the first time. */
+  /** Called when the graph has the full datastore contents, just before its first flush. */
   onRunning?(): void;
-  /** The graph sees other settings in the datastore. */
+  /** Called when the settings in the datastore change. */
   onConfig(message: ConfigUpdate): void;
   onEncapsulation(message: Encapsulation): void;
-  /** The datastore says of itself that it is not ready any more. */
+  /** Called when the datastore's ready flag is cleared. */
   onDatastoreNotReady(): void;
 }
 
@@ -48,34 +48,34 @@ export interface CalcDriverOptions {
   readonly hostname: string;
   readonly clock: Clock;
   /**
-   * Called at the first in-sync (or before it, by `beginFromHeld`) with everything that is there; again after each change
-   * while it gives undefined (the datastore is not ready), and at `rebuild`. Must not throw.
+   * Prepares a new graph from the full datastore contents. Called at the first in-sync, by `beginFromSavedState` and by
+   * `rebuild`. If it returns undefined, it is called again after each update. Must not throw.
    */
-  readonly begin: (contents: Iterable<Update>) => Promise<RunParts | undefined>;
-  /** The trust boundary. Every update passes through it on arrival, from the source or from saved state. */
+  readonly begin: (contents: Iterable<Update>) => Promise<GraphSetup | undefined>;
+  /** Validates every update on arrival, from the source or from saved state. This is the agent's trust boundary. */
   readonly validate: (updates: readonly Update[]) => readonly Update[];
   /** Saves the updates that pass both `validate` and the filter. */
   readonly store?: Pick<StateStore, "append" | "begin"> | undefined;
   readonly events: CalcDriverEvents;
-  /** Default: the real graph. */
-  readonly makeGraph?: (options: CalcGraphOptions) => DrivenGraph;
+  /** Graph factory that tests can override. Defaults to creating a `CalcGraph`. */
+  readonly createGraph?: (options: CalcGraphOptions) => DrivenGraph;
 }
 
-const FEED_SLICE = 1000;
+const FEED_BATCH_SIZE = 1000;
 
 interface Collecting {
   readonly phase: "collecting";
-  readonly collector: StartCollector;
-  /** The collector holds exactly the saved state, which therefore need not be rewritten. */
+  readonly buffer: SnapshotBuffer;
+  /** The buffer holds exactly the saved state, which therefore need not be rewritten. */
   isSaved: boolean;
-  /** The contents are complete, so every change retries `begin`. */
+  /** True once the buffer has the full datastore contents. Every later update then retries starting the graph. */
   isComplete: boolean;
 }
 
 interface Running {
   readonly phase: "running";
   readonly graph: DrivenGraph;
-  readonly parts: RunParts;
+  readonly setup: GraphSetup;
   readonly bucket: FlushBucket;
   /** The dataplane has received the latest sequence number. */
   isMarked: boolean;
@@ -85,7 +85,7 @@ interface Running {
  * Feeds this host's calculation graph and flushes it to the dataplane.
  *
  * ```
- *             in sync or beginFromHeld, and begin() succeeds
+ *             in sync or beginFromSavedState, and begin() succeeds
  *  collecting ─────────────────────────────────────────────> running
  *             <────────────────── rebuild ──────────────────
  * ```
@@ -109,7 +109,7 @@ export class CalcDriver implements SourceCallbacks {
 
   constructor(options: CalcDriverOptions) {
     this.#options = options;
-    this.#state = { phase: "collecting", collector: new StartCollector(), isSaved: false, isComplete: false };
+    this.#state = { phase: "collecting", buffer: new SnapshotBuffer(), isSaved: false, isComplete: false };
   }
 
   get status(): SyncStatus {
@@ -121,7 +121,7 @@ export class CalcDriver implements SourceCallbacks {
     return this.#graph !== undefined;
   }
 
-  /** The size of the cluster; undefined before the graph runs. */
+  /** Cluster-wide resource counts, or undefined until the graph is running. */
   get stats(): CalcGraph["stats"] | undefined {
     return this.#graph?.stats;
   }
@@ -132,28 +132,28 @@ export class CalcDriver implements SourceCallbacks {
 
   /** The number of keys that are waiting for a graph. */
   get collected(): number {
-    return this.#state.phase === "collecting" ? this.#state.collector.size : 0;
+    return this.#state.phase === "collecting" ? this.#state.buffer.size : 0;
   }
 
   /** Adds the saved state as if the source had sent it. Call it before the source starts. */
-  hold(updates: readonly Update[]): void {
+  restore(updates: readonly Update[]): void {
     if (this.#state.phase !== "collecting") return;
-    this.#state.collector.add(this.#options.validate(updates));
+    this.#state.buffer.add(this.#options.validate(updates));
     this.#state.isSaved = true;
   }
 
   /** Starts the graph without waiting for the source. Does nothing once it is running. */
-  beginFromHeld(): Promise<void> {
+  beginFromSavedState(): Promise<void> {
     return this.#queue.run(() => this.#begin());
   }
 
   /** Builds a new graph from `read`, which must supply the current contents. If it fails, returns false and keeps the old graph. */
-  rebuild(read: (take: (updates: readonly Update[]) => void) => Promise<boolean>): Promise<boolean> {
+  rebuild(read: (onUpdates: (updates: readonly Update[]) => void) => Promise<boolean>): Promise<boolean> {
     return this.#queue.run(async () => {
-      const collector = new StartCollector();
-      const isRead = await read((updates) => collector.add(this.#options.validate(updates)));
+      const buffer = new SnapshotBuffer();
+      const isRead = await read((updates) => buffer.add(this.#options.validate(updates)));
       if (!isRead || this.#state.phase !== "running") return false;
-      this.#state = { phase: "collecting", collector, isSaved: true, isComplete: true };
+      this.#state = { phase: "collecting", buffer, isSaved: true, isComplete: true };
       await this.#begin();
       return true;
     });
@@ -165,12 +165,12 @@ export class CalcDriver implements SourceCallbacks {
       if (state.phase === "stopped") return;
       const updates = this.#options.validate(received);
       if (state.phase === "collecting") {
-        state.collector.add(updates);
+        state.buffer.add(updates);
         state.isSaved = false;
         if (state.isComplete) await this.#begin();
         return;
       }
-      const accepted = this.#feed(state.graph, state.parts, updates);
+      const accepted = this.#feed(state.graph, state.setup, updates);
       this.#options.store?.append(accepted);
       state.bucket.onEvent();
       this.#maybeFlush();
@@ -195,7 +195,7 @@ export class CalcDriver implements SourceCallbacks {
     this.#sequence = sequence;
     const state = this.#state;
     if (state.phase !== "running") return;
-    // Another server may repeat a number, and needs its own acknowledgment.
+    // After a reconnect, another Typha may reuse a sequence number and needs its own acknowledgment.
     state.isMarked = false;
     if (!state.bucket.dirty) this.#sendMark(state);
   }
@@ -206,19 +206,19 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   async #begin(): Promise<void> {
-    const { begin, clock, events, hostname, store, makeGraph = (options) => new CalcGraph(options) } = this.#options;
+    const { begin, clock, events, hostname, store, createGraph = (options) => new CalcGraph(options) } = this.#options;
     const state = this.#state;
     if (state.phase !== "collecting") return;
     state.isComplete = true;
-    const parts = await begin(state.collector.values());
-    if (parts === undefined || this.#state !== state) return;
-    const graph = makeGraph({ hostname, config: parts.graph, sink: (message) => this.#onMessage(message) });
+    const setup = await begin(state.buffer.values());
+    if (setup === undefined || this.#state !== state) return;
+    const graph = createGraph({ hostname, config: setup.graph, sink: (message) => this.#onMessage(message) });
     const base = state.isSaved ? undefined : store?.begin();
     graph.onStatusUpdated("resync");
-    for (const slice of state.collector.drain(FEED_SLICE)) {
-      const accepted = this.#feed(graph, parts, slice);
+    for (const slice of state.buffer.drain(FEED_BATCH_SIZE)) {
+      const accepted = this.#feed(graph, setup, slice);
       await base?.write(accepted);
-      // A large cluster takes seconds, so yield to timers and sockets.
+      // Feeding a large cluster to the graph takes seconds, so yield to timers and sockets.
       await new Promise<void>((resolve) => setImmediate(resolve));
       if (this.#state !== state) return;
     }
@@ -227,13 +227,13 @@ export class CalcDriver implements SourceCallbacks {
     const bucket = new FlushBucket(clock.monotonicMs());
     bucket.onEvent(true);
     this.#graph = graph;
-    this.#state = { phase: "running", graph, parts, bucket, isMarked: false };
+    this.#state = { phase: "running", graph, setup, bucket, isMarked: false };
     events.onRunning?.();
     this.#maybeFlush();
   }
 
-  /** Returns the updates as the graph received them. */
-  #feed(graph: DrivenGraph, { filter }: RunParts, updates: readonly Update[]): readonly Update[] {
+  /** Filters the updates, passes them to the graph and returns the filtered updates. */
+  #feed(graph: DrivenGraph, { filter }: GraphSetup, updates: readonly Update[]): readonly Update[] {
     const { clock, events } = this.#options;
     const startMs = clock.monotonicMs();
     const accepted = updates.map(filter);
@@ -265,8 +265,8 @@ export class CalcDriver implements SourceCallbacks {
         this.#sending = false;
         this.#maybeFlush();
       };
-      // The dataplane reports its own failures.
-      state.parts.dataplane.send(messages).then(resume, resume);
+      // Resume flushing even if the send fails, because the dataplane reports its own failures.
+      state.setup.dataplane.send(messages).then(resume, resume);
     }
     this.#sendMark(state);
   }
@@ -274,7 +274,7 @@ export class CalcDriver implements SourceCallbacks {
   #sendMark(state: Running): void {
     if (state.isMarked || this.#sequence === undefined) return;
     state.isMarked = true;
-    state.parts.dataplane.mark(this.#sequence);
+    state.setup.dataplane.mark(this.#sequence);
   }
 
   #onMessage(message: CalcMessage): void {
@@ -284,7 +284,8 @@ export class CalcDriver implements SourceCallbacks {
         events.onDatastoreNotReady();
         return;
       case "ConfigUpdate":
-        // The dataplane was started with the settings of all sources; these are the datastore's alone.
+        // ConfigUpdate has only the datastore's settings. The agent merges in the local settings before the dataplane
+        // sees them.
         events.onConfig(message);
         return;
       case "Encapsulation":

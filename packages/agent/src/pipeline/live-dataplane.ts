@@ -19,56 +19,61 @@ import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { replay } from "./replay.ts";
 
-/** Starts a dataplane on the kernel of this process; it does nothing before its first message. */
+/**
+ * Starts a dataplane in this process's network namespace. The dataplane is idle until it receives its first message.
+ */
 export type StartDataplane = (settings: DataplaneConfig, events: DataplaneEvents) => Promise<DataplaneHandle>;
 
-const SLICE = 500;
+const REPLAY_BATCH_SIZE = 500;
 
-/** The answer for a flow, or why there is none. */
+/** The verdict for a flow, or the reason why the flow cannot be evaluated. */
 export type HostExplanation = { readonly verdict: AgentVerdict } | { readonly problem: string };
 
-/** A dataplane that was started; no two have the same number. */
-interface Started {
+/** A started dataplane and its unique ID. */
+interface DataplaneInstance {
   readonly id: number;
   readonly handle: DataplaneHandle;
 }
 
 /**
- * A dataplane whose settings can change while it runs: another one takes its place.
+ * A dataplane that applies new settings at run time by replacing its underlying instance.
  *
  * ```
- *  send ──> DataplaneState ──> the dataplane of the moment ──> kernel
- *                 │                     ^ stopped: the kernel stays
- *                 └─ everything again ──> the next one adopts it and writes what the settings change, in one batch
+ *  send ──> DataplaneState ──> active instance ──> kernel (rules remain when the instance stops)
+ *                 │                                  ^
+ *                 └─ replay ──> replacement ─────────┘ adopts the rules and writes the difference in one batch
  * ```
  *
- * Memory: what the dataplane was told is held once more, but for the text that the graph has anyway.
+ * Replay needs a second copy of the desired state in memory; its strings are shared with the graph.
  *
- * Invariant: `#state` is what the dataplane of the moment, `#inner`, was sent; only of that one is told what it says (and
- * of `#renewal`, which was sent nothing, that it has ended). Whatever else was started is stopped. `#known` are the endpoints that the
- * owner was told a status of and no removal.
+ * Invariants: `#state` holds the messages sent to `#active`. Apart from logs, only the events of `#active` and a fatal
+ * error of `#replacement` are forwarded. All other instances are stopped. `#endpointStatuses` holds the endpoint
+ * statuses that were forwarded and not yet removed.
  */
 export class LiveDataplane implements DataplaneHandle {
   readonly #start: StartDataplane;
   readonly #events: DataplaneEvents;
   #state = new DataplaneState();
-  readonly #known = new Map<string, FromDataplane>();
-  /** The first one that is started has this number too: it is listened to before it is there. */
-  #inner: Started = { id: 0, handle: NOTHING };
-  /** Waits for the first message of another graph. */
-  #renewal: Started | undefined;
-  /** How many were started. */
-  #starts = 0;
-  #toldAgain: Set<string> | undefined;
-  #isInSyncTold = false;
+  readonly #endpointStatuses = new Map<string, FromDataplane>();
+  /**
+   * The active dataplane. The placeholder shares ID 0 with the first instance, so events during its startup are
+   * forwarded.
+   */
+  #active: DataplaneInstance = { id: 0, handle: NOOP_HANDLE };
+  /** A standby dataplane that becomes active when a rebuilt graph sends its first message. */
+  #replacement: DataplaneInstance | undefined;
+  #nextId = 0;
+  /** Endpoints that a replacement dataplane has reported before its first in-sync. */
+  #reconfirmed: Set<string> | undefined;
+  #hasReportedInSync = false;
   readonly #queue = new SerialQueue();
-  /** Turns that are not over. */
-  #waiting = 0;
+  /** Number of queued or running operations. */
+  #pendingOperations = 0;
   #mark: number | undefined;
   #status: DataplaneStatus | undefined;
-  #earlier: DataplaneCounters | undefined;
+  #previousCounters: DataplaneCounters | undefined;
   #wasReady = false;
-  /** From the last apply of any dataplane: a replacement has found no problems only because it has not looked yet. */
+  /** The protection status of the last ready dataplane. A replacement's status is ignored until its first apply. */
   #protection: Protection | undefined;
   #stopped = false;
 
@@ -77,49 +82,51 @@ export class LiveDataplane implements DataplaneHandle {
     this.#events = events;
   }
 
-  /** Rejects where the dataplane cannot be started. */
+  /** Starts the first dataplane. Rejects if it fails to start. */
   static async start(
     start: StartDataplane,
     settings: DataplaneConfig,
     events: DataplaneEvents,
   ): Promise<LiveDataplane> {
     const live = new LiveDataplane(start, events);
-    live.#inner = await live.#startNext(settings);
+    live.#active = await live.#startNext(settings);
     return live;
   }
 
-  /** What this host has, as far as the dataplane was told. */
+  /** Returns the number of local endpoints, policies and IP sets in the desired state. */
   sizes(): { readonly endpoints: number; readonly policies: number; readonly ipSets: number } {
     const { hostEndpoints, ipSets, policies, workloadEndpoints } = this.#state;
     return { endpoints: workloadEndpoints.size + hostEndpoints.size, policies: policies.size, ipSets: ipSets.size };
   }
 
-  /** What it was told of endpoints, and has said of them. */
+  /** Returns the dataplane's phase, its protection problems, and the policies and status of each local endpoint. */
   report(): HostReport {
     const statuses = (endpoint: string): ReportedStatus | undefined => {
-      const message = this.#known.get(endpoint);
+      const message = this.#endpointStatuses.get(endpoint);
       return message !== undefined && "status" in message ? message : undefined;
     };
-    const { phase = "starting", reason = "the dataplane has said nothing yet" } = this.#status ?? {};
+    const { phase = "starting", reason = "the dataplane has not reported a status yet" } = this.#status ?? {};
     const problems = this.#protection?.problems ?? [];
     return { phase, reason, problems, endpoints: endpointReports(this.#state, statuses, problems) };
   }
 
   /**
-   * Judges a flow by what this host was told: at pods of its own, with any address as the other end. A problem where the
-   * flow is none, or the agent does not know an end. `describeIpSet`: names sets for people.
+   * Evaluates a flow between a local pod and any address against the desired state. Returns a `problem` if the flow is
+   * invalid or names an unknown pod. `describeIpSet` supplies readable descriptions of IP sets.
    */
   explain(text: FlowText, describeIpSet: (id: string) => IpSetDescription | undefined): HostExplanation {
     const { hostEndpoints } = this.#state;
     const parsed = parseFlow(text, knownEnds(this.#state, []));
-    if ("problem" in parsed) return { problem: `${parsed.problem}. The agent knows the pods of its own host only` };
+    if ("problem" in parsed) return { problem: `${parsed.problem}. The agent knows only the pods on its own node` };
     try {
       const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true });
       const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),
-        ...(hostEndpoints.size > 0 ? ["This host has host endpoints: what they say is not judged here"] : []),
-        ...(phase === "in-sync" ? [] : [`This may not be in the kernel yet (${phase}: ${reason})`]),
+        ...(hostEndpoints.size > 0
+          ? ["This node has host endpoints, whose policy is not included in this verdict"]
+          : []),
+        ...(phase === "in-sync" ? [] : [`The kernel may not enforce this policy yet (${phase}: ${reason})`]),
       ];
       return {
         verdict: { ...withProblems(verdict, this.#state, parsed.flow, problems), ...(notes.length > 0 && { notes }) },
@@ -130,131 +137,137 @@ export class LiveDataplane implements DataplaneHandle {
     }
   }
 
-  /** See {@link stagedConnections}. */
+  /** Returns the tracked connections whose verdict would change if staged policies were enforced. */
   staged(tracked: Iterable<TrackedFlow>): Promise<StagedConnections> {
     return stagedConnections(this.#state, tracked, () => new Promise((resolve) => setImmediate(resolve)));
   }
 
   send(messages: readonly ToDataplane[]): Promise<void> {
-    return this.#inTurn(async () => {
-      // An empty send asks the dataplane of the moment for a sign of life.
-      if (this.#renewal !== undefined && messages.length > 0) {
-        const next = this.#renewal;
-        this.#renewal = undefined;
+    return this.#enqueue(async () => {
+      // An empty send is a liveness probe of the active dataplane and must not activate the replacement.
+      if (this.#replacement !== undefined && messages.length > 0) {
+        const next = this.#replacement;
+        this.#replacement = undefined;
         this.#state = new DataplaneState();
-        await this.#takeOver(next);
+        await this.#activate(next);
       }
       try {
         for (const message of messages) this.#state.apply(message);
       } catch (error) {
-        // A bug of the graph: whoever sends does not look at what becomes of it.
+        // Inconsistent messages indicate a bug in the graph. Report it as fatal, because the sender ignores rejections.
         this.#events.onFatal?.(error as Error);
         throw error;
       }
-      await this.#inner.handle.send(messages);
+      await this.#active.handle.send(messages);
     });
   }
 
   mark(sequence: number): void {
     this.#mark = sequence;
-    if (this.#waiting === 0) this.#inner.handle.mark(sequence);
-    else void this.#inTurn(() => Promise.resolve(this.#inner.handle.mark(sequence)));
+    if (this.#pendingOperations === 0) this.#active.handle.mark(sequence);
+    else void this.#enqueue(() => Promise.resolve(this.#active.handle.mark(sequence)));
   }
 
   setInputStale(isStale: boolean): void {
-    this.#inner.handle.setInputStale?.(isStale);
+    this.#active.handle.setInputStale?.(isStale);
   }
 
   resync(): void {
-    this.#inner.handle.resync();
+    this.#active.handle.resync();
   }
 
   /**
-   * Goes on with other settings; the kernel has them when everything is written (`onApplied`, the status). Rejects, and
-   * all stays as it was, where the next dataplane cannot be started. Between {@link renew} and the first message of the
-   * other graph it is the dataplane for that graph which gets them.
+   * Applies new settings by replacing the dataplane and replaying the desired state. `onApplied` and `onStatus` report
+   * when the kernel is updated. After {@link prepareReplacement}, the settings apply to the standby dataplane instead.
+   * Rejects and keeps the current dataplane if the replacement fails to start.
    */
   reconfigure(settings: DataplaneConfig): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       if (this.#stopped) return;
-      if (this.#renewal !== undefined) {
-        await this.#startRenewal(settings);
+      if (this.#replacement !== undefined) {
+        await this.#startReplacement(settings);
         return;
       }
-      await this.#takeOver(await this.#startNext(settings));
-      for (const slice of slicesOf(replay(this.#state))) await this.#inner.handle.send(slice);
-      if (this.#mark !== undefined) this.#inner.handle.mark(this.#mark);
+      await this.#activate(await this.#startNext(settings));
+      for (const slice of slicesOf(replay(this.#state))) await this.#active.handle.send(slice);
+      if (this.#mark !== undefined) this.#active.handle.mark(this.#mark);
     });
   }
 
   /**
-   * What is sent from now on comes from another graph, which tells everything anew: another dataplane takes it, and the
-   * one of the moment goes on until the first of it. Rejects as {@link reconfigure} does.
+   * Starts a standby dataplane for a rebuilt graph, which resends the full state. The current dataplane stays active
+   * until the next non-empty send. Rejects if the standby fails to start.
    */
-  renew(settings: DataplaneConfig): Promise<void> {
-    return this.#inTurn(async () => {
-      if (!this.#stopped) await this.#startRenewal(settings);
+  prepareReplacement(settings: DataplaneConfig): Promise<void> {
+    return this.#enqueue(async () => {
+      if (!this.#stopped) await this.#startReplacement(settings);
     });
   }
 
-  /** In place of one that waits already. */
-  async #startRenewal(settings: DataplaneConfig): Promise<void> {
+  /** Starts a standby dataplane and stops the previous standby, if any. */
+  async #startReplacement(settings: DataplaneConfig): Promise<void> {
     const next = await this.#startNext(settings);
-    const unused = this.#renewal;
-    this.#renewal = next;
+    const unused = this.#replacement;
+    this.#replacement = next;
     await unused?.handle.stop();
   }
 
-  async #startNext(settings: DataplaneConfig): Promise<Started> {
-    const id = this.#starts++;
+  async #startNext(settings: DataplaneConfig): Promise<DataplaneInstance> {
+    const id = this.#nextId++;
     return { id, handle: await this.#start(settings, this.#eventsOf(id)) };
   }
 
-  /** `next` has opened its sockets and waits: two never write at the same time. */
-  async #takeOver(next: Started): Promise<void> {
-    const previous = this.#inner.handle;
-    this.#earlier = this.#countersWith(this.#status);
+  /**
+   * Activates `next` and stops the previous dataplane. `next` is idle until its first message, so their writes never
+   * overlap.
+   */
+  async #activate(next: DataplaneInstance): Promise<void> {
+    const previous = this.#active.handle;
+    this.#previousCounters = this.#countersWith(this.#status);
     this.#status = undefined;
-    this.#toldAgain = new Set();
-    this.#inner = next;
+    this.#reconfirmed = new Set();
+    this.#active = next;
     await previous.stop();
   }
 
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#queue.drained();
-    await this.#renewal?.handle.stop();
-    await this.#inner.handle.stop();
+    await this.#replacement?.handle.stop();
+    await this.#active.handle.stop();
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    this.#waiting++;
-    return this.#queue.run(() => work().finally(() => this.#waiting--));
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    this.#pendingOperations++;
+    return this.#queue.run(() => work().finally(() => this.#pendingOperations--));
   }
 
   #eventsOf(id: number): DataplaneEvents {
     const { onApplied, onFatal, onLog, onStatus } = this.#events;
     return {
       onStatus: (status) => {
-        if (id !== this.#inner.id) return;
+        if (id !== this.#active.id) return;
         this.#status = status;
         if (status.ready) this.#protection = status.protection;
         onStatus?.(this.#statusOf(status));
       },
       onApplied: (sequence) => {
-        if (id === this.#inner.id) onApplied?.(sequence);
+        if (id === this.#active.id) onApplied?.(sequence);
       },
       onMessage: (message) => {
-        if (id === this.#inner.id) this.#onMessage(message);
+        if (id === this.#active.id) this.#onMessage(message);
       },
       onLog: (level, message, fields) => onLog?.(level, message, fields),
       onFatal: (error) => {
-        if (id === this.#inner.id || id === this.#renewal?.id) onFatal?.(error);
+        if (id === this.#active.id || id === this.#replacement?.id) onFatal?.(error);
       },
     };
   }
 
-  /** One that takes over finds the rules of the one before: the host is as ready as it was. */
+  /**
+   * Returns the status to forward. A replacement dataplane inherits its predecessor's rules, and therefore its
+   * readiness.
+   */
   #statusOf(status: DataplaneStatus): DataplaneStatus {
     this.#wasReady ||= status.ready;
     const ready = status.ready || (this.#wasReady && status.phase !== "stopped");
@@ -266,22 +279,25 @@ export class LiveDataplane implements DataplaneHandle {
     };
   }
 
-  /** Totals since the first dataplane, sizes of the moment. */
+  /** Adds the totals of previous dataplanes to the current counters. Gauges keep their current values. */
   #countersWith(status: DataplaneStatus | undefined): DataplaneCounters | undefined {
-    const [before, now] = [this.#earlier, status?.counters];
-    if (before === undefined || now === undefined) return now ?? before;
+    const [before, current] = [this.#previousCounters, status?.counters];
+    if (before === undefined || current === undefined) return current ?? before;
     const drift = Object.fromEntries(
-      Object.entries(now.drift).map(([kind, count]) => [kind, count + before.drift[kind as keyof typeof before.drift]]),
+      Object.entries(current.drift).map(([kind, count]) => [
+        kind,
+        count + before.drift[kind as keyof typeof before.drift],
+      ]),
     ) as DataplaneCounters["drift"];
     return {
-      ...now,
+      ...current,
       drift,
-      messages: before.messages + now.messages,
-      applies: before.applies + now.applies,
-      applyFailures: before.applyFailures + now.applyFailures,
-      nftTransactions: before.nftTransactions + now.nftTransactions,
-      nftReads: before.nftReads + now.nftReads,
-      routeWrites: before.routeWrites + now.routeWrites,
+      messages: before.messages + current.messages,
+      applies: before.applies + current.applies,
+      applyFailures: before.applyFailures + current.applyFailures,
+      nftTransactions: before.nftTransactions + current.nftTransactions,
+      nftReads: before.nftReads + current.nftReads,
+      routeWrites: before.routeWrites + current.routeWrites,
       firstApplyMs: before.firstApplyMs,
     };
   }
@@ -289,32 +305,32 @@ export class LiveDataplane implements DataplaneHandle {
   #onMessage(message: FromDataplane): void {
     switch (message.msg) {
       case "DataplaneInSync":
-        this.#removeUntold();
-        if (this.#isInSyncTold) return;
-        this.#isInSyncTold = true;
+        this.#removeStaleStatuses();
+        if (this.#hasReportedInSync) return;
+        this.#hasReportedInSync = true;
         break;
       case "WorkloadEndpointStatusUpdate":
       case "HostEndpointStatusUpdate":
-        this.#known.set(endpointOf(message), message);
-        this.#toldAgain?.add(endpointOf(message));
+        this.#endpointStatuses.set(endpointOf(message), message);
+        this.#reconfirmed?.add(endpointOf(message));
         break;
       case "WorkloadEndpointStatusRemove":
       case "HostEndpointStatusRemove":
-        this.#known.delete(endpointOf(message));
+        this.#endpointStatuses.delete(endpointOf(message));
         break;
       default:
     }
     this.#events.onMessage?.(message);
   }
 
-  /** An endpoint that went while dataplanes changed is unknown to the new one. */
-  #removeUntold(): void {
-    const told = this.#toldAgain;
-    this.#toldAgain = undefined;
-    if (told === undefined) return;
-    for (const [endpoint, message] of this.#known) {
-      if (told.has(endpoint)) continue;
-      this.#known.delete(endpoint);
+  /** Reports the removal of endpoints that were deleted during a replacement, which the new dataplane never saw. */
+  #removeStaleStatuses(): void {
+    const reconfirmed = this.#reconfirmed;
+    this.#reconfirmed = undefined;
+    if (reconfirmed === undefined) return;
+    for (const [endpoint, message] of this.#endpointStatuses) {
+      if (reconfirmed.has(endpoint)) continue;
+      this.#endpointStatuses.delete(endpoint);
       if (message.msg === "WorkloadEndpointStatusUpdate")
         this.#events.onMessage?.({ msg: "WorkloadEndpointStatusRemove", id: message.id });
       if (message.msg === "HostEndpointStatusUpdate")
@@ -336,15 +352,15 @@ function* slicesOf(messages: Iterable<ToDataplane>): Generator<readonly ToDatapl
   let slice: ToDataplane[] = [];
   for (const message of messages) {
     slice.push(message);
-    if (slice.length < SLICE) continue;
+    if (slice.length < REPLAY_BATCH_SIZE) continue;
     yield slice;
     slice = [];
   }
   if (slice.length > 0) yield slice;
 }
 
-/** Before the first dataplane. */
-const NOTHING: DataplaneHandle = {
+/** Placeholder handle that is used until the first dataplane has started. */
+const NOOP_HANDLE: DataplaneHandle = {
   send: () => Promise.resolve(),
   mark: () => {},
   resync: () => {},

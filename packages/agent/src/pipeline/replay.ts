@@ -1,7 +1,7 @@
 import type { DataplaneState } from "@bulrush/calc";
 import type { ToDataplane } from "@bulrush/proto";
 
-/** Everything that a dataplane was told, as messages for one that knows nothing: what is referred to comes first. */
+/** Yields the messages that recreate `state` in a new dataplane, with dependencies before the objects that use them. */
 export function* replay(state: DataplaneState): Generator<ToDataplane> {
   if (state.encapsulation !== undefined) yield state.encapsulation;
   if (state.globalBgpConfig !== undefined) yield state.globalBgpConfig;

@@ -6,22 +6,22 @@ import type { HealthAggregator, HealthReporter } from "@bulrush/service";
 
 const REPORT_INTERVAL_MS = 10_000;
 const GRAPH_TIMEOUT_MS = 30_000;
-/** Until the settings say otherwise: DataplaneWatchdogTimeout comes as an override. */
+/** Liveness timeout of the dataplane until the DataplaneWatchdogTimeout setting overrides it. */
 const WATCHDOG_MS = 90_000;
 const MIN_WATCHDOG_MS = 20_000;
 
 export interface AgentHealthOptions {
   readonly health: HealthAggregator;
   readonly clock: Clock;
-  /** How the graph stands, read at each report. */
+  /** Returns the calculation graph's readiness. Called for each health report. */
   readonly graph: () => { readonly ready: boolean; readonly detail: string };
 }
 
 /**
- * Reports for the graph and the dataplane, every 10 seconds and when something changes. A sign of life of the dataplane
- * is an empty send that it has taken: while one is outstanding nothing is reported, so that the report grows old.
+ * Reports the health of the calculation graph and the dataplane every 10 seconds and on each change.
  *
- * Invariant: at most one sign of life is outstanding.
+ * The dataplane is probed with an empty send. At most one probe is outstanding, and the periodic report waits for it,
+ * so a hung dataplane causes a health timeout.
  */
 export class AgentHealth {
   readonly #options: AgentHealthOptions;
@@ -30,7 +30,7 @@ export class AgentHealth {
   #handle: DataplaneHandle | undefined;
   #status: DataplaneStatus | undefined;
   #cancel: CancelTimer;
-  #asking = false;
+  #isProbing = false;
 
   constructor(options: AgentHealthOptions) {
     this.#options = options;
@@ -54,7 +54,7 @@ export class AgentHealth {
     this.#options.health.overrideTimeouts(timeouts);
   }
 
-  /** From now on the dataplane is asked for signs of life. */
+  /** Starts periodic liveness probes of the dataplane. */
   watch(handle: DataplaneHandle): void {
     this.#handle = handle;
   }
@@ -76,23 +76,23 @@ export class AgentHealth {
 
   #tick(): void {
     this.onGraphChange();
-    this.#askDataplane();
+    this.#probeDataplane();
     this.#cancel = this.#options.clock.after(REPORT_INTERVAL_MS, () => this.#tick());
   }
 
-  #askDataplane(): void {
+  #probeDataplane(): void {
     if (this.#handle === undefined) {
       this.#reportDataplane();
       return;
     }
-    if (this.#asking) return;
-    this.#asking = true;
+    if (this.#isProbing) return;
+    this.#isProbing = true;
     void this.#handle.send([]).then(
       () => {
-        this.#asking = false;
+        this.#isProbing = false;
         this.#reportDataplane();
       },
-      // It never takes anything again: the report grows old.
+      // A rejected probe means that the dataplane has failed permanently, so let its health report time out.
       () => {},
     );
   }

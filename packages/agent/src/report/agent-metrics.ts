@@ -5,23 +5,23 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
 import type { StateReport } from "../state/state-store.ts";
 
-/** What the agent counts. */
+/** Callbacks that record pipeline events in the agent's metrics. */
 export interface AgentMetrics {
-  onProcessed(updates: readonly Update[], tookMs: number): void;
+  onProcessed(updates: readonly Update[], durationMs: number): void;
   onFlushed(messages: readonly ToDataplane[]): void;
   onStatus(status: SyncStatus): void;
   onInvalid(): void;
 }
 
 export interface MetricSources {
-  /** Undefined before the dataplane has said anything. */
+  /** Returns the dataplane's counters, or undefined before its first status report. */
   dataplane(): DataplaneCounters | undefined;
   problems(): readonly ProtectionProblem[];
-  /** Undefined before the graph runs. */
+  /** Returns cluster-wide resource counts, or undefined until the graph is running. */
   graph(): CalcGraph["stats"] | undefined;
-  /** What this host has; undefined before the dataplane runs. */
+  /** Returns this node's resource counts, or undefined until the dataplane has started. */
   local(): { readonly endpoints: number; readonly policies: number; readonly ipSets: number } | undefined;
-  /** Of what is saved; undefined where nothing is. */
+  /** Returns the status of the state store, or undefined if persistence is disabled. */
   state(): StateReport | undefined;
   connected(): boolean;
   logErrors(): number;
@@ -31,28 +31,27 @@ export interface MetricSources {
 const STATUS_NUMBER: Readonly<Record<SyncStatus, number>> = { "wait-for-ready": 1, resync: 2, "in-sync": 3 };
 const FAMILIES = ["ip", "ip6"] as const;
 
-/** Registers the metrics, under upstream's names where it has them. */
+/** Registers the agent's metrics, using Calico's names where an equivalent exists. */
 export function registerAgentMetrics(metrics: Metrics, hostname: string, sources: MetricSources): AgentMetrics {
   metrics
-    .gaugeFamily({ name: "felix_host", help: "Host of this agent, 1", labels: ["host"] })
+    .gaugeFamily({ name: "felix_host", help: "Always 1; the host label is the agent's node name", labels: ["host"] })
     .with({ host: hostname })
     .set(1);
-  metrics.counterFrom({ name: "felix_log_errors", help: "Lines of severity error and above" }, () =>
+  metrics.counterFrom({ name: "felix_log_errors", help: "Log lines of level error or fatal" }, () =>
     sources.logErrors(),
   );
   metrics.counterFrom({ name: "felix_logs_dropped", help: "Log lines dropped because an output was blocked" }, () =>
     sources.logDropped(),
   );
   metrics.gaugeFrom(
-    { name: "bulrush_source_connected", help: "1 while changes of the datastore would reach the agent" },
+    { name: "bulrush_source_connected", help: "1 if the agent is receiving updates from Typha or the datastore" },
     () => Number(sources.connected()),
   );
-  metrics.gaugeFrom(
-    { name: "bulrush_state_saved", help: "1 while what the agent knows is kept for the next start" },
-    () => Number(sources.state()?.saving ?? false),
+  metrics.gaugeFrom({ name: "bulrush_state_saved", help: "1 if the agent is persisting its state to StateDir" }, () =>
+    Number(sources.state()?.saving ?? false),
   );
   metrics.gaugeFrom(
-    { name: "bulrush_state_bytes", help: "Size of what is kept for the next start" },
+    { name: "bulrush_state_bytes", help: "Size of the saved state on disk, in bytes" },
     () => sources.state()?.bytes ?? 0,
   );
   metrics.gaugeFamilyFrom(
@@ -68,17 +67,17 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
       ]),
   );
   const local = { endpoints: "endpoints", policies: "policies", selectors: "ipSets" } as const;
-  for (const [name, what] of Object.entries(local))
+  for (const [name, field] of Object.entries(local))
     metrics.gaugeFrom(
-      { name: `felix_active_local_${name}`, help: `On this host: ${name}` },
-      () => sources.local()?.[what] ?? 0,
+      { name: `felix_active_local_${name}`, help: `Number of active ${name} on this node` },
+      () => sources.local()?.[field] ?? 0,
     );
   registerDataplane(metrics, () => sources.dataplane());
   registerCluster(metrics, () => sources.graph());
 
   const processed = metrics.counterFamily({
     name: "felix_calc_graph_updates_processed",
-    help: "Updates given to the calculation graph, by type of key",
+    help: "Updates processed by the calculation graph, by key type",
     labels: ["type"],
   });
   const updateTime = metrics.summary({
@@ -87,30 +86,30 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
   });
   const output = metrics.counter({
     name: "felix_calc_graph_output_events",
-    help: "Messages from the calculation graph",
+    help: "Messages emitted by the calculation graph",
   });
   const toDataplane = metrics.counterFamily({
     name: "felix_int_dataplane_messages",
-    help: "Messages to the dataplane, by type",
+    help: "Messages sent to the dataplane, by type",
     labels: ["type"],
   });
   const batchSize = metrics.summary({
     name: "felix_int_dataplane_msg_batch_size",
-    help: "Messages that go to the dataplane at once",
+    help: "Number of messages per batch sent to the dataplane",
   });
   const resyncState = metrics.gauge({
     name: "felix_resync_state",
-    help: "1 waiting for the datastore, 2 resync, 3 in sync",
+    help: "Datastore sync state: 1 waiting for the datastore, 2 resyncing, 3 in sync",
   });
-  const resyncs = metrics.counter({ name: "felix_resyncs_started", help: "Resyncs with the datastore" });
+  const resyncs = metrics.counter({ name: "felix_resyncs_started", help: "Datastore resyncs started" });
   const invalid = metrics.counter({
     name: "bulrush_agent_invalid_updates",
-    help: "Updates that the wire validator changed or held back",
+    help: "Updates that failed validation and were replaced or ignored",
   });
   return {
-    onProcessed(updates, tookMs) {
+    onProcessed(updates, durationMs) {
       for (const { key } of updates) processed.with({ type: key.type }).inc();
-      updateTime.observe(tookMs / 1000);
+      updateTime.observe(durationMs / 1000);
     },
     onFlushed(messages) {
       output.inc(messages.length);
@@ -134,8 +133,11 @@ function registerCluster(metrics: Metrics, read: () => CalcGraph["stats"] | unde
     felix_cluster_num_policies: "policies",
     felix_cluster_num_profiles: "profiles",
   } as const;
-  for (const [name, what] of Object.entries(sizes))
-    metrics.gaugeFrom({ name, help: `Cluster-wide: ${what}` }, () => read()?.[what] ?? 0);
+  for (const [name, field] of Object.entries(sizes))
+    metrics.gaugeFrom(
+      { name, help: `Number of ${name.replace("felix_cluster_num_", "").replace("_", " ")} in the cluster` },
+      () => read()?.[field] ?? 0,
+    );
 }
 
 function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | undefined): void {
@@ -145,21 +147,25 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
   const gauge = (name: string, help: string, value: (counters: DataplaneCounters) => number): void => {
     metrics.gaugeFrom({ name, help }, () => valueOrZero(read(), value));
   };
-  counter("bulrush_dataplane_applies", "Times that the dataplane wrote its state", (c) => c.applies);
-  counter("felix_int_dataplane_failures", "Times that writing failed and is tried again", (c) => c.applyFailures);
-  counter("felix_nft_calls", "nf_tables transactions that wrote something", (c) => c.nftTransactions);
-  counter("felix_nft_list_calls", "Times that the whole nf_tables state was read back", (c) => c.nftReads);
-  counter("bulrush_route_writes", "Routes and neighbours written or removed", (c) => c.routeWrites);
-  gauge("felix_int_dataplane_apply_time_seconds", "Time of the last apply, in seconds", (c) => c.lastApplyMs / 1000);
-  gauge("felix_nft_flowtable_devices", "Devices of the flow tables", (c) => c.flowtableDevices.present);
+  counter("bulrush_dataplane_applies", "Dataplane apply operations", (c) => c.applies);
+  counter("felix_int_dataplane_failures", "Dataplane apply operations that failed", (c) => c.applyFailures);
+  counter("felix_nft_calls", "Non-empty nftables transactions", (c) => c.nftTransactions);
+  counter("felix_nft_list_calls", "Full reads of the nftables state from the kernel", (c) => c.nftReads);
+  counter("bulrush_route_writes", "Routes and neighbor entries written or removed", (c) => c.routeWrites);
+  gauge(
+    "felix_int_dataplane_apply_time_seconds",
+    "Duration of the last apply, in seconds",
+    (c) => c.lastApplyMs / 1000,
+  );
+  gauge("felix_nft_flowtable_devices", "Devices attached to nftables flowtables", (c) => c.flowtableDevices.present);
   gauge(
     "felix_nft_flowtable_missing_devices",
-    "Devices that flow tables should have and the kernel has not",
+    "Desired flowtable devices that are missing from the kernel",
     (c) => c.flowtableDevices.missing,
   );
   gauge(
     "felix_int_dataplane_initial_resync_time_seconds",
-    "Time of the first apply, in seconds",
+    "Duration of the first apply, in seconds",
     (c) => c.firstApplyMs / 1000,
   );
   const gauges = {
@@ -168,23 +174,28 @@ function registerDataplane(metrics: Metrics, read: () => DataplaneCounters | und
     sets: "felix_nft_sets",
     routes: "bulrush_routes",
   } as const;
-  for (const [what, name] of Object.entries(gauges) as [keyof typeof gauges, string][])
-    metrics.gaugeFamilyFrom({ name, help: `Our ${what} in the kernel`, labels: ["ip_version"] }, () => {
+  for (const [field, name] of Object.entries(gauges) as [keyof typeof gauges, string][])
+    metrics.gaugeFamilyFrom({ name, help: `Number of ${field} that the agent manages`, labels: ["ip_version"] }, () => {
       const counters = read();
-      return FAMILIES.map((family) => [{ ip_version: family === "ip" ? "4" : "6" }, counters?.[what][family] ?? 0]);
+      return FAMILIES.map((family) => [{ ip_version: family === "ip" ? "4" : "6" }, counters?.[field][family] ?? 0]);
     });
   metrics.gaugeFamilyFrom(
-    { name: "felix_route_table_num_routes", help: "Our routes in the main table", labels: ["table"] },
+    {
+      name: "felix_route_table_num_routes",
+      help: "Number of routes that the agent manages in the main table",
+      labels: ["table"],
+    },
     () =>
       FAMILIES.map((family) => [{ table: `${family === "ip" ? "IPv4" : "IPv6"}:254` }, read()?.routes[family] ?? 0]),
   );
-  metrics.gaugeFamilyFrom({ name: "felix_ipsets_calico", help: "Our sets in the kernel", labels: ["ip_version"] }, () =>
-    FAMILIES.map((family) => [{ ip_version: family === "ip" ? "inet" : "inet6" }, read()?.sets[family] ?? 0]),
+  metrics.gaugeFamilyFrom(
+    { name: "felix_ipsets_calico", help: "Number of IP sets that the agent manages", labels: ["ip_version"] },
+    () => FAMILIES.map((family) => [{ ip_version: family === "ip" ? "inet" : "inet6" }, read()?.sets[family] ?? 0]),
   );
   metrics.counterFamilyFrom(
     {
       name: "bulrush_dataplane_drift_total",
-      help: "Objects found different in the kernel and repaired",
+      help: "Kernel objects that drifted from the desired state and were repaired",
       labels: ["kind"],
     },
     () => Object.entries(read()?.drift ?? {}).map(([kind, count]) => [{ kind }, count]),

@@ -9,18 +9,21 @@ export interface ReportedStatus {
   readonly discoveredInterface?: string;
 }
 
-/** `statuses`: by `workload/ID` and `host/ID`, as the dataplane reported last. */
+/**
+ * Returns a report per local endpoint, sorted by kind and name. `statuses` looks up the dataplane's last status by
+ * `workload/ID` or `host/ID`.
+ */
 export function endpointReports(
   state: DataplaneState,
   statuses: (endpoint: string) => ReportedStatus | undefined,
   problems: readonly ProtectionProblem[],
 ): readonly EndpointReport[] {
   const unprotected = new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject));
-  const out: EndpointReport[] = [];
+  const reports: EndpointReport[] = [];
   for (const [id, { id: names, endpoint }] of state.workloadEndpoints) {
     const { ipv4_nets, ipv6_nets, name, profile_ids, tiers } = endpoint;
     const reported = statuses(`workload/${id}`);
-    out.push({
+    reports.push({
       kind: "workload",
       name: names.workload,
       interfaceName: reported?.discoveredInterface ?? name,
@@ -32,7 +35,7 @@ export function endpointReports(
   }
   for (const [id, endpoint] of state.hostEndpoints) {
     const { expected_ipv4_addrs, expected_ipv6_addrs, name, profile_ids } = endpoint;
-    out.push({
+    reports.push({
       kind: "host",
       name: id,
       interfaceName: name,
@@ -47,7 +50,7 @@ export function endpointReports(
       profiles: profile_ids,
     });
   }
-  return out.sort((a, b) => compareStrings(a.kind, b.kind) || compareStrings(a.name, b.name));
+  return reports.sort((a, b) => compareStrings(a.kind, b.kind) || compareStrings(a.name, b.name));
 }
 
 function statusOf(status: EndpointReport["status"]): Pick<EndpointReport, "status"> {

@@ -55,9 +55,9 @@ test("an unprotected pod affects only its own endpoint and flows, by name or by 
   const { rig, report } = await start();
   report(UNPROTECTED);
   const problemsOf = (from: string, to: string) => {
-    const answer = rig.agent.explain({ from, to, protocol: "tcp", port: 80 });
-    assert.ok(answer !== undefined && "verdict" in answer);
-    return answer.verdict.problems;
+    const result = rig.agent.explain({ from, to, protocol: "tcp", port: 80 });
+    assert.ok(result !== undefined && "verdict" in result);
+    return result.verdict.problems;
   };
   assert.deepEqual(problemsOf("shop/db", "8.8.8.8"), [UNPROTECTED]);
   assert.deepEqual(problemsOf("shop/web", "10.0.0.1"), [UNPROTECTED]);

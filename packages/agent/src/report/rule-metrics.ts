@@ -2,35 +2,35 @@ import { busiest, readRuleCounters } from "@bulrush/dataplane";
 import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import type { Logger, Metrics } from "@bulrush/service";
 
-/** Rules on the page; more become one "(others)" a direction. */
+/** Limits the cardinality of rule metrics. Further rules are summed into one "(others)" series per direction. */
 const MAX_RULES = 1000;
 
 /**
- * Registers what each rule has counted, read from the kernel whenever the page is asked for. A page without it when the
- * kernel cannot be read. Gives the way to close the connection.
+ * Registers per-rule packet and byte counters, which are read from the kernel on each scrape and omitted if the read
+ * fails. Returns a function that closes the netlink connection.
  */
 export function registerRuleMetrics(metrics: Metrics, logger: Logger): () => void {
   let nft: NftConnection | undefined;
-  let read: { readonly counters: ReturnType<typeof busiest> } = { counters: [] };
-  // Packets are asked for first: both families of one page come from one reading.
+  let snapshot: { readonly counters: ReturnType<typeof busiest> } = { counters: [] };
+  // The packet metric is collected first and refreshes the counters, so both metrics share one kernel read per scrape.
   const refresh = (): void => {
     try {
       nft ??= openNftConnection();
-      read = { counters: busiest(readRuleCounters(nft), MAX_RULES) };
+      snapshot = { counters: busiest(readRuleCounters(nft), MAX_RULES) };
     } catch (error) {
-      logger.warn("Read rule counters", { error });
-      read = { counters: [] };
+      logger.warn("Failed to read rule counters", { error });
+      snapshot = { counters: [] };
     }
   };
   const labels = ["tier", "policy", "direction", "rule"] as const;
-  for (const what of ["packets", "bytes"] as const)
+  for (const unit of ["packets", "bytes"] as const)
     metrics.counterFamilyFrom(
-      { name: `bulrush_rule_${what}_total`, help: `Rules of policies and profiles: ${what} seen`, labels },
+      { name: `bulrush_rule_${unit}_total`, help: `Number of ${unit} matched by each policy or profile rule`, labels },
       () => {
-        if (what === "packets") refresh();
-        return read.counters.map(
+        if (unit === "packets") refresh();
+        return snapshot.counters.map(
           ({ direction, policy, rule, tier, ...values }) =>
-            [{ tier, policy, direction, rule }, Number(values[what])] as const,
+            [{ tier, policy, direction, rule }, Number(values[unit])] as const,
         );
       },
     );

@@ -10,7 +10,9 @@ const STAGED = { kind: "StagedNetworkPolicy", namespace: "shop", name: "only-80"
 const ALLOW = { action: "allow", ip_version: "ANY" };
 const ON_80 = { ...ALLOW, protocol: { name: "tcp" }, dst_ports: [{ first: 80, last: 80 }] };
 
-/** A pod that everybody may reach, and may reach on port 80 only once the staged policy before that is enforced. */
+/**
+ * Returns the state of a pod that allows all ingress, with a preceding staged policy that would allow only TCP port 80.
+ */
 function pod(): DataplaneState {
   const state = new DataplaneState();
   const policy = (id: object, inbound_rules: readonly object[]): object => {
@@ -34,7 +36,7 @@ function pod(): DataplaneState {
   return state;
 }
 
-/** A connection from one address to another, answered by `backend`. */
+/** Returns a conntrack entry for a TCP connection from `source` to `to`, with optional DNAT to `backend`. */
 function tracked(
   source: string,
   to: string,
@@ -53,10 +55,10 @@ function tracked(
   };
 }
 
-const breathe = (): Promise<void> => Promise.resolve();
+const yieldToEventLoop = (): Promise<void> => Promise.resolve();
 
-test("stagedConnections() names what staged policies would end, as the backend of a service has it", async () => {
-  const found = await stagedConnections(
+test("stagedConnections() lists the connections that staged policies would deny, using post-DNAT destinations", async () => {
+  const result = await stagedConnections(
     pod(),
     [
       tracked("10.0.0.1", "10.0.0.9", 80),
@@ -65,7 +67,7 @@ test("stagedConnections() names what staged policies would end, as the backend o
       tracked("fd00::1", "fd00::9", 22),
       tracked("10.0.0.1", "10.0.0.2", 5432),
     ],
-    breathe,
+    yieldToEventLoop,
   );
   const change = {
     protocol: 6,
@@ -74,9 +76,9 @@ test("stagedConnections() names what staged policies would end, as the backend o
     staged: "deny",
     by: "StagedNetworkPolicy/shop/only-80, rule 1",
   };
-  assert.deepEqual(found, {
-    judged: 3,
-    left: 0,
+  assert.deepEqual(result, {
+    evaluated: 3,
+    skipped: 0,
     changes: [
       { ...change, from: "10.0.0.1", to: "10.0.0.9", port: 5432 },
       { ...change, from: "fd00::1", to: "fd00::9", port: 22 },
@@ -84,29 +86,31 @@ test("stagedConnections() names what staged policies would end, as the backend o
   });
 });
 
-test("stagedConnections() judges 10,000 connections, and counts the rest", async () => {
-  let breaths = 0;
-  const many = Array.from({ length: 10_005 }, (_, i) =>
+test("stagedConnections() evaluates at most 10,000 connections and counts the remainder", async () => {
+  let yieldCount = 0;
+  const flows = Array.from({ length: 10_005 }, (_, i) =>
     tracked(`10.1.${Math.floor(i / 250)}.${i % 250}`, "10.0.0.9", 80),
   );
-  const { changes, judged, left } = await stagedConnections(pod(), many, () => Promise.resolve(void breaths++));
-  assert.deepEqual([changes.length, judged, left], [0, 10_000, 5]);
-  assert.ok(breaths >= 100);
+  const { changes, evaluated, skipped } = await stagedConnections(pod(), flows, () =>
+    Promise.resolve(void yieldCount++),
+  );
+  assert.deepEqual([changes.length, evaluated, skipped], [0, 10_000, 5]);
+  assert.ok(yieldCount >= 100);
 });
 
-test("stagedConnections() has no change where nothing is staged, nor for what is no flow to policy", async () => {
-  const odd = {
+test("stagedConnections() evaluates ICMP connections and skips connections without a local pod", async () => {
+  const icmpFlow = {
     ...tracked("10.0.0.1", "10.0.0.9", 80),
     protocol: 1,
     original: { source: "10.0.0.1", destination: "10.0.0.9" },
     reply: { source: "10.0.0.9", destination: "10.0.0.1" },
   };
-  const { changes, judged } = await stagedConnections(pod(), [odd], breathe);
-  assert.equal(judged, 1);
-  // A ping is no TCP: the staged policy would deny it.
+  const { changes, evaluated } = await stagedConnections(pod(), [icmpFlow], yieldToEventLoop);
+  assert.equal(evaluated, 1);
+  // The staged policy allows only TCP, so it would deny a ping.
   assert.deepEqual(
     changes.map(({ staged }) => staged),
     ["deny"],
   );
-  assert.deepEqual((await stagedConnections(new DataplaneState(), [odd], breathe)).judged, 0);
+  assert.deepEqual((await stagedConnections(new DataplaneState(), [icmpFlow], yieldToEventLoop)).evaluated, 0);
 });

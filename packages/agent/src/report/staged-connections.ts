@@ -2,39 +2,38 @@ import type { DataplaneState } from "@bulrush/calc";
 import { explainFlow, type Flow, FlowError, type FlowVerdict, type Outcome } from "@bulrush/explain";
 import type { StagedChange, StagedConnections, TrackedFlow } from "@bulrush/dataplane";
 
-/** Connections that differ in more than their source port. */
-const MAX_JUDGED = 10_000;
-/** Judged at a time: some milliseconds. */
-const SLICE = 100;
+/** Maximum number of connections to evaluate. Connections that differ only in their source port count once. */
+const MAX_EVALUATED = 10_000;
+/** Number of connections to evaluate before yielding to the event loop. A batch takes a few milliseconds. */
+const BATCH_SIZE = 100;
 
 /**
- * Judges what connection tracking has at pods of this host by what the host was told, without and with its staged
- * policies. `breathe` is waited for between slices. Connections of other ends have nothing to be judged by, and count as
- * unchanged.
+ * Evaluates the conntrack entries of local pods with and without staged policies, and returns the connections whose
+ * verdict would change. Entries that involve no local pod are skipped. Awaits `yieldToEventLoop` between batches.
  */
 export async function stagedConnections(
   state: DataplaneState,
   tracked: Iterable<TrackedFlow>,
-  breathe: () => Promise<void>,
+  yieldToEventLoop: () => Promise<void>,
 ): Promise<StagedConnections> {
   const podOf = new Map<string, string>();
   for (const { id, endpoint } of state.workloadEndpoints.values())
     for (const net of [...endpoint.ipv4_nets, ...endpoint.ipv6_nets]) podOf.set(net.split("/")[0] ?? "", id.workload);
   const seen = new Set<string>();
   const changes: StagedChange[] = [];
-  let left = 0;
+  let skipped = 0;
   for (const { original, protocol, reply } of tracked) {
-    // As the receiver has it: what answers is the backend, whatever was called.
+    // Policy applies after DNAT, so use the reply's source: it is the Service backend, not the cluster IP.
     const [from, to, port] = [original.source, reply.source, reply.sourcePort];
     if (!podOf.has(from) && !podOf.has(to)) continue;
     const key = `${from} ${to} ${protocol} ${port ?? ""}`;
     if (seen.has(key)) continue;
-    if (seen.size >= MAX_JUDGED) {
-      left++;
+    if (seen.size >= MAX_EVALUATED) {
+      skipped++;
       continue;
     }
     seen.add(key);
-    const verdict = judge(state, {
+    const verdict = evaluate(state, {
       source: { address: from },
       destination: { address: to },
       protocol,
@@ -51,16 +50,16 @@ export async function stagedConnections(
         ...(toPod !== undefined && { toPod }),
         now: verdict.verdict,
         staged: verdict.staged,
-        by: deciderOf(verdict),
+        by: describeDecidingRule(verdict),
       });
     }
-    if (seen.size % SLICE === 0) await breathe();
+    if (seen.size % BATCH_SIZE === 0) await yieldToEventLoop();
   }
-  return { judged: seen.size, left, changes };
+  return { evaluated: seen.size, skipped, changes };
 }
 
-/** Undefined for what is no flow to policy: an ICMP message without a type, addresses of two families. */
-function judge(state: DataplaneState, flow: Flow): FlowVerdict | undefined {
+/** Returns a flow's verdict, or undefined if the flow is invalid, for example because it mixes IP families. */
+function evaluate(state: DataplaneState, flow: Flow): FlowVerdict | undefined {
   try {
     return explainFlow(state, flow, { whatIf: true });
   } catch (error) {
@@ -69,7 +68,7 @@ function judge(state: DataplaneState, flow: Flow): FlowVerdict | undefined {
   }
 }
 
-function deciderOf({ egress, ingress, staged }: FlowVerdict): string {
+function describeDecidingRule({ egress, ingress, staged }: FlowVerdict): string {
   const sides = [egress?.staged, ingress?.staged].filter((side): side is Outcome => side?.verdict === staged);
   const [side] = sides;
   if (side === undefined) return "";

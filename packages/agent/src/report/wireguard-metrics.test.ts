@@ -35,24 +35,24 @@ const DEVICE = {
 function rig(settings: Partial<typeof SETTINGS> = {}, fails = false) {
   const metrics = createMetrics();
   const logger = recordingLogger();
-  const asked: string[][] = [];
+  const requests: string[][] = [];
   registerWireguardMetrics({
     metrics,
     logger,
     settings: () => ({ ...SETTINGS, ...settings }),
     readDevices(names) {
-      asked.push([...names]);
+      requests.push([...names]);
       if (fails) throw new Error("no socket");
       return [DEVICE];
     },
   });
   const samples = async (): Promise<string[]> =>
     (await metrics.text()).split("\n").filter((line) => line.startsWith("wireguard_"));
-  return { asked, logger, samples };
+  return { requests, logger, samples };
 }
 
-test("the page has WireGuard's device and peers, from one reading", async () => {
-  const { asked, samples } = rig();
+test("exports WireGuard device and peer metrics from one kernel read", async () => {
+  const { requests, samples } = rig();
   const device = 'hostname="oak",public_key="OWN"';
   const peer = `{${device},peer_key="ELM",peer_endpoint="192.0.2.2:51820"}`;
   assert.deepEqual(await samples(), [
@@ -61,21 +61,21 @@ test("the page has WireGuard's device and peers, from one reading", async () => 
     `wireguard_bytes_sent${peer} 6`,
     `wireguard_bytes_rcvd${peer} 5`,
   ]);
-  assert.deepEqual(asked, [["wireguard.cali"]]);
+  assert.deepEqual(requests, [["wireguard.cali"]]);
 });
 
-test("nothing is read where WireGuard or its metrics are off", async () => {
+test("does not read the kernel when WireGuard or its metrics are disabled", async () => {
   for (const off of [{ WireguardEnabled: false }, { PrometheusWireGuardMetricsEnabled: false }]) {
-    const { asked, samples } = rig(off);
-    assert.deepEqual([await samples(), asked], [[], []]);
+    const { requests, samples } = rig(off);
+    assert.deepEqual([await samples(), requests], [[], []]);
   }
 });
 
-test("the page comes without them when the kernel cannot be read", async () => {
+test("omits WireGuard metrics when the kernel read fails", async () => {
   const { logger, samples } = rig({}, true);
   assert.deepEqual(await samples(), []);
   assert.deepEqual(
     logger.records.map(({ message }) => message),
-    ["Read WireGuard"],
+    ["Failed to read WireGuard devices"],
   );
 });

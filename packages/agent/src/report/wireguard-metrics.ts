@@ -15,14 +15,14 @@ type Settings = Pick<
 export interface WireguardMetricsOptions {
   readonly metrics: Metrics;
   readonly logger: Logger;
-  /** The settings of the moment. */
+  /** Returns the agent's current settings. */
   readonly settings: () => Settings;
   readonly readDevices: typeof readWireguardDevices;
 }
 
 const PEER_METRICS = {
   wireguard_latest_handshake_seconds: {
-    help: "When the last handshake with the peer was, in seconds since 1970",
+    help: "Unix time of the last handshake with the peer, in seconds",
     value: ({ lastHandshakeSeconds }: Peer) => lastHandshakeSeconds,
   },
   wireguard_bytes_sent: { help: "Bytes sent to the peer", value: ({ sentBytes }: Peer) => Number(sentBytes) },
@@ -35,31 +35,34 @@ const PEER_METRICS = {
 type Device = ReturnType<typeof readWireguardDevices>[number];
 type Peer = Device["peers"][number];
 
-/** Registers what the kernel tells of WireGuard's devices and peers, read whenever the page is asked for. */
+/** Registers WireGuard device and peer metrics, which are read from the kernel on each scrape. */
 export function registerWireguardMetrics({ logger, metrics, readDevices, settings }: WireguardMetricsOptions): void {
   let devices: readonly Device[] = [];
-  // Asked for first: all of one page come from one reading.
+  // wireguard_meta is collected first and refreshes the devices, so all metrics share one kernel read per scrape.
   const refresh = (): void => {
-    const now = settings();
+    const current = settings();
     const names = [
-      ...(now.WireguardEnabled ? [now.WireguardInterfaceName] : []),
-      ...(now.WireguardEnabledV6 ? [now.WireguardInterfaceNameV6] : []),
+      ...(current.WireguardEnabled ? [current.WireguardInterfaceName] : []),
+      ...(current.WireguardEnabledV6 ? [current.WireguardInterfaceNameV6] : []),
     ];
     try {
-      devices = now.PrometheusWireGuardMetricsEnabled && names.length > 0 ? readDevices(names) : [];
+      devices = current.PrometheusWireGuardMetricsEnabled && names.length > 0 ? readDevices(names) : [];
     } catch (error) {
-      logger.warn("Read WireGuard", { error });
+      logger.warn("Failed to read WireGuard devices", { error });
       devices = [];
     }
   };
   const deviceLabels = ["hostname", "public_key", "iface", "listen_port"] as const;
-  metrics.gaugeFamilyFrom({ name: "wireguard_meta", help: "Devices of WireGuard", labels: deviceLabels }, () => {
-    refresh();
-    return devices.map(({ name, port, publicKey = "" }) => [
-      { hostname: settings().FelixHostname, public_key: publicKey, iface: name, listen_port: String(port) },
-      1,
-    ]);
-  });
+  metrics.gaugeFamilyFrom(
+    { name: "wireguard_meta", help: "Always 1; the labels describe a WireGuard device", labels: deviceLabels },
+    () => {
+      refresh();
+      return devices.map(({ name, port, publicKey = "" }) => [
+        { hostname: settings().FelixHostname, public_key: publicKey, iface: name, listen_port: String(port) },
+        1,
+      ]);
+    },
+  );
   const labels = ["hostname", "public_key", "peer_key", "peer_endpoint"] as const;
   for (const [name, { help, value }] of Object.entries(PEER_METRICS))
     metrics.gaugeFamilyFrom({ name, help, labels }, () =>

@@ -5,7 +5,10 @@ import type { ProtectionProblem } from "@bulrush/dataplane";
 /** A policy verdict, with the protection problems that can make the flow behave differently. */
 export type AgentVerdict = FlowVerdict & { readonly problems?: readonly ProtectionProblem[] };
 
-/** Adds the problems of the flow's own pods and those of the whole node. Tunnels do not matter between local pods. */
+/**
+ * Adds the protection problems of the flow's pods and of the node to a verdict. Tunnel problems are omitted for a flow
+ * between local pods.
+ */
 export function withProblems(
   verdict: FlowVerdict,
   state: DataplaneState,

@@ -17,14 +17,14 @@ function choose(env: Record<string, string>, fileText?: string): Source {
   return factory(env, fileText)(callbacks);
 }
 
-test("chooseSource() takes a Typha where one is set", () => {
+test("chooseSource() selects Typha when its address or Service is configured", () => {
   for (const address of ["typha:5473", "[fd00::1]:5473"])
     assert.equal(choose({ FELIX_TYPHAADDR: address, DATASTORE_TYPE: "kubernetes" }).report().detail, "stopped");
   const service = { FELIX_TYPHAK8SSERVICENAME: "calico-typha", DATASTORE_TYPE: "etcdv3", ETCD_ENDPOINTS: "http://e:1" };
   assert.equal(choose(service).report().detail, "stopped");
 });
 
-test("chooseSource() takes the datastore that the environment or the file names", () => {
+test("chooseSource() selects the datastore configured in the environment or the file", () => {
   const detail = (env: Record<string, string>, fileText?: string): string => choose(env, fileText).report().detail;
   assert.match(detail({ DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: "/x" }), /^opening the file datastore/);
   assert.match(detail({ BULRUSH_DATASTORE_DIR: "/x", ETCD_ENDPOINTS: "http://e:1" }), /^opening the file datastore/);
@@ -37,14 +37,14 @@ test("chooseSource() takes the datastore that the environment or the file names"
   assert.match(detail({ FELIX_DATASTORETYPE: "etcdv3", FELIX_ETCDADDR: "e:1" }), /^opening the etcdv3 datastore/);
 });
 
-test("chooseSource() refuses what its source could not use", () => {
+test("chooseSource() rejects an invalid Typha address and incomplete TLS settings", () => {
   assert.throws(() => factory({ FELIX_TYPHAADDR: "typha:99999" }), { code: "SYNC_CLIENT_BAD_ADDRESS" });
   assert.throws(() => factory({ FELIX_TYPHAADDR: "typha:5473", FELIX_TYPHACN: "t" }), {
     code: "SYNC_CLIENT_TLS_INCOMPLETE",
   });
 });
 
-test("chooseSource() says what is missing", () => {
+test("chooseSource() names a missing or invalid datastore variable", () => {
   assert.throws(() => choose({ DATASTORE_TYPE: "file" }), {
     code: "DATASTORE_BAD_CONFIG",
     message: /BULRUSH_DATASTORE_DIR/,

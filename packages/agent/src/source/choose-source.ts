@@ -16,14 +16,16 @@ export interface ChooseSourceOptions {
 }
 
 /**
- * A Typha where one is set, else the datastore. Throws where a setting is bad (SYNC_CLIENT_BAD_ADDRESS,
- * SYNC_CLIENT_TLS_INCOMPLETE, DATASTORE_BAD_CONFIG); what it returns does not throw.
+ * Returns a source factory for Typha if Typha is configured, and otherwise for the datastore. The factory never throws.
+ *
+ * @throws SYNC_CLIENT_BAD_ADDRESS, SYNC_CLIENT_TLS_INCOMPLETE or DATASTORE_BAD_CONFIG if a setting is invalid.
  */
 export function chooseSource(options: ChooseSourceOptions): SourceFactory {
   const { config, clock, logger } = options;
   if (config.TyphaAddr !== "" || config.TyphaK8sServiceName !== "") {
-    const services = (): DatastoreConfig => datastoreOf({ ...config, DatastoreType: "kubernetes" }, options.env);
-    return typhaSource({ ...options, services });
+    const kubernetesConfig = (): DatastoreConfig =>
+      datastoreOf({ ...config, DatastoreType: "kubernetes" }, options.env);
+    return typhaSource({ ...options, kubernetesConfig });
   }
   const datastore = datastoreOf(config, options.env);
   return (callbacks) => datastoreSource({ datastore, clock, logger }, callbacks);

@@ -8,7 +8,7 @@ import {
 } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
 import type { Source, SourceCallbacks, SourceReport } from "./source.ts";
-import { withoutHeld } from "./without-held.ts";
+import { dedupeRestored } from "./dedupe-restored.ts";
 
 export interface DatastoreSourceOptions {
   readonly datastore: DatastoreConfig;
@@ -18,7 +18,9 @@ export interface DatastoreSourceOptions {
 
 const OPEN_RETRY_MS = 1000;
 
-/** Reads the datastore directly, with a syncer of our own. A datastore that does not open is tried again. */
+/**
+ * Creates a source that reads the datastore with an in-process syncer. Opening the datastore is retried every second.
+ */
 export function datastoreSource(options: DatastoreSourceOptions, callbacks: SourceCallbacks): Source {
   const { datastore, clock, logger } = options;
   let driver: DatastoreDriver | undefined;
@@ -26,26 +28,26 @@ export function datastoreSource(options: DatastoreSourceOptions, callbacks: Sour
   let stopped = false;
   let failure = "";
   let cancelRetry: CancelTimer = () => {};
-  let told = callbacks;
+  let downstream = callbacks;
 
   const open = async (): Promise<void> => {
     try {
       driver = await openDatastore(datastore, { clock, logger });
     } catch (error) {
       failure = messageOf(error);
-      logger.warn("Cannot open the datastore, will try again", { type: datastore.type, error });
+      logger.warn("Failed to open the datastore; retrying", { type: datastore.type, error });
       if (!stopped) cancelRetry = clock.after(OPEN_RETRY_MS, () => void open());
       return;
     }
     failure = "";
     if (stopped) return;
-    syncer = felixSyncer({ driver, clock, callbacks: told, logger });
+    syncer = felixSyncer({ driver, clock, callbacks: downstream, logger });
     syncer.start();
   };
 
   return {
-    start(held) {
-      if (held !== undefined) told = withoutHeld(callbacks, held);
+    start(restored) {
+      if (restored !== undefined) downstream = dedupeRestored(callbacks, restored);
       return open();
     },
     async stop() {
@@ -65,7 +67,7 @@ function describe(datastore: DatastoreConfig, syncer: Syncer | undefined, failur
       connected: false,
       detail: `opening the ${datastore.type} datastore${failure === "" ? "" : `: ${failure}`}`,
     };
-  const behind = syncer.report().find((kind) => kind.status !== "in-sync");
-  if (behind === undefined) return { connected: true, detail: `following the ${datastore.type} datastore` };
-  return { connected: false, detail: `reading ${behind.kind}: ${behind.reason ?? behind.status}` };
+  const unsynced = syncer.report().find((kind) => kind.status !== "in-sync");
+  if (unsynced === undefined) return { connected: true, detail: `watching the ${datastore.type} datastore` };
+  return { connected: false, detail: `reading ${unsynced.kind}: ${unsynced.reason ?? unsynced.status}` };
 }

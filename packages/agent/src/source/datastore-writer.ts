@@ -9,12 +9,13 @@ import {
   withEtcdSettings,
 } from "@bulrush/datastore";
 
-/** The datastore that the settings name, also where the agent follows a Typha. Throws DATASTORE_BAD_CONFIG. */
+/** Returns the datastore connection settings, even if the agent reads from Typha. Throws DATASTORE_BAD_CONFIG. */
 export function datastoreOf(config: FelixConfig, env: Readonly<Record<string, string | undefined>>): DatastoreConfig {
   return datastoreConfigFromEnvironment(
     {
       ...withEtcdSettings(env, config),
-      // The variable itself may be invalid and replaced by its last good value.
+      // Pass the effective prefix, because an invalid FELIX_INTERFACEPREFIX may have been replaced by its last good
+      // value.
       ...(env["FELIX_INTERFACEPREFIX"] && { FELIX_INTERFACEPREFIX: config.InterfacePrefix.join() }),
       ...(config.DatastoreType !== "" && { FELIX_DATASTORETYPE: config.DatastoreType }),
     },
@@ -22,22 +23,22 @@ export function datastoreOf(config: FelixConfig, env: Readonly<Record<string, st
   );
 }
 
-/** Calls `work` with the datastore open for writing, and closes it. `signal` aborts after `limitMs`. */
+/** Calls `work` with the datastore open for writing, and closes it. `signal` aborts after `timeoutMs`. */
 export async function withDatastoreWriter<T>(
   config: DatastoreConfig,
-  { clock, limitMs }: { readonly clock: Clock; readonly limitMs: number },
+  { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const limit = new AbortController();
-  const cancel = clock.after(limitMs, () =>
-    limit.abort(
-      new DatastoreError(`Datastore operation timed out after ${limitMs / 1000} s`, { code: "DATASTORE_TIMEOUT" }),
+  const timeout = new AbortController();
+  const cancel = clock.after(timeoutMs, () =>
+    timeout.abort(
+      new DatastoreError(`Datastore operation timed out after ${timeoutMs / 1000} s`, { code: "DATASTORE_TIMEOUT" }),
     ),
   );
   try {
     const writer = await openDatastoreWriter(config, { clock });
     try {
-      return await work(writer, limit.signal);
+      return await work(writer, timeout.signal);
     } finally {
       await writer.close();
     }

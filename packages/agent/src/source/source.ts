@@ -1,44 +1,47 @@
 import type { SyncerCallbacks, Update } from "@bulrush/model";
 import type { ProtectionReport } from "@bulrush/proto";
 
-/** What an earlier life of the agent had, of which the callbacks' owner knows. */
-export interface Held {
-  /** Each key once, none deleted. */
+/** The state that a previous run of the agent saved and that this run has already loaded. */
+export interface RestoredState {
+  /** One update per existing key, without deletions. */
   readonly updates: readonly Update[];
-  /** Unix ms at which a source last said so. */
+  /** Unix time in milliseconds of the last saved update. */
   readonly atMs: number;
 }
 
-/** What a source calls, one call at a time; a returned promise is waited for. */
+/** Callbacks of an update source. The source calls them one at a time and awaits a returned promise. */
 export interface SourceCallbacks extends SyncerCallbacks {
-  /** Everything up to this place of the stream was handed over. Places grow; only some sources have them. */
+  /** Called when all updates up to `sequence` have been delivered. Only Typha sources have sequence numbers. */
   onSequence(sequence: number): void | Promise<void>;
 }
 
-/** How the source stands, for health and metrics. */
+/** The connection status of an update source, for health reports and metrics. */
 export interface SourceReport {
-  /** True when changes of the datastore would reach us now. */
+  /** True if the source is currently receiving datastore changes. */
   readonly connected: boolean;
-  /** A sentence start without a full stop: "following typha-2 (10.0.0.7:5473)". */
+  /** Status phrase for the readiness report, such as "connected to typha-2 (10.0.0.7:5473)". */
   readonly detail: string;
 }
 
 /**
- * Where the agent's KVs come from: a Typha, or a datastore read directly. It never gives up and never ends by itself;
- * while it is cut off it says so and sends nothing.
+ * Supplies the agent with key-value updates, from Typha or directly from the datastore. A source reconnects
+ * indefinitely; while disconnected, it sends no updates and shows the outage in `report()`.
  */
 export interface Source {
-  /** Begins; once only. What is held is not told again, and what of it the source does not have is deleted at in-sync. */
-  start(held?: Held): void | Promise<void>;
-  /** Resolves after the last callback. Sends no deletes. */
+  /**
+   * Starts the source; call it once. Unchanged keys of `restored` are not delivered again, and restored keys that no
+   * longer exist are deleted at in-sync.
+   */
+  start(restored?: RestoredState): void | Promise<void>;
+  /** Stops the source without sending deletions. Resolves after the last callback has returned. */
   stop(): Promise<void>;
-  /** What was handed over up to this place is in the kernel. */
+  /** Acknowledges that all updates up to `sequence` have been applied to the kernel. */
   ack(sequence: number): void;
   /** Reports the node's protection status to Typha. Absent if the source reads the datastore directly. */
   reportProtection?(report: ProtectionReport): void;
-  /** Cheap: read for each page of metrics. */
+  /** Returns the connection status. Must be cheap, because every metrics scrape calls it. */
   report(): SourceReport;
 }
 
-/** The callbacks are the caller's; the source calls them only between `start` and `stop`. */
+/** Creates an update source, which invokes `callbacks` only between `start` and `stop`. */
 export type SourceFactory = (callbacks: SourceCallbacks) => Source;

@@ -14,7 +14,7 @@ import {
 } from "@bulrush/sync-client";
 import type { SourceFactory, SourceReport } from "./source.ts";
 
-/** The port of Typha's Service, by name: there is no setting for it on this side. */
+/** Name of the sync port in Typha's Service. The agent has no setting to change it. */
 const PORT_NAME = "calico-typha";
 
 export interface TyphaSourceOptions {
@@ -22,18 +22,21 @@ export interface TyphaSourceOptions {
   readonly clock: Clock;
   readonly random: () => number;
   readonly logger: Logger;
-  /** The Kubernetes API that has the Service; called where no TyphaAddr is set. May throw. */
-  readonly services: () => DatastoreConfig;
+  /**
+   * Returns the Kubernetes API settings for discovering Typha's Service. Called only if TyphaAddr is unset. May throw.
+   */
+  readonly kubernetesConfig: () => DatastoreConfig;
 }
 
 /**
- * Follows the Typha of TyphaAddr, or one of the Service that is set. Throws SYNC_CLIENT_TLS_INCOMPLETE,
- * SYNC_CLIENT_BAD_ADDRESS or what `services` throws, and what it returns does not: bad settings come out while they can
- * still be read again.
+ * Returns a factory for a source that connects to TyphaAddr or to an endpoint of Typha's Service. Settings are
+ * validated here, while startup can still reread them; the factory never throws.
+ *
+ * @throws SYNC_CLIENT_TLS_INCOMPLETE, SYNC_CLIENT_BAD_ADDRESS, or an error from `kubernetesConfig`.
  */
 export function typhaSource(options: TyphaSourceOptions): SourceFactory {
   const { config, clock, random, logger } = options;
-  const makeServers = serversOf(options);
+  const startDiscovery = discoveryFactory(options);
   const tls = tlsFromParameters({
     caFile: config.TyphaCAFile,
     certFile: config.TyphaCertFile,
@@ -42,9 +45,9 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
     serverURISAN: config.TyphaURISAN,
   });
   return (callbacks) => {
-    const opened = makeServers();
+    const discovery = startDiscovery();
     const client = createSyncClient({
-      servers: opened.servers,
+      servers: discovery.servers,
       ...(tls !== undefined && { tls }),
       hostname: config.FelixHostname,
       nodeName: config.FelixHostname,
@@ -58,13 +61,13 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       writeTimeoutMs: config.TyphaWriteTimeout * 1000,
     });
     return {
-      start(held) {
-        if (held !== undefined) client.hold({ kvs: held.updates, atMs: held.atMs });
+      start(restored) {
+        if (restored !== undefined) client.restore({ kvs: restored.updates, atMs: restored.atMs });
         client.start();
       },
       async stop() {
         await client.stop();
-        await opened.close();
+        await discovery.close();
       },
       ack: (sequence) => client.ack(sequence),
       reportProtection: (report) => client.reportProtection(report),
@@ -73,18 +76,18 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
   };
 }
 
-interface OpenServers {
+interface Discovery {
   readonly servers: ServerSource;
   close(): Promise<void>;
 }
 
-function serversOf({ config, services, clock, random, logger }: TyphaSourceOptions): () => OpenServers {
+function discoveryFactory({ config, kubernetesConfig, clock, random, logger }: TyphaSourceOptions): () => Discovery {
   const { TyphaAddr, TyphaK8sServiceName: serviceName, TyphaK8sNamespace: namespace } = config;
   if (TyphaAddr !== "") {
     const servers = addressServers(TyphaAddr);
     return () => ({ servers, close: () => Promise.resolve() });
   }
-  const kube = services();
+  const kube = kubernetesConfig();
   assert(kube.type === "kubernetes", "Typha discovery uses the Kubernetes API");
   return () => {
     const feed = sliceFeed({ kube, namespace, serviceName, clock });
@@ -102,17 +105,17 @@ function describe(state: SyncClientState): SourceReport {
   const connected = state.phase === "streaming";
   const address = state.server === undefined ? "" : formatServerAddress(state.server);
   const server = state.serverName === undefined ? address : `${state.serverName} (${address})`;
-  const why = state.lastError === undefined ? "" : `: ${state.lastError.message}`;
+  const errorSuffix = state.lastError === undefined ? "" : `: ${state.lastError.message}`;
   switch (state.phase) {
     case "streaming":
-      return { connected, detail: `following ${server}` };
+      return { connected, detail: `connected to ${server}` };
     case "snapshot":
-      return { connected, detail: `taking a snapshot from ${server}` };
+      return { connected, detail: `receiving a snapshot from ${server}` };
     case "connecting":
     case "handshake":
-      return { connected, detail: `connecting to Typha ${server}${why}` };
+      return { connected, detail: `connecting to Typha ${server}${errorSuffix}` };
     case "waiting":
-      return { connected, detail: `no Typha, trying again${why}` };
+      return { connected, detail: `not connected to Typha, retrying${errorSuffix}` };
     case "stopped":
       return { connected, detail: "stopped" };
   }

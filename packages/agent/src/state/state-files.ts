@@ -7,17 +7,16 @@ import { AgentError } from "../errors.ts";
 import { encodeRecord, readRecords } from "./record.ts";
 
 /**
- * What is in a state directory: one base, and the journals of what changed since.
+ * Format version of the state directory, which holds a base snapshot and journals of later changes.
  *
  * ```
- *  base        header | snapshot, ... | snapshot-end     everything at its generation g; renamed into place when whole
- *  journal.g   header | delta, ...                       what came after; g + 1, g + 2, ... go on where the one before
- *  journal.g+1 header | delta, ...                       ends, which may be at a record that is not whole
+ *  base        header | snapshot, ... | snapshot-end   full state at generation g; renamed into place when complete
+ *  journal.g   header | delta, ...                     changes after the base; the last record may be truncated
+ *  journal.g+1 header | delta, ...                     continues after the last complete record of journal.g
  * ```
  *
- * The bodies are frames of the sync protocol (proto/README.md): the agent's own past speaks to it as a Typha does. The
- * deltas are numbered through all journals, so that none is missed: the numbers join the files, the generations only order
- * them.
+ * Headers are JSON; the other records are sync protocol frames (proto/README.md). Generations order the files. Deltas
+ * are numbered consecutively across journals, so that a gap is detected.
  */
 const STATE_VERSION = 1;
 const MAGIC = "bulrush agent state";
@@ -26,13 +25,13 @@ export const TEMPORARY_FILE = "base.tmp";
 const MAX_RECORD_UPDATES = 500;
 const COMPRESS_FROM_BYTES = 512;
 
-export type TakeUpdates = (updates: readonly Update[]) => void | Promise<void>;
+export type UpdateHandler = (updates: readonly Update[]) => void | Promise<void>;
 
-/** The end of a saved state. */
+/** The position in the state files at which writing continues. */
 export interface StatePosition {
-  /** The highest generation in use. */
+  /** The highest generation number among the state files. */
   readonly generation: number;
-  /** The number of the last delta. */
+  /** Sequence number of the last saved delta. */
   readonly sequence: number;
   readonly baseBytes: number;
 }
@@ -44,11 +43,11 @@ interface JournalsEnd extends StateHeader {
 
 interface StateHeader {
   readonly hostname: string;
-  /** Of the base; of a journal its own. */
+  /** Generation number of the base or journal file that has this header. */
   readonly generation: number;
-  /** Number of the last delta before this file, or in this base. */
+  /** Sequence number of the last delta that precedes this journal or is included in this base snapshot. */
   readonly sequence: number;
-  /** Unix ms. */
+  /** Unix time in milliseconds at which the file was started. */
   readonly atMs: number;
 }
 
@@ -69,15 +68,15 @@ export function endRecord(count: number): Buffer {
   return encodeRecord(encodeMessage({ type: "snapshot-end", sequence: 0, count }));
 }
 
-/** `sequence`: of this delta, from 1. */
+/** Encodes updates as a journal record. Sequence numbers start at 1. */
 export function deltaRecord(sequence: number, updates: readonly Update[], atMs: number): Buffer {
   const kvs = updates.map(toKV);
   const message = { type: "delta", fromSequence: sequence - 1, sequence, kvs, seenAtMs: atMs } as const;
   return encodeRecord(encodeMessage(message, { compressFromBytes: COMPRESS_FROM_BYTES }));
 }
 
-/** Journals that are there, in order of generation. */
-export async function journalsIn(directory: string): Promise<readonly number[]> {
+/** Returns the generation numbers of the journals in `directory`, in ascending order. */
+export async function listJournals(directory: string): Promise<readonly number[]> {
   const names = await readdir(directory);
   return names
     .flatMap((name) => /^journal\.([0-9]{1,15})$/.exec(name)?.[1] ?? [])
@@ -87,7 +86,7 @@ export async function journalsIn(directory: string): Promise<readonly number[]> 
 
 /** Returns the paths that a store may have written; some may not exist. Throws if `directory` cannot be listed. */
 export async function listStateFiles(directory: string): Promise<string[]> {
-  const journals = (await journalsIn(directory)).map(journalName);
+  const journals = (await listJournals(directory)).map(journalName);
   return [BASE_FILE, TEMPORARY_FILE, ...journals].map((name) => join(directory, name));
 }
 
@@ -103,27 +102,27 @@ export function recordsOf(updates: readonly Update[], encode: (part: readonly Up
 }
 
 /**
- * Passes the base and then the journals to `take`.
+ * Passes the updates of the base snapshot and then of the journals to `onUpdates`.
  *
  * @throws AgentError AGENT_STATE_INCOMPATIBLE or AGENT_STATE_CORRUPT; ENOENT if there is no base.
  */
 export async function readState(
   directory: string,
   hostname: string,
-  take: TakeUpdates,
+  onUpdates: UpdateHandler,
 ): Promise<StatePosition & JournalsEnd> {
-  const end = await readJournals(directory, await readBase(directory, hostname, take), take);
+  const end = await readJournals(directory, await readBase(directory, hostname, onUpdates), onUpdates);
   return { ...end, baseBytes: (await stat(join(directory, BASE_FILE))).size };
 }
 
-/** Returns the header of the base. Throws like {@link readState}. */
+/** Returns the header of the base snapshot. Throws like {@link readState}. */
 export async function readHeader(directory: string, hostname: string): Promise<StateHeader> {
   for await (const body of readRecords(join(directory, BASE_FILE))) return baseHeader(body, hostname);
   throw damagedBase();
 }
 
-/** Passes the contents of the base to `take` and returns its header. Throws like {@link readState}. */
-export async function readBase(directory: string, hostname: string, take: TakeUpdates): Promise<StateHeader> {
+/** Passes the base snapshot's contents to `onUpdates` and returns its header. Throws like {@link readState}. */
+export async function readBase(directory: string, hostname: string, onUpdates: UpdateHandler): Promise<StateHeader> {
   let header: StateHeader | undefined;
   let count = 0;
   for await (const body of readRecords(join(directory, BASE_FILE))) {
@@ -135,18 +134,22 @@ export async function readBase(directory: string, hostname: string, take: TakeUp
     if (message?.type === "snapshot-end" && message.count === count) return header;
     if (message?.type !== "snapshot") break;
     count += message.kvs.length;
-    await take(message.kvs.flatMap(toUpdate));
+    await onUpdates(message.kvs.flatMap(toUpdate));
   }
   throw damagedBase();
 }
 
 /**
- * Passes the deltas after `base` to `take`. A crash can truncate a journal or skip a generation; neither is a gap as long
+ * Passes the deltas after `base` to `onUpdates`. A crash can truncate a journal or skip a generation; neither is a gap as long
  * as the delta numbers are consecutive.
  */
-export async function readJournals(directory: string, base: StateHeader, take: TakeUpdates): Promise<JournalsEnd> {
+export async function readJournals(
+  directory: string,
+  base: StateHeader,
+  onUpdates: UpdateHandler,
+): Promise<JournalsEnd> {
   const end = { ...base, gaps: [] as string[] };
-  for (const generation of await journalsIn(directory)) {
+  for (const generation of await listJournals(directory)) {
     if (generation < base.generation) continue;
     end.generation = generation;
     let header: StateHeader | undefined;
@@ -162,7 +165,7 @@ export async function readJournals(directory: string, base: StateHeader, take: T
       }
       end.sequence = message.sequence;
       end.atMs = message.seenAtMs;
-      await take(message.kvs.flatMap(toUpdate));
+      await onUpdates(message.kvs.flatMap(toUpdate));
     }
   }
   return end;
@@ -205,9 +208,9 @@ function toKV({ path, value, revision, type }: Update): KV {
   return { path, value, revision, updateType: type };
 }
 
-/** A path of another version that is no key any more is left out. */
+/** Converts a saved key-value pair to an update. Skips a path that this version does not recognize. */
 function toUpdate({ path, value, revision, updateType }: KV): readonly Update[] {
-  const read = readKV(path, value);
-  if (read === undefined) return [];
-  return [{ key: read.key, path: read.path, value: read.value as Value | undefined, revision, type: updateType }];
+  const parsed = readKV(path, value);
+  if (parsed === undefined) return [];
+  return [{ key: parsed.key, path: parsed.path, value: parsed.value as Value | undefined, revision, type: updateType }];
 }

@@ -6,26 +6,32 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Update } from "@bulrush/model";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
-import { StartCollector } from "../pipeline/start-collector.ts";
+import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
 import { setting } from "../testing/agent-rig.ts";
 import { deltaRecord, readState } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";
 
-/** Disks, crashes and frames that do not do what is asked of them. */
 const root = tempDirectory();
 
-const fresh = (): string => join(mkdtempSync(join(root, "d")), "state");
+const newDirectory = (): string => join(mkdtempSync(join(root, "d")), "state");
 
 function rig(
   directory: string,
   minJournalBytes?: number,
 ): { readonly store: StateStore; readonly logger: RecordingLogger } {
   const logger = recordingLogger();
-  const more = minJournalBytes === undefined ? {} : { minJournalBytes };
-  return { store: new StateStore({ directory, hostname: "h", clock: new ManualClock(1000), logger, ...more }), logger };
+  const overrides = minJournalBytes === undefined ? {} : { minJournalBytes };
+  return {
+    store: new StateStore({ directory, hostname: "h", clock: new ManualClock(1000), logger, ...overrides }),
+    logger,
+  };
 }
 
-async function saved(directory: string, updates: readonly Update[], minJournalBytes?: number): Promise<StateStore> {
+async function createSavedStore(
+  directory: string,
+  updates: readonly Update[],
+  minJournalBytes?: number,
+): Promise<StateStore> {
   const { store } = rig(directory, minJournalBytes);
   const base = store.begin();
   await base.write(updates);
@@ -33,20 +39,20 @@ async function saved(directory: string, updates: readonly Update[], minJournalBy
   return store;
 }
 
-async function resumed(directory: string, minJournalBytes?: number): Promise<StateStore> {
+async function restoreStore(directory: string, minJournalBytes?: number): Promise<StateStore> {
   const { store } = rig(directory, minJournalBytes);
   assert.notEqual(await store.restore(() => {}), undefined);
   return store;
 }
 
-function contentsOf(collector: StartCollector): Record<string, unknown> {
-  return Object.fromEntries([...collector.values()].map(({ path, value }) => [path.split("/").at(-1), value]));
+function contentsOf(buffer: SnapshotBuffer): Record<string, unknown> {
+  return Object.fromEntries([...buffer.values()].map(({ path, value }) => [path.split("/").at(-1), value]));
 }
 
-async function found(directory: string): Promise<Record<string, unknown> | undefined> {
-  const collector = new StartCollector();
-  return readState(directory, "h", (updates) => collector.add(updates)).then(
-    () => contentsOf(collector),
+async function readSaved(directory: string): Promise<Record<string, unknown> | undefined> {
+  const buffer = new SnapshotBuffer();
+  return readState(directory, "h", (updates) => buffer.add(updates)).then(
+    () => contentsOf(buffer),
     () => undefined,
   );
 }
@@ -63,66 +69,66 @@ async function fileHandlePrototype(): Promise<FileHandle> {
   return Object.getPrototypeOf(probe) as FileHandle;
 }
 
-test("changes that are too big for one frame leave no gap: what comes after them is found, now and later", async () => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "old")]);
-  // 18 MB of what cannot be compressed to less than half; a frame takes 16 MiB.
+test("splits a batch that exceeds the frame limit without leaving a gap in the journal", async () => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "old")]);
+  // 18 MB of random hex, which compresses by half at most. The frame limit is 16 MiB.
   const big = [0, 1, 2].map((i) => setting(`big${i}`, randomBytes(3_000_000).toString("hex")));
   store.append(big);
   store.append([setting("A", "new")]);
-  const collector = new StartCollector();
-  assert.equal(await store.readAgain((updates) => collector.add(updates)), true);
+  const buffer = new SnapshotBuffer();
+  assert.equal(await store.reread((updates) => buffer.add(updates)), true);
   await store.close();
   const expected = { A: "new", ...Object.fromEntries(big.map(({ value }, i) => [`big${i}`, value])) };
-  // Not deepEqual of the values: what it would print has 18 MB.
-  for (const [where, contents] of [
-    ["now", contentsOf(collector)],
-    ["later", (await found(directory)) ?? {}],
+  // Avoid deepEqual, which would print 18 MB on failure.
+  for (const [stage, contents] of [
+    ["now", contentsOf(buffer)],
+    ["later", (await readSaved(directory)) ?? {}],
   ] as const)
-    for (const [name, value] of Object.entries(expected)) assert.ok(contents[name] === value, `${name} ${where}`);
+    for (const [name, value] of Object.entries(expected)) assert.ok(contents[name] === value, `${name} ${stage}`);
 });
 
-test("a live reading that does not reach the last change fails, and takes the state away", async () => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "old")]);
+test("reread() fails and removes the state when the journal is truncated", async () => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "old")]);
   store.append([setting("A", "new")]);
   await store.flush();
-  assert.equal(await store.readAgain(() => {}), true);
+  assert.equal(await store.reread(() => {}), true);
   for (const journal of journals(directory)) truncateSync(journal, 20);
-  assert.equal(await store.readAgain(() => {}), false);
+  assert.equal(await store.reread(() => {}), false);
   assert.equal(store.report().saving, false);
   assert.match(store.report().detail, /Only 0 of 1 changes can be read/);
-  assert.equal(await found(directory), undefined);
+  assert.equal(await readSaved(directory), undefined);
   await store.close();
 });
 
-test("a merge that does not reach the last change fails, and takes the state away", async () => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "old")], 1000);
+test("compaction fails and removes the state when the journal is truncated", async () => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "old")], 1000);
   store.append([setting("A", "new")]);
   await store.flush();
   for (const journal of journals(directory)) truncateSync(journal, 20);
   store.append([setting("long", "x".repeat(400) + randomBytes(1000).toString("hex"))]);
   await store.flush();
   assert.equal(store.report().saving, false);
-  assert.equal(await found(directory), undefined);
+  assert.equal(await readSaved(directory), undefined);
   await store.close();
 });
 
-test("a merge of a base that is damaged fails", async () => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "old")], 1000);
+test("compaction fails when the base snapshot is corrupt", async () => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "old")], 1000);
   truncateSync(join(directory, "base"), 150);
   store.append([setting("long", randomBytes(1000).toString("hex"))]);
   await store.flush();
   assert.match(store.report().detail, /damaged/);
-  assert.equal(await found(directory), undefined);
+  assert.equal(await readSaved(directory), undefined);
   await store.close();
 });
 
-test("a journal with a gap counts up to it, and the log says so; one that a crash cut off is nothing to speak of", async () => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "old")]);
+test("restores a journal up to a gap with a warning, and a truncated journal without a warning", async () => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "old")]);
   store.append([setting("A", "1")]);
   await store.close();
   const [journal = ""] = journals(directory);
@@ -132,8 +138,8 @@ test("a journal with a gap counts up to it, and the log says so; one that a cras
   await cutOff.store.close();
   assert.deepEqual(cutOff.logger.records, []);
 
-  const other = fresh();
-  await (await saved(other, [setting("A", "1")])).close();
+  const other = newDirectory();
+  await (await createSavedStore(other, [setting("A", "1")])).close();
   const [name = ""] = journals(other);
   appendFileSync(name, deltaRecord(2, [setting("A", "3")], 1000));
   const gap = rig(other);
@@ -143,28 +149,28 @@ test("a journal with a gap counts up to it, and the log says so; one that a cras
     gap.logger.records.map(({ level, fields }) => [level, fields["journals"]]),
     [["warn", ["journal.1"]]],
   );
-  assert.deepEqual(await found(other), { A: "1" });
+  assert.deepEqual(await readSaved(other), { A: "1" });
 });
 
-test("writes that the system cuts short lose nothing, in base, journal and merge", async (t) => {
+test("handles short writes to the base snapshot, to the journal and during compaction", async (t) => {
   const prototype = await fileHandlePrototype();
   // oxlint-disable-next-line typescript/unbound-method -- called with the handle it belongs to
-  const whole = prototype.write as (
+  const originalWrite = prototype.write as (
     this: FileHandle,
     bytes: Uint8Array,
-    at: number,
+    offset: number,
     length: number,
   ) => Promise<{ readonly bytesWritten: number }>;
   const { mock } = t.mock.method(prototype, "write", function short(
     this: FileHandle,
     bytes: Uint8Array,
-    at = 0,
-    length = bytes.length - at,
+    offset = 0,
+    length = bytes.length - offset,
   ) {
-    return whole.call(this, bytes, at, Math.min(length, 7));
+    return originalWrite.call(this, bytes, offset, Math.min(length, 7));
   } as typeof prototype.write);
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "1"), setting("B", "1")], 500);
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "1"), setting("B", "1")], 500);
   for (let i = 2; i < 20; i++) {
     store.append([setting("A", String(i))]);
     await store.flush();
@@ -172,12 +178,12 @@ test("writes that the system cuts short lose nothing, in base, journal and merge
   assert.equal(store.report().saving, true);
   await store.close();
   assert.ok(mock.callCount() > 20);
-  assert.deepEqual(await found(directory), { A: "19", B: "1" });
+  assert.deepEqual(await readSaved(directory), { A: "19", B: "1" });
 });
 
-test("a disk that takes no byte more ends the keeping", async (t) => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "1")]);
+test("stops saving when a write makes no progress", async (t) => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "1")]);
   const prototype = await fileHandlePrototype();
   t.mock.method(prototype, "write", (async (bytes: Uint8Array) => ({
     bytesWritten: 0,
@@ -186,41 +192,41 @@ test("a disk that takes no byte more ends the keeping", async (t) => {
   store.append([setting("A", "2")]);
   await store.flush();
   assert.equal(store.report().saving, false);
-  assert.equal(await found(directory), undefined);
+  assert.equal(await readSaved(directory), undefined);
   await store.close();
 });
 
 for (const minJournalBytes of [undefined, 1]) {
-  const merged = minJournalBytes === undefined ? "" : ", and merged";
-  test(`a crash between a new base and its journal: what the next life appends is found${merged}`, async () => {
-    const directory = fresh();
-    await (await saved(directory, [setting("A", "old"), setting("B", "1")])).close();
+  const titleSuffix = minJournalBytes === undefined ? "" : ", with compaction";
+  test(`resumes saving after a crash between committing a base snapshot and creating its journal${titleSuffix}`, async () => {
+    const directory = newDirectory();
+    await (await createSavedStore(directory, [setting("A", "old"), setting("B", "1")])).close();
     for (const journal of journals(directory)) unlinkSync(journal);
-    const second = await resumed(directory, minJournalBytes);
+    const second = await restoreStore(directory, minJournalBytes);
     second.append([setting("A", "new")]);
     await second.flush();
     assert.equal(second.report().saving, true);
     await second.close();
-    assert.deepEqual(await found(directory), { A: "new", B: "1" });
-    const third = await resumed(directory);
+    assert.deepEqual(await readSaved(directory), { A: "new", B: "1" });
+    const third = await restoreStore(directory);
     third.append([setting("C", "1")]);
     await third.close();
-    assert.deepEqual(await found(directory), { A: "new", B: "1", C: "1" });
+    assert.deepEqual(await readSaved(directory), { A: "new", B: "1", C: "1" });
   });
 }
 
-test("a disk that hangs: the report says so when 64 MiB wait, nothing more is kept, and later the state goes", async (t) => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "old")]);
+test("stops saving when 64 MiB are queued for a hung disk, and removes the state when the disk recovers", async (t) => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "old")]);
   const prototype = await fileHandlePrototype();
-  const hangs = Promise.withResolvers<void>();
+  const diskRecovered = Promise.withResolvers<void>();
   const called = Promise.withResolvers<void>();
-  t.mock.method(prototype, "write", (async (bytes: Uint8Array, _at: number, length: number) => {
+  t.mock.method(prototype, "write", (async (bytes: Uint8Array, _offset: number, length: number) => {
     called.resolve();
-    await hangs.promise;
+    await diskRecovered.promise;
     return { bytesWritten: length, buffer: bytes };
   }) as typeof prototype.write);
-  // 6 MB each; the first is in the hands of the disk, and counts.
+  // Each update is 6 MB. The in-flight first write also counts toward the queue limit.
   const big = [setting("big", randomBytes(3_000_000).toString("hex"))];
   store.append(big);
   await called.promise;
@@ -229,51 +235,51 @@ test("a disk that hangs: the report says so when 64 MiB wait, nothing more is ke
     store.append(big);
     isSaving.push(store.report().saving);
   }
-  const until = isSaving.indexOf(false);
-  // Compressed to half at best, so 3 MB to 6 MB each.
-  assert.ok(until >= 9 && until <= 22, `${until} of them were kept`);
-  assert.ok(!isSaving.slice(until).includes(true));
+  const acceptedCount = isSaving.indexOf(false);
+  // Random hex compresses by half at most, so each record is 3 to 6 MB.
+  assert.ok(acceptedCount >= 9 && acceptedCount <= 22, `${acceptedCount} updates were accepted`);
+  assert.ok(!isSaving.slice(acceptedCount).includes(true));
   assert.match(store.report().detail, /bytes are waiting for the disk/);
   assert.equal(store.report().bytes, 0);
 
-  hangs.resolve();
+  diskRecovered.resolve();
   await store.flush();
   t.mock.restoreAll();
-  assert.equal(await found(directory), undefined);
-  // The next beginning is none the worse for it.
+  assert.equal(await readSaved(directory), undefined);
+  // A new base snapshot must succeed after the failure.
   const base = store.begin();
   await base.write([setting("A", "1")]);
   await base.done();
   store.append([setting("A", "2")]);
   await store.close();
-  assert.deepEqual(await found(directory), { A: "2" });
+  assert.deepEqual(await readSaved(directory), { A: "2" });
 });
 
-test("what was queued before a disk hung does not end up in what is begun after it", async (t) => {
-  const directory = fresh();
-  const store = await saved(directory, [setting("A", "old")]);
+test("does not leak writes queued before a failure into the next base snapshot", async (t) => {
+  const directory = newDirectory();
+  const store = await createSavedStore(directory, [setting("A", "old")]);
   const prototype = await fileHandlePrototype();
-  const hangs = Promise.withResolvers<void>();
+  const diskRecovered = Promise.withResolvers<void>();
   // oxlint-disable-next-line typescript/unbound-method -- called with the handle it belongs to
   const write = prototype.write as (this: FileHandle, ...args: unknown[]) => ReturnType<FileHandle["write"]>;
   t.mock.method(prototype, "write", async function slow(this: FileHandle, ...args: unknown[]) {
-    await hangs.promise;
+    await diskRecovered.promise;
     return write.apply(this, args);
   } as typeof prototype.write);
   store.append([setting("A", "1")]);
   const old = store.begin();
   void old.write([setting("stale", "1")]);
-  // No frame takes such a path.
+  // This path exceeds the sync protocol's length limit, so encoding fails.
   store.append([{ ...setting("A", "2"), path: `/${"x".repeat(3000)}` }]);
   assert.equal(store.report().saving, false);
   const base = store.begin();
   void base.write([setting("A", "3")]);
   const done = base.done();
   store.append([setting("B", "1")]);
-  hangs.resolve();
+  diskRecovered.resolve();
   await done;
   await store.flush();
   assert.equal(store.report().saving, true);
   await store.close();
-  assert.deepEqual(await found(directory), { A: "3", B: "1" });
+  assert.deepEqual(await readSaved(directory), { A: "3", B: "1" });
 });

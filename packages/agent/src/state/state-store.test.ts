@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import type { Update } from "@bulrush/model";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import fc from "fast-check";
-import { StartCollector } from "../pipeline/start-collector.ts";
+import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
 import { setting } from "../testing/agent-rig.ts";
 import { readState } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";
@@ -19,13 +19,13 @@ interface Rig {
   readonly clock: ManualClock;
 }
 
-function rig(directory: string, more: { hostname?: string; minJournalBytes?: number } = {}): Rig {
+function rig(directory: string, overrides: { hostname?: string; minJournalBytes?: number } = {}): Rig {
   const logger = recordingLogger();
   const clock = new ManualClock(1000);
-  return { store: new StateStore({ directory, hostname: "h", clock, logger, ...more }), logger, clock };
+  return { store: new StateStore({ directory, hostname: "h", clock, logger, ...overrides }), logger, clock };
 }
 
-const fresh = (): string => join(mkdtempSync(join(root, "d")), "state");
+const newDirectory = (): string => join(mkdtempSync(join(root, "d")), "state");
 
 async function save(store: StateStore, updates: readonly Update[]): Promise<void> {
   const base = store.begin();
@@ -33,34 +33,34 @@ async function save(store: StateStore, updates: readonly Update[]): Promise<void
   await base.done();
 }
 
-/** What another process finds: settings by name; undefined where nothing is of use. */
-async function found(directory: string, hostname = "h"): Promise<Record<string, unknown> | undefined> {
-  const collector = new StartCollector();
-  return readState(directory, hostname, (updates) => collector.add(updates)).then(
-    () => contentsOf(collector),
+/** Reads the saved state from disk as setting values by name. Returns undefined if the state is unusable. */
+async function readSaved(directory: string, hostname = "h"): Promise<Record<string, unknown> | undefined> {
+  const buffer = new SnapshotBuffer();
+  return readState(directory, hostname, (updates) => buffer.add(updates)).then(
+    () => contentsOf(buffer),
     () => undefined,
   );
 }
 
-function contentsOf(collector: StartCollector): Record<string, unknown> {
-  return Object.fromEntries([...collector.values()].map(({ path, value }) => [path.split("/").at(-1), value]));
+function contentsOf(buffer: SnapshotBuffer): Record<string, unknown> {
+  return Object.fromEntries([...buffer.values()].map(({ path, value }) => [path.split("/").at(-1), value]));
 }
 
-test("what was saved and appended is found, with the time of the newest", async () => {
-  const directory = fresh();
+test("persists the base snapshot, appended updates and the time of the last update", async () => {
+  const directory = newDirectory();
   const { store, clock } = rig(directory);
   await save(store, [setting("A", "1"), setting("B", "1")]);
   await clock.advance(500);
   store.append([setting("A", "2"), setting("B", undefined), setting("C", "1")]);
   await store.close();
-  assert.deepEqual(await found(directory), { A: "2", C: "1" });
+  assert.deepEqual(await readSaved(directory), { A: "2", C: "1" });
   assert.equal((await readState(directory, "h", () => {})).atMs, 1500);
   assert.equal(statSync(directory).mode & 0o777, 0o700);
   for (const name of readdirSync(directory)) assert.equal(statSync(join(directory, name)).mode & 0o777, 0o600);
 });
 
-test("an agent that goes on after what it found keeps what was there", async () => {
-  const directory = fresh();
+test("appends to the restored state after a restart", async () => {
+  const directory = newDirectory();
   const first = rig(directory).store;
   await save(first, [setting("A", "1")]);
   first.append([setting("B", "1")]);
@@ -69,11 +69,11 @@ test("an agent that goes on after what it found keeps what was there", async () 
   await second.restore(() => {});
   second.append([setting("A", undefined), setting("C", "1")]);
   await second.close();
-  assert.deepEqual(await found(directory), { B: "1", C: "1" });
+  assert.deepEqual(await readSaved(directory), { B: "1", C: "1" });
 });
 
-test("what is appended while everything is saved anew comes after it", async () => {
-  const directory = fresh();
+test("orders updates appended during a snapshot commit after the snapshot", async () => {
+  const directory = newDirectory();
   const { store } = rig(directory);
   await save(store, [setting("A", "old")]);
   store.append([setting("gone", "1")]);
@@ -82,22 +82,22 @@ test("what is appended while everything is saved anew comes after it", async () 
   void base.done();
   store.append([setting("A", "newest")]);
   await store.close();
-  assert.deepEqual(await found(directory), { A: "newest", B: "1" });
+  assert.deepEqual(await readSaved(directory), { A: "newest", B: "1" });
 });
 
-test("a save that did not end leaves the one before", async () => {
-  const directory = fresh();
+test("keeps the previous state when a snapshot is never committed", async () => {
+  const directory = newDirectory();
   const { store } = rig(directory);
   await save(store, [setting("A", "1")]);
   store.append([setting("B", "1")]);
   await store.flush();
   await store.begin().write([setting("other", "1")]);
   await store.close();
-  assert.deepEqual(await found(directory), { A: "1", B: "1" });
+  assert.deepEqual(await readSaved(directory), { A: "1", B: "1" });
 });
 
-test("a journal cut off anywhere gives a prefix of what was appended, and the next agent goes on from there", async () => {
-  const directory = fresh();
+test("restores a prefix of a journal truncated at any offset, and resumes from it", async () => {
+  const directory = newDirectory();
   const { store } = rig(directory);
   await save(store, [setting("n", "0")]);
   for (let i = 1; i <= 5; i++) {
@@ -109,7 +109,7 @@ test("a journal cut off anywhere gives a prefix of what was appended, and the ne
   let newest = 5;
   for (let size = statSync(journal).size; size > 0; size -= 7) {
     truncateSync(journal, size);
-    const n = Number((await found(directory))?.["n"]);
+    const n = Number((await readSaved(directory))?.["n"]);
     assert.ok(n <= newest && n >= newest - 1, `${n} after ${newest}`);
     newest = n;
   }
@@ -118,11 +118,11 @@ test("a journal cut off anywhere gives a prefix of what was appended, and the ne
   await next.restore(() => {});
   next.append([setting("m", "1")]);
   await next.close();
-  assert.deepEqual(await found(directory), { n: "0", m: "1" });
+  assert.deepEqual(await readSaved(directory), { n: "0", m: "1" });
 });
 
-test("a journal with a wrong byte counts up to it", async () => {
-  const directory = fresh();
+test("restores a journal up to the first corrupt record", async () => {
+  const directory = newDirectory();
   const { store } = rig(directory);
   await save(store, [setting("n", "0")]);
   store.append([setting("n", "1")]);
@@ -131,40 +131,44 @@ test("a journal with a wrong byte counts up to it", async () => {
   const bytes = readFileSync(journal);
   bytes.writeUInt8(bytes.readUInt8(bytes.length - 3) ^ 1, bytes.length - 3);
   writeFileSync(journal, bytes);
-  assert.deepEqual(await found(directory), { n: "0" });
+  assert.deepEqual(await readSaved(directory), { n: "0" });
 });
 
 const UNUSABLE: readonly (readonly [title: string, spoil: (directory: string) => void, reason: RegExp])[] = [
-  ["a base that is cut off", (d) => truncateSync(join(d, "base"), statSync(join(d, "base")).size - 1), /damaged/],
-  ["a base without its end", (d) => truncateSync(join(d, "base"), 150), /damaged/],
-  ["an empty base", (d) => truncateSync(join(d, "base"), 0), /damaged/],
-  ["something else", (d) => writeFileSync(join(d, "base"), "hello, this is no state of anybody"), /damaged/],
+  ["a truncated base snapshot", (d) => truncateSync(join(d, "base"), statSync(join(d, "base")).size - 1), /damaged/],
+  ["a base snapshot without an end record", (d) => truncateSync(join(d, "base"), 150), /damaged/],
+  ["an empty base snapshot", (d) => truncateSync(join(d, "base"), 0), /damaged/],
+  [
+    "a base file in an unknown format",
+    (d) => writeFileSync(join(d, "base"), "hello, this is not a valid state file"),
+    /damaged/,
+  ],
 ];
-for (const [title, spoil, reason] of UNUSABLE) {
-  test(`${title} is of no use, and the log says so`, async () => {
-    const directory = fresh();
+for (const [title, corrupt, reason] of UNUSABLE) {
+  test(`ignores ${title} and logs the reason`, async () => {
+    const directory = newDirectory();
     const { store } = rig(directory);
     await save(store, [setting("A", "1"), setting("B", "2")]);
     await store.close();
-    spoil(directory);
+    corrupt(directory);
     const next = rig(directory);
     assert.equal(await next.store.restore(() => {}), undefined);
     assert.match(inspect(next.logger.records[0]?.fields["error"]), reason);
   });
 }
 
-test("the state of another host is of no use, and nothing at all is no problem", async () => {
-  const directory = fresh();
+test("rejects another host's state and accepts a missing state silently", async () => {
+  const directory = newDirectory();
   const { store, logger } = rig(directory);
   assert.equal(await store.restore(() => {}), undefined);
   assert.deepEqual(logger.records, []);
   await save(store, [setting("A", "1")]);
   await store.close();
-  assert.equal(await found(directory, "other"), undefined);
+  assert.equal(await readSaved(directory, "other"), undefined);
 });
 
-test("a long journal is merged into the base", async () => {
-  const directory = fresh();
+test("compacts a long journal into the base snapshot", async () => {
+  const directory = newDirectory();
   const { store } = rig(directory, { minJournalBytes: 2000 });
   await save(store, [setting("A", "1"), setting("B", "1"), setting("C", "1")]);
   store.append([setting("B", undefined)]);
@@ -176,27 +180,27 @@ test("a long journal is merged into the base", async () => {
   assert.ok(bytes < 5000, `${bytes} bytes`);
   assert.equal(store.report().bytes, bytes);
   await store.close();
-  assert.deepEqual(await found(directory), { A: "199", C: "1", n0: "198", n1: "199", n2: "197" });
+  assert.deepEqual(await readSaved(directory), { A: "199", C: "1", n0: "198", n1: "199", n2: "197" });
 });
 
-test("what cannot be written ends the keeping, takes the old state away, and says why", async () => {
-  const directory = fresh();
+test("stops saving, removes the state and reports the cause when an update cannot be encoded", async () => {
+  const directory = newDirectory();
   const { store, logger } = rig(directory);
   await save(store, [setting("A", "1")]);
   assert.deepEqual(store.report().saving, true);
-  // No frame takes such a path.
+  // This path exceeds the sync protocol's length limit, so encoding fails.
   store.append([{ ...setting("A", "2"), path: `/${"x".repeat(3000)}` }]);
   await store.flush();
   assert.deepEqual([store.report().saving, store.report().bytes], [false, 0]);
   assert.match(store.report().detail, /path/);
   assert.equal(logger.records.at(-1)?.level, "error");
-  assert.equal(await found(directory), undefined);
+  assert.equal(await readSaved(directory), undefined);
   store.append([setting("A", "3")]);
   await store.close();
 });
 
-test("a directory that cannot be made is said, and nothing more comes of it", async () => {
-  const directory = join(fresh(), "..", "file");
+test("reports a failure to create the directory without throwing", async () => {
+  const directory = join(newDirectory(), "..", "file");
   appendFileSync(directory, "");
   const { store } = rig(join(directory, "state"));
   await save(store, [setting("A", "1")]);
@@ -204,7 +208,7 @@ test("a directory that cannot be made is said, and nothing more comes of it", as
   await store.close();
 });
 
-test("whatever is appended and whenever agents end, the newest of each key is found", async () => {
+test("restores the newest value of each key after any sequence of appends, snapshots and restarts", async () => {
   const name = fc.constantFrom("A", "B", "C", "D");
   const step = fc.oneof(
     fc.record({ op: fc.constant("append" as const), name, value: fc.option(fc.string({ maxLength: 40 })) }),
@@ -212,17 +216,17 @@ test("whatever is appended and whenever agents end, the newest of each key is fo
   );
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
-      const directory = fresh();
-      const model = new StartCollector();
+      const directory = newDirectory();
+      const model = new SnapshotBuffer();
       let { store } = rig(directory, { minJournalBytes: 300 });
       await save(store, []);
-      for (const one of steps) {
-        if (one.op === "append") {
-          const updates = [setting(one.name, one.value ?? undefined)];
+      for (const action of steps) {
+        if (action.op === "append") {
+          const updates = [setting(action.name, action.value ?? undefined)];
           model.add(updates);
           store.append(updates);
-        } else if (one.op === "flush") await store.flush();
-        else if (one.op === "begin") await save(store, [...model.values()]);
+        } else if (action.op === "flush") await store.flush();
+        else if (action.op === "begin") await save(store, [...model.values()]);
         else {
           await store.close();
           ({ store } = rig(directory, { minJournalBytes: 300 }));
@@ -230,7 +234,7 @@ test("whatever is appended and whenever agents end, the newest of each key is fo
         }
       }
       await store.close();
-      assert.deepEqual(await found(directory), contentsOf(model));
+      assert.deepEqual(await readSaved(directory), contentsOf(model));
     }),
     { numRuns: 30 },
   );

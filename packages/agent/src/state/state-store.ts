@@ -4,37 +4,37 @@ import type { Logger } from "@bulrush/service";
 import { AgentError } from "../errors.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { bytesOf } from "./record.ts";
-import { deltaRecord, readState, recordsOf, type StatePosition, type TakeUpdates } from "./state-files.ts";
+import { deltaRecord, readState, recordsOf, type StatePosition, type UpdateHandler } from "./state-files.ts";
 import { StateWriter, type StateWriterOptions } from "./state-writer.ts";
 
-/** Bounds the memory that a hung disk can cost. */
+/** Limits the memory used by queued writes while the disk hangs. */
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
-/** Bounds the changes that a power failure can lose. */
+/** Delay before journal writes are synced to disk, which bounds the changes lost in a power failure. */
 const SYNC_INTERVAL_MS = 1000;
 
 interface StateStoreOptions extends StateWriterOptions {
   readonly logger: Logger;
 }
 
-/** The store's condition, for metrics. */
+/** The status of the state store, for metrics. */
 export interface StateReport {
   readonly saving: boolean;
-  /** Why saving has stopped, or "". */
+  /** The error that stopped the state from being saved, or "" if there was none. */
   readonly detail: string;
   readonly bytes: number;
 }
 
 type State = { readonly phase: "idle" } | Saving | { readonly phase: "failed"; readonly reason: string };
 
-/** Lasts from `begin` or `restore` until the first failure. */
+/** The store's phase from `begin` or `restore` until the first failure. */
 interface Saving {
   readonly phase: "saving";
   readonly writer: StateWriter;
-  /** The number of the last delta that was encoded. */
+  /** Sequence number of the last delta that was encoded. */
   sequence: number;
-  /** Deltas that are queued or being written. */
+  /** Total size of the deltas that are queued or being written. */
   pendingBytes: number;
-  /** The deltas of the last queued task, while more can join them. */
+  /** The delta records of the last queued write. New records are added to it until the write starts. */
   batch?: Buffer[] | undefined;
   cancelSync?: CancelTimer | undefined;
 }
@@ -45,7 +45,7 @@ interface Saving {
  * No method throws. The first failure is logged, removes the saved state and stops saving until the next `begin`.
  * A directory belongs to the agent that started last.
  *
- * Invariant: the files hold a prefix of what `begin` and `append` were given.
+ * Invariant: the files hold a prefix of the updates passed to `begin` and `append`.
  */
 export class StateStore {
   readonly #options: StateStoreOptions;
@@ -63,15 +63,15 @@ export class StateStore {
   }
 
   /**
-   * Passes the updates that a previous run saved to `take`, in order, and continues saving after them.
+   * Passes the updates that a previous run saved to `onUpdates`, in order, and resumes saving after them.
    *
-   * @returns The Unix time of the last update, or undefined if there is no usable state. In that case, discard what
-   *   `take` received.
+   * @returns The Unix time in milliseconds of the last update, or undefined if there is no usable state. In that case,
+   * the caller must discard the updates that it received.
    */
-  async restore(take: TakeUpdates): Promise<{ readonly atMs: number } | undefined> {
+  async restore(onUpdates: UpdateHandler): Promise<{ readonly atMs: number } | undefined> {
     const { directory, hostname, logger } = this.#options;
     try {
-      const { atMs, gaps, ...position } = await readState(directory, hostname, take);
+      const { atMs, gaps, ...position } = await readState(directory, hostname, onUpdates);
       if (gaps.length > 0) logger.warn("Gap in state journal sequence", { directory, journals: gaps });
       this.#startSaving({ ...position, generation: position.generation + 1 });
       await this.#run((writer) => writer.startJournal());
@@ -82,10 +82,12 @@ export class StateStore {
     }
   }
 
-  /** Passes everything that was saved so far to `take`. Returns false if that is not possible. */
-  async readAgain(take: TakeUpdates): Promise<boolean> {
+  /** Passes all updates saved so far to `onUpdates`. Returns false if the state cannot be read in full. */
+  async reread(onUpdates: UpdateHandler): Promise<boolean> {
     const { directory, hostname } = this.#options;
-    await this.#run(async (writer) => writer.verifyReadUpTo((await readState(directory, hostname, take)).sequence));
+    await this.#run(async (writer) =>
+      writer.verifyReadUpTo((await readState(directory, hostname, onUpdates)).sequence),
+    );
     return this.#state.phase === "saving";
   }
 
@@ -99,7 +101,7 @@ export class StateStore {
       done: () =>
         this.#run(async (writer) => {
           const keys = await writer.commitBase();
-          logger.info("The state is saved", { directory, keys, bytes: writer.bytes });
+          logger.info("Saved state snapshot", { directory, keys, bytes: writer.bytes });
         }),
     };
   }
@@ -111,7 +113,7 @@ export class StateStore {
     try {
       const records = recordsOf(updates, (part) => {
         const record = deltaRecord(state.sequence + 1, part, this.#options.clock.nowMs());
-        // Counted only on success, because an oversized part is retried as two.
+        // Advance the sequence only after encoding succeeds, because an oversized batch is split and retried.
         state.sequence++;
         return record;
       });
@@ -158,7 +160,7 @@ export class StateStore {
     return batch;
   }
 
-  /** Queues a task, which is skipped if saving fails before its turn. */
+  /** Queues a file operation, which is skipped if saving fails before it starts. */
   #run(task: (writer: StateWriter) => Promise<void>): Promise<void> {
     const state = this.#state;
     if (state.phase !== "saving") return this.flush();

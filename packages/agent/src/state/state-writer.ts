@@ -9,7 +9,7 @@ import {
   endRecord,
   headerRecord,
   journalName,
-  journalsIn,
+  listJournals,
   readBase,
   readHeader,
   readJournals,
@@ -23,11 +23,11 @@ const MAX_BASE_BYTES = 2 * 1024 * 1024 * 1024;
 const DEFAULT_MIN_JOURNAL_BYTES = 4 * 1024 * 1024;
 
 export interface StateWriterOptions {
-  /** Created if missing, accessible only to this user. */
+  /** The state directory. If missing, it is created with access for this user only. */
   readonly directory: string;
   readonly hostname: string;
   readonly clock: Clock;
-  /** A journal larger than this and than half of the base is compacted. Defaults to 4 MiB. */
+  /** A journal is compacted when it exceeds both this size and half of the base snapshot. Defaults to 4 MiB. */
   readonly minJournalBytes?: number;
 }
 
@@ -53,23 +53,23 @@ export class StateWriter {
     this.#position = position;
   }
 
-  /** The size of the base and the current journal. */
+  /** The size of the base snapshot and the current journal. */
   get bytes(): number {
     return this.#position.baseBytes + (this.#file?.kind === "journal" ? this.#file.bytes : 0);
   }
 
-  /** Starts a base in a temporary file. The previous state stays valid until {@link commitBase}. */
+  /** Starts a base snapshot in a temporary file. The previous state stays valid until {@link commitBase}. */
   async startBase(): Promise<void> {
     const { directory } = this.#options;
     await this.close();
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    const generation = Math.max(this.#position.generation, ...(await journalsIn(directory))) + 1;
+    const generation = Math.max(this.#position.generation, ...(await listJournals(directory))) + 1;
     this.#position = { ...this.#position, generation };
     this.#file = { kind: "base", handle: await open(join(directory, TEMPORARY_FILE), "w", 0o600), keys: 0 };
     await writeRecords(this.#file.handle, [this.#header()]);
   }
 
-  /** Adds to the base, skipping deletions. */
+  /** Adds updates to the base snapshot, skipping deletions. */
   async writeBase(updates: readonly Update[]): Promise<void> {
     const file = this.#file;
     assert(file?.kind === "base", "no base is being written");
@@ -89,7 +89,7 @@ export class StateWriter {
     await this.close();
     await rename(join(directory, TEMPORARY_FILE), join(directory, BASE_FILE));
     this.#position = { ...this.#position, baseBytes: size };
-    for (const generation of await journalsIn(directory))
+    for (const generation of await listJournals(directory))
       if (generation < this.#position.generation) await unlink(join(directory, journalName(generation)));
     await this.startJournal();
     return file.keys;
@@ -97,7 +97,7 @@ export class StateWriter {
 
   async startJournal(): Promise<void> {
     const path = join(this.#options.directory, journalName(this.#position.generation));
-    // Another agent that still has this journal open continues in an unlinked file.
+    // Unlink instead of truncating, so that another agent that still has the journal open cannot corrupt the new file.
     await unlink(path).catch(() => {});
     const header = this.#header();
     this.#file = { kind: "journal", handle: await open(path, "wx", 0o600), bytes: header.length };
@@ -132,14 +132,17 @@ export class StateWriter {
     this.#file = undefined;
   }
 
-  /** Removes the base, so that the next run cannot mistake a stale state for a current one. Never throws. */
+  /** Removes the base snapshot, so that the next run cannot restore stale state. Never throws. */
   async discard(): Promise<void> {
     await this.#file?.handle.close().catch(() => {});
     this.#file = undefined;
     for (const name of [BASE_FILE, TEMPORARY_FILE]) await unlink(join(this.#options.directory, name)).catch(() => {});
   }
 
-  /** Streams the old base into a new one; only the journals' keys are held in memory. */
+  /**
+   * Merges the journals into a new base snapshot. The old snapshot is streamed; only journal updates are held in
+   * memory.
+   */
   async #compact(): Promise<void> {
     const { directory, hostname } = this.#options;
     const newest = new Map<string, Update>();

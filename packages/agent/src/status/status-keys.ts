@@ -1,30 +1,30 @@
 import { formatKey } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 
-/** The keys under which a host's agent says how it and its endpoints are: `/calico/felix/v2/REGION/host/HOST/...`. */
+/** Builds the etcd keys of a host's agent and endpoint status reports: `/calico/felix/v2/REGION/host/HOST/...`. */
 export class StatusKeys {
   readonly #hostname: string;
-  /** All of this host; ends in `/`. */
+  /** The prefix of all status keys of this host, ending in `/`. */
   readonly host: string;
 
-  /** `region`: OpenstackRegion, "" for none. */
+  /** @param region The OpenstackRegion setting, or "" if it is unset. */
   constructor(hostname: string, region: string) {
     this.#hostname = hostname;
     this.host = `/calico/felix/v2/${region === "" ? "no-region" : `region-${region}`}/host/${hostname}/`;
   }
 
-  /** Goes away by itself. */
+  /** Key of the agent status report that expires after its TTL. */
   get status(): string {
     return `${this.host}status`;
   }
 
-  /** Stays. */
+  /** Key of the agent's last status report, which never expires. */
   get lastStatus(): string {
     return `${this.host}last_reported_status`;
   }
 
   workload({ endpoint, orchestrator, workload }: WorkloadEndpointID): string {
-    // Escaped as in the key of the endpoint itself.
+    // Reuse formatKey, so that the status key is escaped in the same way as the endpoint's key.
     const hostname = this.#hostname;
     const path = formatKey({ type: "WorkloadEndpoint", hostname, orchestrator, workload, endpoint });
     return this.host + path.slice(path.indexOf("/workload/") + 1);
@@ -35,7 +35,7 @@ export class StatusKeys {
     return this.host + path.slice(path.lastIndexOf("/endpoint/") + 1);
   }
 
-  /** Keys of endpoints, among those below {@link host}. */
+  /** Returns whether `key` is the status key of an endpoint on this host. */
   isEndpoint(key: string): boolean {
     return key.startsWith(`${this.host}workload/`) || key.startsWith(`${this.host}endpoint/`);
   }

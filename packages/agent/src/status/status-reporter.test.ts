@@ -14,32 +14,32 @@ const SETTINGS: StatusSettings = {
 };
 
 class FakeStore implements StatusStore {
-  readonly held = new Map<string, string>();
+  readonly entries = new Map<string, string>();
   readonly calls: string[] = [];
   failure: Error | undefined;
 
   async put(key: string, value: string, _signal: AbortSignal, ttlSeconds?: number): Promise<void> {
     await this.#call(`put ${key.replace(HOST, "")}${ttlSeconds === undefined ? "" : ` for ${ttlSeconds} s`}`);
-    this.held.set(key, value);
+    this.entries.set(key, value);
   }
 
   async delete(key: string): Promise<void> {
     await this.#call(`delete ${key.replace(HOST, "")}`);
-    this.held.delete(key);
+    this.entries.delete(key);
   }
 
   async list(prefix: string): Promise<ReadonlyMap<string, string>> {
     await this.#call("list");
-    return new Map([...this.held].filter(([key]) => key.startsWith(prefix)));
+    return new Map([...this.entries].filter(([key]) => key.startsWith(prefix)));
   }
 
   close(): Promise<void> {
     return this.#call("close");
   }
 
-  async #call(what: string): Promise<void> {
+  async #call(description: string): Promise<void> {
     if (this.failure !== undefined) throw this.failure;
-    this.calls.push(what);
+    this.calls.push(description);
   }
 }
 
@@ -48,10 +48,10 @@ interface Rig {
   readonly clock: ManualClock;
   readonly store: FakeStore;
   readonly logger: RecordingLogger;
-  readonly pass: (seconds: number) => Promise<void>;
+  readonly advanceSeconds: (seconds: number) => Promise<void>;
 }
 
-function rig(change: Partial<StatusSettings> = {}, hasStore = true): Rig {
+function rig(overrides: Partial<StatusSettings> = {}, hasStore = true): Rig {
   const clock = new ManualClock(1_000_000);
   const store = new FakeStore();
   const logger = recordingLogger();
@@ -60,103 +60,103 @@ function rig(change: Partial<StatusSettings> = {}, hasStore = true): Rig {
     clock,
     random: () => 0.5,
     logger,
-    settings: { ...SETTINGS, ...change },
+    settings: { ...SETTINGS, ...overrides },
     open: () => Promise.resolve(hasStore ? store : undefined),
   });
-  const pass = async (seconds: number): Promise<void> => {
-    for (let left = seconds * 4; left > 0; left--) await clock.advance(250);
+  const advanceSeconds = async (seconds: number): Promise<void> => {
+    for (let remaining = seconds * 4; remaining > 0; remaining--) await clock.advance(250);
   };
-  return { reporter, clock, store, logger, pass };
+  return { reporter, clock, store, logger, advanceSeconds };
 }
 
 const workload = (name: string) => ({ orchestrator: "k8s", workload: `shop/${name}`, endpoint: "eth0" });
 const up = (name: string) => ({ msg: "WorkloadEndpointStatusUpdate", id: workload(name), status: "up" }) as const;
 const keyOf = (name: string): string => `workload/k8s/shop%2f${name}/endpoint/eth0`;
 
-test("the process reports after 10 s and then at each interval, with and without an end", async () => {
-  const { clock, pass, reporter, store } = rig({ EndpointReportingEnabled: false });
-  await pass(9);
+test("reports the agent status after 10 s and then periodically, with and without a TTL", async () => {
+  const { clock, advanceSeconds, reporter, store } = rig({ EndpointReportingEnabled: false });
+  await advanceSeconds(9);
   assert.deepEqual(store.calls, []);
-  await pass(2);
+  await advanceSeconds(2);
   assert.deepEqual(store.calls.splice(0), ["put status for 90 s", "put last_reported_status"]);
-  const first = JSON.parse(store.held.get(`${HOST}status`) ?? "") as Record<string, unknown>;
+  const first = JSON.parse(store.entries.get(`${HOST}status`) ?? "") as Record<string, unknown>;
   assert.deepEqual(first, { time: new Date(1_010_000).toISOString(), uptime: 10, first_update: true });
-  await pass(31);
+  await advanceSeconds(31);
   assert.equal(store.calls.splice(0).length, 2);
-  const second = JSON.parse(store.held.get(`${HOST}last_reported_status`) ?? "") as Record<string, unknown>;
+  const second = JSON.parse(store.entries.get(`${HOST}last_reported_status`) ?? "") as Record<string, unknown>;
   assert.deepEqual([second["first_update"], (second["uptime"] as number) >= 40], [false, true]);
   reporter.onSettings({ ...SETTINGS, ReportingIntervalSecs: 0, EndpointReportingEnabled: false });
-  await pass(100);
+  await advanceSeconds(100);
   assert.deepEqual(store.calls, []);
   assert.ok(clock.nowMs() > 0);
 });
 
-test("first_update stays until a write has worked, and a failure is said once", async () => {
-  const { logger, pass, store } = rig({ EndpointReportingEnabled: false });
-  store.failure = new Error("etcd is away");
-  await pass(80);
+test("keeps first_update set until a write succeeds, and logs a repeated failure once", async () => {
+  const { logger, advanceSeconds, store } = rig({ EndpointReportingEnabled: false });
+  store.failure = new Error("etcd is unavailable");
+  await advanceSeconds(80);
   assert.deepEqual(
     logger.records.map(({ message }) => message),
-    ["Report the status of this agent"],
+    ["Failed to report agent status"],
   );
   store.failure = undefined;
-  await pass(40);
-  assert.match(store.held.get(`${HOST}status`) ?? "", /"first_update":true/);
+  await advanceSeconds(40);
+  assert.match(store.entries.get(`${HOST}status`) ?? "", /"first_update":true/);
 });
 
-test("endpoints are reported one a second, once the dataplane is in sync", async () => {
-  const { pass, reporter, store } = rig({ ReportingIntervalSecs: 0 });
+test("reports one endpoint per second once the dataplane is in sync", async () => {
+  const { advanceSeconds, reporter, store } = rig({ ReportingIntervalSecs: 0 });
   reporter.onDataplane(up("a"));
   reporter.onDataplane({ msg: "HostEndpointStatusUpdate", id: "eth0", status: "error" });
-  await pass(30);
+  await advanceSeconds(30);
   assert.deepEqual(store.calls, []);
   reporter.onDataplane({ msg: "DataplaneInSync" });
-  await pass(1.25);
+  await advanceSeconds(1.25);
   assert.deepEqual(store.calls.splice(0), ["list"]);
-  await pass(1.25);
+  await advanceSeconds(1.25);
   assert.deepEqual(store.calls.splice(0), [`put ${keyOf("a")}`]);
-  await pass(1.25);
+  await advanceSeconds(1.25);
   assert.deepEqual(store.calls.splice(0), ["put endpoint/eth0"]);
-  assert.equal(store.held.get(`${HOST}endpoint/eth0`), '{"status":"error"}');
+  assert.equal(store.entries.get(`${HOST}endpoint/eth0`), '{"status":"error"}');
   reporter.onDataplane({ msg: "WorkloadEndpointStatusRemove", id: workload("a") });
-  await pass(3);
+  await advanceSeconds(3);
   assert.deepEqual(store.calls.splice(0), [`delete ${keyOf("a")}`]);
-  await pass(60);
+  await advanceSeconds(60);
   assert.deepEqual(store.calls, []);
 });
 
-test("what is stored of this host's endpoints and is no more is deleted, and nothing else; after 180 ticks again", async () => {
-  const { pass, reporter, store } = rig({ ReportingIntervalSecs: 0 });
-  store.held.set(HOST + keyOf("old"), '{"status":"up"}');
-  store.held.set(HOST + keyOf("a"), '{"status":"up"}');
-  store.held.set(`${HOST}status`, "x");
-  store.held.set("/calico/felix/v2/no-region/host/h2/endpoint/eth0", "x");
+test("deletes only this host's stale endpoint statuses, and resyncs after 180 ticks", async () => {
+  const { advanceSeconds, reporter, store } = rig({ ReportingIntervalSecs: 0 });
+  store.entries.set(HOST + keyOf("old"), '{"status":"up"}');
+  store.entries.set(HOST + keyOf("a"), '{"status":"up"}');
+  store.entries.set(`${HOST}status`, "x");
+  store.entries.set("/calico/felix/v2/no-region/host/h2/endpoint/eth0", "x");
   reporter.onDataplane(up("a"));
   reporter.onDataplane({ msg: "DataplaneInSync" });
-  await pass(10);
+  await advanceSeconds(10);
   assert.deepEqual(store.calls.splice(0), ["list", `delete ${keyOf("old")}`]);
-  assert.equal(store.held.size, 3);
-  store.held.delete(HOST + keyOf("a"));
-  await pass(200);
+  assert.equal(store.entries.size, 3);
+  store.entries.delete(HOST + keyOf("a"));
+  await advanceSeconds(200);
   assert.deepEqual(store.calls, ["list", `put ${keyOf("a")}`]);
 });
 
-test("reports of endpoints begin when a setting asks for them, and a region is in the keys", async () => {
-  const { pass, reporter, store } = rig({ ReportingIntervalSecs: 0, EndpointReportingEnabled: false });
+test("starts reporting endpoints when enabled at run time, with the region in the keys", async () => {
+  const { advanceSeconds, reporter, store } = rig({ ReportingIntervalSecs: 0, EndpointReportingEnabled: false });
   reporter.onDataplane(up("a"));
   reporter.onDataplane({ msg: "DataplaneInSync" });
-  await pass(30);
+  await advanceSeconds(30);
   assert.deepEqual(store.calls, []);
   reporter.onSettings({ ...SETTINGS, ReportingIntervalSecs: 0, OpenstackRegion: "north" });
-  await pass(5);
-  assert.deepEqual([...store.held.keys()], [`/calico/felix/v2/region-north/host/h/${keyOf("a")}`]);
+  await advanceSeconds(5);
+  assert.deepEqual([...store.entries.keys()], [`/calico/felix/v2/region-north/host/h/${keyOf("a")}`]);
 });
 
-test("where the datastore has no place for statuses nothing is reported, and that is said once", async () => {
-  const { logger, pass, reporter } = rig({}, false);
+test("logs once and stops when the datastore does not support status reports", async () => {
+  const { logger, advanceSeconds, reporter } = rig({}, false);
   reporter.onDataplane(up("a"));
   reporter.onDataplane({ msg: "DataplaneInSync" });
-  await pass(100);
+  await advanceSeconds(100);
   assert.deepEqual(
     logger.records.map(({ level }) => level),
     ["debug"],

@@ -17,30 +17,32 @@ export type StatusSettings = Pick<
 export interface StatusReporterOptions {
   readonly hostname: string;
   readonly clock: Clock;
-  /** Numbers in [0, 1), for jitter. */
+  /** Returns a random number in [0, 1), for jitter. */
   readonly random: () => number;
   readonly logger: Logger;
   readonly settings: StatusSettings;
-  /** Undefined: the datastore has no place for statuses. Rejects where it cannot be opened; it is tried again. */
+  /**
+   * Opens the status store, or returns undefined if the datastore does not support status reports. Failures are
+   * retried.
+   */
   readonly open: () => Promise<StatusStore | undefined>;
 }
 
 const FIRST_REPORT_MS = 10_000;
-const WRITE_LIMIT_MS = 2000;
-/** Between two comparisons with what is stored, give or take a tenth. */
+const WRITE_TIMEOUT_MS = 2000;
+/** Number of reporting ticks between resyncs with the stored endpoint statuses, before 10% jitter. */
 const RESYNC_TICKS = 180;
 
 /**
- * Says in the datastore how this agent and its endpoints are.
+ * Writes the status of this agent and its endpoints to the datastore.
  *
- * ```
- *  process: 10 s after the start, then every ReportingIntervalSecs: status (with ReportingTTLSecs), last_reported_status
- *  endpoints, from DataplaneInSync on: one write each EndpointReportingDelaySecs; every 180 of them what is stored is
- *  compared: keys of endpoints that are no more are deleted
- * ```
+ * - The agent's status is written 10 s after startup and then every ReportingIntervalSecs, to `status` (which expires
+ *   after ReportingTTLSecs) and `last_reported_status`.
+ * - Once the dataplane is in sync, one endpoint status is written every EndpointReportingDelaySecs. About every 180
+ *   ticks, a resync finds stale and missing keys.
  *
- * Invariant: `#wanted` is what the dataplane says of each endpoint, by key as without a region; `#dirty` are those of which
- * the store may say something else.
+ * Invariant: `#desired` holds the dataplane's status of each endpoint under a region-independent key. `#dirty` holds
+ * the keys whose stored status may differ.
  */
 export class StatusReporter {
   readonly #options: StatusReporterOptions;
@@ -48,7 +50,7 @@ export class StatusReporter {
   #settings: StatusSettings;
   #keys: StatusKeys;
   #store: Promise<StatusStore | undefined> | undefined;
-  readonly #wanted = new Map<string, { readonly key: (keys: StatusKeys) => string; readonly status: string }>();
+  readonly #desired = new Map<string, { readonly key: (keys: StatusKeys) => string; readonly status: string }>();
   readonly #dirty = new Set<string>();
   #isInSync = false;
   #isFirst = true;
@@ -63,10 +65,10 @@ export class StatusReporter {
     this.#settings = options.settings;
     this.#keys = new StatusKeys(options.hostname, options.settings.OpenstackRegion);
     this.#startMs = options.clock.monotonicMs();
-    this.#armProcess(FIRST_REPORT_MS);
+    this.#scheduleProcessReport(FIRST_REPORT_MS);
   }
 
-  /** Takes up other settings. */
+  /** Applies changed reporting settings and reschedules the reports. */
   onSettings(settings: StatusSettings): void {
     const before = this.#settings;
     this.#settings = settings;
@@ -75,24 +77,24 @@ export class StatusReporter {
       this.#ticksLeft = 0;
     }
     if (settings.ReportingIntervalSecs !== before.ReportingIntervalSecs && !this.#isFirst)
-      this.#armProcess(settings.ReportingIntervalSecs * 1000);
+      this.#scheduleProcessReport(settings.ReportingIntervalSecs * 1000);
     if (settings.EndpointReportingEnabled && !before.EndpointReportingEnabled) this.#ticksLeft = 0;
-    this.#armEndpoints();
+    this.#scheduleEndpointReport();
   }
 
   onDataplane(message: FromDataplane): void {
     switch (message.msg) {
       case "DataplaneInSync":
         this.#isInSync = true;
-        this.#armEndpoints();
+        this.#scheduleEndpointReport();
         return;
       case "WorkloadEndpointStatusUpdate":
       case "WorkloadEndpointStatusRemove":
-        this.#want((keys) => keys.workload(message.id), "status" in message ? message.status : undefined);
+        this.#setDesired((keys) => keys.workload(message.id), "status" in message ? message.status : undefined);
         return;
       case "HostEndpointStatusUpdate":
       case "HostEndpointStatusRemove":
-        this.#want((keys) => keys.hostEndpoint(message.id), "status" in message ? message.status : undefined);
+        this.#setDesired((keys) => keys.hostEndpoint(message.id), "status" in message ? message.status : undefined);
         return;
       default:
     }
@@ -106,19 +108,19 @@ export class StatusReporter {
     await store?.close();
   }
 
-  #want(key: (keys: StatusKeys) => string, status: string | undefined): void {
+  #setDesired(key: (keys: StatusKeys) => string, status: string | undefined): void {
     const id = key(NO_REGION);
-    if (status === undefined) this.#wanted.delete(id);
-    else this.#wanted.set(id, { key, status });
+    if (status === undefined) this.#desired.delete(id);
+    else this.#desired.set(id, { key, status });
     this.#dirty.add(id);
   }
 
-  #armProcess(delayMs: number): void {
+  #scheduleProcessReport(delayMs: number): void {
     this.#cancelProcess?.();
     this.#cancelProcess = undefined;
     if (this.#stopped || delayMs <= 0) return;
     this.#cancelProcess = this.#options.clock.after(delayMs, () => {
-      void this.#reportProcess().then(() => this.#armProcess(this.#settings.ReportingIntervalSecs * 1000));
+      void this.#reportProcess().then(() => this.#scheduleProcessReport(this.#settings.ReportingIntervalSecs * 1000));
     });
   }
 
@@ -130,52 +132,52 @@ export class StatusReporter {
       uptime: (clock.monotonicMs() - this.#startMs) / 1000,
       first_update: this.#isFirst,
     });
-    const done = await this.#withStore("Report the status of this agent", async (store, signal) => {
+    const done = await this.#withStore("Failed to report agent status", async (store, signal) => {
       await store.put(this.#keys.status, value, signal, this.#settings.ReportingTTLSecs);
       await store.put(this.#keys.lastStatus, value, signal);
     });
     if (done) this.#isFirst = false;
   }
 
-  #armEndpoints(): void {
+  #scheduleEndpointReport(): void {
     const { EndpointReportingDelaySecs, EndpointReportingEnabled } = this.#settings;
     if (!EndpointReportingEnabled || !this.#isInSync || this.#stopped || this.#cancelEndpoints !== undefined) return;
     this.#cancelEndpoints = this.#options.clock.after(Math.max(EndpointReportingDelaySecs, 0.01) * 1000, () => {
       void this.#tick().then(() => {
         this.#cancelEndpoints = undefined;
-        this.#armEndpoints();
+        this.#scheduleEndpointReport();
       });
     });
   }
 
   async #tick(): Promise<void> {
     if (this.#ticksLeft <= 0) {
-      const compared = await this.#withStore("Compare the statuses of endpoints", (store, signal) =>
-        this.#compare(store, signal),
+      const resynced = await this.#withStore("Failed to resync endpoint statuses", (store, signal) =>
+        this.#resync(store, signal),
       );
-      if (compared) this.#ticksLeft = RESYNC_TICKS * (0.9 + 0.2 * this.#options.random());
+      if (resynced) this.#ticksLeft = RESYNC_TICKS * (0.9 + 0.2 * this.#options.random());
       return;
     }
     this.#ticksLeft--;
     const [id] = this.#dirty;
     if (id === undefined) return;
-    const wanted = this.#wanted.get(id);
+    const desired = this.#desired.get(id);
     this.#dirty.delete(id);
-    const key = wanted?.key(this.#keys) ?? this.#keys.host + id.slice(NO_REGION.host.length);
-    const done = await this.#withStore("Report the status of an endpoint", (store, signal) =>
-      wanted === undefined ? store.delete(key, signal) : store.put(key, valueOf(wanted.status), signal),
+    const key = desired?.key(this.#keys) ?? this.#keys.host + id.slice(NO_REGION.host.length);
+    const done = await this.#withStore("Failed to report endpoint status", (store, signal) =>
+      desired === undefined ? store.delete(key, signal) : store.put(key, encodeStatus(desired.status), signal),
     );
     if (!done) this.#dirty.add(id);
   }
 
-  /** Only keys of this host are looked at. */
-  async #compare(store: StatusStore, signal: AbortSignal): Promise<void> {
+  /** Marks this host's endpoint keys as dirty if their stored status differs from the desired status. */
+  async #resync(store: StatusStore, signal: AbortSignal): Promise<void> {
     const stored = await store.list(this.#keys.host, signal);
     const keys = new Set<string>();
-    for (const [id, { key, status }] of this.#wanted) {
+    for (const [id, { key, status }] of this.#desired) {
       const name = key(this.#keys);
       keys.add(name);
-      if (stored.get(name) === valueOf(status)) this.#dirty.delete(id);
+      if (stored.get(name) === encodeStatus(status)) this.#dirty.delete(id);
       else this.#dirty.add(id);
     }
     for (const key of stored.keys())
@@ -183,28 +185,33 @@ export class StatusReporter {
         this.#dirty.add(NO_REGION.host + key.slice(this.#keys.host.length));
   }
 
-  /** False: it could not be done, which is logged once a reason. */
-  async #withStore(op: string, work: (store: StatusStore, signal: AbortSignal) => Promise<void>): Promise<boolean> {
+  /** Runs `work` on the status store with a timeout. Returns false on failure; a repeated error is logged once. */
+  async #withStore(
+    failureMessage: string,
+    work: (store: StatusStore, signal: AbortSignal) => Promise<void>,
+  ): Promise<boolean> {
     const { clock, logger } = this.#options;
     if (this.#stopped) return false;
-    const limit = new AbortController();
-    const cancel = clock.after(WRITE_LIMIT_MS, () => limit.abort(new Error(`not done in ${WRITE_LIMIT_MS} ms`)));
+    const timeout = new AbortController();
+    const cancel = clock.after(WRITE_TIMEOUT_MS, () =>
+      timeout.abort(new Error(`Status store operation timed out after ${WRITE_TIMEOUT_MS} ms`)),
+    );
     try {
       this.#store ??= this.#options.open();
       const store = await this.#store;
       if (store === undefined) {
         this.#stopped = true;
-        logger.debug("The datastore has no place for statuses: none are reported");
+        logger.debug("Status reporting is disabled because the datastore does not support it");
         return false;
       }
-      await work(store, limit.signal);
+      await work(store, timeout.signal);
       this.#lastFailure = "";
       return true;
     } catch (error) {
-      const failure = `${op}: ${messageOf(error)}`;
-      if (failure !== this.#lastFailure && !this.#stopped) logger.warn(op, { error });
+      const failure = `${failureMessage}: ${messageOf(error)}`;
+      if (failure !== this.#lastFailure && !this.#stopped) logger.warn(failureMessage, { error });
       this.#lastFailure = failure;
-      // One that did not open is opened again.
+      // If the store failed to open, discard the cached promise so that the next call retries.
       if ((await this.#store?.catch(() => undefined)) === undefined) this.#store = undefined;
       return false;
     } finally {
@@ -213,9 +220,9 @@ export class StatusReporter {
   }
 }
 
-function valueOf(status: string): string {
+function encodeStatus(status: string): string {
   return JSON.stringify({ status });
 }
 
-/** Names endpoints whatever the region of the moment is. */
+/** Builds endpoint keys that stay the same when the OpenstackRegion setting changes. */
 const NO_REGION: StatusKeys = new StatusKeys("", "");

@@ -12,7 +12,7 @@ import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/tes
 import { Agent, type AgentOptions } from "../agent.ts";
 import { EffectiveSettings } from "../config/effective-settings.ts";
 import { readLocalSettings } from "../config/local-settings.ts";
-import type { Held, SourceCallbacks } from "../source/source.ts";
+import type { RestoredState, SourceCallbacks } from "../source/source.ts";
 import { StateStore } from "../state/state-store.ts";
 
 export const update = (key: Key, value: Value | undefined): Update => ({
@@ -34,7 +34,7 @@ export const COUNTERS: DataplaneCounters = {
   nftTransactions: 0,
   nftReads: 0,
   routeWrites: 0,
-  drift: { chain: 0, set: 0, map: 0, route: 0, neighbour: 0, device: 0, sysctl: 0 },
+  drift: { chain: 0, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
   chains: { ip: 0, ip6: 0 },
   rules: { ip: 0, ip6: 0 },
   sets: { ip: 0, ip6: 0 },
@@ -44,16 +44,16 @@ export const COUNTERS: DataplaneCounters = {
   firstApplyMs: 0,
 };
 
-/** A dataplane that notes what it is told. */
+/** A fake dataplane that records the messages it receives. */
 class FakeDataplane {
   readonly sent: ToDataplane[] = [];
   readonly marks: number[] = [];
-  /** Each start that was asked for, with the settings. */
+  /** The settings of each attempt to start the dataplane. */
   readonly starts: DataplaneConfig[] = [];
   events: DataplaneEvents | undefined;
-  /** Set: the next starts fail with it. */
+  /** If set, attempts to start the dataplane reject with this error. */
   startError: Error | undefined;
-  /** True: sends are never taken. */
+  /** If true, sends to the dataplane never complete. */
   hangs = false;
   stopped = false;
 
@@ -98,40 +98,40 @@ export interface AgentRig {
   readonly metrics: Metrics;
   readonly logger: RecordingLogger;
   readonly dataplane: FakeDataplane;
-  /** What the agent's source calls. */
+  /** The agent's source callbacks, through which a test delivers updates. */
   readonly source: SourceCallbacks;
   readonly acks: number[];
   readonly requests: { reason: string; exitCode: number }[];
-  /** What the source says of itself. */
+  /** The connection status that the fake source reports. */
   report: { connected: boolean; detail: string };
   sourceStopped: boolean;
-  /** What the source was told that is held. */
-  held: Held | undefined;
-  /** Resolves when the agent's start is over. */
+  /** The restored state that the agent passed to the source. */
+  restored: RestoredState | undefined;
+  /** Resolves when the agent has finished starting. */
   readonly started: Promise<void>;
-  /** Hands over contents and in-sync. */
+  /** Delivers a resync status, the updates and an in-sync status to the agent. */
   sync(updates: readonly Update[]): Promise<void>;
 }
 
-/** Makes a dataplane on the rig's clock. */
+/** Creates a dataplane that runs on the test's manual clock. */
 export type StartDataplane = (
   settings: DataplaneConfig,
   events: DataplaneEvents,
   clock: ManualClock,
 ) => Promise<DataplaneHandle>;
 
-/** An agent for host "h" whose source is the test's, and so is the dataplane: a fake one unless `start` makes another. */
+/** Starts an agent for host "h" with a test-controlled source. The dataplane is a fake unless `start` is given. */
 export function agentRig(
   env: Readonly<Record<string, string>> = {},
   start?: StartDataplane,
-  more: Partial<Pick<AgentOptions, "hasRules" | "listeners">> & { readonly stateDirectory?: string } = {},
+  overrides: Partial<Pick<AgentOptions, "hasRules" | "listeners">> & { readonly stateDirectory?: string } = {},
 ): AgentRig {
   const local = readLocalSettings({
     env: {
       FELIX_FELIXHOSTNAME: "h",
       FELIX_MTUFILE: "none",
       FELIX_ENDPOINTSTATUSPATHPREFIX: "none",
-      FELIX_STATEDIR: more.stateDirectory ?? "none",
+      FELIX_STATEDIR: overrides.stateDirectory ?? "none",
       ...env,
     },
     configFile: "/dev/null",
@@ -145,22 +145,22 @@ export function agentRig(
   const acks: number[] = [];
   const controller = new AbortController();
   let callbacks: SourceCallbacks | undefined;
-  const state: Pick<AgentRig, "held" | "report" | "sourceStopped"> = {
-    held: undefined,
-    report: { connected: true, detail: "following a test" },
+  const state: Pick<AgentRig, "restored" | "report" | "sourceStopped"> = {
+    restored: undefined,
+    report: { connected: true, detail: "connected to a test source" },
     sourceStopped: false,
   };
-  const { stateDirectory, ...options } = more;
+  const { stateDirectory, ...options } = overrides;
   const directory = stateDirectory ?? "";
   const agent = new Agent({
     ...options,
     state: directory === "" ? undefined : new StateStore({ directory, hostname: "h", clock, logger }),
     settings: new EffectiveSettings(local, logger),
-    source: (given) => {
-      callbacks = given;
+    source: (sourceCallbacks) => {
+      callbacks = sourceCallbacks;
       return {
-        start(held) {
-          state.held = held;
+        start(restored) {
+          state.restored = restored;
         },
         stop: () => {
           state.sourceStopped = true;
@@ -179,7 +179,7 @@ export function agentRig(
     metrics,
     shutdown: { signal: controller.signal, request: (reason) => void requests.push(reason) },
   });
-  if (callbacks === undefined) throw new Error("The agent made no source");
+  if (callbacks === undefined) throw new Error("The agent did not create a source");
   const source: SourceCallbacks = callbacks;
   const started = agent.start();
   return Object.assign(state, {

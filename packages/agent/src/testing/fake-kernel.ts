@@ -2,7 +2,7 @@ import { createDataplane } from "@bulrush/dataplane/testing";
 import { FakeNft } from "@bulrush/nftables/testing";
 import type { StartDataplane } from "./agent-rig.ts";
 
-/** A kernel without interfaces, whose nf_tables outlive the dataplanes on it. */
+/** A fake kernel without interfaces, whose nftables state survives dataplane restarts. */
 export class FakeKernel {
   readonly nft: FakeNft = new FakeNft();
 
@@ -17,7 +17,7 @@ export class FakeKernel {
             vethPeer: () => undefined,
             addresses: () => [],
             routes: () => [],
-            neighbours: () => [],
+            neighbors: () => [],
             rules: () => [],
             qdiscs: () => [],
             ingressFilters: () => [],
@@ -25,7 +25,7 @@ export class FakeKernel {
             close: () => {},
           },
           conntrack: { deleteFlowsOf: () => {}, deleteFlowsWhere: () => 0 },
-          openAnnouncementWatch: () => ({ heard: () => false, close: () => {} }),
+          openAnnouncementWatch: () => ({ poll: () => false, close: () => {} }),
           files: { read: () => undefined, list: () => [], write: () => {}, remove: () => {} },
           sysctls: { read: () => "0", write: () => {} },
           openNftWatch: () => ({ pause: () => {}, resume: () => {}, close: () => Promise.resolve() }),
@@ -39,13 +39,13 @@ export class FakeKernel {
       }),
     );
 
-  /** The elements of all sets of the IPv4 table, sorted. */
+  /** Returns the sorted elements of all sets in the IPv4 table. */
   members(): string[] {
     const table = this.nft.readTable("ip", "calico");
     return [...(table?.sets.values() ?? [])].flatMap((set) => [...set.elements]).toSorted();
   }
 
-  /** Names of the chains of the IPv4 table that hold this text. */
+  /** Returns the sorted names of the IPv4 table's chains whose name contains `text`. */
   chains(text: string): string[] {
     const table = this.nft.readTable("ip", "calico");
     return [...(table?.chains.keys() ?? [])].filter((name) => name.includes(text)).toSorted();

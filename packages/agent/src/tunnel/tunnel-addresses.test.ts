@@ -37,7 +37,7 @@ interface Rig {
   readonly addresses: TunnelAddresses;
   runs: number;
   fails: boolean;
-  /** Set: a reconciliation waits for it. */
+  /** If set, reconciliation blocks until this promise resolves. */
   gate: Promise<void> | undefined;
 }
 
@@ -61,7 +61,7 @@ function rig(): Rig {
   return Object.assign(state, { addresses });
 }
 
-test("TunnelAddresses reconciles at the first in-sync, once, and says what it gave", async () => {
+test("TunnelAddresses reconciles once at the first in-sync and logs the assigned address", async () => {
   const { addresses, clock, logger, ...rest } = rig();
   void rest;
   addresses.onUpdates([pool("10.0.0.0/16"), node("h", "a")]);
@@ -72,38 +72,34 @@ test("TunnelAddresses reconciles at the first in-sync, once, and says what it ga
   await clock.advance(10_000);
   assert.deepEqual(
     logger.records.map(({ message, fields }) => [message, fields["after"]]),
-    [["Tunnel address", "10.0.0.1"]],
+    [["Tunnel address changed", "10.0.0.1"]],
   );
 });
 
-test("TunnelAddresses reconciles when a pool or its own node changes, and a burst is one reason", async () => {
+test("TunnelAddresses reconciles once per burst of changes to IP pools or the local Node", async () => {
   const state = rig();
   const { addresses, clock } = state;
   addresses.onUpdates([pool("10.0.0.0/16"), node("h", "a"), node("other", "a")]);
   addresses.onInSync();
   await clock.advance(10_000);
   assert.equal(state.runs, 1);
-  const changes: readonly (readonly [what: string, updates: readonly Update[], runs: number])[] = [
-    ["the same pool again", [pool("10.0.0.0/16")], 1],
-    [
-      "the pool with another nodeSelector, which only its revision shows",
-      [{ ...pool("10.0.0.0/16"), revision: "2" }],
-      2,
-    ],
-    ["the own node again", [node("h", "a", "2")], 2],
+  const changes: readonly (readonly [title: string, updates: readonly Update[], runs: number])[] = [
+    ["an unchanged pool", [pool("10.0.0.0/16")], 1],
+    ["a pool with a new revision, as after a nodeSelector change", [{ ...pool("10.0.0.0/16"), revision: "2" }], 2],
+    ["the unchanged local Node", [node("h", "a", "2")], 2],
     ["another node", [node("other", "b")], 2],
-    ["another pool and the own node", [pool("10.1.0.0/16"), node("h", "b")], 3],
+    ["a new pool and a change to the local Node", [pool("10.1.0.0/16"), node("h", "b")], 3],
     ["a pool that is disabled", [pool("10.1.0.0/16", true)], 4],
-    ["a pool that is gone", [{ ...pool("10.1.0.0/16"), value: undefined }], 5],
+    ["a deleted pool", [{ ...pool("10.1.0.0/16"), value: undefined }], 5],
   ];
-  for (const [what, updates, runs] of changes) {
+  for (const [title, updates, runs] of changes) {
     for (const update of updates) addresses.onUpdates([update]);
     await clock.advance(10_000);
-    assert.equal(state.runs, runs, what);
+    assert.equal(state.runs, runs, title);
   }
 });
 
-test("TunnelAddresses compares about every five minutes though nothing was told", async () => {
+test("TunnelAddresses reconciles about every five minutes without updates", async () => {
   const state = rig();
   const { addresses, clock } = state;
   addresses.onInSync();
@@ -117,13 +113,13 @@ test("TunnelAddresses compares about every five minutes though nothing was told"
   }
   addresses.onUpdates([pool("10.0.0.0/16")]);
   await clock.advance(1000);
-  assert.equal(state.runs, 5, "a reason does not wait for it");
+  assert.equal(state.runs, 5, "a change does not wait for the periodic reconciliation");
   addresses.stop();
   await clock.advance(600_000);
   assert.equal(state.runs, 5);
 });
 
-test("TunnelAddresses tries again after a failure, ever more slowly, and does not run twice at once", async () => {
+test("TunnelAddresses retries with backoff and never reconciles concurrently", async () => {
   const state = rig();
   const { addresses, clock } = state;
   state.fails = true;

@@ -8,47 +8,50 @@ import type { Logger, Metrics } from "@bulrush/service";
 export interface TunnelAddressesOptions {
   readonly hostname: string;
   readonly clock: Clock;
-  /** Numbers in [0, 1), for jitter. */
+  /** Returns a random number in [0, 1), for jitter. */
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Takes up settings; true when they may ask for other addresses. Default: they never do. */
-  readonly onSettings?: (now: FelixConfig) => boolean;
-  /** Gives this host the addresses that the pools ask for. May be called again at any time; rejects where it cannot. */
+  /** Receives new settings and returns true if the tunnel addresses must be reconciled. */
+  readonly onSettings?: (settings: FelixConfig) => boolean;
+  /** Allocates or releases this node's tunnel addresses to match the IP pools. Idempotent; rejects on failure. */
   readonly reconcile: () => Promise<readonly TunnelAddressResult[]>;
 }
 
-/** Changes that come together are one reason. */
-const SETTLE_MS = 1000;
-/** About as often they are compared though nothing was told: streams do not carry what only IPAM reads, such as a pool's nodeSelector. */
+/** Debounce delay, so that a burst of changes triggers one reconciliation. */
+const DEBOUNCE_MS = 1000;
+/**
+ * Interval of periodic reconciliation. The sync stream omits fields that only IPAM reads, such as a pool's
+ * nodeSelector.
+ */
 const RECHECK_MS = 300_000;
 const RETRY = { initialMs: 2000, maxMs: 60_000 } as const;
 
 /**
- * Keeps the addresses of this host's tunnel devices as the pools ask for: at the first in-sync, and whenever a pool, or this
- * host's Node or its WireGuard keys, change; every five minutes without a reason.
+ * Reconciles this node's tunnel addresses with the IP pools: at the first in-sync, when a pool, the local Node or its
+ * WireGuard keys change, and otherwise about every five minutes.
  *
  * ```
- *  idle --relevant change--> settling (1 s) --> reconciling --done--> idle, or settling if something changed meanwhile
+ *  idle --relevant change--> debounce (1 s) --> reconciling --done--> idle, or debounce after a concurrent change
  *                               ^                    |
  *                               +-- 2 s to 60 s -----+ failed
  * ```
  *
- * Invariant: at most one timer and one reconciliation are there at a time.
+ * Invariant: at most one timer and one reconciliation are active at a time.
  */
 export class TunnelAddresses {
   readonly #options: TunnelAddressesOptions;
   readonly #backoff: Backoff;
-  /** Hash of what is relevant, by path: an update that says the same is no reason. */
-  readonly #known = new Map<string, string>();
+  /** Hash of each relevant resource by path, used to ignore no-op updates. */
+  readonly #hashes = new Map<string, string>();
   readonly #failures: { inc(): void };
   readonly #runs: { inc(): void };
   #isInSync = false;
   #cancel: CancelTimer | undefined;
-  /** The timer is that of the next comparison without a reason; any reason takes its place. */
+  /** True if the pending timer is for the periodic reconciliation, which a change may preempt. */
   #isRecheck = false;
   #isRunning = false;
-  #again = false;
+  #needsRerun = false;
   #stopped = false;
 
   constructor(options: TunnelAddressesOptions) {
@@ -57,29 +60,29 @@ export class TunnelAddresses {
     const { metrics } = options;
     this.#runs = metrics.counter({
       name: "bulrush_tunnel_address_runs_total",
-      help: "Times that the tunnel addresses of this host were compared with the pools",
+      help: "Reconciliations of this node's tunnel addresses with the IP pools",
     });
     this.#failures = metrics.counter({
       name: "bulrush_tunnel_address_failures_total",
-      help: "Times that this could not be done, and is tried again",
+      help: "Tunnel address reconciliations that failed",
     });
   }
 
   onUpdates(updates: readonly Update[]): void {
-    let isReason = false;
-    for (const update of updates) if (this.#isRelevant(update)) isReason = this.#learn(update) || isReason;
-    if (isReason && this.#isInSync) this.#settle(SETTLE_MS);
+    let hasChanged = false;
+    for (const update of updates) if (this.#isRelevant(update)) hasChanged = this.#recordUpdate(update) || hasChanged;
+    if (hasChanged && this.#isInSync) this.#schedule(DEBOUNCE_MS);
   }
 
-  onSettings(now: FelixConfig): void {
-    if (this.#options.onSettings?.(now) === true && this.#isInSync) this.#settle(SETTLE_MS);
+  onSettings(settings: FelixConfig): void {
+    if (this.#options.onSettings?.(settings) === true && this.#isInSync) this.#schedule(DEBOUNCE_MS);
   }
 
-  /** Everything was seen once. */
+  /** Triggers the first reconciliation once the initial sync is complete. */
   onInSync(): void {
     if (this.#isInSync) return;
     this.#isInSync = true;
-    this.#settle(0);
+    this.#schedule(0);
   }
 
   stop(): void {
@@ -101,30 +104,31 @@ export class TunnelAddresses {
     }
   }
 
-  #learn({ key, path, value, revision }: Update): boolean {
-    // A pool that was written anew may differ in what its v1 form leaves out; a Node is written all the time.
-    const written = key.type === "IPPool" ? revision : "";
-    const hash = value === undefined ? undefined : `${hashValue(path, value)} ${written}`;
-    if (this.#known.get(path) === hash) return false;
-    if (hash === undefined) this.#known.delete(path);
-    else this.#known.set(path, hash);
+  #recordUpdate({ key, path, value, revision }: Update): boolean {
+    // Include an IP pool's revision, because its v1 model omits fields that affect allocation. Node revisions change
+    // too often to be useful.
+    const poolRevision = key.type === "IPPool" ? revision : "";
+    const hash = value === undefined ? undefined : `${hashValue(path, value)} ${poolRevision}`;
+    if (this.#hashes.get(path) === hash) return false;
+    if (hash === undefined) this.#hashes.delete(path);
+    else this.#hashes.set(path, hash);
     return true;
   }
 
-  #settle(delayMs: number): void {
+  #schedule(delayMs: number): void {
     if (this.#stopped) return;
     if (this.#isRunning) {
-      this.#again = true;
+      this.#needsRerun = true;
       return;
     }
-    if (this.#isRecheck) this.#clear();
+    if (this.#isRecheck) this.#clearTimer();
     this.#cancel ??= this.#options.clock.after(delayMs, () => {
-      this.#clear();
+      this.#clearTimer();
       void this.#run();
     });
   }
 
-  #clear(): void {
+  #clearTimer(): void {
     this.#cancel?.();
     this.#cancel = undefined;
     this.#isRecheck = false;
@@ -133,25 +137,25 @@ export class TunnelAddresses {
   async #run(): Promise<void> {
     const { hostname, logger, reconcile } = this.#options;
     this.#isRunning = true;
-    this.#again = false;
+    this.#needsRerun = false;
     this.#runs.inc();
     let retryMs: number | undefined;
     try {
       const results = await reconcile();
       for (const { after, before, kind } of results)
-        if (after !== before) logger.info("Tunnel address", { kind, before, after });
+        if (after !== before) logger.info("Tunnel address changed", { kind, before, after });
       this.#backoff.reset();
     } catch (error) {
       retryMs = this.#backoff.nextMs();
       this.#failures.inc();
-      logger.warn("Cannot give this host its tunnel addresses, will try again", { hostname, retryMs, error });
+      logger.warn("Failed to reconcile tunnel addresses; retrying", { hostname, retryMs, error });
     }
     this.#isRunning = false;
-    if (retryMs !== undefined) this.#settle(retryMs);
-    else if (this.#again) this.#settle(SETTLE_MS);
+    if (retryMs !== undefined) this.#schedule(retryMs);
+    else if (this.#needsRerun) this.#schedule(DEBOUNCE_MS);
     else {
-      // Not all hosts at once.
-      this.#settle(RECHECK_MS * (0.75 + this.#options.random() / 2));
+      // Add jitter, so that nodes do not all reconcile at the same time.
+      this.#schedule(RECHECK_MS * (0.75 + this.#options.random() / 2));
       this.#isRecheck = true;
     }
   }

@@ -19,50 +19,50 @@ function rig() {
       return true;
     },
   });
-  const tell = (ip_version: 4 | 6, public_key: string): void =>
+  const reportKey = (ip_version: 4 | 6, public_key: string): void =>
     keys.onDataplane({ msg: "WireguardStatusUpdate", ip_version, public_key });
-  return { calls, clock, keys, logger, state, tell };
+  return { calls, clock, keys, logger, state, reportKey };
 }
 
-test("WireguardKeys writes what the dataplane tells, and nothing of other news", async () => {
-  const { calls, clock, keys, logger, tell } = rig();
+test("WireguardKeys publishes the keys that the dataplane reports and ignores other messages", async () => {
+  const { calls, clock, keys, logger, reportKey } = rig();
   keys.onDataplane({ msg: "DataplaneInSync" });
-  tell(4, "a");
-  tell(6, "b");
+  reportKey(4, "a");
+  reportKey(6, "b");
   await clock.advance(0);
   await clock.advance(100_000);
   assert.deepEqual(calls, ["4 a", "6 b"]);
   assert.deepEqual(
     logger.records.map(({ level, message }) => [level, message]),
     [
-      ["info", "WireGuard key"],
-      ["info", "WireGuard key"],
+      ["info", "Updated the Node's WireGuard public key"],
+      ["info", "Updated the Node's WireGuard public key"],
     ],
   );
 });
 
-test("WireguardKeys tries again until it is done, ever more slowly, and says why", async () => {
-  const { calls, clock, logger, state, tell } = rig();
+test("WireguardKeys logs failures and retries with backoff until the write succeeds", async () => {
+  const { calls, clock, logger, state, reportKey } = rig();
   state.fails = true;
-  tell(4, "a");
+  reportKey(4, "a");
   await clock.advance(0);
   for (let i = 0; i < 600; i++) await clock.advance(1000);
-  const tries = calls.length;
-  assert.ok(tries >= 8 && tries <= 25, String(tries));
+  const attempts = calls.length;
+  assert.ok(attempts >= 8 && attempts <= 25, String(attempts));
   assert.ok(logger.records.every(({ level }) => level === "warn"));
   state.fails = false;
   for (let i = 0; i < 200; i++) await clock.advance(1000);
-  assert.equal(calls.length, tries + 1);
+  assert.equal(calls.length, attempts + 1);
 });
 
-test("WireguardKeys writes the newest key alone, and one at a time", async () => {
-  const { calls, clock, state, tell } = rig();
+test("WireguardKeys serializes writes and skips superseded keys", async () => {
+  const { calls, clock, state, reportKey } = rig();
   const { promise, resolve } = Promise.withResolvers<void>();
   state.gate = promise;
-  tell(4, "a");
+  reportKey(4, "a");
   await clock.advance(0);
-  tell(4, "b");
-  tell(4, "");
+  reportKey(4, "b");
+  reportKey(4, "");
   await clock.advance(1000);
   assert.deepEqual(calls, ["4 a"]);
   resolve();
@@ -71,12 +71,12 @@ test("WireguardKeys writes the newest key alone, and one at a time", async () =>
 });
 
 test("WireguardKeys does nothing once it is stopped", async () => {
-  const { calls, clock, keys, state, tell } = rig();
+  const { calls, clock, keys, state, reportKey } = rig();
   state.fails = true;
-  tell(4, "a");
+  reportKey(4, "a");
   await clock.advance(0);
   keys.stop();
-  tell(4, "b");
+  reportKey(4, "b");
   for (let i = 0; i < 100; i++) await clock.advance(1000);
   assert.deepEqual(calls, ["4 a"]);
 });

@@ -4,25 +4,25 @@ import type { Logger } from "@bulrush/service";
 
 export interface WireguardKeysOptions {
   readonly clock: Clock;
-  /** Numbers in [0, 1), for jitter. */
+  /** Returns a random number in [0, 1), for jitter. */
   readonly random: () => number;
   readonly logger: Logger;
-  /** Writes the key ("" for none) to this host's Node; true when that had to be done. Rejects where it cannot. */
+  /** Writes the public key to the local Node; "" removes it. Returns true if the Node changed; rejects on failure. */
   readonly publish: (family: 4 | 6, publicKey: string) => Promise<boolean>;
 }
 
 const RETRY = { initialMs: 2000, maxMs: 60_000 } as const;
 
 /**
- * Tells the datastore the public keys of this host's WireGuard devices, as the dataplane tells them: each family by itself,
- * the newest key only, again until it is done.
+ * Publishes the WireGuard public keys that the dataplane reports to the datastore. Only the newest key of each IP
+ * family is written, and failures are retried with backoff.
  *
- * Invariant: `#wanted` holds the keys that are not yet written; at most one write and one timer are there at a time.
+ * Invariant: `#pending` holds the unwritten keys. At most one write and one timer are active at a time.
  */
 export class WireguardKeys {
   readonly #options: WireguardKeysOptions;
   readonly #backoff: Backoff;
-  readonly #wanted = new Map<4 | 6, string>();
+  readonly #pending = new Map<4 | 6, string>();
   #isRunning = false;
   #cancel: CancelTimer | undefined;
   #stopped = false;
@@ -34,7 +34,7 @@ export class WireguardKeys {
 
   onDataplane(message: FromDataplane): void {
     if (message.msg !== "WireguardStatusUpdate" || this.#stopped) return;
-    this.#wanted.set(message.ip_version, message.public_key);
+    this.#pending.set(message.ip_version, message.public_key);
     void this.#run();
   }
 
@@ -50,20 +50,20 @@ export class WireguardKeys {
     this.#cancel = undefined;
     const { clock, logger, publish } = this.#options;
     let isFailed = false;
-    for (const [family, publicKey] of this.#wanted) {
+    for (const [family, publicKey] of this.#pending) {
       try {
         const isWritten = await publish(family, publicKey);
-        // Another one may have come meanwhile.
-        if (this.#wanted.get(family) === publicKey) this.#wanted.delete(family);
-        if (isWritten) logger.info("WireGuard key", { family, publicKey });
+        // A newer key may have arrived during the write and must stay pending.
+        if (this.#pending.get(family) === publicKey) this.#pending.delete(family);
+        if (isWritten) logger.info("Updated the Node's WireGuard public key", { family, publicKey });
       } catch (error) {
         isFailed = true;
-        logger.warn("Tell the datastore the WireGuard key", { family, error });
+        logger.warn("Failed to publish the WireGuard public key; retrying", { family, error });
       }
     }
     this.#isRunning = false;
     if (!isFailed) this.#backoff.reset();
-    if (this.#stopped || this.#wanted.size === 0) return;
+    if (this.#stopped || this.#pending.size === 0) return;
     if (isFailed) this.#cancel = clock.after(this.#backoff.nextMs(), () => void this.#run());
     else void this.#run();
   }

@@ -3,16 +3,16 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { collectGarbage } from "./heap.ts";
 
-test("collectGarbage frees what nothing refers to", async () => {
+test("collectGarbage frees unreachable objects", async () => {
   const weak = new WeakRef(new ArrayBuffer(8));
-  // What a WeakRef was asked for, or made with, stays until the end of the turn.
+  // The target of a new WeakRef stays alive until the current job ends.
   await new Promise((resolve) => setImmediate(resolve));
   await collectGarbage();
   assert.equal(weak.deref(), undefined);
   assert.equal("gc" in globalThis, false);
 });
 
-test("collectGarbage works in each thread, also when two ask at once", async () => {
+test("collectGarbage supports concurrent calls from multiple threads", async () => {
   const path = JSON.stringify(new URL("heap.ts", import.meta.url).href);
   const source = `
     import { parentPort } from "node:worker_threads";

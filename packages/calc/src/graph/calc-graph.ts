@@ -27,7 +27,7 @@ import { PodCidrPools } from "../routes/pod-cidr-pools.ts";
 import { VxlanResolver } from "../routes/vxlan-resolver.ts";
 import { SpecCache } from "../rules/spec-cache.ts";
 import { EventSequencer } from "../sequencer/event-sequencer.ts";
-import { IpSetUsers } from "../sets/ip-set-users.ts";
+import { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import { MemberIndex, NO_PORTS } from "../sets/member-index.ts";
 import { hostNets, maskedNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
@@ -35,48 +35,48 @@ import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { CalcMessage } from "./message.ts";
 
-/** What a graph is made for. All of it is fixed for its life. */
+/** Options of a calculation graph. They cannot change after construction. */
 export interface CalcGraphOptions {
   /**
-   * The host whose view is computed. "*": every endpoint is local (explain): ids of workload endpoints then carry their
-   * host name, and host endpoints are named `host/endpoint`.
+   * The host whose state is computed. "*" treats every endpoint as local, as `explain` requires. In that mode, workload
+   * endpoint IDs include the hostname and host endpoints are named `host/endpoint`.
    */
   readonly hostname: string;
-  /** Called synchronously from within `flush`, in dependency order. It must not call back into the graph. */
+  /** Receives messages synchronously during `flush`, in dependency order. Must not call back into the graph. */
   readonly sink: (message: CalcMessage) => void;
-  /** Default: {@link DEFAULT_CALC_CONFIG}, field by field. */
+  /** Graph configuration. Omitted fields take their values from {@link DEFAULT_CALC_CONFIG}. */
   readonly config?: Partial<CalcGraphConfig>;
   /** Reads a FelixConfiguration that has a node selector. Defaults to `felixParametersOf`. */
   readonly parametersOf?: ParametersOf;
 }
 
-/** What an IP set holds, in words for people. */
+/** A human-readable definition of an IP set. */
 export type IpSetDescription =
   | { readonly kind: "selector"; readonly selector: string }
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
   | { readonly kind: "service"; readonly service: string; readonly withPorts: boolean };
 
-/** Counts of what is at work, for metrics. */
+/** Counts of the objects that are active on this host, exported as metrics. */
 export interface GraphActivity {
   readonly localEndpoints: number;
-  /** Policies and profiles that the dataplane has. */
+  /** Number of policies currently active in the dataplane. */
   readonly activePolicies: number;
   readonly activeProfiles: number;
   readonly activeIpSets: number;
-  /** Endpoints and network sets that selectors of IP sets are matched against. */
+  /** Number of endpoints and network sets that IP set selectors are matched against. */
   readonly indexedItems: number;
   readonly indexedSelectors: number;
-  /** Since the start. */
+  /** Number of selector evaluations since the graph was created. */
   readonly selectorEvaluations: number;
 }
 
-// Older data leaves empty lists and maps out.
+// Defaults for older data, which omits empty lists and maps.
 const NO_PROFILES: readonly string[] = [];
-const NO_MAP: LabelMap = new Map();
+const EMPTY_MAP: LabelMap = new Map();
 
 /**
- * The calculation graph: from the datastore's keys and values to what one host must program. Pure: no clock, no I/O, no
- * randomness; what it says after a flush depends only on what the datastore holds, never on how that came about.
+ * Turns datastore updates into dataplane messages for one host, without using a clock, I/O or randomness. The dataplane
+ * state after a flush depends only on the datastore's current contents, not on the order of earlier updates.
  *
  * ```
  *   onUpdates                                                           onStatusUpdated
@@ -90,7 +90,7 @@ const NO_MAP: LabelMap = new Map();
  *       |        sets in use   |    live migrations          |    |            |
  *       +----------------------|--> EndpointDataResolver ----+    |            |
  *       |                      v          (gated)                 |            |
- *       |                  IpSetUsers                             |            |
+ *       |                  IpSetRegistry                             |            |
  *       |  endpoints,       |      |                              |            |
  *       |  network sets     v      v                              |            |
  *       +------------> MemberIndex ServiceIndex <-- slices        |            |
@@ -110,10 +110,10 @@ const NO_MAP: LabelMap = new Map();
  *   EventSequencer --- flush, in dependency order ---> sink
  * ```
  *
- * `flush` runs: active rules, IP sets, routes, tunnel ends; once in-sync endpoint data, resolver, encapsulation and
- * configuration; the sequencer; then InSync, once.
+ * `flush` processes active rules, IP sets, routes and VTEPs. After the first in-sync status it also processes the gated
+ * components. It then flushes the sequencer. The first flush after in-sync ends with an InSync message.
  *
- * Invariant: `#inSyncSent` is never true before `#inSync`; neither goes back.
+ * Invariant: `#inSyncSent` is never true before `#inSync`; neither flag is ever reset.
  */
 export class CalcGraph {
   readonly #sink: (message: CalcMessage) => void;
@@ -124,7 +124,7 @@ export class CalcGraph {
   readonly #sequencer: EventSequencer;
   readonly #members: MemberIndex;
   readonly #services = new ServiceIndex();
-  readonly #sets: IpSetUsers;
+  readonly #sets: IpSetRegistry;
   readonly #resolver: PolicyResolver;
   readonly #rules: ActiveRules;
   readonly #endpointData: EndpointDataResolver;
@@ -133,7 +133,7 @@ export class CalcGraph {
   readonly #encapsulation: EncapsulationResolver;
   readonly #pools: PodCidrPools;
   readonly #config: ConfigBatcher;
-  /** Present when something here makes routes, or tunnels, of it. */
+  /** The route resolver, present only if the configuration requires routes. */
   readonly #routes: L3RouteResolver | undefined;
   readonly #vteps: VxlanResolver | undefined;
   readonly #stats = new StatsCollector(this.#profileLabels);
@@ -146,7 +146,7 @@ export class CalcGraph {
     this.#hostname = options.hostname;
     this.#sequencer = new EventSequencer(options.sink);
     this.#members = new MemberIndex(this.#keys, this.#profileLabels);
-    this.#sets = new IpSetUsers(this.#sequencer.ipSets, this.#members, this.#services, config.suppressOverlaps);
+    this.#sets = new IpSetRegistry(this.#sequencer.ipSets, this.#members, this.#services, config.suppressOverlaps);
     this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
     this.#rules = new ActiveRules(
       this.#keys,
@@ -180,17 +180,20 @@ export class CalcGraph {
     });
   }
 
-  /** Takes a batch. Updates are trusted to be valid (the wire validator comes before); values are kept, not copied. */
+  /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
   onUpdates(updates: readonly Update[]): void {
     for (const update of updates) this.#dispatcher.dispatch(update);
   }
 
-  /** May move backwards; only the first in-sync opens the gate for endpoints, config and encapsulation. */
+  /**
+   * Records the sync status. The first "in-sync" permanently enables endpoint, configuration and encapsulation
+   * messages.
+   */
   onStatusUpdated(status: SyncStatus): void {
     this.#dispatcher.dispatchStatus(status);
   }
 
-  /** Sends what changed since the last flush. */
+  /** Sends the changes since the last flush to the sink. */
   flush(): void {
     this.#rules.flush();
     this.#sets.flush();
@@ -208,7 +211,7 @@ export class CalcGraph {
     this.#sink({ msg: "InSync" });
   }
 
-  /** What an active IP set is made from; `undefined` for an id that is not in use. */
+  /** Returns the definition of an active IP set, or `undefined` if the ID is not in use. */
   describeIpSet(id: string): IpSetDescription | undefined {
     const spec = this.#sets.specOf(id);
     if (spec === undefined) return undefined;
@@ -222,12 +225,15 @@ export class CalcGraph {
     }
   }
 
-  /** Profiles that local endpoints have and nobody defined: they deny all traffic of those endpoints. Sorted. */
+  /**
+   * Returns the sorted names of profiles that local endpoints reference but that do not exist. Each acts as a deny-all
+   * profile.
+   */
   missingProfiles(): string[] {
     return this.#rules.missingProfiles();
   }
 
-  /** How much of the graph is at work on this host. */
+  /** Counts of the objects that are active on this host. */
   get activity(): GraphActivity {
     return {
       localEndpoints: this.#rules.endpointCount,
@@ -240,7 +246,7 @@ export class CalcGraph {
     };
   }
 
-  /** How big the cluster is. */
+  /** Cluster-wide object counts. */
   get stats(): GraphStats {
     return this.#stats.stats;
   }
@@ -265,7 +271,7 @@ export class CalcGraph {
   #wireMembers(): void {
     const members = this.#members;
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
-      const labels = this.#keys.makeSet(value?.labels ?? NO_MAP);
+      const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
       if (this.#isLocal(key.hostname)) this.#setLocalEndpoint(path, key, value, labels);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onWorkload(key.hostname, -1);
@@ -276,7 +282,7 @@ export class CalcGraph {
         this.#stats.onWorkload(key.hostname, 1);
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {
-      const labels = this.#keys.makeSet(value?.labels ?? NO_MAP);
+      const labels = this.#keys.makeSet(value?.labels ?? EMPTY_MAP);
       if (this.#isLocal(key.hostname)) this.#setLocalEndpoint(path, key, value, labels);
       if (value === undefined) {
         if (members.removeItem(path)) this.#stats.onHostEndpoint(key.hostname, -1);
@@ -292,7 +298,7 @@ export class CalcGraph {
         const nets = maskedNets(value.nets ?? []);
         members.setItem(
           path,
-          this.#keys.makeSet(value.labels ?? NO_MAP),
+          this.#keys.makeSet(value.labels ?? EMPTY_MAP),
           value.profile_ids ?? NO_PROFILES,
           nets,
           NO_PORTS,
@@ -360,17 +366,17 @@ export class CalcGraph {
     this.#dispatcher.on("Wireguard", (key, value) => this.#passthrough.setWireguard(key.hostname, value));
   }
 
-  #wireRoutes(ofAllWorkloads: boolean): void {
+  #wireRoutes(useWorkloadIps: boolean): void {
     const routes = this.#routes;
     const vteps = this.#vteps;
     if (vteps !== undefined)
       this.#dispatcher.on("HostConfig", (key, value) => vteps.setHostConfig(key.hostname, key.name, value));
     if (routes === undefined) return;
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
-      if (!ofAllWorkloads && key.hostname !== this.#hostname) return;
+      if (!useWorkloadIps && key.hostname !== this.#hostname) return;
       routes.setWorkload(path, key.hostname, hostNets(value?.ipv4_nets ?? [], value?.ipv6_nets ?? []));
     });
-    if (!ofAllWorkloads) this.#dispatcher.on("Block", (key, value, path) => routes.setBlock(path, key.cidr, value));
+    if (!useWorkloadIps) this.#dispatcher.on("Block", (key, value, path) => routes.setBlock(path, key.cidr, value));
   }
 
   #wireConfig(): void {

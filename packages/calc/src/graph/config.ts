@@ -1,32 +1,29 @@
 import type { PodCidrPoolSettings } from "../routes/pod-cidr-pools.ts";
 
-/**
- * What the graph needs to know of the host's configuration. A change of any of these needs a new graph (the agent
- * restarts, as the reference does).
- */
+/** The host settings that the calculation graph depends on. Changing any of them requires a new graph. */
 export interface CalcGraphConfig {
-  /** Hide members that a broader member of the same set covers: nf_tables refuses overlapping intervals. Default true. */
+  /** Whether to omit IP set members that a broader CIDR covers, because nftables rejects overlaps. Defaults to true. */
   readonly suppressOverlaps: boolean;
-  /** Where workload routes come from: IPAM blocks (and the workloads of this host), or the addresses of all workloads. */
+  /** Source of workload routes: IPAM blocks plus local workloads, or the addresses of all workloads. */
   readonly routeSource: "CalicoIPAM" | "WorkloadIPs";
-  /** Routes are computed when one of the next five asks for them. */
+  /** Whether IPIP is in use. Routes are computed only if this flag or one of the next four requires them. */
   readonly ipipEnabled: boolean;
   readonly vxlanEnabled: boolean;
   readonly vxlanEnabledV6: boolean;
   readonly wireguardEnabled: boolean;
   readonly noEncapNeeded: boolean;
-  /** Which pools' routes this agent programs itself. */
+  /** The types of IP pool for which the agent programs routes. */
   readonly programClusterRoutes: "Enabled" | "Disabled" | "EnabledIPIPOnly" | "EnabledNoEncapOnly";
-  /** Explicit FELIX_IPINIPENABLED and FELIX_VXLANENABLED: they beat what the pools say. */
+  /** Explicit values of FELIX_IPINIPENABLED and FELIX_VXLANENABLED override the encapsulation derived from IP pools. */
   readonly explicitIPIPEnabled: boolean | undefined;
   readonly explicitVXLANEnabled: boolean | undefined;
-  /** Workloads in Istio's ambient mesh are marked, and gathered in an IP set. */
+  /** Whether to flag workloads in Istio's ambient mesh and collect their addresses in an IP set. */
   readonly istioAmbient: boolean;
   /** When set, the pod CIDRs of Nodes are implicit IP pools with these settings. */
   readonly podCidrPools?: PodCidrPoolSettings;
 }
 
-/** The reference's own defaults, without any encapsulation: no routes are computed. */
+/** Calico's defaults with all encapsulation disabled, so that no routes are computed. */
 export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   suppressOverlaps: true,
   routeSource: "CalicoIPAM",

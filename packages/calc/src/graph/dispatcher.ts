@@ -4,8 +4,8 @@ type KeyOf<T extends KeyType> = Extract<Key, { readonly type: T }>;
 type Handler = (update: Update) => void;
 
 /**
- * Gives each update to the nodes that asked for its type of key, in the order in which they asked. A value of
- * `undefined` means that the key does not exist: nodes trust that, never the type of update.
+ * Dispatches each update to the handlers for its key type, in registration order. Handlers detect a deletion by an
+ * `undefined` value, never by the update type.
  */
 export class Dispatcher {
   readonly #handlers = new Map<KeyType, Handler[]>();
@@ -16,7 +16,7 @@ export class Dispatcher {
     handler: (key: KeyOf<T>, value: ValueOf[T] | undefined, path: string, update: Update) => void,
   ): void {
     const list = this.#handlers.get(type) ?? [];
-    // The key type picks the handler, so key and value are of its type.
+    // The casts are safe because handlers are selected by key type.
     list.push((update) => handler(update.key as KeyOf<T>, update.value as ValueOf[T] | undefined, update.path, update));
     this.#handlers.set(type, list);
   }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FlushBucket, MAX_SAVED_FLUSHES, TICK_MS } from "./flush-bucket.ts";
+import { FlushBucket, MAX_TOKENS, TICK_MS } from "./flush-bucket.ts";
 
-/** Flushes that the bucket allows now, with something dirty before each. */
+/** Drains the bucket and returns the number of flushes that it allowed. */
 function burst(bucket: FlushBucket): number {
   let count = 0;
   for (;;) {
@@ -12,15 +12,15 @@ function burst(bucket: FlushBucket): number {
   }
 }
 
-test("FlushBucket starts empty, and gains a flush a tick up to ten", () => {
+test("FlushBucket starts empty and gains one token per tick, up to ten", () => {
   const bucket = new FlushBucket(1000);
   assert.equal(burst(bucket), 0);
   bucket.onTick(1000 + TICK_MS);
   assert.equal(burst(bucket), 1);
   bucket.onTick(1000 + 6 * TICK_MS);
-  assert.equal(burst(bucket), 5, "a late timer is made good");
+  assert.equal(burst(bucket), 5, "missed ticks are credited");
   bucket.onTick(1000 + 100 * TICK_MS);
-  assert.equal(burst(bucket), MAX_SAVED_FLUSHES);
+  assert.equal(burst(bucket), MAX_TOKENS);
 });
 
 test("FlushBucket keeps fractions of a tick", () => {
@@ -30,10 +30,10 @@ test("FlushBucket keeps fractions of a tick", () => {
   bucket.onTick(TICK_MS * 2);
   assert.equal(burst(bucket), 1);
   bucket.onTick(TICK_MS * 1.5);
-  assert.equal(burst(bucket), 0, "a time that went back gives nothing");
+  assert.equal(burst(bucket), 0, "an earlier timestamp adds no tokens");
 });
 
-test("FlushBucket flushes only what is dirty", () => {
+test("FlushBucket allows a flush only when changes are pending", () => {
   const bucket = new FlushBucket(0);
   bucket.onTick(TICK_MS);
   assert.equal(bucket.takeFlush(), false);
@@ -44,7 +44,7 @@ test("FlushBucket flushes only what is dirty", () => {
   assert.equal(bucket.dirty, false);
 });
 
-test("FlushBucket lets the first in-sync flush at once, later ones not", () => {
+test("FlushBucket allows an immediate flush only for the first in-sync status", () => {
   const bucket = new FlushBucket(0);
   bucket.onEvent(true);
   assert.equal(bucket.takeFlush(), true);
@@ -53,5 +53,5 @@ test("FlushBucket lets the first in-sync flush at once, later ones not", () => {
   const full = new FlushBucket(0);
   full.onTick(3 * TICK_MS);
   full.onEvent(true);
-  assert.equal(burst(full), 3, "it adds nothing to what is saved");
+  assert.equal(burst(full), 3, "in-sync adds no token to a nonempty bucket");
 });

@@ -1,54 +1,57 @@
 /** Length of one tick, in milliseconds. */
 export const TICK_MS = 10;
-/** Flushes that a quiet time saves up: the burst before flushing falls to one per tick. */
-export const MAX_SAVED_FLUSHES = 10;
+/** Capacity of the token bucket: the largest burst of flushes after an idle period. */
+export const MAX_TOKENS = 10;
 
 /**
- * Decides when the graph is flushed: a leaky bucket, without a clock of its own. It starts empty, gains one flush a
- * tick up to {@link MAX_SAVED_FLUSHES}, and loses one per flush. So a lone update waits at most a tick, a burst gets
- * ten immediate flushes, and a steady load at most 100 flushes a second.
+ * A token bucket that rate-limits graph flushes. It starts empty, gains one token per tick up to {@link MAX_TOKENS} and
+ * spends one token per flush. An update waits at most one tick, and sustained load causes at most 100 flushes per
+ * second.
  *
- * The driver calls `onEvent` after every batch and status, `onTick` from its timer, and flushes the graph whenever
- * `takeFlush` says so. A late timer is made good: the ticks are counted from the time that is passed in.
+ * Call `onEvent` after every update batch or status change, call `onTick` from a timer, and flush the graph whenever
+ * `takeFlush` returns true.
  *
- * Invariant: 0 <= saved <= MAX_SAVED_FLUSHES; `#lastTickMs` is a multiple of TICK_MS after the start.
+ * Invariant: 0 <= `#tokens` <= MAX_TOKENS, and `#lastTickMs` is a whole number of ticks after the start time.
  */
 export class FlushBucket {
-  #saved = 0;
+  #tokens = 0;
   #dirty = false;
   #seenInSync = false;
   #lastTickMs: number;
 
-  /** `nowMs`: a monotonic time in milliseconds, from the same source as in `onTick`. */
+  /** @param nowMs Monotonic time in milliseconds, from the same clock that is used for `onTick`. */
   constructor(nowMs: number) {
     this.#lastTickMs = nowMs;
   }
 
-  /** Something was given to the graph. The first in-sync makes sure that a flush may follow at once. */
+  /** Records that the graph has unflushed input. The first in-sync event guarantees an immediate flush. */
   onEvent(inSync = false): void {
     this.#dirty = true;
     if (!inSync || this.#seenInSync) return;
     this.#seenInSync = true;
-    this.#saved = Math.max(this.#saved, 1);
+    this.#tokens = Math.max(this.#tokens, 1);
   }
 
-  /** Ticks that were missed count too. A time that goes back does nothing. */
+  /** Adds one token per elapsed tick, including ticks that a late timer missed. Ignores earlier timestamps. */
   onTick(nowMs: number): void {
     const ticks = Math.floor((nowMs - this.#lastTickMs) / TICK_MS);
     if (ticks <= 0) return;
     this.#lastTickMs += ticks * TICK_MS;
-    this.#saved = Math.min(MAX_SAVED_FLUSHES, this.#saved + ticks);
+    this.#tokens = Math.min(MAX_TOKENS, this.#tokens + ticks);
   }
 
-  /** True when the graph is to be flushed now: then the flush is accounted for, and the caller must do it. */
+  /**
+   * Spends a token if changes are pending and a token is available. If it returns true, the caller must flush the
+   * graph.
+   */
   takeFlush(): boolean {
-    if (!this.#dirty || this.#saved === 0) return false;
-    this.#saved--;
+    if (!this.#dirty || this.#tokens === 0) return false;
+    this.#tokens--;
     this.#dirty = false;
     return true;
   }
 
-  /** Whether something waits for a flush: only then does the driver need its timer. */
+  /** Whether changes are waiting for a flush. The caller needs a timer only while this is true. */
   get dirty(): boolean {
     return this.#dirty;
   }

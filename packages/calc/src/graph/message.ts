@@ -1,4 +1,4 @@
 import type { DatastoreNotReady, ToDataplane } from "@bulrush/proto";
 
-/** What comes out of the graph. DatastoreNotReady is for the process itself (it restarts), never for the dataplane. */
+/** An output message of the graph. The agent handles DatastoreNotReady itself and does not pass it to the dataplane. */
 export type CalcMessage = ToDataplane | DatastoreNotReady;

@@ -28,7 +28,7 @@ const EP2_ID = "orch/wl2/ep2";
 const POL1_TIERS = ["default: pol-1 | pol-1 ()"];
 const EP1_PROFILES = ["prof-1", "prof-2", "prof-missing"];
 const EP2_PROFILES = ["prof-2", "prof-3"];
-const NOTHING = { ipSets: {}, policies: [], profiles: [], workloadTiers: {}, hostTiers: {} };
+const EMPTY_STATE = { ipSets: {}, policies: [], profiles: [], workloadTiers: {}, hostTiers: {} };
 
 const withLocalPolicy = {
   name: "policy and endpoint 1",
@@ -73,14 +73,14 @@ const moved1 = workload("wl1/ep1", {
   ipv6_nets: MOVED_NETS.slice(2),
 });
 
-sequence("a policy is active only where an endpoint matches it", [
-  { name: "policy alone", kvs: [POLICY_1], expect: NOTHING },
+sequence("a policy is active only while it selects a local endpoint", [
+  { name: "policy alone", kvs: [POLICY_1], expect: EMPTY_STATE },
   withLocalPolicy,
   withEndpoint2,
   withBoth,
 ]);
 
-sequence("an endpoint that changes its addresses takes only its own from the sets", [
+sequence("IP sets keep shared addresses when one endpoint changes its addresses", [
   withBoth,
   {
     name: "endpoint 1 moved",
@@ -92,7 +92,7 @@ sequence("an endpoint that changes its addresses takes only its own from the set
 const pol1In = (tierName: string): ReturnType<typeof policy> =>
   policy("pol-1", { ...(POLICY_1.value as object), tier: tierName });
 
-sequence("a policy that moves between tiers is listed in the present one only", [
+sequence("a policy that moves between tiers is listed only in its current tier", [
   {
     name: "tier-1",
     kvs: [tier("tier-1", { order: 20 }), pol1In("tier-1"), EP1],
@@ -116,12 +116,12 @@ const ordered = (orders: readonly (number | undefined)[]): ReturnType<typeof pol
   );
 const tier1 = tier("tier-1", { order: 1 });
 
-for (const [what, tiers, end] of [
+for (const [variant, tiers, defaultAction] of [
   ["with", [tier1], "Deny"],
   ["without", [], ""],
 ] as const)
   sequence(
-    `policies are listed by order, then by name, ${what} a tier resource`,
+    `policies are listed by order, then by name, ${variant} a tier resource`,
     (
       [
         [[10, 20, 30], "pol-1,pol-2,pol-3"],
@@ -132,11 +132,11 @@ for (const [what, tiers, end] of [
     ).map(([orders, names]) => ({
       name: orders.join(),
       kvs: [...tiers, ...ordered(orders), EP1],
-      expect: { workloadTiers: { [EP1_ID]: [`tier-1: ${names} | ${names} (${end})`] } },
+      expect: { workloadTiers: { [EP1_ID]: [`tier-1: ${names} | ${names} (${defaultAction})`] } },
     })),
   );
 
-sequence("tiers are listed: with a resource, then with an order, then the lower, then by name", [
+sequence("tiers sort by order and then name, with unordered and then missing tiers last", [
   {
     name: "six tiers",
     kvs: [
@@ -158,7 +158,7 @@ sequence("tiers are listed: with a resource, then with an order, then the lower,
     },
   },
   {
-    name: "one tier lost its resource and its default with it",
+    name: "a deleted tier loses its default action",
     kvs: [
       policy("p1", { tier: "t-10" }),
       policy("p2", { tier: "t-20" }),
@@ -169,14 +169,14 @@ sequence("tiers are listed: with a resource, then with an order, then the lower,
   },
 ]);
 
-sequence("a policy counts only in the directions of its types, and in both without any", [
+sequence("a policy applies in the directions of its types, or in both if it has no types", [
   {
     name: "ingress",
     kvs: [policy("pol-1", { ...(POLICY_1.value as object), types: ["ingress"] }), EP1],
     expect: { workloadTiers: { [EP1_ID]: ["default: pol-1 |  ()"] } },
   },
   {
-    name: "egress, in capitals",
+    name: "capitalized Egress",
     kvs: [policy("pol-1", { ...(POLICY_1.value as object), types: ["Egress"] }), EP1],
     expect: { workloadTiers: { [EP1_ID]: ["default:  | pol-1 ()"] } },
   },
@@ -191,7 +191,7 @@ const hostPolicy = (name: string, value: object): ReturnType<typeof policy> =>
   policy(name, { selector: "a == 'a'", order: 20, ...value });
 const noTiers = { normal: [], forward: [], untracked: [], preDnat: [] };
 
-sequence("a host endpoint lists a policy in exactly one of three ways, and for forwarding where asked", [
+sequence("a host endpoint separates normal, untracked, pre-DNAT and forward policies", [
   {
     name: "normal",
     kvs: [POLICY_1, HEP1],
@@ -208,7 +208,7 @@ sequence("a host endpoint lists a policy in exactly one of three ways, and for f
     expect: { hostTiers: { ep1: { ...noTiers, untracked: ["default: pol-1 | pol-1 (Pass)"] } } },
   },
   {
-    name: "doNotTrack beside a normal one",
+    name: "doNotTrack policy and normal policy",
     kvs: [hostPolicy("pol-1", { untracked: true, apply_on_forward: true }), hostPolicy("pol-2", {}), HEP1],
     expect: {
       hostTiers: {
@@ -235,7 +235,7 @@ sequence("a host endpoint lists a policy in exactly one of three ways, and for f
     },
   },
   {
-    name: "a workload gets normal ones only",
+    name: "a workload lists only normal policies",
     kvs: [
       hostPolicy("pol-1", { untracked: true, apply_on_forward: true }),
       hostPolicy("pol-2", { pre_dnat: true, apply_on_forward: true }),
@@ -246,7 +246,7 @@ sequence("a host endpoint lists a policy in exactly one of three ways, and for f
   },
 ]);
 
-sequence("a host endpoint with an empty label value has that label", [
+sequence("has() matches a host endpoint label with an empty value", [
   {
     name: "label present, empty",
     kvs: [policy("pol-1", { selector: "has(x)" }), hostEndpoint("h", { labels: labelMap({ x: "" }) })],
@@ -256,7 +256,7 @@ sequence("a host endpoint with an empty label value has that label", [
 
 const NETS_1 = ["12.0.0.0/24", "12.0.0.0/24", "12.1.0.0/24", "10.0.0.1/32", "feed:beef::/32", "feed:beef:0::0/32"];
 
-sequence("network sets give their networks, masked, each once, until nobody gives it", [
+sequence("network sets contribute masked, deduplicated CIDRs until the last source is removed", [
   {
     name: "one set",
     kvs: [POLICY_1, HEP1, networkSet("n1", NETS_1, { a: "b" })],
@@ -285,12 +285,12 @@ sequence("network sets give their networks, masked, each once, until nobody give
     },
   },
   {
-    name: "only the second is left",
+    name: "only the second set remains",
     kvs: [POLICY_1, HEP1, networkSet("n2", ["12.0.0.0/24", "13.1.0.0/24"], {})],
     expect: { ipSets: { [SET_A]: [...EP1_NETS, "12.0.0.0/24", "13.1.0.0/24"], [SET_B]: EP1_NETS } },
   },
   {
-    name: "host bits, a repeated network and everything",
+    name: "host bits, a duplicate CIDR and /0",
     kvs: [
       POLICY_1,
       HEP1,
@@ -306,41 +306,41 @@ sequence("network sets give their networks, masked, each once, until nobody give
   },
 ]);
 
-const widths = (...nets: readonly string[]): readonly ReturnType<typeof policy>[] => [
+const withNets = (...nets: readonly string[]): readonly ReturnType<typeof policy>[] => [
   POLICY_1,
   EP1,
   networkSet("n1", nets, {}),
 ];
 
-sequence("a broader member hides the narrower, for as long as it is there", [
+sequence("a broader IP set member suppresses the members that it covers until it is removed", [
   {
     name: "/16",
-    kvs: widths("10.65.0.0/16"),
+    kvs: withNets("10.65.0.0/16"),
     expect: { ipSets: { [SET_A]: [...EP1_NETS, "10.65.0.0/16"], [SET_B]: EP1_NETS } },
   },
   {
     name: "/16, /24 and /32",
-    kvs: widths("10.65.0.0/16", "10.65.1.0/24", "10.65.1.5/32"),
+    kvs: withNets("10.65.0.0/16", "10.65.1.0/24", "10.65.1.5/32"),
     expect: { ipSets: { [SET_A]: [...EP1_NETS, "10.65.0.0/16"], [SET_B]: EP1_NETS } },
   },
   {
     name: "/16 and /32",
-    kvs: widths("10.65.0.0/16", "10.65.1.5/32"),
+    kvs: withNets("10.65.0.0/16", "10.65.1.5/32"),
     expect: { ipSets: { [SET_A]: [...EP1_NETS, "10.65.0.0/16"], [SET_B]: EP1_NETS } },
   },
   {
     name: "/24 and /32",
-    kvs: widths("10.65.1.0/24", "10.65.1.5/32"),
+    kvs: withNets("10.65.1.0/24", "10.65.1.5/32"),
     expect: { ipSets: { [SET_A]: [...EP1_NETS, "10.65.1.0/24"], [SET_B]: EP1_NETS } },
   },
 ]);
 
 sequence(
-  "narrower members are kept where overlaps are allowed",
+  "covered members are kept when overlap suppression is disabled",
   [
     {
       name: "/16 and /24",
-      kvs: widths("10.65.0.0/16", "10.65.1.0/24"),
+      kvs: withNets("10.65.0.0/16", "10.65.1.0/24"),
       expect: { ipSets: { [SET_A]: [...EP1_NETS, "10.65.0.0/16", "10.65.1.0/24"], [SET_B]: EP1_NETS } },
     },
   ],
@@ -349,7 +349,7 @@ sequence(
 
 const negatedRules = (selector: string): Rule[] => [{ "!src_selector": selector }];
 
-sequence("profile rules make sets, of negated selectors too, while the profile is in use", [
+sequence("an active profile creates IP sets for its positive and negated selectors", [
   {
     name: "a profile with a selector",
     kvs: [EP1, profileRules("prof-1", [{ src_selector: "all()" }], [{ src_selector: "b == 'b'" }])],
@@ -373,9 +373,9 @@ sequence("profile rules make sets, of negated selectors too, while the profile i
 const tagPolicy = policy("pol-1", { selector: "all()", inbound_rules: [{ src_selector: "tag-1 == 'foobar'" }] });
 const TAG_SET = setId.selector("tag-1 == 'foobar'");
 
-sequence("labels are inherited from profiles, own ones first", [
+sequence("IP set selectors match labels inherited from profiles", [
   {
-    name: "an empty inherited label is not the value asked for",
+    name: "an empty inherited value does not match",
     kvs: [tagPolicy, EP1, profileLabels("prof-1", { "tag-1": "" })],
     expect: { ipSets: { [TAG_SET]: [] } },
   },
@@ -385,7 +385,7 @@ sequence("labels are inherited from profiles, own ones first", [
     expect: { ipSets: { [TAG_SET]: BOTH_NETS } },
   },
   {
-    name: "the first profile that has it counts",
+    name: "the first profile with the label takes precedence",
     kvs: [
       tagPolicy,
       EP1,
@@ -397,7 +397,7 @@ sequence("labels are inherited from profiles, own ones first", [
   },
 ]);
 
-sequence("policies apply by inherited labels", [
+sequence("policies select endpoints by inherited labels", [
   {
     name: "by a profile of endpoint 1",
     kvs: [policy("pol-1", { selector: "tag-1 == 'x'" }), EP1, EP2, profileLabels("prof-1", { "tag-1": "x" })],
@@ -409,7 +409,7 @@ sequence("policies apply by inherited labels", [
     expect: { workloadTiers: { [EP1_ID]: POL1_TIERS, [EP2_ID]: POL1_TIERS } },
   },
   {
-    name: "not any more",
+    name: "profile removed",
     kvs: [policy("pol-1", { selector: "tag-1 == 'x'" }), EP1, EP2],
     expect: { workloadTiers: { [EP1_ID]: [], [EP2_ID]: [] }, policies: [] },
   },
@@ -417,7 +417,7 @@ sequence("policies apply by inherited labels", [
 
 const hinted = policy("pol-1", { ...(POLICY_1.value as object), performance_hints: ["AssumeNeededOnEveryNode"] });
 
-sequence("a policy with the hint is active without an endpoint, and only while it has the hint", [
+sequence("AssumeNeededOnEveryNode activates a policy that selects no local endpoint", [
   { name: "hint", kvs: [hinted], expect: { policies: [GNP("pol-1")], ipSets: { [SET_A]: [], [SET_B]: [] } } },
   { name: "no hint", kvs: [POLICY_1], expect: { policies: [], ipSets: {} } },
   {
@@ -430,9 +430,9 @@ sequence("a policy with the hint is active without an endpoint, and only while i
 const staged = (name: string, value: object = {}): ReturnType<typeof policy> =>
   policy(name, { selector: "a == 'a'", ...value }, "StagedGlobalNetworkPolicy");
 
-sequence("staged policies are listed under their own kind, and not at all when they stand for a removal", [
+sequence("staged policies are listed under their own kind unless their staged action is Delete", [
   {
-    name: "beside the policy of their name",
+    name: "staged and enforced policies with the same name",
     kvs: [POLICY_1, staged("pol-1"), EP1],
     expect: {
       policies: [GNP("pol-1"), "StagedGlobalNetworkPolicy/pol-1"],
@@ -447,15 +447,15 @@ sequence("staged policies are listed under their own kind, and not at all when t
     expect: { policies: [GNP("pol-1")], workloadTiers: { [EP1_ID]: POL1_TIERS } },
   },
   {
-    name: "the word removes no policy that is enforced",
+    name: "an enforced policy ignores the staged action",
     kvs: [policy("pol-1", { ...(POLICY_1.value as object), staged_action: "Delete" }), EP1],
     expect: { policies: [GNP("pol-1")], workloadTiers: { [EP1_ID]: POL1_TIERS } },
   },
 ]);
 
-sequence("policies of one name in several kinds and namespaces are different", [
+sequence("policies with the same name but different kinds or namespaces are distinct", [
   {
-    name: "three",
+    name: "three policies",
     kvs: [
       policy("p", {}, "NetworkPolicy", "n1"),
       policy("p", {}, "NetworkPolicy", "n2"),
@@ -464,7 +464,7 @@ sequence("policies of one name in several kinds and namespaces are different", [
     ],
     expect: {
       workloadTiers: {
-        // By the bytes of name, namespace and kind.
+        // Policies with equal order are sorted by name, namespace and kind.
         [EP1_ID]: [
           "default: KubernetesNetworkPolicy/n1/p,NetworkPolicy/n1/p,NetworkPolicy/n2/p | KubernetesNetworkPolicy/n1/p,NetworkPolicy/n1/p,NetworkPolicy/n2/p ()",
         ],

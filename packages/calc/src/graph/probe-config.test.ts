@@ -28,19 +28,19 @@ function pool(cidr: string, modes: Partial<Pick<IPPool, "ipip_mode" | "vxlan_mod
 }
 
 function probe(contents: Update[], env: Record<string, string> = {}) {
-  const found = probeSettings(contents, "h");
-  const loaded = loadFelixConfig({ env, layers: found.layers });
-  return found.isReady ? { loaded, ...probeGraphConfig(found, loaded.values) } : undefined;
+  const probed = probeSettings(contents, "h");
+  const loaded = loadFelixConfig({ env, layers: probed.layers });
+  return probed.isReady ? { loaded, ...probeGraphConfig(probed, loaded.values) } : undefined;
 }
 
-test("the probe waits, while the datastore says that it is not ready", () => {
+test("the probe reports not ready until the datastore's ready flag is true", () => {
   assert.equal(probe([]), undefined);
   assert.equal(probe([ready(false)]), undefined);
   assert.notEqual(probe([ready()]), undefined);
 });
 
-test("the probe says nothing of what Node and ClusterInformation tell of tunnels and the cluster", () => {
-  const facts = [
+test("tunnel and cluster settings from Node and ClusterInformation cause no warnings", () => {
+  const derivedSettings = [
     "IpInIpTunnelAddr",
     "IPv4VXLANTunnelAddr",
     "VXLANTunnelMACAddr",
@@ -48,16 +48,16 @@ test("the probe says nothing of what Node and ClusterInformation tell of tunnels
     "VXLANTunnelMACAddrV6",
     "ClusterGUID",
   ];
-  const start = probe([ready(), ...facts.map((name) => hostSetting("h", name, "x"))]);
-  assert.deepEqual(start?.loaded.warnings, []);
+  const result = probe([ready(), ...derivedSettings.map((name) => hostSetting("h", name, "x"))]);
+  assert.deepEqual(result?.loaded.warnings, []);
 });
 
-test("the probe tells the dataplane what ClusterInformation says of the kind of cluster", () => {
-  const start = probe([ready(), setting("ClusterType", "k8s,kdd,aks")]);
-  assert.deepEqual([start?.loaded.warnings, start?.loaded.values.ClusterType.join()], [[], "k8s,kdd,aks"]);
+test("the probe reads ClusterType from ClusterInformation", () => {
+  const result = probe([ready(), setting("ClusterType", "k8s,kdd,aks")]);
+  assert.deepEqual([result?.loaded.warnings, result?.loaded.values.ClusterType.join()], [[], "k8s,kdd,aks"]);
 });
 
-test("the probe lays this host's settings over the global ones, and the environment over both", () => {
+test("host settings override global settings, and the environment overrides both", () => {
   const contents = [
     ready(),
     setting("InterfacePrefix", "global"),
@@ -68,15 +68,15 @@ test("the probe lays this host's settings over the global ones, and the environm
     hostSetting("other", "VXLANPort", "3333"),
     hostSetting("h", "LogPrefix", "host"),
   ];
-  const start = probe(contents, { FELIX_LOGPREFIX: "env" });
+  const result = probe(contents, { FELIX_LOGPREFIX: "env" });
   assert.deepEqual(
-    [start?.loaded.values.InterfacePrefix, start?.loaded.values.VXLANPort, start?.loaded.values.LogPrefix],
+    [result?.loaded.values.InterfacePrefix, result?.loaded.values.VXLANPort, result?.loaded.values.LogPrefix],
     [["global"], 2222, "env"],
   );
-  assert.deepEqual(start?.loaded.warnings, []);
+  assert.deepEqual(result?.loaded.warnings, []);
 });
 
-test("the probe takes the FelixConfiguration that selects this node between the host's and the global ones", () => {
+test("a FelixConfiguration that selects the node overrides global settings but not host settings", () => {
   const resource = (
     kind: "Node" | "FelixConfiguration",
     name: string,
@@ -106,21 +106,26 @@ const encapsulations: readonly [title: string, contents: Update[], env: Record<s
   ["a VXLAN pool", [pool("10.0.0.0/16", { vxlan_mode: "cross-subnet" })], {}, ["vxlanEnabled"]],
   ["an IPv6 VXLAN pool", [pool("fd00::/48", { vxlan_mode: "always" })], {}, ["vxlanEnabledV6"]],
   [
-    "a plain pool whose routes are ours",
+    "an unencapsulated pool with route programming enabled",
     [pool("10.0.0.0/16", {})],
     { FELIX_PROGRAMCLUSTERROUTES: "Enabled" },
     ["noEncapNeeded"],
   ],
-  ["a plain pool whose routes are not", [pool("10.0.0.0/16", {})], {}, []],
-  ["VXLAN switched off", [pool("10.0.0.0/16", { vxlan_mode: "always" })], { FELIX_VXLANENABLED: "false" }, []],
-  ["IPIP switched on by the datastore", [setting("IpInIpEnabled", "true")], {}, ["ipipEnabled"]],
+  ["an unencapsulated pool with route programming disabled", [pool("10.0.0.0/16", {})], {}, []],
+  [
+    "VXLAN disabled in the environment",
+    [pool("10.0.0.0/16", { vxlan_mode: "always" })],
+    { FELIX_VXLANENABLED: "false" },
+    [],
+  ],
+  ["IPIP enabled in the datastore", [setting("IpInIpEnabled", "true")], {}, ["ipipEnabled"]],
 ];
 for (const [title, contents, env, on] of encapsulations) {
-  test(`the probe reads the encapsulation of ${title}`, () => {
-    const start = probe([ready(), ...contents], env);
+  test(`the probe detects the encapsulation for ${title}`, () => {
+    const result = probe([ready(), ...contents], env);
     const names = ["ipipEnabled", "vxlanEnabled", "vxlanEnabledV6", "noEncapNeeded"] as const;
     assert.deepEqual(
-      names.filter((name) => start?.graph[name] === true),
+      names.filter((name) => result?.graph[name] === true),
       on,
     );
   });

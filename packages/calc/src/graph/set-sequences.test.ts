@@ -21,7 +21,7 @@ const ports = (nets: readonly string[], port: string): string[] =>
 const UDP_SET = setId.port("all()", "udp", "udpport");
 const TCP2_SET = setId.port("all()", "tcp", "tcpport2");
 
-sequence("named ports make sets of addresses and ports", [
+sequence("named ports create IP sets of address and port pairs", [
   {
     name: "udp",
     kvs: [rule({ protocol: "udp", dst_ports: ["udpport"] }), EP1],
@@ -33,7 +33,7 @@ sequence("named ports make sets of addresses and ports", [
     expect: { ipSets: { [TCP2_SET]: [...ports(EP1_NETS, "tcp:1234"), ...ports(EP2_NETS, "tcp:2345")] } },
   },
   {
-    name: "the name of a port of another protocol",
+    name: "tcp with the name of a udp port",
     kvs: [rule({ protocol: "tcp", dst_ports: ["udpport"] }), EP1],
     expect: { ipSets: { [setId.port("all()", "tcp", "udpport")]: [] } },
   },
@@ -43,7 +43,7 @@ sequence("named ports make sets of addresses and ports", [
     expect: { ipSets: { [setId.port("all()", "udp", "tcpport")]: [] } },
   },
   {
-    name: "no protocol takes all",
+    name: "a rule without a protocol matches all protocols",
     kvs: [
       rule({ dst_ports: ["p"] }),
       workload("w", {
@@ -84,7 +84,7 @@ sequence("named ports follow inherited labels", [
     expect: { ipSets: { [PORT_SET]: ports([...new Set([...EP1_NETS, ...EP2_NETS])], "tcp:8080") } },
   },
   {
-    name: "relabelled",
+    name: "relabeled",
     kvs: [inherited, EP1, EP2, profileLabels("prof-1", { profile: "other" })],
     expect: { ipSets: { [PORT_SET]: [] } },
   },
@@ -99,7 +99,7 @@ sequence("named ports follow inherited labels", [
   },
 ]);
 
-sequence("negated named ports: with a selector its set is there too", [
+sequence("a negated named port with a selector also creates the selector's IP set", [
   {
     name: "no selector",
     kvs: [rule({ protocol: "tcp", "!dst_ports": ["tcpport"] }), EP1],
@@ -120,7 +120,7 @@ sequence("negated named ports: with a selector its set is there too", [
   },
 ]);
 
-sequence("one selector may make a plain set and one of ports", [
+sequence("one selector can have both an address set and a named port set", [
   {
     name: "both",
     kvs: [
@@ -157,7 +157,7 @@ const fromService = policy("q", { inbound_rules: [{ src_service: "svc", src_serv
 const PORTS = setId.service("default/svc");
 const ADDRESSES = setId.serviceAddresses("default/svc");
 
-sequence("services make sets from the slices that name them", [
+sequence("service IP sets are built from the service's EndpointSlices", [
   {
     name: "no rule",
     kvs: [slice("s1", "svc", ["10.0.0.1"]), EP1],
@@ -203,7 +203,7 @@ sequence("services make sets from the slices that name them", [
     },
   },
   {
-    name: "a slice that changed its service takes its members along",
+    name: "moving a slice to another service removes its members",
     kvs: [toService, fromService, slice("s1", "other", ["10.0.0.1"]), EP1],
     expect: { ipSets: { [PORTS]: [], [ADDRESSES]: [] } },
   },

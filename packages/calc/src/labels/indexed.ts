@@ -3,31 +3,27 @@ import type { Bag } from "./bag.ts";
 import { type LabelKeys, type LabelSet, NO_LABELS } from "./label-set.ts";
 import { compileSelector, type MatchNode } from "./match-node.ts";
 
-/** A label that every match must have, and the values it may then have (any, when `undefined`). */
+/** A label that every matching item must have, and its allowed values (`undefined` allows any value). */
 export interface RequiredTerm {
   readonly key: number;
   readonly values: readonly string[] | undefined;
 }
 
-/**
- * A selector in a label index. Users extend it with what hangs on it.
- *
- * The fields below the line belong to the index.
- */
+/** A selector in a label index. Subclasses attach their own data. */
 export class IndexedSelector {
-  /** Canonical text: equal for selectors that mean the same. */
+  /** Canonical text of the selector. */
   readonly text: string;
   readonly node: MatchNode;
-  /** Nothing can ever match. */
+  /** True if the selector's restrictions contradict each other, so that it can never match. */
   readonly impossible: boolean;
   readonly terms: readonly RequiredTerm[];
-  // ---- index
+  // Only the label index modifies the remaining fields.
   matchCount = 0;
-  /** The term that it is filed under for items to find it; `undefined`: under none. */
-  filed: RequiredTerm | undefined;
-  /** Key whose item index its last scan used; -1: none. */
+  /** The required term under which the SelectorIndex stores this selector, if any. */
+  indexTerm: RequiredTerm | undefined;
+  /** ID of the label whose index was last used to find this selector's items, or -1 for none. */
   scanKey = -1;
-  /** Marks of the run that last saw it: as a candidate, as an old match, as a match. */
+  /** The last matching pass in which this selector was evaluated, was a previous match, and matched, respectively. */
   seenRun = 0;
   oldRun = 0;
   hitRun = 0;
@@ -43,18 +39,17 @@ export class IndexedSelector {
       if (restriction.mustBePresent) terms.push({ key: keys.idOf(label), values });
     }
     this.impossible = impossible;
-    // A copy has exactly the length it needs.
+    // Copy the array to release its spare capacity.
     this.terms = terms.slice();
   }
 }
 
-/** The matches of an item: a short array, or a Set where they are many. */
+/** The selectors that match an item: an array when there are few, otherwise a Set. */
 export type MatchSet<S> = readonly S[] | Set<S>;
 
 /**
- * A thing with labels in a label index. Users extend it with what it stands for.
- *
- * Invariant: all fields here are changed by the index only.
+ * A labeled object, such as an endpoint, in a label index. Subclasses attach their own data. Only the index modifies
+ * the fields of this class.
  */
 export class IndexedItem<S extends IndexedSelector> {
   labels: LabelSet = NO_LABELS;
@@ -64,11 +59,11 @@ export class IndexedItem<S extends IndexedSelector> {
   seenRun = 0;
 }
 
-/** A profile, as the giver of labels. It exists while an item has it. */
+/** A profile from which items inherit labels. It exists while at least one item references it. */
 export class LabelParent {
   readonly name: string;
   labels: LabelSet = NO_LABELS;
-  /** Items that have the profile, in the one index that made this object. */
+  /** The items in the owning index that reference this profile. */
   children: Bag<object> | undefined;
 
   constructor(name: string) {
@@ -79,7 +74,7 @@ export class LabelParent {
 export const NO_PARENTS: readonly LabelParent[] = [];
 export const NO_MATCHES: readonly never[] = [];
 
-/** From this many matches on, a Set. */
+/** Maximum number of matches stored in an array before switching to a Set. */
 const MAX_ARRAY = 16;
 
 export function hasMatch<S>(matches: MatchSet<S>, selector: S): boolean {
@@ -101,10 +96,10 @@ export function withoutMatch<S>(matches: MatchSet<S>, selector: S): MatchSet<S> 
   return matches.filter((match) => match !== selector);
 }
 
-/** Where the values of one label lead: to the items that have it themselves, and to the profiles. */
+/** Maps each value of one label to the items and profiles that have that value. */
 export class KeyIndex<I extends object> {
   readonly items: Map<string, Bag<I>> = new Map();
   readonly parents: Map<string, Bag<LabelParent>> = new Map();
-  /** Selectors that were found through it. */
-  users = 0;
+  /** Number of selectors that use this index to find their items. */
+  refCount = 0;
 }

@@ -15,10 +15,10 @@ class Item extends IndexedItem<IndexedSelector> {
   }
 }
 
-/** An index with a log of what it told, and a brute-force answer beside it. */
-class Rig {
+/** Records the matches that a LabelIndex reports and compares them with brute-force evaluation. */
+class Harness {
   readonly keys = new LabelKeys();
-  readonly told = new Map<string, Set<string>>();
+  readonly reported = new Map<string, Set<string>>();
   readonly items = new Map<string, { item: Item; labels: Map<string, string>; profiles: readonly string[] }>();
   readonly profiles = new Map<string, Map<string, string>>();
   readonly profileLabels = new ProfileLabels();
@@ -27,12 +27,15 @@ class Rig {
   readonly index = new LabelIndex<Item, IndexedSelector>(
     {
       onMatchStarted: (selector, item) => {
-        const set = this.told.get(selector.text) ?? new Set();
+        const set = this.reported.get(selector.text) ?? new Set();
         assert.ok(!set.has(item.name), `${selector.text} started twice for ${item.name}`);
-        this.told.set(selector.text, set.add(item.name));
+        this.reported.set(selector.text, set.add(item.name));
       },
       onMatchStopped: (selector, item) => {
-        assert.ok(this.told.get(selector.text)?.delete(item.name), `${selector.text} stopped for ${item.name} unasked`);
+        assert.ok(
+          this.reported.get(selector.text)?.delete(item.name),
+          `${selector.text} stopped for ${item.name} without having started`,
+        );
       },
     },
     this.live,
@@ -48,11 +51,11 @@ class Rig {
   }
 
   removeItem(name: string): void {
-    const known = this.items.get(name);
-    if (known === undefined) return;
+    const existing = this.items.get(name);
+    if (existing === undefined) return;
     this.items.delete(name);
     this.live.delete(name);
-    this.index.removeItem(known.item);
+    this.index.removeItem(existing.item);
   }
 
   setProfile(name: string, labels: Record<string, string> | undefined): void {
@@ -64,10 +67,10 @@ class Rig {
 
   toggleSelector(text: string): void {
     const selector = parseSelector(text);
-    const known = this.selectors.get(selector.text);
-    if (known !== undefined) {
+    const existing = this.selectors.get(selector.text);
+    if (existing !== undefined) {
       this.selectors.delete(selector.text);
-      this.index.removeSelector(known);
+      this.index.removeSelector(existing);
     } else {
       const added = new IndexedSelector(selector, this.keys);
       this.selectors.set(selector.text, added);
@@ -90,52 +93,52 @@ class Rig {
         };
         if (parseSelector(text).evaluate({ get })) expected.add(name);
       }
-      assert.deepEqual(this.told.get(text) ?? new Set(), expected, text);
+      assert.deepEqual(this.reported.get(text) ?? new Set(), expected, text);
       assert.equal(selector.matchCount, expected.size, text);
       const visited = new Set<string>();
       this.index.forEachMatch(selector, (item) => visited.add(item.name));
       assert.deepEqual(visited, expected, `visit ${text}`);
     }
-    for (const [text, set] of this.told) if (!this.selectors.has(text)) assert.equal(set.size, 0, text);
+    for (const [text, set] of this.reported) if (!this.selectors.has(text)) assert.equal(set.size, 0, text);
   }
 }
 
-test("setItem() prefers own labels, then the first profile that has one", () => {
-  const rig = new Rig();
-  rig.setProfile("p1", { a: "1" });
-  rig.setProfile("p2", { a: "2", b: "2" });
-  for (const text of ["a == '0'", "a == '1'", "a == '2'", "b == '2'"]) rig.toggleSelector(text);
-  rig.setItem("own", { a: "0" }, ["p1", "p2"]);
-  rig.setItem("first", {}, ["p1", "p2"]);
-  rig.setItem("second", {}, ["p2", "p1"]);
-  rig.check();
-  assert.deepEqual(rig.told.get('a == "0"'), new Set(["own"]));
-  assert.deepEqual(rig.told.get('a == "1"'), new Set(["first"]));
-  assert.deepEqual(rig.told.get('a == "2"'), new Set(["second"]));
-  rig.setProfile("p1", undefined);
-  rig.check();
-  assert.deepEqual(rig.told.get('a == "2"'), new Set(["first", "second"]));
+test("setItem() prefers an item's own label, then the first profile with that label", () => {
+  const harness = new Harness();
+  harness.setProfile("p1", { a: "1" });
+  harness.setProfile("p2", { a: "2", b: "2" });
+  for (const text of ["a == '0'", "a == '1'", "a == '2'", "b == '2'"]) harness.toggleSelector(text);
+  harness.setItem("own", { a: "0" }, ["p1", "p2"]);
+  harness.setItem("first", {}, ["p1", "p2"]);
+  harness.setItem("second", {}, ["p2", "p1"]);
+  harness.check();
+  assert.deepEqual(harness.reported.get('a == "0"'), new Set(["own"]));
+  assert.deepEqual(harness.reported.get('a == "1"'), new Set(["first"]));
+  assert.deepEqual(harness.reported.get('a == "2"'), new Set(["second"]));
+  harness.setProfile("p1", undefined);
+  harness.check();
+  assert.deepEqual(harness.reported.get('a == "2"'), new Set(["first", "second"]));
 });
 
-test("addSelector() matches nothing where restrictions exclude each other", () => {
-  const rig = new Rig();
-  rig.setItem("x", { a: "v1" }, []);
-  rig.toggleSelector("a == 'v1' && a == 'v2'");
-  rig.toggleSelector("has(a) && !has(a)");
-  rig.check();
+test("addSelector() matches nothing for a contradictory selector", () => {
+  const harness = new Harness();
+  harness.setItem("x", { a: "v1" }, []);
+  harness.toggleSelector("a == 'v1' && a == 'v2'");
+  harness.toggleSelector("has(a) && !has(a)");
+  harness.check();
 });
 
-test("setItem() leaves no match behind, for endpoints with many", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 40; i++) rig.toggleSelector(`has(a) && b != 'v${i}'`);
-  rig.setItem("x", { a: "" }, []);
-  rig.check();
-  rig.setItem("x", { a: "", b: "v3" }, []);
-  rig.check();
-  for (let i = 0; i < 30; i++) rig.toggleSelector(`has(a) && b != 'v${i}'`);
-  rig.check();
-  rig.removeItem("x");
-  rig.check();
+test("setItem() leaves no stale matches when many selectors match an item", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 40; i++) harness.toggleSelector(`has(a) && b != 'v${i}'`);
+  harness.setItem("x", { a: "" }, []);
+  harness.check();
+  harness.setItem("x", { a: "", b: "v3" }, []);
+  harness.check();
+  for (let i = 0; i < 30; i++) harness.toggleSelector(`has(a) && b != 'v${i}'`);
+  harness.check();
+  harness.removeItem("x");
+  harness.check();
 });
 
 const label = fc.constantFrom("a", "b", "c");
@@ -165,7 +168,7 @@ const operation = fc.oneof(
     labels,
     profiles: profileNames,
   }),
-  fc.record({ op: fc.constant("gone" as const), name: fc.integer({ min: 0, max: 90 }) }),
+  fc.record({ op: fc.constant("remove" as const), name: fc.integer({ min: 0, max: 90 }) }),
   fc.record({
     op: fc.constant("profile" as const),
     name: fc.constantFrom("p1", "p2", "p3"),
@@ -174,19 +177,20 @@ const operation = fc.oneof(
   fc.record({ op: fc.constant("selector" as const), text: selectorText }),
 );
 
-test("LabelIndex agrees with evaluating everything, after any sequence", () => {
+test("LabelIndex agrees with brute-force evaluation after random operations", () => {
   fc.assert(
-    fc.property(fc.boolean(), fc.array(operation, { maxLength: 60, size: "max" }), (crowded, operations) => {
-      const rig = new Rig();
-      // Enough items that label indexes are made.
-      if (crowded) for (let i = 0; i < 80; i++) rig.setItem(`${i}`, { a: `${i % 3}`, b: "1" }, i % 2 ? ["p1"] : ["p2"]);
+    fc.property(fc.boolean(), fc.array(operation, { maxLength: 60, size: "max" }), (prepopulate, operations) => {
+      const harness = new Harness();
+      // Add enough items to trigger the creation of per-label indexes.
+      if (prepopulate)
+        for (let i = 0; i < 80; i++) harness.setItem(`${i}`, { a: `${i % 3}`, b: "1" }, i % 2 ? ["p1"] : ["p2"]);
       for (const o of operations) {
-        if (o.op === "item") rig.setItem(`${o.name}`, o.labels, o.profiles);
-        else if (o.op === "gone") rig.removeItem(`${o.name}`);
-        else if (o.op === "profile") rig.setProfile(o.name, o.labels ?? undefined);
-        else rig.toggleSelector(o.text);
+        if (o.op === "item") harness.setItem(`${o.name}`, o.labels, o.profiles);
+        else if (o.op === "remove") harness.removeItem(`${o.name}`);
+        else if (o.op === "profile") harness.setProfile(o.name, o.labels ?? undefined);
+        else harness.toggleSelector(o.text);
       }
-      rig.check();
+      harness.check();
     }),
     { numRuns: 300 },
   );

@@ -16,55 +16,53 @@ import {
 import { type LabelSet, NO_LABELS, sameLabels } from "./label-set.ts";
 import { matches } from "./match-node.ts";
 import type { ProfileLabels } from "./profile-labels.ts";
-import { SelectorFile } from "./selector-file.ts";
+import { SelectorIndex } from "./selector-index.ts";
 
-/** Told of matches as they start and stop. It must not call back into the index. */
+/** Notified when a selector starts or stops matching an item. Must not call back into the index. */
 export interface MatchListener<I, S> {
   onMatchStarted(selector: S, item: I): void;
   onMatchStopped(selector: S, item: I): void;
 }
 
-/** A scan of so few items is not worth an index. */
+/** Up to this many items, a linear scan is cheaper than building an index. */
 const SMALL_SCAN = 64;
-/** Key indexes kept though no selector uses them now: selectors come and go with their policies. */
+/** Maximum number of unused per-label indexes to retain, so that policy churn does not keep rebuilding them. */
 const MAX_IDLE_KEYS = 16;
 
 /**
- * Which selectors match which items, kept up to date. Items have labels and inherit those of their profiles.
+ * Incrementally tracks which selectors match which items. Items have their own labels and inherit profile labels.
  *
- * An item finds its candidates through the {@link SelectorFile}; a new selector finds its own through an index by label
- * value. That index exists only for labels that selectors were found through: most labels of most endpoints are never
- * asked for.
+ * The {@link SelectorIndex} finds the candidate selectors for a changed item. A {@link KeyIndex} finds the candidate
+ * items for a new selector. Key indexes are built on demand because most labels never appear in a selector.
  *
  * ```
- *   setItem ----> labels, inherited labels --> SelectorFile --> candidates --> evaluate --> starts, stops
- *   onProfileChanged --> its children, each as above
- *   addSelectors -> cheapest required term --> KeyIndex ------> candidates --> evaluate --> starts
- *                                              (own values, and profiles' values -> children)
+ *   setItem ----------> own and inherited labels --> SelectorIndex --> evaluate --> matches started, stopped
+ *   onProfileChanged -> as setItem, for each item that references the profile
+ *   addSelectors -----> cheapest required term ----> KeyIndex -------> evaluate --> matches started
  * ```
  *
- * Invariant: `#parents` holds the profiles that an item has, with the labels that the index was last told of.
- *
- * Invariant: `item.matches` holds exactly the selectors in the index that match it, and `selector.matchCount` is the
- * number of items that hold it, whenever no call is under way.
+ * Invariants between calls:
+ * - `#parents` contains each profile that an item references, with its most recently reported labels.
+ * - `item.matches` contains exactly the indexed selectors that match the item.
+ * - `selector.matchCount` is the number of items that the selector matches.
  */
 export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   readonly #listener: MatchListener<I, S>;
   readonly #items: ReadonlyMap<unknown, I>;
   readonly #profiles: ProfileLabels;
   readonly #parents = new Map<string, LabelParent>();
-  readonly #file = new SelectorFile<S>();
+  readonly #selectors = new SelectorIndex<S>();
   readonly #keyIndexes: (KeyIndex<I> | undefined)[] = [];
-  /** Indexed keys without a user, oldest first. */
+  /** IDs of labels whose index no selector uses, oldest first. */
   readonly #idleKeys = new Set<number>();
   #run = 0;
   readonly #started: S[] = [];
-  /** Selector evaluations so far, for the metrics. */
+  /** Total number of selector evaluations, for metrics. */
   evaluations = 0;
 
   /**
-   * `items`: all items, kept by the owner: one is there before `setItem`, and leaves before or after `removeItem`.
-   * `profiles`: changed by the owner, which then calls `onProfileChanged`.
+   * @param items All items. The caller adds an item before `setItem` and deletes it before or after `removeItem`.
+   * @param profiles Profile labels. The caller must call `onProfileChanged` after each change.
    */
   constructor(listener: MatchListener<I, S>, items: ReadonlyMap<unknown, I>, profiles: ProfileLabels) {
     this.#listener = listener;
@@ -72,17 +70,17 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#profiles = profiles;
   }
 
-  /** Adds an item or gives it new labels and profiles. Starts are told before stops. */
+  /** Adds an item or updates its labels and profiles. Started matches are reported before stopped matches. */
   setItem(item: I, labels: LabelSet, parentNames: readonly string[]): void {
     const isNew = !item.indexed;
-    const sameOwn = sameLabels(item.labels, labels);
+    const sameOwnLabels = sameLabels(item.labels, labels);
     const sameParents = sameNames(item.parents, parentNames);
-    if (!isNew && sameOwn && sameParents) return;
+    if (!isNew && sameOwnLabels && sameParents) return;
     item.indexed = true;
-    if (!sameOwn) {
-      this.#indexOwn(item, false);
+    if (!sameOwnLabels) {
+      this.#indexOwnLabels(item, false);
       item.labels = labels;
-      this.#indexOwn(item, true);
+      this.#indexOwnLabels(item, true);
     }
     if (!sameParents) this.#setParents(item, parentNames);
     this.#rematch(item);
@@ -91,7 +89,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   removeItem(item: I): void {
     if (!item.indexed) return;
     item.indexed = false;
-    this.#indexOwn(item, false);
+    this.#indexOwnLabels(item, false);
     item.labels = NO_LABELS;
     this.#setParents(item, []);
     const old = item.matches;
@@ -102,7 +100,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     }
   }
 
-  /** Reads the labels of a profile again; none when it has gone: its items then inherit nothing from it. */
+  /** Reloads a profile's labels and reevaluates its items. A deleted profile contributes no labels. */
   onProfileChanged(name: string): void {
     const parent = this.#parents.get(name);
     if (parent === undefined) return;
@@ -118,11 +116,11 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.addSelectors([selector]);
   }
 
-  /** Adds many at once: labels that need an index are indexed in one pass over the items. */
+  /** Adds selectors in bulk, building all required label indexes in one pass over the items. */
   addSelectors(selectors: readonly S[]): void {
     const missing = new Set<number>();
     for (const selector of selectors) {
-      this.#file.add(selector);
+      this.#selectors.add(selector);
       const key = this.#keyToIndex(selector);
       if (key >= 0) missing.add(key);
     }
@@ -136,32 +134,30 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   }
 
   removeSelector(selector: S): void {
-    this.#file.remove(selector);
+    this.#selectors.remove(selector);
     if (selector.matchCount > 0) this.#scan(selector, this.#plan(selector), false);
-    assert(selector.matchCount === 0, () => `Matches of selector ${selector.text} were not found`);
+    assert(selector.matchCount === 0, () => `Selector ${selector.text} still has matches after its removal`);
     this.#useKey(selector, -1);
     this.#evictIdleKeys();
   }
 
-  /** Calls back for every item that the selector matches. */
+  /** Calls `visit` for every item that the selector matches. */
   forEachMatch(selector: S, visit: (item: I) => void): void {
     if (selector.matchCount === 0) return;
     const run = ++this.#run;
-    this.#candidates(selector, this.#plan(selector), (item) => {
+    this.#forEachCandidate(selector, this.#plan(selector), (item) => {
       if (item.seenRun === run) return;
       item.seenRun = run;
       if (hasMatch(item.matches, selector)) visit(item);
     });
   }
 
-  // ---- items
-
   #setParents(item: I, names: readonly string[]): void {
     for (const parent of item.parents) {
       parent.children = withoutElement(parent.children, item);
       if (parent.children === undefined && !names.includes(parent.name)) this.#dropParent(parent);
     }
-    // Exactly as long as need be: an array that grew by pushes is not.
+    // Avoid push(), which would leave spare array capacity on every item.
     if (names.length === 0) item.parents = NO_PARENTS;
     else if (names.length === 1) item.parents = [this.#addChild(names[0] as string, item)];
     else item.parents = names.map((name) => this.#addChild(name, item));
@@ -184,22 +180,22 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#parents.delete(parent.name);
   }
 
-  /** Evaluates the item's candidates and tells what changed. */
+  /** Evaluates an item's candidate selectors and reports changed matches to the listener. */
   #rematch(item: I): void {
     const run = ++this.#run;
     const old = item.matches;
     for (const selector of old) selector.oldRun = run;
     const started = this.#started;
     started.length = 0;
-    let kept = this.#consider(item, this.#file.unfiled, run);
-    kept += this.#considerLabels(item, item.labels, run);
-    for (const parent of item.parents) kept += this.#considerLabels(item, parent.labels, run);
+    let retainedCount = this.#evaluateSelectors(item, this.#selectors.unindexed, run);
+    retainedCount += this.#evaluateByLabels(item, item.labels, run);
+    for (const parent of item.parents) retainedCount += this.#evaluateByLabels(item, parent.labels, run);
     const oldSize = old instanceof Set ? old.size : old.length;
-    if (started.length === 0 && kept === oldSize) return;
-    this.#settle(item, old, run);
+    if (started.length === 0 && retainedCount === oldSize) return;
+    this.#commitMatches(item, old, run);
   }
 
-  #settle(item: I, old: MatchSet<S>, run: number): void {
+  #commitMatches(item: I, old: MatchSet<S>, run: number): void {
     const started = this.#started.slice();
     const stopped: S[] = [];
     for (const selector of old) if (selector.hitRun !== run) stopped.push(selector);
@@ -217,22 +213,25 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     }
   }
 
-  #considerLabels(item: I, labels: LabelSet, run: number): number {
-    let kept = 0;
+  #evaluateByLabels(item: I, labels: LabelSet, run: number): number {
+    let retainedCount = 0;
     for (let i = 0; i < labels.length; i += 2) {
       const key = labels[i] as number;
-      const byPresence = this.#file.underKey(key);
+      const byPresence = this.#selectors.getByKey(key);
       if (byPresence === undefined) continue;
-      if (byPresence.length > 0) kept += this.#consider(item, byPresence, run);
-      const byValue = this.#file.underValue(key, labels[i + 1] as string);
-      if (byValue !== undefined) kept += this.#consider(item, byValue, run);
+      if (byPresence.length > 0) retainedCount += this.#evaluateSelectors(item, byPresence, run);
+      const byValue = this.#selectors.getByValue(key, labels[i + 1] as string);
+      if (byValue !== undefined) retainedCount += this.#evaluateSelectors(item, byValue, run);
     }
-    return kept;
+    return retainedCount;
   }
 
-  /** Evaluates each once a run; new matches go to `#started`. Returns how many old matches still hold. */
-  #consider(item: I, selectors: readonly S[], run: number): number {
-    let kept = 0;
+  /**
+   * Evaluates each selector at most once per pass and appends new matches to `#started`. Returns the number of previous
+   * matches that still apply.
+   */
+  #evaluateSelectors(item: I, selectors: readonly S[], run: number): number {
+    let retainedCount = 0;
     for (let i = 0; i < selectors.length; i++) {
       const selector = selectors[i] as S;
       if (selector.seenRun === run) continue;
@@ -240,19 +239,17 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
       this.evaluations++;
       if (!matches(selector.node, item)) continue;
       selector.hitRun = run;
-      if (selector.oldRun === run) kept++;
+      if (selector.oldRun === run) retainedCount++;
       else this.#started.push(selector);
     }
-    return kept;
+    return retainedCount;
   }
 
-  // ---- selectors
-
-  /** Finds the items that match now, or (`start` false) those that hold it. */
+  /** Starts the selector's matches if `start` is true; otherwise stops all its existing matches. */
   #scan(selector: S, term: RequiredTerm | undefined, start: boolean): void {
     if (selector.impossible) return;
     const run = ++this.#run;
-    this.#candidates(selector, term, (item) => {
+    this.#forEachCandidate(selector, term, (item) => {
       if (item.seenRun === run) return;
       item.seenRun = run;
       if (start) {
@@ -269,8 +266,8 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     });
   }
 
-  /** Visits every item that the selector could match, some more than once. */
-  #candidates(selector: S, term: RequiredTerm | undefined, visit: (item: I) => void): void {
+  /** Visits every item that the selector could match. An item may be visited more than once. */
+  #forEachCandidate(selector: S, term: RequiredTerm | undefined, visit: (item: I) => void): void {
     if (selector.impossible) return;
     const index = term === undefined ? undefined : this.#keyIndexes[term.key];
     if (term === undefined || index === undefined) {
@@ -289,7 +286,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     }
   }
 
-  /** The best way to the selector's items, after making an index for it where that is worth while. */
+  /** Returns the cheapest term for finding the selector's items, first building a label index if that is worthwhile. */
   #plan(selector: S): RequiredTerm | undefined {
     const key = this.#keyToIndex(selector);
     if (key >= 0) {
@@ -299,7 +296,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return this.#scanTerm(selector);
   }
 
-  /** The indexed term with the fewest candidates; `undefined` when every item must be tried. */
+  /** Returns the indexed term with the fewest candidate items, or `undefined` if a full scan is required. */
   #scanTerm(selector: S): RequiredTerm | undefined {
     let best: RequiredTerm | undefined;
     let fewest = Number.POSITIVE_INFINITY;
@@ -312,7 +309,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return best;
   }
 
-  /** Infinite for a term whose key is not indexed. */
+  /** Estimates the number of items that satisfy a term. Returns Infinity if the term's label is not indexed. */
   #countCandidates(term: RequiredTerm): number {
     const index = this.#keyIndexes[term.key];
     if (index === undefined) return Number.POSITIVE_INFINITY;
@@ -330,7 +327,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return count;
   }
 
-  /** A key that is worth an index before the selector is added; -1 for none. */
+  /** Returns the ID of a label that is worth indexing for this selector, or -1 if there is none. */
   #keyToIndex(selector: S): number {
     if (selector.impossible || selector.terms.length === 0 || this.#items.size <= SMALL_SCAN) return -1;
     let best: RequiredTerm | undefined;
@@ -339,7 +336,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
       if (this.#keyIndexes[term.key] !== undefined) fewest = Math.min(fewest, this.#countCandidates(term));
       else if (best === undefined || (term.values?.length ?? Infinity) < (best.values?.length ?? Infinity)) best = term;
     }
-    // What is indexed finds few enough: another index would cost a pass over everything.
+    // Building an index scans all items, so skip it if an existing index is selective enough.
     if (best === undefined || fewest <= Math.max(SMALL_SCAN, this.#items.size / 32)) return -1;
     return best.key;
   }
@@ -350,11 +347,11 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     selector.scanKey = key;
     const index = this.#keyIndexes[key];
     if (index !== undefined) {
-      index.users++;
+      index.refCount++;
       this.#idleKeys.delete(key);
     }
     const oldIndex = this.#keyIndexes[oldKey];
-    if (oldIndex !== undefined && --oldIndex.users === 0) this.#idleKeys.add(oldKey);
+    if (oldIndex !== undefined && --oldIndex.refCount === 0) this.#idleKeys.add(oldKey);
   }
 
   #evictIdleKeys(): void {
@@ -364,8 +361,6 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
       this.#keyIndexes[oldest] = undefined;
     }
   }
-
-  // ---- key indexes
 
   #buildKeyIndexes(keys: ReadonlySet<number>): void {
     if (keys.size === 0) return;
@@ -389,7 +384,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     }
   }
 
-  #indexOwn(item: I, add: boolean): void {
+  #indexOwnLabels(item: I, add: boolean): void {
     const { labels } = item;
     for (let i = 0; i < labels.length; i += 2) {
       const index = this.#keyIndexes[labels[i] as number];

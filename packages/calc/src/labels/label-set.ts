@@ -1,21 +1,20 @@
 import type { LabelMap } from "@bulrush/model";
 
 /**
- * The labels of one thing: key ids (from {@link LabelKeys}) and values in turn. An array, because most things have few
- * labels: finding one by a scan over small integers beats hashing, and takes a fifth of a Map's memory.
+ * An object's labels as a flat array of alternating key IDs (from {@link LabelKeys}) and values. For the typical few
+ * labels, scanning integers is faster than hashing, and the array takes a fifth of a Map's memory.
  */
 export type LabelSet = readonly (number | string)[];
 
 export const NO_LABELS: LabelSet = Object.freeze([]) as LabelSet;
 
-/** Places for strings that may be shared: a power of two. Only memory depends on which of them are found. */
+/** Number of slots in the string interning pool; must be a power of two. Collisions only increase memory use. */
 const POOL_SIZE = 1 << 13;
 
 /**
- * Gives label names small integers and makes label sets of maps.
+ * Assigns integer IDs to label names and converts label maps to label sets.
  *
- * Invariant: an id, once given, means the same name for as long as the object lives. Names are never forgotten: a
- * cluster has few of them (values, which are many, are not numbered).
+ * IDs are never reused or released, because a cluster has few distinct label names. Label values have no IDs.
  */
 export class LabelKeys {
   readonly #ids = new Map<string, number>();
@@ -34,33 +33,33 @@ export class LabelKeys {
 
   makeSet(labels: LabelMap): LabelSet {
     if (labels.size === 0) return NO_LABELS;
-    // Emptying the array would free its store: only what lies before `length` counts.
+    // Overwrite the scratch array instead of clearing it, which would free its backing store.
     const scratch = this.#scratch;
     let length = 0;
     for (const [name, value] of labels) {
       scratch[length++] = this.idOf(name);
-      scratch[length++] = this.#shared(value);
+      scratch[length++] = this.#intern(value);
     }
-    // A copy has exactly the length it needs; an array that grew by pushes does not.
+    // slice() allocates no spare capacity, unlike an array grown with push().
     return scratch.slice(0, length);
   }
 
   /**
-   * One object for equal values, so that thousands of endpoints with "true" hold one string. Each place of the pool
-   * remembers its latest string; a hash of length and last characters is enough, as values that differ do so there.
+   * Interns a label value so that endpoints with equal values share one string. Each pool slot caches its latest
+   * string. The hash covers only the length and the last six characters, where label values usually differ.
    */
-  #shared(value: string): string {
+  #intern(value: string): string {
     let hash = value.length;
     for (let i = Math.max(0, value.length - 6); i < value.length; i++) hash = (hash * 31 + value.charCodeAt(i)) | 0;
-    const place = hash & (POOL_SIZE - 1);
-    const known = this.#pool[place];
-    if (known === value) return known;
-    this.#pool[place] = value;
+    const slot = hash & (POOL_SIZE - 1);
+    const cached = this.#pool[slot];
+    if (cached === value) return cached;
+    this.#pool[slot] = value;
     return value;
   }
 }
 
-/** Equal in content and order. (A false "different" only costs time.) */
+/** Returns true if both sets have the same labels in the same order. Reordered labels only cause a redundant update. */
 export function sameLabels(a: LabelSet, b: LabelSet): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;

@@ -2,37 +2,38 @@ import { unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "@bulrush/selector";
 import type { LabelKeys, LabelSet } from "./label-set.ts";
 
-/** Up to so many values are compared one by one; hashing a text costs as much as several comparisons. */
+/** Value sets up to this size are scanned linearly, because hashing a string costs as much as several comparisons. */
 const MAX_LISTED = 8;
 
 /**
- * A selector compiled for evaluation: label names are ids. All nodes are of one shape, so that the evaluator's reads
- * stay monomorphic.
+ * A compiled selector node that refers to labels by integer ID. All nodes have the same object shape, so that property
+ * reads in the evaluator stay monomorphic.
  */
 export class MatchNode {
   readonly op: Op;
   readonly key: number;
   readonly value: string;
-  /** The values of a set of few. */
-  readonly few: readonly string[];
-  /** The values of a set of many. */
-  readonly many: ReadonlySet<string> | undefined;
+  /** The values of an `in` or `not in` term, if there are at most MAX_LISTED. */
+  readonly valueList: readonly string[];
+  /** The values of an `in` or `not in` term, if there are more than MAX_LISTED. */
+  readonly valueSet: ReadonlySet<string> | undefined;
   readonly operands: readonly MatchNode[];
 
   constructor(op: Op, key: number, value: string, values: ReadonlySet<string>, operands: readonly MatchNode[]) {
     this.op = op;
     this.key = key;
     this.value = value;
-    this.few = values.size === 0 || values.size > MAX_LISTED ? NO_FEW : [...values];
-    this.many = values.size > MAX_LISTED ? values : undefined;
+    this.valueList = values.size === 0 || values.size > MAX_LISTED ? EMPTY_VALUE_LIST : [...values];
+    this.valueSet = values.size > MAX_LISTED ? values : undefined;
     this.operands = operands;
   }
 }
 
-const NO_FEW: readonly string[] = [];
+const EMPTY_VALUE_LIST: readonly string[] = [];
 const NO_VALUES: ReadonlySet<string> = new Set();
 const NO_OPERANDS: readonly MatchNode[] = [];
 
+/** Compiles a selector syntax tree for use with {@link matches}, registering its label names in `keys`. */
 export function compileSelector(node: SelectorNode, keys: LabelKeys): MatchNode {
   switch (node.op) {
     case Op.all:
@@ -55,11 +56,11 @@ export function compileSelector(node: SelectorNode, keys: LabelKeys): MatchNode 
       const operands: MatchNode[] = [];
       for (const operand of node.operands) {
         const compiled = compileSelector(operand, keys);
-        // A group in a group of the same kind: translated policies are full of them.
+        // Flatten nested groups with the same operator, which are common in translated policies.
         if (compiled.op === node.op && node.op !== Op.not) operands.push(...compiled.operands);
         else operands.push(compiled);
       }
-      // A copy has exactly the length it needs.
+      // Copy the array to release its spare capacity.
       return new MatchNode(node.op, -1, "", NO_VALUES, operands.slice());
     }
     default:
@@ -67,16 +68,16 @@ export function compileSelector(node: SelectorNode, keys: LabelKeys): MatchNode 
   }
 }
 
-/** Something with labels of its own and of the profiles that it has. */
-export interface Labelled {
+/** An object with its own labels and labels inherited from profiles. */
+export interface Labeled {
   readonly labels: LabelSet;
   readonly parents: readonly { readonly labels: LabelSet }[];
 }
 
-/** The label that counts: the thing's own, else that of the first profile in its list that has it. */
-function effectiveLabel(item: Labelled, key: number): string | undefined {
-  const own = item.labels;
-  for (let i = 0; i < own.length; i += 2) if (own[i] === key) return own[i + 1] as string;
+/** Returns the item's own value for a label, or else the value from the first profile that has the label. */
+function effectiveLabel(item: Labeled, key: number): string | undefined {
+  const ownLabels = item.labels;
+  for (let i = 0; i < ownLabels.length; i += 2) if (ownLabels[i] === key) return ownLabels[i + 1] as string;
   const { parents } = item;
   for (let p = 0; p < parents.length; p++) {
     const inherited = (parents[p] as { readonly labels: LabelSet }).labels;
@@ -86,17 +87,17 @@ function effectiveLabel(item: Labelled, key: number): string | undefined {
 }
 
 function hasValue(node: MatchNode, value: string): boolean {
-  const { few, many } = node;
-  if (many !== undefined) return many.has(value);
-  for (let i = 0; i < few.length; i++) if (few[i] === value) return true;
+  const { valueList, valueSet } = node;
+  if (valueSet !== undefined) return valueSet.has(value);
+  for (let i = 0; i < valueList.length; i++) if (valueList[i] === value) return true;
   return false;
 }
 
 /**
- * A condition on one label, or a constant: those come before the groups in {@link Op}. Apart from `matches`, so that it
- * can be inlined there: it does not call itself.
+ * Evaluates a leaf node: a label condition or a constant. This is separate from the recursive `matches` so that V8 can
+ * inline it. Relies on leaf operators preceding group operators in {@link Op}.
  */
-function matchesTerm(node: MatchNode, item: Labelled): boolean {
+function matchesTerm(node: MatchNode, item: Labeled): boolean {
   const { op } = node;
   if (op <= Op.global) return true;
   const value = effectiveLabel(item, node.key);
@@ -123,15 +124,16 @@ function matchesTerm(node: MatchNode, item: Labelled): boolean {
   }
 }
 
-/** True when the labels of `item` satisfy the selector. Allocates nothing. */
-export function matches(node: MatchNode, item: Labelled): boolean {
+/** Returns true if the labels of `item` satisfy the selector. Does not allocate. */
+export function matches(node: MatchNode, item: Labeled): boolean {
   const { op, operands } = node;
   if (op < Op.and) return matchesTerm(node, item);
   if (op === Op.not) return !matches(operands[0] as MatchNode, item);
-  const wanted = op === Op.or;
+  const shortCircuitResult = op === Op.or;
   for (let i = 0; i < operands.length; i++) {
     const operand = operands[i] as MatchNode;
-    if ((operand.op < Op.and ? matchesTerm(operand, item) : matches(operand, item)) === wanted) return wanted;
+    if ((operand.op < Op.and ? matchesTerm(operand, item) : matches(operand, item)) === shortCircuitResult)
+      return shortCircuitResult;
   }
-  return !wanted;
+  return !shortCircuitResult;
 }

@@ -1,33 +1,34 @@
 import { type LabelSet, NO_LABELS, sameLabels } from "./label-set.ts";
 
-/** What an update of a profile did. */
-export type ProfileChange = "came" | "changed" | "went" | "none";
+/** The effect of a profile update. */
+export type ProfileChange = "added" | "changed" | "removed" | "none";
 
 /**
- * The labels that profiles give to what has them: one store for all indexes, which themselves know only the profiles
- * that one of their items has.
- *
- * Invariant: holds every profile that is there, those without labels too.
+ * Stores the inheritable labels of every profile, including profiles without labels. All label indexes share this store
+ * and track only the profiles that their items reference.
  */
 export class ProfileLabels {
   readonly #labels = new Map<string, LabelSet>();
 
-  /** Profiles that are there. */
+  /** Number of profiles. */
   get size(): number {
     return this.#labels.size;
   }
 
-  /** None for a profile that is not there. */
+  /** Returns a profile's labels, or an empty set if the profile does not exist. */
   get(name: string): LabelSet {
     return this.#labels.get(name) ?? NO_LABELS;
   }
 
-  /** `undefined`: the profile has gone. The indexes are to be told of every change but "none". */
+  /**
+   * Sets a profile's labels; `undefined` deletes the profile. The caller must notify the label indexes unless the
+   * result is "none".
+   */
   set(name: string, labels: LabelSet | undefined): ProfileChange {
     const old = this.#labels.get(name);
-    if (labels === undefined) return this.#labels.delete(name) ? "went" : "none";
+    if (labels === undefined) return this.#labels.delete(name) ? "removed" : "none";
     if (old !== undefined && sameLabels(old, labels)) return "none";
     this.#labels.set(name, labels);
-    return old === undefined ? "came" : "changed";
+    return old === undefined ? "added" : "changed";
   }
 }

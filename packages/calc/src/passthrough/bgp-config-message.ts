@@ -6,7 +6,9 @@ interface PeeringFields {
   readonly localWorkloadPeeringIPV6?: string;
 }
 
-/** The default BGPConfiguration, or (`undefined`) an empty message: there is none any more. Blank networks are skipped. */
+/**
+ * Converts the default BGPConfiguration to a message, skipping empty CIDRs. Returns an empty message for `undefined`.
+ */
 export function globalBgpMessage(config: BGPConfigurationResource | undefined): GlobalBGPConfigUpdate {
   const spec = config?.spec;
   const peering = spec as PeeringFields | undefined;

@@ -3,14 +3,14 @@ import { type FelixConfigurationResource, type LabelMap, sameValue } from "@bulr
 import { tryParseSelector } from "@bulrush/selector";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 
-/** The parameters that a FelixConfiguration sets, by name, as text. */
+/** Returns the raw string values of the parameters that a FelixConfiguration sets, keyed by name. */
 export type ParametersOf = (resource: FelixConfigurationResource) => ReadonlyMap<string, string>;
 
 /**
- * Gathers the settings in the datastore: global ones, those of the FelixConfiguration that selects this node, and the
- * host's own, the later ones stronger. One message per flush, and only when something changed.
+ * Merges datastore settings in increasing precedence: global, the FelixConfiguration that selects this node, and
+ * per-host. The first flush sends a ConfigUpdate; later flushes do so only after a change.
  *
- * Starts dirty and not ready: a datastore without a ready flag is not ready.
+ * A datastore without a ready flag is treated as not ready.
  */
 export class ConfigBatcher {
   readonly #sequencer: EventSequencer;
@@ -32,7 +32,7 @@ export class ConfigBatcher {
     this.#set(this.#global, name, value);
   }
 
-  /** Of this host only. */
+  /** Sets a per-host setting. The caller must filter out the settings of other hosts. */
   setHost(name: string, value: string | undefined): void {
     this.#set(this.#host, name, value);
   }
@@ -44,20 +44,20 @@ export class ConfigBatcher {
     this.#dirty = true;
   }
 
-  /** A FelixConfiguration with a node selector; `undefined` when it has gone. */
+  /** Sets a FelixConfiguration that has a node selector; `undefined` deletes it. */
   setScoped(name: string, resource: FelixConfigurationResource | undefined): void {
     if (resource === undefined) this.#scoped.delete(name);
     else this.#scoped.set(name, resource);
     this.#reselect();
   }
 
-  /** The labels of this node; `undefined` while it is not known. */
+  /** Sets the local node's labels; `undefined` means that the Node resource does not exist. */
   setNodeLabels(labels: LabelMap | undefined): void {
     this.#nodeLabels = labels;
     this.#reselect();
   }
 
-  /** Only once the datastore was in sync. */
+  /** Queues the configuration if it changed. Must not be called before the first in-sync status. */
   flush(): void {
     if (!this.#dirty) return;
     this.#dirty = false;
@@ -87,20 +87,20 @@ export class ConfigBatcher {
     this.#dirty = true;
   }
 
-  /** The oldest that selects this node, of equally old ones the first by name. */
+  /** Returns the oldest FelixConfiguration that selects this node. Ties are broken by name. */
   #choose(): FelixConfigurationResource | undefined {
     const labels = this.#nodeLabels;
     if (labels === undefined) return undefined;
-    const fitting = [...this.#scoped.values()].filter((resource) => {
+    const matching = [...this.#scoped.values()].filter((resource) => {
       const text = resource.spec?.nodeSelector ?? "";
       if (text === "") return false;
       const parsed = tryParseSelector(text);
       return parsed.ok && parsed.selector.evaluate(labels);
     });
-    fitting.sort((a, b) => {
+    matching.sort((a, b) => {
       const [x, y] = [a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? ""];
       return compareStrings(x, y) || compareStrings(a.metadata.name, b.metadata.name);
     });
-    return fitting[0];
+    return matching[0];
   }
 }

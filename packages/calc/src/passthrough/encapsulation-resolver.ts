@@ -4,8 +4,7 @@ import type { CalcGraphConfig } from "../graph/config.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 
 /**
- * Which encapsulations the pools ask for. Silent until the datastore was in sync; then says it once, and again whenever
- * it changes.
+ * Derives the required encapsulation types from the IP pools. Reports them on the first flush and after each change.
  */
 export class EncapsulationResolver {
   readonly #sequencer: EventSequencer;
@@ -25,12 +24,12 @@ export class EncapsulationResolver {
     this.#dirty = true;
   }
 
-  /** Only once the datastore was in sync. */
+  /** Queues the encapsulation message if it changed. Must not be called before the first in-sync status. */
   flush(): void {
     if (!this.#dirty) return;
     this.#dirty = false;
     const message = this.#compute();
-    if (this.#last !== undefined && same(this.#last, message)) return;
+    if (this.#last !== undefined && sameEncapsulation(this.#last, message)) return;
     this.#last = message;
     this.#sequencer.onEncapsulation(message);
   }
@@ -39,34 +38,34 @@ export class EncapsulationResolver {
     let ipip = false;
     let vxlan = false;
     let vxlanV6 = false;
-    let plain = false;
+    let noEncap = false;
     for (const [cidr, pool] of this.#pools) {
-      const usesIpip = isOn(pool.ipip_mode);
-      const usesVxlan = isOn(pool.vxlan_mode);
+      const usesIpip = isEnabled(pool.ipip_mode);
+      const usesVxlan = isEnabled(pool.vxlan_mode);
       if (usesIpip) ipip = true;
       if (usesVxlan && cidr.includes(":")) vxlanV6 = true;
       else if (usesVxlan) vxlan = true;
-      if (!usesIpip && !usesVxlan) plain = true;
+      if (!usesIpip && !usesVxlan) noEncap = true;
     }
     const { explicitIPIPEnabled, explicitVXLANEnabled, programClusterRoutes } = this.#config;
-    const programsPlain = programClusterRoutes === "Enabled" || programClusterRoutes === "EnabledNoEncapOnly";
+    const programsNoEncap = programClusterRoutes === "Enabled" || programClusterRoutes === "EnabledNoEncapOnly";
     return {
       msg: "Encapsulation",
       ipip_enabled: explicitIPIPEnabled ?? ipip,
       vxlan_enabled: explicitVXLANEnabled ?? vxlan,
       vxlan_enabled_v6: vxlanV6,
-      no_encap_needed: programsPlain && plain,
+      no_encap_needed: programsNoEncap && noEncap,
     };
   }
 }
 
-/** No mode, and a mode that is none, are off. */
-function isOn(mode: string | undefined): boolean {
+/** Returns true if the mode enables encapsulation. Missing and unknown modes count as disabled. */
+function isEnabled(mode: string | undefined): boolean {
   const text = (mode ?? "").toLowerCase();
   return text === "always" || text === "cross-subnet" || text === "crosssubnet";
 }
 
-function same(a: Encapsulation, b: Encapsulation): boolean {
+function sameEncapsulation(a: Encapsulation, b: Encapsulation): boolean {
   return (
     a.ipip_enabled === b.ipip_enabled &&
     a.vxlan_enabled === b.vxlan_enabled &&

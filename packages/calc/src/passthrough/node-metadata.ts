@@ -3,9 +3,10 @@ import type { NodeBgpSpec, NodeResource } from "@bulrush/model";
 import type { HostMetadataUpdate } from "@bulrush/proto";
 
 /**
- * What the dataplane is told of a node. The address of a family is that of its BGP spec (a network; a bare address there
- * is refused), else that of its first internal, else of its first external address. `undefined` when there is nothing to
- * tell: no node, or a BGP spec in which nothing is set (a node that is about to go).
+ * Converts a Node to a host metadata message. For each IP family, the address is the CIDR in the BGP spec (a bare IP
+ * there is ignored), or else the first internal address, or else the first external address.
+ *
+ * Returns `undefined` if the node does not exist or has an empty BGP spec, which indicates a pending deletion.
  */
 export function hostMetadata(hostname: string, node: NodeResource | undefined): HostMetadataUpdate | undefined {
   if (node === undefined) return undefined;
@@ -15,8 +16,8 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
   return {
     msg: "HostMetadataUpdate",
     hostname,
-    ipv4_addr: networkOf(bgp?.ipv4Address, 4) ?? fallback(node, 4),
-    ipv6_addr: networkOf(bgp?.ipv6Address, 6) ?? fallback(node, 6),
+    ipv4_addr: networkOf(bgp?.ipv4Address, 4) ?? fallbackAddress(node, 4),
+    ipv6_addr: networkOf(bgp?.ipv6Address, 6) ?? fallbackAddress(node, 6),
     asnumber: bgp?.asNumber === undefined || bgp.asNumber === null ? "" : String(bgp.asNumber),
     labels: new Map(Object.entries(node.metadata.labels ?? {})),
     ...(podCidrs.length > 0 && { pod_cidrs: podCidrs }),
@@ -34,13 +35,13 @@ function isUnset(bgp: NodeBgpSpec): boolean {
   return Object.values(bgp).every((value) => value === undefined || value === null || value === "");
 }
 
-/** The text as it is (the length says what the host's own subnet is), if it is a network of the family. */
+/** Returns `text` unchanged if it is a CIDR of this IP family. The prefix length identifies the host's subnet. */
 function networkOf(text: string | undefined, family: 4 | 6): string | undefined {
   if (!text?.includes("/")) return undefined;
   return parseCidr(text)?.family === family ? text : undefined;
 }
 
-function fallback(node: NodeResource, family: 4 | 6): string {
+function fallbackAddress(node: NodeResource, family: 4 | 6): string {
   for (const type of ["InternalIP", "ExternalIP"])
     for (const entry of node.spec?.addresses ?? []) {
       if (entry.type !== type) continue;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { IPPool, Key, NodeResource, Resource, ResourceKind, Value } from "@bulrush/model";
 import type { CalcMessage } from "../graph/message.ts";
-import { type KV, Rig, type State, update } from "../testing/harness.ts";
+import { type KV, GraphHarness, type State, update } from "../testing/harness.ts";
 import { policy, profileLabels, profileRules, tier, workload } from "../testing/fixtures.ts";
 import { sequence } from "../testing/sequence.ts";
 
@@ -31,18 +31,18 @@ const hostConfig = (hostname: string, name: string, value: string): KV => ({
 });
 const READY: KV = { key: { type: "ReadyFlag" }, value: true };
 
-/** Messages of one flush of a graph that is in sync. */
-function messagesOf(rig: Rig, state: State): CalcMessage[] {
-  rig.go(state);
-  rig.flush();
-  return rig.messages;
+/** Applies a datastore state, flushes the graph and returns the messages of that flush. */
+function messagesOf(harness: GraphHarness, state: State): CalcMessage[] {
+  harness.setState(state);
+  harness.flush();
+  return harness.messages;
 }
 
-function synced(config: ConstructorParameters<typeof Rig>[1] = {}): Rig {
-  const rig = new Rig(HOST, config);
-  rig.inSync();
-  rig.flush();
-  return rig;
+function syncedHarness(config: ConstructorParameters<typeof GraphHarness>[1] = {}): GraphHarness {
+  const harness = new GraphHarness(HOST, config);
+  harness.inSync();
+  harness.flush();
+  return harness;
 }
 
 const meta = (ipv4: string, ipv6 = "", asnumber = "", labels: Record<string, string> = {}): unknown => ({
@@ -58,7 +58,7 @@ const meta = (ipv4: string, ipv6 = "", asnumber = "", labels: Record<string, str
 const INTERNAL = { address: "10.1.0.1", type: "InternalIP" } as const;
 const EXTERNAL = { address: "10.2.0.1", type: "ExternalIP" } as const;
 
-sequence("a node's addresses come from BGP, else from its internal, else from its external addresses", [
+sequence("host metadata prefers BGP addresses, then internal addresses, then external addresses", [
   { name: "none", kvs: [node("h", undefined)], expect: { others: { hostMetadata: meta("") } } },
   {
     name: "BGP",
@@ -98,21 +98,21 @@ sequence("a node's addresses come from BGP, else from its internal, else from it
     expect: { others: { hostMetadata: meta("10.1.0.1/32", "", "5") } },
   },
   {
-    name: "nothing set in BGP: the node is about to go",
+    name: "an empty BGP spec removes the metadata",
     kvs: [node("h", { bgp: {}, addresses: [INTERNAL] })],
     expect: { others: { hostMetadata: {} } },
   },
 ]);
 
 test("Passthrough sends a node again only when its metadata changed", () => {
-  const rig = synced();
-  assert.equal(messagesOf(rig, [node("h", { addresses: [INTERNAL] })]).length, 1);
-  assert.deepEqual(messagesOf(rig, [node("h", { addresses: [INTERNAL, EXTERNAL] })]), []);
+  const harness = syncedHarness();
+  assert.equal(messagesOf(harness, [node("h", { addresses: [INTERNAL] })]).length, 1);
+  assert.deepEqual(messagesOf(harness, [node("h", { addresses: [INTERNAL, EXTERNAL] })]), []);
 });
 
-sequence("pools go through with the id of their network", [
+sequence("forwards IP pools with an ID derived from the CIDR", [
   {
-    name: "one",
+    name: "one pool",
     kvs: [pool("10.0.0.0/16", { masquerade: true, vxlan_mode: "cross-subnet" })],
     expect: {
       others: {
@@ -136,7 +136,7 @@ sequence("pools go through with the id of their network", [
 
 const wireguard = (value: object): KV => ({ key: { type: "Wireguard", hostname: "h" }, value: value as Value });
 
-sequence("each half of a Wireguard key stands for itself", [
+sequence("forwards IPv4 and IPv6 WireGuard endpoints independently", [
   {
     name: "both",
     kvs: [wireguard({ publicKey: "k4", interfaceIPv4Addr: "1.1.1.1", publicKeyV6: "k6", interfaceIPv6Addr: "fd::1" })],
@@ -165,7 +165,7 @@ sequence("each half of a Wireguard key stands for itself", [
   },
 ]);
 
-sequence("services and the default BGP settings go through", [
+sequence("forwards services and the default BGPConfiguration", [
   {
     name: "service",
     kvs: [
@@ -204,7 +204,7 @@ sequence("services and the default BGP settings go through", [
     },
   },
   {
-    name: "BGP settings: blank networks are skipped, other configurations are not the default",
+    name: "ignores empty CIDRs and non-default BGPConfigurations",
     kvs: [
       resource("BGPConfiguration", "default", {
         spec: { serviceClusterIPs: [{ cidr: "10.96.0.0/12" }, { cidr: "" }], localWorkloadPeeringIPV4: "10.0.0.9" },
@@ -226,9 +226,9 @@ sequence("services and the default BGP settings go through", [
   },
 ]);
 
-sequence("profiles of namespaces and service accounts are decoded, others are not", [
+sequence("decodes only namespace and service account profiles", [
   {
-    name: "four",
+    name: "four profiles",
     kvs: [
       profileLabels("kns.x", { "pcns.a": "b", other: "c" }),
       profileLabels("ksa.x.y", { "pcsa.a": "b" }),
@@ -279,7 +279,7 @@ for (const [mode, plain] of [
         expect: { others: { encapsulation: encapsulation(false, true, true, false) } },
       },
       {
-        name: "plain, and a mode that is none",
+        name: "an unknown mode means no encapsulation",
         kvs: [pool("10.0.0.0/16", { ipip_mode: "sometimes" as never })],
         expect: { others: { encapsulation: encapsulation(false, false, false, plain) } },
       },
@@ -287,87 +287,107 @@ for (const [mode, plain] of [
     { programClusterRoutes: mode },
   );
 
-test("an explicit setting beats what the pools say", () => {
-  const rig = new Rig(HOST, { explicitIPIPEnabled: false, explicitVXLANEnabled: true });
-  rig.go([pool("10.0.0.0/16", { ipip_mode: "always" })]);
-  rig.inSync();
-  rig.flush();
-  assert.deepEqual(rig.state.encapsulation, encapsulation(false, true, false, false));
+test("an explicit encapsulation setting overrides the IP pools", () => {
+  const harness = new GraphHarness(HOST, { explicitIPIPEnabled: false, explicitVXLANEnabled: true });
+  harness.setState([pool("10.0.0.0/16", { ipip_mode: "always" })]);
+  harness.inSync();
+  harness.flush();
+  assert.deepEqual(harness.state.encapsulation, encapsulation(false, true, false, false));
 });
 
-test("encapsulation is silent before in-sync, then said once, and still followed when the status falls back", () => {
-  const count = (rig: Rig): number => rig.messages.filter((message) => message.msg === "Encapsulation").length;
-  const rig = new Rig(HOST);
-  rig.go([pool("10.0.0.0/16", { vxlan_mode: "always" })]);
-  rig.flush();
-  assert.equal(count(rig), 0);
-  rig.inSync();
-  rig.flush();
-  assert.equal(count(rig), 1);
-  rig.graph.onStatusUpdated("resync");
-  rig.go([pool("10.0.0.0/16")]);
-  rig.flush();
-  assert.equal(count(rig), 1);
+test("sends encapsulation only after in-sync and keeps updating it during a resync", () => {
+  const count = (harness: GraphHarness): number =>
+    harness.messages.filter((message) => message.msg === "Encapsulation").length;
+  const harness = new GraphHarness(HOST);
+  harness.setState([pool("10.0.0.0/16", { vxlan_mode: "always" })]);
+  harness.flush();
+  assert.equal(count(harness), 0);
+  harness.inSync();
+  harness.flush();
+  assert.equal(count(harness), 1);
+  harness.graph.onStatusUpdated("resync");
+  harness.setState([pool("10.0.0.0/16")]);
+  harness.flush();
+  assert.equal(count(harness), 1);
 });
 
-test("configuration is gathered, and sent once per change and only in sync", () => {
+test("sends the merged configuration after in-sync, once per change", () => {
   const configs = (messages: readonly CalcMessage[]): unknown[] =>
     messages.flatMap((message) => (message.msg === "ConfigUpdate" ? [Object.fromEntries(message.config)] : []));
-  const rig = new Rig(HOST);
+  const harness = new GraphHarness(HOST);
   const state = [READY, config("A", "1"), config("B", "1"), hostConfig(HOST, "B", "2")];
-  rig.go(state);
-  rig.flush();
-  assert.deepEqual(configs(rig.messages), []);
-  rig.inSync();
-  rig.flush();
-  assert.deepEqual(configs(rig.messages), [{ A: "1", B: "2" }]);
-  rig.graph.onUpdates([{ key: state[1]?.key as Key, path: "", value: "1", revision: "2", type: "updated" }]);
-  rig.flush();
-  assert.deepEqual(rig.messages, [], "the same value");
-  assert.deepEqual(configs(messagesOf(rig, [...state, hostConfig("other", "B", "3")])), [], "another host's");
-  assert.deepEqual(configs(messagesOf(rig, state.slice(0, 3))), [{ A: "1", B: "1" }], "a key that went");
+  harness.setState(state);
+  harness.flush();
+  assert.deepEqual(configs(harness.messages), []);
+  harness.inSync();
+  harness.flush();
+  assert.deepEqual(configs(harness.messages), [{ A: "1", B: "2" }]);
+  harness.graph.onUpdates([{ key: state[1]?.key as Key, path: "", value: "1", revision: "2", type: "updated" }]);
+  harness.flush();
+  assert.deepEqual(harness.messages, [], "the same value");
+  assert.deepEqual(
+    configs(messagesOf(harness, [...state, hostConfig("other", "B", "3")])),
+    [],
+    "another host's setting",
+  );
+  assert.deepEqual(configs(messagesOf(harness, state.slice(0, 3))), [{ A: "1", B: "1" }], "a deleted key");
 });
 
-test("a datastore that is not ready is said to be so, before its settings", () => {
-  const rig = new Rig(HOST);
-  rig.inSync();
-  rig.flush();
+test("sends DatastoreNotReady before ConfigUpdate", () => {
+  const harness = new GraphHarness(HOST);
+  harness.inSync();
+  harness.flush();
   assert.deepEqual(
-    rig.messages.slice(0, 2).map((message) => message.msg),
+    harness.messages.slice(0, 2).map((message) => message.msg),
     ["DatastoreNotReady", "ConfigUpdate"],
   );
-  assert.deepEqual([...(rig.state.config?.config ?? ["?"])], []);
-  assert.ok(!messagesOf(rig, [READY]).some((message) => message.msg === "DatastoreNotReady"));
-  assert.ok(messagesOf(rig, []).some((message) => message.msg === "DatastoreNotReady"));
+  assert.deepEqual([...(harness.state.config?.config ?? ["?"])], []);
+  assert.ok(!messagesOf(harness, [READY]).some((message) => message.msg === "DatastoreNotReady"));
+  assert.ok(messagesOf(harness, []).some((message) => message.msg === "DatastoreNotReady"));
   const bad: KV = { key: { type: "ReadyFlag" }, value: "true" };
-  assert.ok(!messagesOf(rig, [bad]).some((message) => message.msg === "ConfigUpdate"), "not ready stays not ready");
+  assert.ok(
+    !messagesOf(harness, [bad]).some((message) => message.msg === "ConfigUpdate"),
+    "a non-boolean ready flag is ignored",
+  );
 });
 
-test("a FelixConfiguration with a selector counts while it selects this node, the oldest of several", () => {
+test("applies the oldest FelixConfiguration that selects the node", () => {
   const scoped = (name: string, nodeSelector: string, creationTimestamp: string): KV =>
     resource("FelixConfiguration", name, { metadata: { name, creationTimestamp }, spec: { nodeSelector } });
-  const rig = new Rig(HOST, {}, (one) => new Map([["From", one.metadata.name]]));
-  rig.inSync();
-  const own = node(HOST, undefined, { rack: "1" });
-  const from = (...state: State): string | undefined => {
-    rig.go([READY, ...state]);
-    rig.flush();
-    return rig.state.config?.config.get("From");
+  const harness = new GraphHarness(HOST, {}, (felixConfig) => new Map([["From", felixConfig.metadata.name]]));
+  harness.inSync();
+  const localNode = node(HOST, undefined, { rack: "1" });
+  const selectedName = (...state: State): string | undefined => {
+    harness.setState([READY, ...state]);
+    harness.flush();
+    return harness.state.config?.config.get("From");
   };
   const first = scoped("c1", "rack == '1'", "2026-01-02T00:00:00Z");
-  assert.equal(from(first), undefined, "unknown node");
-  assert.equal(from(first, own), "c1");
-  assert.equal(from(first, own, scoped("c0", "has(rack)", "2026-01-02T00:00:00Z")), "c0", "same age: by name");
-  assert.equal(from(first, own, scoped("c9", "has(rack)", "2026-01-01T00:00:00Z")), "c9", "the oldest");
-  assert.equal(from(first, node(HOST, undefined, { rack: "2" })), undefined, "labels changed");
-  assert.equal(from(own, scoped("c1", "", "2026-01-02T00:00:00Z")), undefined, "an empty selector selects nothing");
-  assert.equal(from(own, scoped("c1", "rack ==", "2026-01-02T00:00:00Z")), undefined, "nor does a bad one");
+  assert.equal(selectedName(first), undefined, "unknown node");
+  assert.equal(selectedName(first, localNode), "c1");
+  assert.equal(
+    selectedName(first, localNode, scoped("c0", "has(rack)", "2026-01-02T00:00:00Z")),
+    "c0",
+    "same age: by name",
+  );
+  assert.equal(selectedName(first, localNode, scoped("c9", "has(rack)", "2026-01-01T00:00:00Z")), "c9", "the oldest");
+  assert.equal(selectedName(first, node(HOST, undefined, { rack: "2" })), undefined, "labels changed");
+  assert.equal(
+    selectedName(localNode, scoped("c1", "", "2026-01-02T00:00:00Z")),
+    undefined,
+    "an empty selector selects nothing",
+  );
+  assert.equal(
+    selectedName(localNode, scoped("c1", "rack ==", "2026-01-02T00:00:00Z")),
+    undefined,
+    "an invalid selector selects nothing",
+  );
 });
 
-test("stats count what is there, by host", () => {
-  const rig = synced();
+test("stats count the objects and distinct hosts in the cluster", () => {
+  const harness = syncedHarness();
   const plain = policy("p0", { inbound_rules: [{ src_selector: "all()" }] });
-  rig.go([
+  harness.setState([
     workload("w1", {}),
     workload("w2", {}, "h2"),
     node("h3", undefined),
@@ -378,7 +398,7 @@ test("stats count what is there, by host", () => {
     profileLabels("p", {}),
     profileRules("p"),
   ]);
-  assert.deepEqual(rig.graph.stats, {
+  assert.deepEqual(harness.graph.stats, {
     hosts: 3,
     workloadEndpoints: 2,
     hostEndpoints: 0,
@@ -387,32 +407,37 @@ test("stats count what is there, by host", () => {
     tiers: 1,
     applicationLayerPolicies: 2,
   });
-  rig.go([plain]);
-  assert.deepEqual(Object.values(rig.graph.stats), [0, 0, 0, 1, 0, 0, 0]);
+  harness.setState([plain]);
+  assert.deepEqual(Object.values(harness.graph.stats), [0, 0, 0, 1, 0, 0, 0]);
 });
 
-test("stats count hosts of which only settings are known, this one and others, once each", () => {
-  const rig = synced();
-  rig.go([hostConfig(HOST, "A", "1"), hostConfig("h2", "A", "1"), hostConfig("h2", "B", "1"), node("h2", undefined)]);
-  assert.equal(rig.graph.stats.hosts, 2);
-  rig.graph.onUpdates([update({ type: "HostConfig", hostname: "h9", name: "A" }, undefined)]);
-  rig.go([hostConfig("h2", "B", "1")]);
-  assert.equal(rig.graph.stats.hosts, 1);
-  rig.go([]);
-  assert.equal(rig.graph.stats.hosts, 0);
+test("stats count each host once, including hosts known only from their settings", () => {
+  const harness = syncedHarness();
+  harness.setState([
+    hostConfig(HOST, "A", "1"),
+    hostConfig("h2", "A", "1"),
+    hostConfig("h2", "B", "1"),
+    node("h2", undefined),
+  ]);
+  assert.equal(harness.graph.stats.hosts, 2);
+  harness.graph.onUpdates([update({ type: "HostConfig", hostname: "h9", name: "A" }, undefined)]);
+  harness.setState([hostConfig("h2", "B", "1")]);
+  assert.equal(harness.graph.stats.hosts, 1);
+  harness.setState([]);
+  assert.equal(harness.graph.stats.hosts, 0);
 });
 
-test("activity counts what is at work on this host", () => {
-  const rig = synced();
+test("activity counts the objects that are active on this host", () => {
+  const harness = syncedHarness();
   const selecting = policy("p0", { selector: "all()", inbound_rules: [{ src_selector: "has(x)" }] });
-  rig.go([
+  harness.setState([
     workload("w1", { profile_ids: ["p"] }),
     workload("w2", {}, "h2"),
     selecting,
     policy("p1", { selector: "has(y)" }),
   ]);
-  rig.flush();
-  const { selectorEvaluations, ...counts } = rig.graph.activity;
+  harness.flush();
+  const { selectorEvaluations, ...counts } = harness.graph.activity;
   assert.deepEqual(counts, {
     localEndpoints: 1,
     activePolicies: 1,

@@ -21,9 +21,9 @@ import { hostMetadata } from "./node-metadata.ts";
 import { serviceMessage } from "./service-message.ts";
 
 /**
- * One kind of object that goes to the dataplane as it is: what did not change in the dataplane's terms is not sent again.
+ * Forwards the messages for one kind of object to the sequencer, skipping updates that equal the previous message.
  *
- * Invariant: `#last` holds what the table was last given.
+ * Invariant: `#last` contains the most recently queued update of each existing object.
  */
 class Forwarder<U extends object, R> {
   readonly #table: PendingTable<U, R>;
@@ -45,7 +45,9 @@ class Forwarder<U extends object, R> {
   }
 }
 
-/** Hands on what needs no calculation: pools, nodes' addresses, services, Wireguard keys, the default BGP settings. */
+/**
+ * Forwards data that needs no calculation: IP pools, node addresses, services, WireGuard keys and default BGP settings.
+ */
 export class Passthrough {
   readonly #sequencer: EventSequencer;
   readonly #pools: Forwarder<IPAMPoolUpdate, { readonly msg: "IPAMPoolRemove"; readonly id: string }>;
@@ -98,7 +100,7 @@ export class Passthrough {
     this.#services.set(`${namespace}/${name}`, message, { msg: "ServiceRemove", name, namespace });
   }
 
-  /** Each family is an object of its own: a half without a key is no endpoint. */
+  /** Forwards a host's IPv4 and IPv6 WireGuard endpoints separately. A family without a public key has no endpoint. */
   setWireguard(hostname: string, value: Wireguard | undefined): void {
     const v4: WireguardEndpointUpdate | undefined = value?.publicKey
       ? {
@@ -120,7 +122,7 @@ export class Passthrough {
     this.#wireguardV6.set(hostname, v6, { msg: "WireguardEndpointV6Remove", hostname });
   }
 
-  /** The BGPConfiguration named `default`. */
+  /** Forwards the BGPConfiguration named `default`. */
   setBgpConfiguration(config: BGPConfigurationResource | undefined): void {
     if (config === undefined && this.#bgp === undefined) return;
     const message = globalBgpMessage(config);

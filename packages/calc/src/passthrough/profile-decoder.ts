@@ -5,8 +5,8 @@ const NAMESPACE = { profile: "kns.", label: "pcns." };
 const SERVICE_ACCOUNT = { profile: "ksa.", label: "pcsa." };
 
 /**
- * Turns the profiles that stand for Kubernetes namespaces and service accounts back into those. Other profiles, and
- * names that are none, are passed over.
+ * Converts `kns.*` and `ksa.*` profiles to namespace and service account messages. Ignores other profiles and malformed
+ * names.
  */
 export class ProfileDecoder {
   readonly #sequencer: EventSequencer;
@@ -15,32 +15,32 @@ export class ProfileDecoder {
     this.#sequencer = sequencer;
   }
 
-  /** A profile came or has other labels; `undefined`: it has gone. */
+  /** Handles a new or changed profile. `labels` is `undefined` if the profile was deleted. */
   setProfile(name: string, labels: LabelMap | undefined): void {
     if (name.startsWith(NAMESPACE.profile)) this.#setNamespace(name, labels);
     else if (name.startsWith(SERVICE_ACCOUNT.profile)) this.#setServiceAccount(name, labels);
   }
 
-  #setNamespace(profile: string, given: LabelMap | undefined): void {
+  #setNamespace(profile: string, profileLabels: LabelMap | undefined): void {
     const id = profile.slice(NAMESPACE.profile.length);
     if (id === "") return;
-    if (given === undefined) this.#sequencer.namespaces.remove(id, { msg: "NamespaceRemove", id });
+    if (profileLabels === undefined) this.#sequencer.namespaces.remove(id, { msg: "NamespaceRemove", id });
     else {
-      const labels = withoutPrefix(given, NAMESPACE.label);
+      const labels = withoutPrefix(profileLabels, NAMESPACE.label);
       this.#sequencer.namespaces.update(id, { msg: "NamespaceUpdate", id, labels });
     }
   }
 
-  #setServiceAccount(profile: string, given: LabelMap | undefined): void {
+  #setServiceAccount(profile: string, profileLabels: LabelMap | undefined): void {
     const [namespace = "", ...rest] = profile.slice(SERVICE_ACCOUNT.profile.length).split(".");
-    // A service account's name may have dots, a namespace's may not.
+    // Service account names may contain dots; namespace names may not.
     const name = rest.join(".");
     if (namespace === "" || name === "") return;
     const id = { namespace, name };
     const table = this.#sequencer.serviceAccounts;
-    if (given === undefined) table.remove(`${namespace}/${name}`, { msg: "ServiceAccountRemove", id });
+    if (profileLabels === undefined) table.remove(`${namespace}/${name}`, { msg: "ServiceAccountRemove", id });
     else {
-      const labels = withoutPrefix(given, SERVICE_ACCOUNT.label);
+      const labels = withoutPrefix(profileLabels, SERVICE_ACCOUNT.label);
       table.update(`${namespace}/${name}`, { msg: "ServiceAccountUpdate", id, labels });
     }
   }

@@ -1,6 +1,6 @@
 import type { Policy, Rule } from "@bulrush/model";
 
-/** How big the cluster is. */
+/** Cluster-wide object counts. */
 export interface GraphStats {
   readonly hosts: number;
   readonly workloadEndpoints: number;
@@ -8,20 +8,20 @@ export interface GraphStats {
   readonly policies: number;
   readonly profiles: number;
   readonly tiers: number;
-  /** Policies with a condition above the transport layer: HTTP, or the service account of the peer. */
+  /** Number of policies with an HTTP match or a service account selector. */
   readonly applicationLayerPolicies: number;
 }
 
 /**
- * Counts what there is, by keys present: an update type that lies does not throw the count off.
+ * Counts cluster objects by key presence, so that an incorrect update type cannot skew the counts.
  *
- * Invariant: `#hosts` counts, for each host name, the endpoints, the node and whether settings are there.
+ * Invariant: `#hosts` counts one reference per endpoint on a host, one for its Node and one if it has any settings.
  */
 export class StatsCollector {
   #workloads = 0;
   #hostEndpoints = 0;
   readonly #nodes = new Set<string>();
-  /** The names of the settings of each host that has some. */
+  /** Names of per-host settings, keyed by hostname. */
   readonly #settings = new Map<string, Set<string>>();
   readonly #hosts = new Map<string, number>();
   readonly #policies = new Set<string>();
@@ -29,18 +29,18 @@ export class StatsCollector {
   readonly #profiles: { readonly size: number };
   readonly #tiers = new Set<string>();
 
-  /** `profiles`: all that are there. */
+  /** @param profiles A live view of the number of profiles in the cluster. */
   constructor(profiles: { readonly size: number }) {
     this.#profiles = profiles;
   }
 
-  /** A workload endpoint came (1) or went (-1). */
+  /** Records that a workload endpoint was added (1) or removed (-1). */
   onWorkload(hostname: string, change: 1 | -1): void {
     this.#workloads += change;
     this.#onHost(hostname, change);
   }
 
-  /** A host endpoint came (1) or went (-1). */
+  /** Records that a host endpoint was added (1) or removed (-1). */
   onHostEndpoint(hostname: string, change: 1 | -1): void {
     this.#hostEndpoints += change;
     this.#onHost(hostname, change);
@@ -53,7 +53,7 @@ export class StatsCollector {
     this.#onHost(hostname, present ? 1 : -1);
   }
 
-  /** A setting of one host, whichever. */
+  /** Records whether a per-host setting exists, for any host in the cluster. */
   setHostConfig(hostname: string, name: string, present: boolean): void {
     const names = this.#settings.get(hostname) ?? new Set();
     const before = names.size;

@@ -18,7 +18,7 @@ import { identifyRules, policySeed, profileSeed } from "../rules/rule-ids.ts";
 import { scanRule } from "../rules/scan-rule.ts";
 import type { SpecCache } from "../rules/spec-cache.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
-import type { IpSetUsers } from "../sets/ip-set-users.ts";
+import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import { isStaged } from "../state/id-text.ts";
 import {
   type EndpointKey,
@@ -27,39 +27,39 @@ import {
   PolicyState,
   ProfileState,
   sameContent,
-  samePlacing,
+  samePlacement,
 } from "./policy-state.ts";
 
-/** Told what the lists of policies on endpoints depend on. */
-export interface PlacingListener {
-  /** The endpoint came, changed, went, or other policies apply to it. */
+/** Notified of changes that affect the policy lists of local endpoints. */
+export interface PlacementListener {
+  /** Called when an endpoint is added, changed or removed, or when its matching policies change. */
   onEndpointDirty(endpoint: LocalEndpoint): void;
-  /** A policy in the group came, went or moved. */
+  /** Called when a policy joins or leaves the group, or when its tier, order, types or flags change. */
   onGroupDirty(group: PolicyGroup): void;
 }
 
-/** Most profiles have none: one object for all of those. */
+/** Shared by all profiles without rules, to save memory. */
 const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
 
-/** What an unknown profile means: nothing passes. */
+/** Fail-closed rules for a profile that does not exist. */
 const MISSING_PROFILE: ProfileRules = { inbound_rules: [{ action: "deny" }], outbound_rules: [{ action: "deny" }] };
 
 /**
- * Which policies and profiles are needed on this host: those that apply to a local endpoint. Policies of one selector
- * are matched as one.
+ * Tracks the active policies and profiles, which apply to at least one local endpoint. Policies with the same selector
+ * are matched as a group.
  *
- * Activation is settled on `flush`: a policy that loses its last endpoint and gains another between two flushes is not
- * even noticed.
+ * Activation is deferred until `flush`, so a policy stays active if it loses its last endpoint and gains another
+ * between flushes.
  *
- * Invariant: after a flush the sequencer knows exactly the policies that are `wanted` and the profiles with users, each
- * with its present rules, and the IP sets of those rules are retained.
+ * Invariant: after a flush, the sequencer has the current rules of exactly the needed policies and referenced profiles,
+ * and the IP sets of those rules are retained.
  */
 export class ActiveRules {
   readonly #keys: LabelKeys;
   readonly #cache: SpecCache;
-  readonly #sets: IpSetUsers;
+  readonly #sets: IpSetRegistry;
   readonly #sequencer: EventSequencer;
-  readonly #listener: PlacingListener;
+  readonly #listener: PlacementListener;
   readonly #index: LabelIndex<LocalEndpoint, PolicyGroup>;
   readonly #endpoints = new Map<string, LocalEndpoint>();
   readonly #policies = new Map<string, PolicyState>();
@@ -74,9 +74,9 @@ export class ActiveRules {
     keys: LabelKeys,
     profiles: ProfileLabels,
     cache: SpecCache,
-    sets: IpSetUsers,
+    sets: IpSetRegistry,
     sequencer: EventSequencer,
-    listener: PlacingListener,
+    listener: PlacementListener,
   ) {
     this.#keys = keys;
     this.#cache = cache;
@@ -86,11 +86,11 @@ export class ActiveRules {
     this.#index = new LabelIndex(
       {
         onMatchStarted: (group, endpoint) => {
-          if (group.matchCount === 1) this.#groupToggled(group);
+          if (group.matchCount === 1) this.#markPoliciesDirty(group);
           listener.onEndpointDirty(endpoint);
         },
         onMatchStopped: (group, endpoint) => {
-          if (group.matchCount === 0) this.#groupToggled(group);
+          if (group.matchCount === 0) this.#markPoliciesDirty(group);
           listener.onEndpointDirty(endpoint);
         },
       },
@@ -99,7 +99,6 @@ export class ActiveRules {
     );
   }
 
-  /** Local endpoints. */
   get endpoints(): Iterable<LocalEndpoint> {
     return this.#endpoints.values();
   }
@@ -112,20 +111,20 @@ export class ActiveRules {
     return this.#index.evaluations;
   }
 
-  /** Profiles that local endpoints have and nobody defined: they deny everything. */
+  /** Returns the sorted names of profiles that local endpoints reference but that do not exist. */
   missingProfiles(): string[] {
     const out: string[] = [];
     for (const profile of this.#profiles.values())
-      if (profile.users > 0 && !this.#profileRules.has(profile.name)) out.push(profile.name);
+      if (profile.refCount > 0 && !this.#profileRules.has(profile.name)) out.push(profile.name);
     return out.sort();
   }
 
-  /** Calls back for every local endpoint that the group's policies apply to. */
+  /** Calls `visit` for every local endpoint that the group's policies apply to. */
   forEachEndpoint(group: PolicyGroup, visit: (endpoint: LocalEndpoint) => void): void {
     this.#index.forEachMatch(group, visit);
   }
 
-  /** `labels` are those of `value`. */
+  /** Sets a local endpoint, or removes it if `value` is `undefined`. `labels` must be the label set of `value`. */
   setEndpoint(
     path: string,
     key: EndpointKey,
@@ -143,7 +142,7 @@ export class ActiveRules {
       if (endpoint === undefined) this.#endpoints.set(path, (endpoint = new LocalEndpoint(path, key)));
       endpoint.value = value;
     }
-    // The new before the old, so that what stays is never without a user.
+    // Add the new profile references first, so that an unchanged profile's count never drops to zero.
     for (const name of distinct(value?.profile_ids)) this.#useProfile(name, 1);
     for (const name of distinct(old?.profile_ids)) this.#useProfile(name, -1);
     if (value === undefined) this.#index.removeItem(endpoint);
@@ -151,9 +150,9 @@ export class ActiveRules {
     this.#listener.onEndpointDirty(endpoint);
   }
 
-  setPolicy(key: PolicyKey, text: string, given: Policy | undefined): void {
-    // A staged policy that stands for the removal of its original says nothing itself. On any other the word means nothing.
-    const value = given?.staged_action === "Delete" && isStaged(key) ? undefined : given;
+  setPolicy(key: PolicyKey, text: string, input: Policy | undefined): void {
+    // A staged policy with the Delete action is treated as absent. Enforced policies ignore `staged_action`.
+    const value = input?.staged_action === "Delete" && isStaged(key) ? undefined : input;
     let policy = this.#policies.get(text);
     if (policy === undefined) {
       if (value === undefined) return;
@@ -163,22 +162,22 @@ export class ActiveRules {
     if (old === undefined && value === undefined) return;
     if (old !== undefined && value !== undefined && sameValue(old, value)) return;
     policy.value = value;
-    const selectorStays = value !== undefined && old !== undefined && value.selector === old.selector;
-    const group = selectorStays ? oldGroup : value && this.#groupOf(value.selector ?? "");
+    const selectorUnchanged = value !== undefined && old !== undefined && value.selector === old.selector;
+    const group = selectorUnchanged ? oldGroup : value && this.#groupOf(value.selector ?? "");
     policy.group = group;
     if (group !== oldGroup) {
       if (group !== undefined) group.policies = withElement(group.policies, policy);
       if (oldGroup !== undefined) oldGroup.policies = withoutElement(oldGroup.policies, policy);
       if (group !== undefined) this.#listener.onGroupDirty(group);
       if (oldGroup !== undefined) this.#leaveGroup(oldGroup);
-    } else if (group !== undefined && old !== undefined && value !== undefined && !samePlacing(old, value))
+    } else if (group !== undefined && old !== undefined && value !== undefined && !samePlacement(old, value))
       this.#listener.onGroupDirty(group);
-    // One that nothing here matches is told of when something does.
-    if (value === undefined || policy.wanted || policy.sentValue !== undefined) this.#dirtyPolicies.add(policy);
+    // An inactive policy is marked dirty later, when it first matches a local endpoint.
+    if (value === undefined || policy.isNeeded || policy.sentValue !== undefined) this.#dirtyPolicies.add(policy);
   }
 
-  setProfileRules(name: string, given: ProfileRules | undefined): void {
-    const rules = given !== undefined && isEmpty(given) ? NO_RULES : given;
+  setProfileRules(name: string, input: ProfileRules | undefined): void {
+    const rules = input !== undefined && isEmpty(input) ? NO_RULES : input;
     if (sameValue(this.#profileRules.get(name), rules)) return;
     if (rules === undefined) this.#profileRules.delete(name);
     else this.#profileRules.set(name, rules);
@@ -186,27 +185,29 @@ export class ActiveRules {
     if (profile !== undefined) this.#dirtyProfiles.add(profile);
   }
 
-  /** The labels that local endpoints inherit from a profile changed. */
+  /** Reevaluates the local endpoints that inherit labels from the changed profile. */
   onProfileChanged(name: string): void {
     this.#index.onProfileChanged(name);
   }
 
-  /** Announces what came into use and takes back what no longer is. The IP sets are settled by their own flush. */
+  /**
+   * Queues updates for active policies and profiles, and removals for inactive ones. IP sets are flushed separately.
+   */
   flush(): void {
-    for (const policy of this.#dirtyPolicies) if (policy.wanted) this.#announcePolicy(policy);
-    for (const profile of this.#dirtyProfiles) if (profile.users > 0) this.#announceProfile(profile);
-    for (const policy of this.#dirtyPolicies) if (!policy.wanted) this.#retirePolicy(policy);
-    for (const profile of this.#dirtyProfiles) if (profile.users === 0) this.#retireProfile(profile);
+    for (const policy of this.#dirtyPolicies) if (policy.isNeeded) this.#activatePolicy(policy);
+    for (const profile of this.#dirtyProfiles) if (profile.refCount > 0) this.#activateProfile(profile);
+    for (const policy of this.#dirtyPolicies) if (!policy.isNeeded) this.#deactivatePolicy(policy);
+    for (const profile of this.#dirtyProfiles) if (profile.refCount === 0) this.#deactivateProfile(profile);
     this.#dirtyPolicies.clear();
     this.#dirtyProfiles.clear();
   }
 
-  #groupToggled(group: PolicyGroup): void {
+  #markPoliciesDirty(group: PolicyGroup): void {
     forEachIn(group.policies, (policy) => this.#dirtyPolicies.add(policy));
   }
 
   #groupOf(selectorText: string): PolicyGroup {
-    // Most policies have a selector of their own: it is not worth a place in the cache.
+    // Bypass the selector cache because most policy selectors are unique.
     const selector = parseSelector(selectorText);
     let group = this.#groups.get(selector.text);
     if (group === undefined) {
@@ -227,12 +228,12 @@ export class ActiveRules {
   #useProfile(name: string, change: 1 | -1): void {
     let profile = this.#profiles.get(name);
     if (profile === undefined) this.#profiles.set(name, (profile = new ProfileState(name)));
-    profile.users += change;
-    assert(profile.users >= 0, () => `Profile ${name} has fewer than no users`);
+    profile.refCount += change;
+    assert(profile.refCount >= 0, () => `Profile ${name} has a negative reference count`);
     this.#dirtyProfiles.add(profile);
   }
 
-  #announcePolicy(policy: PolicyState): void {
+  #activatePolicy(policy: PolicyState): void {
     const { value } = policy;
     if (value === undefined) return;
     const selector = policy.group?.text ?? "";
@@ -262,7 +263,7 @@ export class ActiveRules {
     policy.sentSets = [...used];
   }
 
-  #retirePolicy(policy: PolicyState): void {
+  #deactivatePolicy(policy: PolicyState): void {
     if (policy.value === undefined) this.#policies.delete(policy.text);
     if (policy.sentValue === undefined) return;
     this.#sequencer.policies.remove(policy.text, { msg: "ActivePolicyRemove", id: policy.id });
@@ -271,7 +272,7 @@ export class ActiveRules {
     policy.sentValue = undefined;
   }
 
-  #announceProfile(profile: ProfileState): void {
+  #activateProfile(profile: ProfileState): void {
     const { name } = profile;
     const rules = this.#profileRules.get(name) ?? MISSING_PROFILE;
     if (profile.active && sameValue(profile.sentRules, rules)) return;
@@ -289,7 +290,7 @@ export class ActiveRules {
     profile.active = true;
   }
 
-  #retireProfile(profile: ProfileState): void {
+  #deactivateProfile(profile: ProfileState): void {
     this.#profiles.delete(profile.name);
     if (!profile.active) return;
     this.#sequencer.profiles.remove(profile.name, { msg: "ActiveProfileRemove", id: profile.name });
@@ -299,7 +300,7 @@ export class ActiveRules {
     profile.active = false;
   }
 
-  /** The rules for the dataplane. Their sets are retained, each once for the owner: `used` collects the ids. */
+  /** Converts rules to dataplane rules. Retains each IP set once per policy or profile and adds its ID to `used`. */
   #scan(rules: readonly Rule[] | undefined, seed: string, used: Set<string>): DataplaneRule[] {
     const out: Omit<DataplaneRule, "rule_id">[] = [];
     for (const rule of rules ?? []) {
@@ -315,7 +316,7 @@ export class ActiveRules {
   }
 }
 
-/** Most endpoints have one profile. */
+/** Deduplicates profile names, without allocating a Set for the common case of a single profile. */
 function distinct(names: readonly string[] | undefined): Iterable<string> {
   return names === undefined || names.length < 2 ? (names ?? []) : new Set(names);
 }

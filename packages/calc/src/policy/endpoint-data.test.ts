@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Resource, ResourceKind } from "@bulrush/model";
 import { labelMap, networkSet, profileLabels, workload } from "../testing/fixtures.ts";
 import { HOST, type KV } from "../testing/harness.ts";
-import type { Normal } from "../testing/normal-state.ts";
+import type { NormalizedState } from "../testing/normalized-state.ts";
 import { sequence } from "../testing/sequence.ts";
 
 function resource(kind: ResourceKind, name: string, fields: object): KV {
@@ -19,7 +19,7 @@ const pod = (name: string, address: string, labels: Record<string, string>, prof
 const MODE = "istio.io/dataplane-mode";
 const ambientNamespace = profileLabels("kns.mesh", { [`pcns.${MODE}`]: "ambient" });
 
-const field = (name: string, expected: Readonly<Record<string, unknown>>) => (actual: Normal) => {
+const expectField = (name: string, expected: Readonly<Record<string, unknown>>) => (actual: NormalizedState) => {
   const found = Object.entries(actual.workloads).map(([id, endpoint]) => [
     id.split("/")[1],
     (endpoint as Readonly<Record<string, unknown>>)[name],
@@ -28,7 +28,7 @@ const field = (name: string, expected: Readonly<Record<string, unknown>>) => (ac
 };
 
 sequence(
-  "pods of the ambient mesh are marked, and in a set",
+  "flags pods in the ambient mesh and adds them to an IP set",
   [
     {
       name: "by namespace, opted out, opted in",
@@ -41,34 +41,34 @@ sequence(
       ],
       expect: {
         ipSets: { "all-istio-weps": ["10.0.0.1/32", "10.0.0.3/32"] },
-        also: field("is_istio_ambient", { in: true, out: undefined, own: true }),
+        also: expectField("is_istio_ambient", { in: true, out: undefined, own: true }),
       },
     },
     {
-      name: "the namespace has left",
+      name: "namespace removed from the mesh",
       kvs: [pod("in", "10.0.0.1", {}, ["kns.mesh"])],
-      expect: { ipSets: { "all-istio-weps": [] }, also: field("is_istio_ambient", { in: undefined }) },
+      expect: { ipSets: { "all-istio-weps": [] }, also: expectField("is_istio_ambient", { in: undefined }) },
     },
   ],
   { istioAmbient: true },
 );
 
 const peer = (name: string, spec: object): KV => resource("BGPPeer", name, { spec });
-const named = (name: string): unknown => ({ bgp_peer_name: name });
+const peerNamed = (name: string): unknown => ({ bgp_peer_name: name });
 const client = pod("client", "10.0.0.1", { app: "router" });
 const node = resource("Node", HOST, { metadata: { name: HOST, labels: { rack: "1" } } });
 const selecting = { localWorkloadSelector: "app == 'router'" };
 
-sequence("a workload is a BGP peer when one selects it on this node, the first by name", [
+sequence("a workload uses the first BGPPeer by name that selects it and its node", [
   {
-    name: "two that select every node",
+    name: "two peers that select every node",
     kvs: [client, pod("other", "10.0.0.2", {}), peer("p2", selecting), peer("p1", selecting)],
-    expect: { also: field("local_bgp_peer", { client: named("p1"), other: undefined }) },
+    expect: { also: expectField("local_bgp_peer", { client: peerNamed("p1"), other: undefined }) },
   },
   {
     name: "by node",
     kvs: [client, peer("p1", { ...selecting, node: "remote" }), peer("p2", { ...selecting, node: HOST })],
-    expect: { also: field("local_bgp_peer", { client: named("p2") }) },
+    expect: { also: expectField("local_bgp_peer", { client: peerNamed("p2") }) },
   },
   {
     name: "by the node's labels",
@@ -78,25 +78,25 @@ sequence("a workload is a BGP peer when one selects it on this node, the first b
       peer("p1", { ...selecting, nodeSelector: "rack == '2'" }),
       peer("p2", { ...selecting, nodeSelector: "rack == '1'" }),
     ],
-    expect: { also: field("local_bgp_peer", { client: named("p2") }) },
+    expect: { also: expectField("local_bgp_peer", { client: peerNamed("p2") }) },
   },
   {
-    name: "an empty selector is none",
+    name: "an empty selector matches no workload",
     kvs: [client, peer("p1", { localWorkloadSelector: "" }), peer("p2", {})],
-    expect: { also: field("local_bgp_peer", { client: undefined }) },
+    expect: { also: expectField("local_bgp_peer", { client: undefined }) },
   },
 ]);
 
 const limited = (qosControls: Readonly<Record<string, number>>): KV => workload("client", { qosControls });
 
-sequence("the DSCP of a workload is a policy of its own, not one of its limits", [
+sequence("sends a workload's DSCP in qos_policies instead of qos_controls", [
   {
     name: "a limit and a DSCP",
     kvs: [limited({ ingressMaxConnections: 4, dscp: 46 })],
     expect: {
       also: (actual) => {
-        field("qos_controls", { client: { ingressMaxConnections: 4 } })(actual);
-        field("qos_policies", { client: [{ destination: "", dscp: 46 }] })(actual);
+        expectField("qos_controls", { client: { ingressMaxConnections: 4 } })(actual);
+        expectField("qos_policies", { client: [{ destination: "", dscp: 46 }] })(actual);
       },
     },
   },
@@ -105,8 +105,8 @@ sequence("the DSCP of a workload is a policy of its own, not one of its limits",
     kvs: [limited({ dscp: 0 })],
     expect: {
       also: (actual) => {
-        field("qos_controls", { client: undefined })(actual);
-        field("qos_policies", { client: [{ destination: "", dscp: 0 }] })(actual);
+        expectField("qos_controls", { client: undefined })(actual);
+        expectField("qos_policies", { client: [{ destination: "", dscp: 0 }] })(actual);
       },
     },
   },

@@ -9,7 +9,7 @@ import type { ComputedData } from "./endpoint-message.ts";
 import { LiveMigrations } from "./live-migrations.ts";
 import type { PolicyResolver } from "./policy-resolver.ts";
 
-/** The fields of a BGPPeer that matter here. */
+/** The BGPPeer fields that select nodes and local workloads. */
 interface PeerSpec {
   readonly node?: string;
   readonly nodeSelector?: string;
@@ -19,8 +19,8 @@ interface PeerSpec {
 const NO_LABELS: LabelMap = new Map();
 
 /**
- * Pods that are in Istio's ambient mesh: their namespace is and they do not opt out, or they opt in. The orchestrator's
- * label keeps network sets out.
+ * Selects pods in Istio's ambient mesh: pods that opt in, and pods in an ambient namespace that do not opt out. The
+ * orchestrator label excludes network sets.
  */
 const AMBIENT =
   "projectcalico.org/orchestrator == 'k8s' && " +
@@ -36,10 +36,10 @@ export const AMBIENT_SET: SelectorSetSpec = {
 };
 
 /**
- * What else is known of local workload endpoints: the BGP peer that they are, whether they are in the ambient mesh, and
- * what they are in a live migration. Few hosts have any of it, so everything is worked out anew when something that it depends on changed.
+ * Computes the BGP peer, ambient mesh membership and live migration role of local workload endpoints. Few hosts use
+ * these features, so any input change recomputes the data for all endpoints.
  *
- * Invariant: after a flush the resolver has the present data of every local workload endpoint.
+ * Invariant: after a flush, the policy resolver has the current data of every local workload endpoint.
  */
 export class EndpointDataResolver {
   readonly #keys: LabelKeys;
@@ -60,7 +60,7 @@ export class EndpointDataResolver {
   setPeer(name: string, resource: Resource | undefined): void {
     const spec = resource?.spec as PeerSpec | undefined;
     if (sameValue(this.#peers.get(name), spec)) return;
-    // An empty selector selects no workload: most peers are not workloads.
+    // Ignore BGPPeers without a workload selector; an empty selector matches no workload here.
     if (spec?.localWorkloadSelector) this.#peers.set(name, spec);
     else if (!this.#peers.delete(name)) return;
     this.#dirty = true;
@@ -77,7 +77,7 @@ export class EndpointDataResolver {
     this.#dirty = true;
   }
 
-  /** A local endpoint, or the labels that it inherits, changed. */
+  /** Schedules a recomputation after a local endpoint or its inherited labels changed. */
   onEndpointsChanged(): void {
     this.#dirty = true;
   }
@@ -85,7 +85,7 @@ export class EndpointDataResolver {
   flush(rules: ActiveRules, resolver: PolicyResolver): void {
     if (!this.#dirty) return;
     this.#dirty = false;
-    const peers = this.#ownPeers();
+    const peers = this.#localPeers();
     const isNeeded = peers.length > 0 || this.#ambient !== undefined || this.#migrations.size > 0;
     if (!isNeeded && !resolver.hasComputed) return;
     for (const endpoint of rules.endpoints) {
@@ -101,8 +101,8 @@ export class EndpointDataResolver {
     }
   }
 
-  /** Peers that select this node, by name: the first that selects a workload is its peer. */
-  #ownPeers(): { readonly name: string; readonly node: MatchNode }[] {
+  /** Returns the BGPPeers that select this node, sorted by name. A workload uses the first peer that selects it. */
+  #localPeers(): { readonly name: string; readonly node: MatchNode }[] {
     const out: { readonly name: string; readonly node: MatchNode }[] = [];
     for (const [name, spec] of [...this.#peers].sort(([a], [b]) => compareStrings(a, b))) {
       if (!this.#selectsNode(spec)) continue;

@@ -15,7 +15,7 @@ import type {
 } from "@bulrush/proto";
 import type { HostTiers } from "./tier-lists.ts";
 
-/** What other calculators found out about a workload endpoint. */
+/** The workload endpoint fields that EndpointDataResolver computes. */
 export type ComputedData = Partial<
   Pick<
     DataplaneWorkloadEndpoint,
@@ -23,11 +23,11 @@ export type ComputedData = Partial<
   >
 >;
 
-const NO_MAP: LabelMap = new Map();
-/** Shared by all messages: most of their lists are empty. */
-const NONE: readonly never[] = [];
+const EMPTY_MAP: LabelMap = new Map();
+/** A shared empty array, because most lists in endpoint messages are empty. */
+const EMPTY_LIST: readonly never[] = [];
 
-/** `withHost`: the graph is of all hosts, so the host name tells endpoints apart. */
+/** Returns a workload endpoint's dataplane ID. Set `withHost` to include the hostname if the graph covers all hosts. */
 export function workloadId(key: WorkloadEndpointKey, withHost: boolean): WorkloadEndpointID {
   const { hostname, orchestrator, workload, endpoint } = key;
   return withHost ? { hostname, orchestrator, workload, endpoint } : { orchestrator, workload, endpoint };
@@ -39,20 +39,20 @@ export function workloadMessage(
   computed: ComputedData,
 ): DataplaneWorkloadEndpoint {
   const qos = value.qosControls;
-  const redirect = skipRedirect(value.labels ?? NO_MAP, qos);
+  const redirect = skipRedirect(value.labels ?? EMPTY_MAP, qos);
   const limits = qosControls(qos);
   return {
     state: value.state,
     name: value.name,
     mac: value.mac ?? "",
-    profile_ids: value.profile_ids ?? NONE,
-    ipv4_nets: value.ipv4_nets ?? NONE,
-    ipv6_nets: value.ipv6_nets ?? NONE,
+    profile_ids: value.profile_ids ?? EMPTY_LIST,
+    ipv4_nets: value.ipv4_nets ?? EMPTY_LIST,
+    ipv6_nets: value.ipv6_nets ?? EMPTY_LIST,
     tiers,
     ipv4_nat: nats(value.ipv4_nat),
     ipv6_nat: nats(value.ipv6_nat),
-    allow_spoofed_source_prefixes: value.allow_spoofed_source_ips ?? NONE,
-    annotations: value.annotations ?? NO_MAP,
+    allow_spoofed_source_prefixes: value.allow_spoofed_source_ips ?? EMPTY_LIST,
+    annotations: value.annotations ?? EMPTY_MAP,
     qos_policies: qosPolicies(qos),
     ...(limits !== undefined && { qos_controls: limits }),
     ...(redirect !== undefined && { skip_redir: redirect }),
@@ -75,23 +75,26 @@ export function hostMessage(value: HostEndpoint, tiers: HostTiers): DataplaneHos
 }
 
 function nats(mappings: readonly NatMapping[] | undefined): readonly NatInfo[] {
-  return mappings === undefined ? NONE : mappings.map(({ ext_ip, int_ip }) => ({ ext_ip, int_ip }));
+  return mappings === undefined ? EMPTY_LIST : mappings.map(({ ext_ip, int_ip }) => ({ ext_ip, int_ip }));
 }
 
-/** The limits. The DSCP is none: it goes with the policies below. */
+/** Returns the QoS limits, excluding DSCP, which is sent in `qos_policies`. */
 function qosControls(qos: QoSControls | undefined): DataplaneWorkloadEndpoint["qos_controls"] {
   if (qos === undefined) return undefined;
   const { dscp: _, ...limits } = qos;
   return Object.keys(limits).length === 0 ? undefined : limits;
 }
 
-/** The DSCP of packets that leave the endpoint, whatever their destination. */
+/** Returns the QoS policy that sets the DSCP of all egress packets, or an empty list if no DSCP is configured. */
 function qosPolicies(qos: QoSControls | undefined): readonly { readonly destination: string; readonly dscp: number }[] {
   const dscp = qos?.["dscp"];
-  return dscp === undefined || dscp === null ? NONE : [{ destination: "", dscp }];
+  return dscp === undefined || dscp === null ? EMPTY_LIST : [{ destination: "", dscp }];
 }
 
-/** Where packets may not be redirected past the interface: its queues limit them, or a virtual machine moves it. */
+/**
+ * Returns the directions in which packet redirection must not bypass the workload's interface, because the interface
+ * enforces rate limits or belongs to a KubeVirt VM.
+ */
 function skipRedirect(
   labels: LabelMap,
   qos: QoSControls | undefined,

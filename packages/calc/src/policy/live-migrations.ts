@@ -6,7 +6,7 @@ import type { LabelKeys } from "../labels/label-set.ts";
 import { compileSelector, type MatchNode, matches } from "../labels/match-node.ts";
 import type { ComputedData } from "./endpoint-message.ts";
 
-/** Names a workload, or with an endpoint one of its interfaces. */
+/** Identifies a workload, or one of its interfaces if `endpoint` is set. */
 interface Reference {
   readonly hostname: string;
   readonly orchestrator: string;
@@ -14,7 +14,7 @@ interface Reference {
   readonly endpoint: string | undefined;
 }
 
-/** What matters of a LiveMigration. */
+/** The LiveMigration fields that determine workload roles. */
 interface Migration {
   readonly uid: string;
   readonly source: Reference | undefined;
@@ -22,16 +22,15 @@ interface Migration {
   readonly selector: MatchNode | undefined;
 }
 
-/** What a workload is in a migration, the strongest word first. */
-const CLAIMS = ["selected", "target", "source"] as const;
+/** The ways a migration can match a workload, in decreasing precedence. */
+const MATCH_KINDS = ["selected", "target", "source"] as const;
 
-/** Labels in which KubeVirt's pods have the name of their virtual machine; versions differ. */
-const MACHINE_LABELS = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"];
+/** Pod labels that contain the VM name. The label used depends on the KubeVirt version. */
+const VM_NAME_LABELS = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"];
 
 /**
- * The migrations of virtual machines that are under way, and what a workload is in them. One that a target's selector
- * picks is a target, whatever else it is; then one that is named as a target; then one that is named as a source. Of
- * several migrations that say the same of it, the one with the greatest UID counts.
+ * Tracks VM live migrations and derives each workload's role. A match by target selector takes precedence over a named
+ * target, which takes precedence over a named source. Ties go to the migration with the greatest UID.
  */
 export class LiveMigrations {
   readonly #keys: LabelKeys;
@@ -45,67 +44,69 @@ export class LiveMigrations {
     return this.#migrations.size;
   }
 
-  /** Adds, changes or (undefined) removes one. What cannot be read of it is taken as left out. */
+  /** Sets a migration; `undefined` removes it. Malformed fields are treated as absent. */
   set(path: string, resource: Resource | undefined): void {
     if (resource === undefined) this.#migrations.delete(path);
-    else this.#migrations.set(path, this.#read(resource));
+    else this.#migrations.set(path, this.#parse(resource));
   }
 
-  /** Nothing for a workload that is in no migration. */
+  /** Returns a workload's live migration fields, or an empty object if it is not part of a migration. */
   dataOf(
     key: WorkloadEndpointKey,
     labels: ReadonlyMap<string, string>,
     item: IndexedItem<IndexedSelector>,
   ): Pick<ComputedData, "live_migration_role" | "live_migration_uid" | "live_migration_vmi_name"> {
-    for (const claim of CLAIMS) {
+    for (const matchKind of MATCH_KINDS) {
       let uid: string | undefined;
       for (const migration of this.#migrations.values()) {
-        if (!isClaimed(migration, claim, key, item)) continue;
+        if (!matchesWorkload(migration, matchKind, key, item)) continue;
         if (uid === undefined || compareStrings(uid, migration.uid) < 0) uid = migration.uid;
       }
       if (uid === undefined) continue;
-      const machine = MACHINE_LABELS.map((label) => labels.get(label)).find((name) => name !== undefined);
+      const vmName = VM_NAME_LABELS.map((label) => labels.get(label)).find((name) => name !== undefined);
       return {
-        live_migration_role: claim === "source" ? "source" : "target",
+        live_migration_role: matchKind === "source" ? "source" : "target",
         live_migration_uid: uid,
-        ...(machine !== undefined && { live_migration_vmi_name: machine }),
+        ...(vmName !== undefined && { live_migration_vmi_name: vmName }),
       };
     }
     return {};
   }
 
-  #read({ metadata, spec }: Resource): Migration {
-    const source = at(spec, "Source");
-    const target = at(spec, "Target");
-    const text = at(target, "Selector");
+  #parse({ metadata, spec }: Resource): Migration {
+    const source = getField(spec, "Source");
+    const target = getField(spec, "Target");
+    const text = getField(target, "Selector");
     const parsed = typeof text === "string" ? tryParseSelector(text) : undefined;
     return {
       uid: metadata.uid ?? "",
-      source: reference(at(source, "Workload"), false) ?? reference(at(source, "WorkloadEndpoint"), true),
-      target: reference(at(target, "WorkloadEndpoint"), true),
+      source:
+        parseReference(getField(source, "Workload"), false) ??
+        parseReference(getField(source, "WorkloadEndpoint"), true),
+      target: parseReference(getField(target, "WorkloadEndpoint"), true),
       selector: parsed?.ok === true ? compileSelector(parsed.selector.root, this.#keys) : undefined,
     };
   }
 }
 
-function isClaimed(
+function matchesWorkload(
   migration: Migration,
-  claim: (typeof CLAIMS)[number],
+  matchKind: (typeof MATCH_KINDS)[number],
   key: WorkloadEndpointKey,
   item: IndexedItem<IndexedSelector>,
 ): boolean {
-  if (claim === "selected") return migration.selector !== undefined && matches(migration.selector, item);
-  const wanted = migration[claim];
-  if (wanted === undefined) return false;
-  if (wanted.orchestrator !== key.orchestrator || wanted.workload !== key.workload) return false;
-  if (wanted.endpoint !== undefined && wanted.endpoint !== key.endpoint) return false;
-  // A pod's name is one in its cluster, and its host may not be known yet.
-  return wanted.orchestrator === "k8s" || wanted.hostname === key.hostname;
+  if (matchKind === "selected") return migration.selector !== undefined && matches(migration.selector, item);
+  const ref = migration[matchKind];
+  if (ref === undefined) return false;
+  if (ref.orchestrator !== key.orchestrator || ref.workload !== key.workload) return false;
+  if (ref.endpoint !== undefined && ref.endpoint !== key.endpoint) return false;
+  // Ignore the hostname for pods: their IDs are unique in the cluster, and they may not be scheduled yet.
+  return ref.orchestrator === "k8s" || ref.hostname === key.hostname;
 }
 
-function reference(value: unknown, withEndpoint: boolean): Reference | undefined {
+function parseReference(value: unknown, withEndpoint: boolean): Reference | undefined {
   const text = (name: string): string => {
-    const field = at(value, name);
+    const field = getField(value, name);
     return typeof field === "string" ? field : "";
   };
   const workload = text("WorkloadID");
@@ -114,6 +115,6 @@ function reference(value: unknown, withEndpoint: boolean): Reference | undefined
   return { hostname: text("Hostname"), orchestrator: text("OrchestratorID"), workload, endpoint };
 }
 
-function at(value: unknown, field: string): unknown {
+function getField(value: unknown, field: string): unknown {
   return typeof value === "object" && value !== null ? (value as Readonly<Record<string, unknown>>)[field] : undefined;
 }

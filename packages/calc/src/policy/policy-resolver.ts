@@ -3,32 +3,32 @@ import { sameValue } from "@bulrush/model";
 import { forEachIn } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { workloadIdText } from "../state/id-text.ts";
-import type { ActiveRules, PlacingListener } from "./active-rules.ts";
+import type { ActiveRules, PlacementListener } from "./active-rules.ts";
 import { type ComputedData, hostMessage, workloadId, workloadMessage } from "./endpoint-message.ts";
 import type { LocalEndpoint, PolicyGroup, PolicyState } from "./policy-state.ts";
 import { type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
 
-/** What was last given to the sequencer for an endpoint. */
-interface Given {
+/** The inputs of the last message queued for an endpoint. */
+interface SentEndpoint {
   readonly value: WorkloadEndpoint | HostEndpoint;
   readonly lists: TierLists;
   readonly computed: ComputedData;
 }
 
-/** Lists kept between flushes. */
+/** Maximum number of TierLists cached between flushes. */
 const MAX_LISTS = 4096;
-const NOTHING_COMPUTED: ComputedData = {};
+const NO_COMPUTED_DATA: ComputedData = {};
 
 /**
- * Which policies each local endpoint lists, tier by tier and in order.
+ * Computes the ordered tiers and policies of each local endpoint.
  *
- * Only dirty endpoints are looked at. Endpoints that match the same groups share one list; the lists live until a
- * policy or tier moves.
+ * Only dirty endpoints are recomputed. Endpoints that match the same policy groups share a TierLists object, which is
+ * cached until a tier or a policy's placement changes.
  *
- * Invariant: after a flush the sequencer knows every local endpoint with its present value and lists. `#lists` holds
- * what the present policies and tiers give; `#given` has an entry for each endpoint that the sequencer knows.
+ * Invariant: after a flush, the sequencer has the current state of every local endpoint, `#sent` has an entry for each
+ * endpoint, and `#lists` reflects the current policies and tiers.
  */
-export class PolicyResolver implements PlacingListener {
+export class PolicyResolver implements PlacementListener {
   readonly #sequencer: EventSequencer;
   readonly #withHost: boolean;
   readonly #tiers = new Map<string, Tier>();
@@ -37,10 +37,10 @@ export class PolicyResolver implements PlacingListener {
   #tiersDirty = false;
   #listsStale = false;
   #lists = new Map<string, TierLists>();
-  readonly #given = new Map<string, Given>();
+  readonly #sent = new Map<string, SentEndpoint>();
   readonly #computed = new Map<string, ComputedData>();
 
-  /** `withHost`: ids of endpoints carry the host name. */
+  /** @param withHost Whether endpoint IDs include the hostname. */
   constructor(sequencer: EventSequencer, withHost: boolean) {
     this.#sequencer = sequencer;
     this.#withHost = withHost;
@@ -52,7 +52,7 @@ export class PolicyResolver implements PlacingListener {
 
   onGroupDirty(group: PolicyGroup): void {
     this.#listsStale = true;
-    // Endpoints that the group gets later are told of as such.
+    // Endpoints that match the group later are reported through onEndpointDirty().
     if (group.matchCount > 0) this.#dirtyGroups.add(group);
   }
 
@@ -64,21 +64,21 @@ export class PolicyResolver implements PlacingListener {
     this.#tiersDirty = true;
   }
 
-  /** Whether any endpoint has data of another calculator. */
+  /** Whether any endpoint has BGP peer, ambient mesh or live migration data. */
   get hasComputed(): boolean {
     return this.#computed.size > 0;
   }
 
-  /** Data that other calculators have for a workload endpoint. Empty: none. */
+  /** Sets a workload endpoint's computed fields. An empty object clears them. */
   setComputed(endpoint: LocalEndpoint, data: ComputedData): void {
     const { path } = endpoint;
-    if (sameValue(this.#computed.get(path) ?? NOTHING_COMPUTED, data)) return;
+    if (sameValue(this.#computed.get(path) ?? NO_COMPUTED_DATA, data)) return;
     if (Object.keys(data).length === 0) this.#computed.delete(path);
     else this.#computed.set(path, data);
     this.onEndpointDirty(endpoint);
   }
 
-  /** Resolves what is dirty. Only once the datastore was in sync. */
+  /** Recomputes the dirty endpoints. Must not be called before the first in-sync status. */
   flush(rules: ActiveRules): void {
     if (this.#tiersDirty) for (const endpoint of rules.endpoints) this.onEndpointDirty(endpoint);
     if (this.#tiersDirty || this.#listsStale) this.#lists.clear();
@@ -93,16 +93,16 @@ export class PolicyResolver implements PlacingListener {
   #resolve(endpoint: LocalEndpoint): void {
     const { path, key, value } = endpoint;
     if (value === undefined) {
-      this.#given.delete(path);
+      this.#sent.delete(path);
       this.#computed.delete(path);
       this.#remove(endpoint);
       return;
     }
     const lists = this.#listsOf(endpoint);
-    const computed = this.#computed.get(path) ?? NOTHING_COMPUTED;
-    const given = this.#given.get(path);
-    if (given?.value === value && given.computed === computed && this.#sameLists(key.type, given.lists, lists)) return;
-    this.#given.set(path, { value, lists, computed });
+    const computed = this.#computed.get(path) ?? NO_COMPUTED_DATA;
+    const sent = this.#sent.get(path);
+    if (sent?.value === value && sent.computed === computed && this.#sameLists(key.type, sent.lists, lists)) return;
+    this.#sent.set(path, { value, lists, computed });
     if (key.type === "WorkloadEndpoint") {
       const id = workloadId(key, this.#withHost);
       const message = workloadMessage(value as WorkloadEndpoint, lists.workload, computed);

@@ -14,15 +14,15 @@ import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import type { LabelKeys } from "../labels/label-set.ts";
 import { policyIdText } from "../state/id-text.ts";
 
-/** The hint by which a policy is programmed on every host, matched there or not. */
+/** The performance hint that activates a policy on every host, even if it selects no local endpoint. */
 const NEEDED_EVERYWHERE = "AssumeNeededOnEveryNode";
 
-/** Tier of a policy that names none. */
+/** The tier of policies that do not specify a tier. */
 const DEFAULT_TIER = "default";
 
-/** All policies that apply to the same endpoints: those of one selector. */
+/** The policies that share a selector and therefore apply to the same endpoints. */
 export class PolicyGroup extends IndexedSelector {
-  /** Unique in its graph. */
+  /** Group ID, unique within a graph. */
   readonly id: number;
   policies: Bag<PolicyState> | undefined;
 
@@ -33,14 +33,14 @@ export class PolicyGroup extends IndexedSelector {
 }
 
 /**
- * One policy of the datastore.
+ * A datastore policy and its activation state.
  *
- * Invariant: `group.policies` holds it exactly while `value` is defined; `sentValue` is defined exactly while the
- * policy is active, that is, announced to the sequencer, and `sentSets` are the IP sets retained for it.
+ * Invariant: the policy is in `group.policies` exactly while `value` is defined. `sentValue` is defined exactly while
+ * the policy is active, and `sentSets` lists the IP sets retained for it.
  */
 export class PolicyState {
   readonly id: PolicyID;
-  #sortText: string | undefined;
+  #sortKey: string | undefined;
   value: Policy | undefined;
   group: PolicyGroup | undefined;
   sentValue: Policy | undefined;
@@ -56,10 +56,13 @@ export class PolicyState {
     return policyIdText(this.id);
   }
 
-  /** "name/namespace/kind": what breaks ties of order. Kept once made: only policies in use are sorted. */
-  get sortText(): string {
+  /**
+   * Tiebreaker for policies with equal order: "name/namespace/kind". Built lazily because only active policies are
+   * sorted.
+   */
+  get sortKey(): string {
     const { name, namespace, kind } = this.id;
-    return (this.#sortText ??= [name, namespace, kind].join("/"));
+    return (this.#sortKey ??= [name, namespace, kind].join("/"));
   }
 
   get tier(): string {
@@ -70,8 +73,8 @@ export class PolicyState {
     return this.value?.order ?? Number.POSITIVE_INFINITY;
   }
 
-  /** To be programmed here: something local matches, or its author says that something always does. */
-  get wanted(): boolean {
+  /** Whether the policy must be programmed: it selects a local endpoint or has the AssumeNeededOnEveryNode hint. */
+  get isNeeded(): boolean {
     if (this.value === undefined || this.group === undefined) return false;
     return this.group.matchCount > 0 || (this.value.performance_hints?.includes(NEEDED_EVERYWHERE) ?? false);
   }
@@ -85,8 +88,8 @@ export class PolicyState {
 
 const NO_SETS: readonly string[] = [];
 
-/** True when the two differ in nothing that the order or placing of policies on endpoints depends on. */
-export function samePlacing(a: Policy, b: Policy): boolean {
+/** Returns true if two versions of a policy have the same position in an endpoint's policy lists. */
+export function samePlacement(a: Policy, b: Policy): boolean {
   return (
     a.tier === b.tier &&
     a.order === b.order &&
@@ -97,7 +100,7 @@ export function samePlacing(a: Policy, b: Policy): boolean {
   );
 }
 
-/** True when the two make one message for the dataplane, their selectors aside. */
+/** Returns true if two versions of a policy produce the same dataplane message, ignoring the selector. */
 export function sameContent(a: Policy, b: Policy): boolean {
   return (
     a === b ||
@@ -111,11 +114,11 @@ export function sameContent(a: Policy, b: Policy): boolean {
   );
 }
 
-/** A profile in use. It exists while a local endpoint has it, and until it was taken back. */
+/** A profile that local endpoints reference. It is discarded on the first flush after it loses its last reference. */
 export class ProfileState {
   readonly name: string;
-  /** Local endpoints that have it. */
-  users = 0;
+  /** Number of local endpoints that reference the profile. */
+  refCount = 0;
   active = false;
   sentRules: ProfileRules | undefined;
   sentSets: readonly string[] = NO_SETS;
@@ -127,11 +130,11 @@ export class ProfileState {
 
 export type EndpointKey = Extract<Key, { readonly type: "WorkloadEndpoint" | "HostEndpoint" }>;
 
-/** An endpoint of this host. */
+/** A workload or host endpoint on this host. */
 export class LocalEndpoint extends IndexedItem<PolicyGroup> {
   readonly path: string;
   readonly key: EndpointKey;
-  /** `undefined` once it has gone. */
+  /** The endpoint's current value, or `undefined` after deletion. */
   value: WorkloadEndpoint | HostEndpoint | undefined;
 
   constructor(path: string, key: EndpointKey) {

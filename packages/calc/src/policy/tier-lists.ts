@@ -3,26 +3,26 @@ import type { Tier } from "@bulrush/model";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import type { PolicyState } from "./policy-state.ts";
 
-/** One tier with the policies of an endpoint in it, both in order of evaluation. */
+/** A tier and the policies in it that apply to an endpoint, in evaluation order. */
 interface OrderedTier {
   readonly name: string;
-  /** "" where no Tier resource says it. */
+  /** The tier's default action, or "" if no Tier resource specifies it. */
   readonly defaultAction: TierInfo["default_action"];
   readonly policies: readonly PolicyState[];
 }
 
-/** The four lists of a host endpoint. A policy stands in exactly one of the first three. */
+/** The tier lists of a host endpoint. Each policy is classified as untracked, pre-DNAT or normal. */
 export interface HostTiers {
   readonly untracked: readonly TierInfo[];
   readonly preDnat: readonly TierInfo[];
   readonly normal: readonly TierInfo[];
-  /** Those of `normal` that are for forwarded traffic too. */
+  /** The subset of `normal` that also applies to forwarded traffic. */
   readonly forward: readonly TierInfo[];
 }
 
 /**
- * The policies of an endpoint in the forms in which endpoints list them, made when first asked for. Endpoints with the
- * same policies share one object.
+ * Lazily builds the tier lists for workload and host endpoint messages. Endpoints with the same policies share an
+ * instance.
  */
 export class TierLists {
   readonly #tiers: readonly OrderedTier[];
@@ -33,7 +33,7 @@ export class TierLists {
     this.#tiers = orderTiers(policies, tiers);
   }
 
-  /** Untracked and pre-DNAT policies are for host endpoints only. */
+  /** The tiers of a workload endpoint. Excludes untracked and pre-DNAT policies, which apply only to host endpoints. */
   get workload(): readonly TierInfo[] {
     return (this.#workload ??= select(this.#tiers, isNormal, undefined));
   }
@@ -52,24 +52,27 @@ export class TierLists {
   }
 }
 
-/** Tiers with a resource first, then with an order, then the lower order, then by name. */
+/**
+ * Compares tiers by ascending order, then by name. Unordered tiers sort after ordered tiers, and missing tiers sort
+ * last.
+ */
 export function compareTiers(a: string, b: string, tiers: ReadonlyMap<string, Tier>): number {
   const [x, y] = [tiers.get(a), tiers.get(b)];
   if ((x === undefined) !== (y === undefined)) return x === undefined ? 1 : -1;
   return compareOrders(x?.order, y?.order) || compareStrings(a, b);
 }
 
-/** Lower first; none is last. */
+/** Compares two `order` values in ascending order; `undefined` sorts last. */
 export function compareOrders(a: number | undefined, b: number | undefined): number {
   const [x, y] = [a ?? Number.POSITIVE_INFINITY, b ?? Number.POSITIVE_INFINITY];
   return x === y ? 0 : x < y ? -1 : 1;
 }
 
 function comparePolicies(a: PolicyState, b: PolicyState): number {
-  return compareOrders(a.value?.order, b.value?.order) || compareStrings(a.sortText, b.sortText);
+  return compareOrders(a.value?.order, b.value?.order) || compareStrings(a.sortKey, b.sortKey);
 }
 
-/** Sorts in place. */
+/** Groups policies by tier and sorts tiers and policies into evaluation order. */
 function orderTiers(policies: PolicyState[], tiers: ReadonlyMap<string, Tier>): OrderedTier[] {
   const byTier = new Map<string, PolicyState[]>();
   for (const policy of policies) {
@@ -81,7 +84,7 @@ function orderTiers(policies: PolicyState[], tiers: ReadonlyMap<string, Tier>): 
   return names.map((name) => ({
     name,
     defaultAction: tiers.get(name)?.defaultAction ?? "",
-    // A copy has exactly the length it needs: lists are kept as long as their endpoints.
+    // Copy the array to release its spare capacity, because these lists live as long as their endpoints.
     policies: (byTier.get(name) ?? []).sort(comparePolicies).slice(),
   }));
 }
@@ -94,10 +97,10 @@ function isNormal(policy: PolicyState): boolean {
   return !(policy.value?.pre_dnat ?? false) && !(policy.value?.untracked ?? false);
 }
 
-/** The tiers that have one of these policies in either direction. */
+/** Returns the tiers with only the policies that satisfy `predicate`, omitting empty tiers. */
 function select(
   tiers: readonly OrderedTier[],
-  wanted: (policy: PolicyState) => boolean,
+  predicate: (policy: PolicyState) => boolean,
   defaultAction: "Pass" | undefined,
   withEgress = true,
 ): readonly TierInfo[] {
@@ -106,7 +109,7 @@ function select(
     const ingress: PolicyID[] = [];
     const egress: PolicyID[] = [];
     for (const policy of tier.policies) {
-      if (!wanted(policy)) continue;
+      if (!predicate(policy)) continue;
       if (policy.appliesTo("ingress")) ingress.push(policy.id);
       if (withEgress && policy.appliesTo("egress")) egress.push(policy.id);
     }
@@ -121,7 +124,7 @@ function select(
   return out;
 }
 
-/** Equal in content; quick where the lists are shared. */
+/** Returns true if two tier lists have equal contents. Shared lists are compared by identity. */
 export function sameTiers(a: readonly TierInfo[], b: readonly TierInfo[]): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;

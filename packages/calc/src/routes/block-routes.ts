@@ -1,15 +1,15 @@
 import { type Cidr, cidrOf, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import type { Block } from "@bulrush/model";
 
-/** A network and the node that its workloads are on. */
+/** A CIDR and the node that hosts its workloads. */
 export interface BlockRoute {
   readonly cidr: Cidr;
   readonly node: string;
 }
 
 /**
- * What an IPAM block says of routes: the block is on the node of its affinity, and single addresses in it may have been
- * borrowed by other nodes. By text of the network.
+ * Returns the routes of an IPAM block, keyed by CIDR: one to the node with affinity for the block, and one for each
+ * address that another node has borrowed.
  */
 export function blockRoutes(text: string, block: Block): Map<string, BlockRoute> {
   const out = new Map<string, BlockRoute>();
@@ -22,21 +22,21 @@ export function blockRoutes(text: string, block: Block): Map<string, BlockRoute>
     if (index === null || index === undefined) continue;
     const node = block.attributes[index]?.secondary?.["node"];
     if (!node || node === owner) continue;
-    const address = cidrOf({ family: cidr.family, words: plus(cidr.words, ordinal) });
+    const address = cidrOf({ family: cidr.family, words: addOffset(cidr.words, ordinal) });
     out.set(formatCidr(address), { cidr: address, node });
   }
   return out;
 }
 
-/** "host:<node>" or "virtual:<name>". */
+/** Returns the owner from a block affinity of the form "host:<node>" or "virtual:<name>". */
 function ownerOf(affinity: string | null | undefined): string | undefined {
   for (const prefix of ["host:", "virtual:"])
     if (affinity?.startsWith(prefix)) return affinity.slice(prefix.length) || undefined;
   return undefined;
 }
 
-/** The address `count` after the one of these words. */
-function plus(words: readonly number[], count: number): number[] {
+/** Adds `count` to an IP address represented as 32-bit words. */
+function addOffset(words: readonly number[], count: number): number[] {
   const out = [...words];
   let carry = count;
   for (let i = out.length - 1; i >= 0 && carry > 0; i--) {

@@ -23,7 +23,7 @@ const POOL: IPPool = {
   allowed_uses: ["Workload"],
 };
 
-/** A block of `one` with one address lent to `two`. */
+/** Returns a block owned by node "one", with an address borrowed by node "two". */
 function block(cidr: string): Block {
   return {
     cidr,
@@ -34,7 +34,7 @@ function block(cidr: string): Block {
   };
 }
 
-test("L3RouteResolver remembers nothing of blocks, pools, nodes and workloads that have gone", () => {
+test("L3RouteResolver retains no state for deleted blocks, pools, nodes and workloads", () => {
   const sent: string[] = [];
   const sequencer = new EventSequencer(({ msg }) => sent.push(msg));
   const resolver = new L3RouteResolver(sequencer, "one");
@@ -49,7 +49,7 @@ test("L3RouteResolver remembers nothing of blocks, pools, nodes and workloads th
     resolver.setWorkload("workload-path", "one", ["10.0.1.2/32", "fd00:1::2/128"]);
     for (const cidr of cidrs) resolver.setBlock(cidr, cidr, block(cidr));
     flush();
-    // Once more, changed and deleted twice: a delete that was told before counts for nothing.
+    // Update each block, then delete it twice to check that deletion is idempotent.
     for (const cidr of cidrs) resolver.setBlock(cidr, cidr, { ...block(cidr), affinity: "host:two" });
     flush();
     assert.ok(resolver.size > 0);
@@ -63,6 +63,6 @@ test("L3RouteResolver remembers nothing of blocks, pools, nodes and workloads th
   assert.equal(
     sent.filter((msg) => msg === "RouteUpdate").length > sent.filter((msg) => msg === "RouteRemove").length,
     true,
-    "routes came, changed and went",
+    "routes were added, changed and removed",
   );
 });

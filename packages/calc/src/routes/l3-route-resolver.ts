@@ -6,14 +6,14 @@ import { type BlockRoute, blockRoutes } from "./block-routes.ts";
 import { type NodeAddresses, nodeAddresses } from "./node-addresses.ts";
 import { poolInfo, RouteInfo, type RefKind } from "./route-info.ts";
 
-/** One thing that something says of a network, and takes back later. */
+/** An association of a CIDR with a node, contributed by an IPAM block, Node or workload. */
 interface Claim {
   readonly cidr: Cidr;
   readonly node: string;
   readonly kind: "block" | "host" | RefKind;
 }
 
-/** The order of types in a message. */
+/** The order of route types in a RouteUpdate. */
 const TYPES: readonly RouteType[] = [
   "REMOTE_WORKLOAD",
   "REMOTE_HOST",
@@ -24,12 +24,14 @@ const TYPES: readonly RouteType[] = [
 ];
 
 /**
- * Works out where every network of the cluster is: pools, IPAM blocks, hosts, workloads and ends of tunnels are put into
- * one trie per family, and each network's route follows from all that stands on the way from the root to it.
+ * Computes the route for every CIDR in the cluster. IP pools, IPAM blocks, and host, workload and tunnel addresses are
+ * stored in one trie per IP family. A CIDR's route is derived from the entries on its path from the root.
  *
- * Invariant: the tries hold a {@link RouteInfo} for exactly the networks of which something is known; `#claims` is what
- * each source (by path of its key) has put into them; `#sent` is what the sequencer was last given. Networks whose route
- * may have changed since the last flush are in `#dirty`.
+ * Invariants:
+ * - The tries contain only nonempty {@link RouteInfo} entries.
+ * - `#claims` records the contributions of each resource, by datastore key path.
+ * - `#sent` contains the routes last queued in the sequencer.
+ * - `#dirty` contains every CIDR whose route may have changed since the last flush.
  */
 export class L3RouteResolver {
   readonly #sequencer: EventSequencer;
@@ -38,7 +40,7 @@ export class L3RouteResolver {
   readonly #trie6 = new CidrTrie<RouteInfo>();
   readonly #claims = new Map<string, ReadonlyMap<string, Claim>>();
   readonly #nodes = new Map<string, NodeAddresses>();
-  /** Networks of which a node's name is said, by node: they change with its address. */
+  /** Reference-counted CIDRs of each node. Their routes are recomputed when the node's address changes. */
   readonly #networksOfNode = new Map<string, Map<string, number>>();
   readonly #dirty = new Map<string, Cidr>();
   readonly #sent = new Map<string, RouteUpdate>();
@@ -48,10 +50,10 @@ export class L3RouteResolver {
     this.#hostname = hostname;
   }
 
-  /** How many things it remembers; 0 once all that it was told of has gone and been flushed. */
+  /** Number of retained entries, for leak checks. It is 0 after all inputs are deleted and flushed. */
   get size(): number {
-    const known = [...this.#trie4.entries(), ...this.#trie6.entries()].length;
-    return known + this.#claims.size + this.#nodes.size + this.#networksOfNode.size + this.#sent.size;
+    const trieEntries = [...this.#trie4.entries(), ...this.#trie6.entries()].length;
+    return trieEntries + this.#claims.size + this.#nodes.size + this.#networksOfNode.size + this.#sent.size;
   }
 
   setPool(text: string, pool: IPPool | undefined): void {
@@ -62,26 +64,26 @@ export class L3RouteResolver {
     const next = pool && poolInfo(pool);
     const changed = !sameValue(info.pool, next);
     info.pool = next;
-    if (changed) this.#markInside(cidr);
+    if (changed) this.#markSubtreeDirty(cidr);
     this.#prune(info);
   }
 
-  /** `path`: of the block's key. */
+  /** Sets or removes an IPAM block. `path` is its datastore key path and `text` is its CIDR. */
   setBlock(path: string, text: string, block: Block | undefined): void {
     const routes: ReadonlyMap<string, BlockRoute> = block === undefined ? new Map() : blockRoutes(text, block);
     const claims = new Map<string, Claim>();
     for (const [key, { cidr, node }] of routes) claims.set(key, { cidr, node, kind: "block" });
-    this.#claim(path, claims);
+    this.#replaceClaims(path, claims);
   }
 
-  /** A workload's addresses, on its node; none when it has gone. */
+  /** Sets the addresses of a workload on `node`. An empty `nets` removes the workload. */
   setWorkload(path: string, node: string, nets: readonly string[]): void {
     const claims = new Map<string, Claim>();
     for (const net of nets) {
       const cidr = parseCidr(net);
       if (cidr !== undefined) claims.set(net, { cidr, node, kind: "workload" });
     }
-    this.#claim(path, claims);
+    this.#replaceClaims(path, claims);
   }
 
   setNode(path: string, name: string, node: NodeResource | undefined): void {
@@ -94,13 +96,13 @@ export class L3RouteResolver {
     for (const cidr of next?.hosts ?? []) claims.set(`host ${formatCidr(cidr)}`, { cidr, node: name, kind: "host" });
     for (const { cidr, kind } of next?.tunnels ?? [])
       claims.set(`${kind} ${formatCidr(cidr)}`, { cidr, node: name, kind });
-    this.#claim(path, claims);
-    for (const text of this.#networksOfNode.get(name)?.keys() ?? []) this.#markText(text);
+    this.#replaceClaims(path, claims);
+    for (const text of this.#networksOfNode.get(name)?.keys() ?? []) this.#markCidrDirty(text);
     const subnetsChanged = !sameValue(old?.subnet4, next?.subnet4) || !sameValue(old?.subnet6, next?.subnet6);
-    if (name === this.#hostname && subnetsChanged) this.#markAll();
+    if (name === this.#hostname && subnetsChanged) this.#markAllDirty();
   }
 
-  /** Gives the sequencer the routes that changed. */
+  /** Queues changed routes in the sequencer. */
   flush(): void {
     for (const [text, cidr] of this.#dirty) {
       const route = this.#trie(cidr).get(cidr) === undefined ? undefined : this.#routeOf(text, cidr);
@@ -117,7 +119,10 @@ export class L3RouteResolver {
     this.#dirty.clear();
   }
 
-  /** From the root to the network; what is deeper counts more, and at one place a block less than a host than a ref. */
+  /**
+   * Computes a route by walking the trie from the root to `cidr`. Longer prefixes take precedence. For the same CIDR, a
+   * workload or tunnel overrides a host, which overrides a block.
+   */
   #routeOf(text: string, cidr: Cidr): RouteUpdate {
     const types = new Set<RouteType>();
     const blockTypes = new Set<RouteType>();
@@ -127,9 +132,9 @@ export class L3RouteResolver {
     let node = "";
     let firstBlock: string | undefined;
     let borrowed = false;
-    let own: RouteInfo | undefined;
+    let leaf: RouteInfo | undefined;
     for (const [, info] of this.#trie(cidr).ancestors(cidr)) {
-      own = info;
+      leaf = info;
       if (info.pool !== undefined) {
         if (info.pool.type !== "NONE") poolType = info.pool.type;
         natOutgoing ||= info.pool.natOutgoing;
@@ -142,7 +147,7 @@ export class L3RouteResolver {
       firstBlock ??= block;
       if (block !== firstBlock) borrowed = true;
     }
-    const { host, ref } = own ?? {};
+    const { host, ref } = leaf ?? {};
     if (host !== undefined) {
       node = host;
       types.add(this.#isLocal(host) ? "LOCAL_HOST" : "REMOTE_HOST");
@@ -153,10 +158,11 @@ export class L3RouteResolver {
       if (ref.kind === "workload") types.add(this.#isLocal(ref.node) ? "LOCAL_WORKLOAD" : "REMOTE_WORKLOAD");
       else types.add(this.#isLocal(ref.node) ? "LOCAL_TUNNEL" : "REMOTE_TUNNEL");
     }
-    const tunnels = own?.tunnels() ?? new Set<RefKind>();
-    const endsTunnel = tunnels.size > (tunnels.has("workload") ? 1 : 0);
-    // The address of a host, or of a tunnel's end, is not a workload though its block is full of them.
-    if (host === undefined && (own?.block !== undefined || !endsTunnel)) for (const type of blockTypes) types.add(type);
+    const tunnels = leaf?.tunnels() ?? new Set<RefKind>();
+    const isTunnelAddress = tunnels.size > (tunnels.has("workload") ? 1 : 0);
+    // Host and tunnel addresses do not inherit the workload route type from an enclosing block.
+    if (host === undefined && (leaf?.block !== undefined || !isTunnelAddress))
+      for (const type of blockTypes) types.add(type);
     const addresses = this.#nodes.get(node);
     return {
       msg: "RouteUpdate",
@@ -165,7 +171,7 @@ export class L3RouteResolver {
       ip_pool_type: poolType,
       dst_node_name: node,
       dst_node_ip: (cidr.family === 4 ? addresses?.ipv4 : addresses?.ipv6) ?? "",
-      same_subnet: crossSubnet && this.#isInOwnSubnet(cidr.family, addresses),
+      same_subnet: crossSubnet && this.#isInLocalSubnet(cidr.family, addresses),
       nat_outgoing: natOutgoing,
       local_workload: ref?.kind === "workload" && this.#isLocal(ref.node),
       tunnel_type: {
@@ -181,15 +187,15 @@ export class L3RouteResolver {
     return node === this.#hostname;
   }
 
-  #isInOwnSubnet(family: 4 | 6, node: NodeAddresses | undefined): boolean {
-    const own = this.#nodes.get(this.#hostname);
-    const subnet = family === 4 ? own?.subnet4 : own?.subnet6;
+  #isInLocalSubnet(family: 4 | 6, node: NodeAddresses | undefined): boolean {
+    const localNode = this.#nodes.get(this.#hostname);
+    const subnet = family === 4 ? localNode?.subnet4 : localNode?.subnet6;
     const address = parseAddress((family === 4 ? node?.ipv4 : node?.ipv6) ?? "");
     return subnet !== undefined && address !== undefined && containsAddress(subnet, address);
   }
 
-  /** Replaces what one source says. */
-  #claim(source: string, next: ReadonlyMap<string, Claim>): void {
+  /** Replaces all CIDR claims of one resource. */
+  #replaceClaims(source: string, next: ReadonlyMap<string, Claim>): void {
     const old = this.#claims.get(source);
     for (const [key, claim] of next) if (!sameValue(old?.get(key), claim)) this.#apply(claim, 1);
     for (const [key, claim] of old ?? []) if (!sameValue(next.get(key), claim)) this.#apply(claim, -1);
@@ -202,8 +208,8 @@ export class L3RouteResolver {
     const text = formatCidr(cidr);
     if (kind === "block") {
       info.changeBlock(node, change);
-      // Whether what is inside is borrowed depends on it.
-      this.#markInside(cidr);
+      // The block's owner determines whether the addresses inside it are borrowed.
+      this.#markSubtreeDirty(cidr);
     } else {
       if (kind === "host") info.changeHost(node, change);
       else info.changeRef(node, kind, change);
@@ -233,19 +239,19 @@ export class L3RouteResolver {
     return cidr.family === 4 ? this.#trie4 : this.#trie6;
   }
 
-  #markInside(cidr: Cidr): void {
+  #markSubtreeDirty(cidr: Cidr): void {
     for (const [inner] of this.#trie(cidr).descendants(cidr)) this.#dirty.set(formatCidr(inner), inner);
   }
 
-  #markText(text: string): void {
+  #markCidrDirty(text: string): void {
     const cidr = parseCidr(text);
     if (cidr === undefined) return;
     this.#dirty.set(text, cidr);
-    // A block's node is also that of addresses inside of which nothing more is known.
-    this.#markInside(cidr);
+    // Routes inside a block can inherit the block's node, so they must be recomputed too.
+    this.#markSubtreeDirty(cidr);
   }
 
-  #markAll(): void {
+  #markAllDirty(): void {
     for (const trie of [this.#trie4, this.#trie6])
       for (const [cidr] of trie.entries()) this.#dirty.set(formatCidr(cidr), cidr);
   }

@@ -10,40 +10,40 @@ import {
 } from "@bulrush/ip";
 import type { NodeResource } from "@bulrush/model";
 
-/** Tunnel addresses of a node, in the order in which they stand for a route. */
+/** Tunnel types, in order of precedence when they share an address. */
 export const TUNNEL_KINDS = ["wireguard", "ipip", "vxlan"] as const;
 export type TunnelKind = (typeof TUNNEL_KINDS)[number];
 
 interface TunnelAddress {
   readonly kind: TunnelKind;
-  /** /32 or /128. */
+  /** The tunnel address as a /32 or /128 CIDR. */
   readonly cidr: Cidr;
 }
 
-/** What routing needs of a node. */
+/** The addresses of a node that affect routing. */
 export interface NodeAddresses {
-  /** Where other nodes reach it, by family; "" when unknown. */
+  /** The node's primary IPv4 address, or "" if unknown. */
   readonly ipv4: string;
   readonly ipv6: string;
-  /** Its own network, by family, as far as its BGP spec says it. */
+  /** The node's IPv4 subnet, if its BGP spec has an IPv4 address. */
   readonly subnet4: Cidr | undefined;
   readonly subnet6: Cidr | undefined;
-  /** All its addresses, as networks of one; none twice. */
+  /** All distinct addresses of the node, as /32 or /128 CIDRs. */
   readonly hosts: readonly Cidr[];
   readonly tunnels: readonly TunnelAddress[];
 }
 
 /**
- * The addresses that a node is reached by come from its BGP spec if that has any, else from its first internal, else
- * its first external address of the family. What cannot be read is passed over.
+ * Extracts a node's addresses, skipping malformed values. The primary addresses come from the BGP spec if it has any.
+ * Otherwise each IP family uses the first internal address, or else the first external address.
  */
 export function nodeAddresses(node: NodeResource): NodeAddresses {
   const spec = node.spec ?? {};
-  const bgp4 = readNetwork(spec.bgp?.ipv4Address, 4);
-  const bgp6 = readNetwork(spec.bgp?.ipv6Address, 6);
+  const bgp4 = parseNetwork(spec.bgp?.ipv4Address, 4);
+  const bgp6 = parseNetwork(spec.bgp?.ipv6Address, 6);
   const hasBgp = bgp4 !== undefined || bgp6 !== undefined;
-  const main4 = hasBgp ? bgp4 : fallback(node, 4);
-  const main6 = hasBgp ? bgp6 : fallback(node, 6);
+  const main4 = hasBgp ? bgp4 : fallbackAddress(node, 4);
+  const main6 = hasBgp ? bgp6 : fallbackAddress(node, 6);
   const hosts = new Map<string, Cidr>();
   const addHost = (address: Address | undefined): void => {
     if (address === undefined || isZero(address)) return;
@@ -52,7 +52,7 @@ export function nodeAddresses(node: NodeResource): NodeAddresses {
   };
   addHost(main4);
   addHost(main6);
-  for (const entry of spec.addresses ?? []) addHost(readNetwork(entry.address));
+  for (const entry of spec.addresses ?? []) addHost(parseNetwork(entry.address));
   return {
     ipv4: main4 === undefined ? "" : formatAddress(main4),
     ipv6: main6 === undefined ? "" : formatAddress(main6),
@@ -79,15 +79,15 @@ function tunnelsOf(node: NodeResource): TunnelAddress[] {
   return out;
 }
 
-function readNetwork(text: string | undefined, family?: 4 | 6): Cidr | undefined {
+function parseNetwork(text: string | undefined, family?: 4 | 6): Cidr | undefined {
   const cidr = text ? parseCidr(text) : undefined;
   return cidr === undefined || (family !== undefined && cidr.family !== family) ? undefined : cidr;
 }
 
-function fallback(node: NodeResource, family: 4 | 6): Cidr | undefined {
+function fallbackAddress(node: NodeResource, family: 4 | 6): Cidr | undefined {
   for (const type of ["InternalIP", "ExternalIP"])
     for (const entry of node.spec?.addresses ?? []) {
-      const cidr = entry.type === type ? readNetwork(entry.address, family) : undefined;
+      const cidr = entry.type === type ? parseNetwork(entry.address, family) : undefined;
       if (cidr !== undefined) return cidr;
     }
   return undefined;

@@ -5,7 +5,7 @@ import { type IPPool, type NodeResource, sameValue } from "@bulrush/model";
 export type PodCidrPoolSettings = Pick<IPPool, "vxlan_mode" | "masquerade">;
 
 /**
- * Merges the datastore's IP pools with one implicit VXLAN pool per pod CIDR, so that nobody has to state the cluster
+ * Merges the datastore's IP pools with one implicit VXLAN pool per pod CIDR, so that users need not specify the cluster
  * CIDR. An IPPool with exactly the same CIDR replaces the implicit pool.
  *
  * A pod CIDR counts only once its node has joined the network by publishing the CIDR's network address as its VXLAN

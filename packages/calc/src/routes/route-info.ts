@@ -3,7 +3,7 @@ import type { IPPool } from "@bulrush/model";
 import type { RouteUpdate } from "@bulrush/proto";
 import { TUNNEL_KINDS, type TunnelKind } from "./node-addresses.ts";
 
-/** A reason for a route to one address: a workload, or an end of a tunnel. */
+/** The kind of object that uses an address: a workload or a tunnel endpoint. */
 export type RefKind = "workload" | TunnelKind;
 
 const REF_KINDS: readonly RefKind[] = ["workload", ...TUNNEL_KINDS];
@@ -14,7 +14,7 @@ interface Ref {
   count: number;
 }
 
-/** What a pool means for routes in it. */
+/** The IP pool properties that routes inside the pool inherit. */
 export interface PoolInfo {
   readonly type: RouteUpdate["ip_pool_type"];
   readonly natOutgoing: boolean;
@@ -23,10 +23,10 @@ export interface PoolInfo {
 
 export function poolInfo(pool: IPPool): PoolInfo {
   const uses = pool.allowed_uses ?? [];
-  // A pool for load balancers alone has no workloads to route to.
-  const routes = uses.length === 0 || uses.some((use) => use !== "LoadBalancer");
+  // A pool used only for load balancers has no workloads to route to.
+  const isRoutable = uses.length === 0 || uses.some((use) => use !== "LoadBalancer");
   let type: PoolInfo["type"] = "NO_ENCAP";
-  if (!routes) type = "NONE";
+  if (!isRoutable) type = "NONE";
   else if (pool.vxlan_mode) type = "VXLAN";
   else if (pool.ipip_mode) type = "IPIP";
   return {
@@ -37,10 +37,10 @@ export function poolInfo(pool: IPPool): PoolInfo {
 }
 
 /**
- * What is known of one network.
+ * The pool, blocks, hosts, workloads and tunnels associated with one CIDR.
  *
- * Invariant: `refs` is sorted by node, then by kind in the order of {@link REF_KINDS}; counts are above zero; `hosts` and
- * `blocks` hold each name with the number of those who say it.
+ * Invariant: `#refs` is sorted by node, then by {@link REF_KINDS}. `#hosts` and `#blocks` map node names to reference
+ * counts. All counts are positive.
  */
 export class RouteInfo {
   readonly cidr: Cidr;
@@ -53,26 +53,26 @@ export class RouteInfo {
     this.cidr = cidr;
   }
 
-  /** Nothing is known any more. */
+  /** Whether no resource references this CIDR. */
   get isEmpty(): boolean {
     return this.pool === undefined && this.#blocks.size === 0 && this.#hosts.size === 0 && this.#refs.length === 0;
   }
 
-  /** The node whose workloads are here, by IPAM; of several that say so the first by name. */
+  /** The node to which IPAM assigns this CIDR. In a conflict, the first node by name wins. */
   get block(): string | undefined {
-    return first(this.#blocks);
+    return lowestKey(this.#blocks);
   }
 
   /** The node that has this address. */
   get host(): string | undefined {
-    return first(this.#hosts);
+    return lowestKey(this.#hosts);
   }
 
   get ref(): { readonly node: string; readonly kind: RefKind } | undefined {
     return this.#refs[0];
   }
 
-  /** Kinds of tunnel that end here, on the node of the first ref. */
+  /** Returns the kinds of tunnel or workload that use this address, considering only the first node by name. */
   tunnels(): ReadonlySet<RefKind> {
     const node = this.#refs[0]?.node;
     return new Set(this.#refs.filter((ref) => ref.node === node).map((ref) => ref.kind));
@@ -87,11 +87,11 @@ export class RouteInfo {
   }
 
   changeRef(node: string, kind: RefKind, change: 1 | -1): void {
-    const at = this.#refs.findIndex((ref) => ref.node === node && ref.kind === kind);
-    const ref = this.#refs[at];
+    const index = this.#refs.findIndex((ref) => ref.node === node && ref.kind === kind);
+    const ref = this.#refs[index];
     if (ref !== undefined) {
       ref.count += change;
-      if (ref.count === 0) this.#refs.splice(at, 1);
+      if (ref.count === 0) this.#refs.splice(index, 1);
     } else if (change === 1) {
       this.#refs.push({ node, kind, count: 1 });
       this.#refs.sort(compareRefs);
@@ -104,7 +104,7 @@ function compareRefs(a: Ref, b: Ref): number {
   return REF_KINDS.indexOf(a.kind) - REF_KINDS.indexOf(b.kind);
 }
 
-function first(counts: ReadonlyMap<string, number>): string | undefined {
+function lowestKey(counts: ReadonlyMap<string, number>): string | undefined {
   let lowest: string | undefined;
   for (const name of counts.keys()) if (lowest === undefined || name < lowest) lowest = name;
   return lowest;

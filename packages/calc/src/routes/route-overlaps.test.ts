@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HOST, Rig, type State } from "../testing/harness.ts";
+import { HOST, GraphHarness, type State } from "../testing/harness.ts";
 import { workload } from "../testing/fixtures.ts";
 import { sequence } from "../testing/sequence.ts";
 import {
@@ -21,26 +21,26 @@ import {
   R2_ROUTE,
   REMOTE,
   routes,
-  to,
+  toNode,
   tunnel,
   VXLAN,
   without,
   WORKLOAD_R1,
 } from "./testing/route-fixtures.ts";
 
-const single = block("10.0.0.0/32", R1);
+const singleAddressBlock = block("10.0.0.0/32", R1);
 
 sequence(
-  "networks that are several things at once",
+  "computes routes when pools, blocks, hosts and tunnels overlap",
   [
     {
-      name: "a pool of one address that is a block",
-      kvs: [...HOST_KVS, pool("10.0.0.0/32", { vxlan_mode: "always" }), single],
+      name: "a /32 that is both a pool and a block",
+      kvs: [...HOST_KVS, pool("10.0.0.0/32", { vxlan_mode: "always" }), singleAddressBlock],
       expect: { others: { routes: routes({ ...HOST_ROUTES, "10.0.0.0/32": WORKLOAD_R1 }) } },
     },
     {
       name: "a block without a pool",
-      kvs: [...HOST_KVS, single],
+      kvs: [...HOST_KVS, singleAddressBlock],
       expect: {
         others: { routes: routes({ ...HOST_ROUTES, "10.0.0.0/32": { ...WORKLOAD_R1, ip_pool_type: "NONE" } }) },
       },
@@ -59,20 +59,20 @@ sequence(
       },
     },
     {
-      name: "a host's address in a block: no workload",
+      name: "a host address inside a block is not a workload route",
       kvs: [bgpNode(R1, "10.0.1.3/32"), POOL, BLOCK_1],
       expect: {
         others: {
           routes: routes({
             ...POOL_ROUTE,
             "10.0.1.0/29": { ...WORKLOAD_R1, dst_node_ip: "10.0.1.3" },
-            "10.0.1.3/32": { types: ["REMOTE_HOST"], ip_pool_type: "VXLAN", ...to(R1, "10.0.1.3") },
+            "10.0.1.3/32": { types: ["REMOTE_HOST"], ip_pool_type: "VXLAN", ...toNode(R1, "10.0.1.3") },
           }),
         },
       },
     },
     {
-      name: "a tunnel's end in a block: no workload",
+      name: "a tunnel address inside a block is not a workload route",
       kvs: [bgpNode(R1, "192.168.0.2/32", { ipv4VXLANTunnelAddr: "10.0.1.0" }), POOL, BLOCK_1],
       expect: {
         others: {
@@ -90,8 +90,8 @@ sequence(
       },
     },
     {
-      name: "a tunnel's end that is a whole block: both",
-      kvs: [bgpNode(R1, "192.168.0.2/32", { ipv4VXLANTunnelAddr: "10.0.0.0" }), POOL, single],
+      name: "a tunnel address that is also a block has both route types",
+      kvs: [bgpNode(R1, "192.168.0.2/32", { ipv4VXLANTunnelAddr: "10.0.0.0" }), POOL, singleAddressBlock],
       expect: {
         others: {
           routes: routes({
@@ -132,7 +132,7 @@ sequence(
           routes: routes({
             "192.168.0.2/32": hostRoute(R1, "192.168.0.2"),
             "10.0.1.1/32": {
-              ...to(R1, "192.168.0.2"),
+              ...toNode(R1, "192.168.0.2"),
               types: ["REMOTE_TUNNEL"],
               tunnel_type: { ipip: true, vxlan: false, wireguard: true },
             },
@@ -171,7 +171,7 @@ sequence(
   VXLAN,
 );
 
-const DUAL: State = [
+const DUAL_STACK: State = [
   node(R1, { bgp: { ipv4Address: "192.168.0.2/32", ipv6Address: "fd00::2/128" } }),
   tunnel(R1, "10.0.1.0"),
   tunnel(R1, "fd01::1", "IPv6VXLANTunnelAddr"),
@@ -180,21 +180,23 @@ const V4_FIELDS = { mac: R1_MAC, ipv4_addr: "10.0.1.0", parent_device_ip: "192.1
 const V6_FIELDS = { mac_v6: "66:a0:68:c9:4c:79", ipv6_addr: "fd01::1", parent_device_ipv6: "fd00::2" };
 const NO_V4 = { mac: "", ipv4_addr: "", parent_device_ip: "" };
 const NO_V6 = { mac_v6: "", ipv6_addr: "", parent_device_ipv6: "" };
-const end = (fields: object): unknown => ({ [R1]: { msg: "VXLANTunnelEndpointUpdate", node: R1, ...fields } });
+const expectedVteps = (fields: object): unknown => ({
+  [R1]: { msg: "VXLANTunnelEndpointUpdate", node: R1, ...fields },
+});
 
 sequence(
-  "a family without one of its parts leaves the other alone",
+  "a VTEP keeps one IP family when the other is incomplete",
   [
-    { name: "both", kvs: DUAL, expect: { others: { vteps: end({ ...V4_FIELDS, ...V6_FIELDS }) } } },
+    { name: "both", kvs: DUAL_STACK, expect: { others: { vteps: expectedVteps({ ...V4_FIELDS, ...V6_FIELDS }) } } },
     {
       name: "no IPv4 node address",
-      kvs: [node(R1, { bgp: { ipv6Address: "fd00::2/128" } }), ...DUAL.slice(1)],
-      expect: { others: { vteps: end({ ...NO_V4, ...V6_FIELDS }) } },
+      kvs: [node(R1, { bgp: { ipv6Address: "fd00::2/128" } }), ...DUAL_STACK.slice(1)],
+      expect: { others: { vteps: expectedVteps({ ...NO_V4, ...V6_FIELDS }) } },
     },
     {
       name: "no IPv6 tunnel address",
-      kvs: DUAL.slice(0, 2),
-      expect: { others: { vteps: end({ ...V4_FIELDS, ...NO_V6 }) } },
+      kvs: DUAL_STACK.slice(0, 2),
+      expect: { others: { vteps: expectedVteps({ ...V4_FIELDS, ...NO_V6 }) } },
     },
   ],
   VXLAN,
@@ -202,19 +204,19 @@ sequence(
 
 const onR2 = workload("w2", { ipv4_nets: ["10.0.0.5/32"] }, R2);
 const onR1 = workload("w1", { ipv4_nets: ["10.0.0.5/32"] }, R1);
-const THREE: State = [...HOST_KVS, bgpNode(R2, "192.168.0.3/32"), POOL];
+const THREE_NODES: State = [...HOST_KVS, bgpNode(R2, "192.168.0.3/32"), POOL];
 
 sequence(
-  "routes may come from all workloads instead of from blocks",
+  "routeSource WorkloadIPs derives routes from workloads instead of blocks",
   [
     {
       name: "on the second host",
-      kvs: [...THREE, onR2, BLOCK_1],
+      kvs: [...THREE_NODES, onR2, BLOCK_1],
       expect: { others: { routes: routes({ ...HOST_ROUTES, ...R2_ROUTE, ...POOL_ROUTE, "10.0.0.5/32": ON_R2 }) } },
     },
     {
-      name: "on the first too: the lower name",
-      kvs: [...THREE, onR2, onR1],
+      name: "on both hosts: the first hostname wins",
+      kvs: [...THREE_NODES, onR2, onR1],
       expect: {
         others: { routes: routes({ ...HOST_ROUTES, ...R2_ROUTE, ...POOL_ROUTE, "10.0.0.5/32": WORKLOAD_R1 }) },
       },
@@ -223,12 +225,12 @@ sequence(
   { ...VXLAN, routeSource: "WorkloadIPs" },
 );
 
-test("routes are computed only where something needs them", () => {
-  const count = (config: ConstructorParameters<typeof Rig>[1]): number => {
-    const rig = new Rig(HOST, config);
-    rig.go(REMOTE);
-    rig.flush();
-    return rig.state.routes.size;
+test("computes routes only if the configuration requires them", () => {
+  const count = (config: ConstructorParameters<typeof GraphHarness>[1]): number => {
+    const harness = new GraphHarness(HOST, config);
+    harness.setState(REMOTE);
+    harness.flush();
+    return harness.state.routes.size;
   };
   assert.equal(count({}), 0);
   assert.equal(count({ ipipEnabled: true }), 4);
@@ -238,10 +240,10 @@ test("routes are computed only where something needs them", () => {
 });
 
 test("a route that did not change is not sent again", () => {
-  const rig = new Rig(HOST, VXLAN);
-  rig.go(REMOTE);
-  rig.flush();
-  rig.go([...without(REMOTE, BLOCK_1), block("10.0.1.0/29", R1, { 3: R1 })]);
-  rig.flush();
-  assert.deepEqual(rig.messages, []);
+  const harness = new GraphHarness(HOST, VXLAN);
+  harness.setState(REMOTE);
+  harness.flush();
+  harness.setState([...without(REMOTE, BLOCK_1), block("10.0.1.0/29", R1, { 3: R1 })]);
+  harness.flush();
+  assert.deepEqual(harness.messages, []);
 });

@@ -20,7 +20,7 @@ import {
   R2_ROUTE,
   REMOTE,
   routes,
-  to,
+  toNode,
   tunnel,
   TUNNEL_1,
   vtep,
@@ -31,10 +31,10 @@ import {
 } from "./testing/route-fixtures.ts";
 
 sequence(
-  "a block on another host is routed to it, and needs all its parts",
+  "updates a remote route and VTEP as the block, node and tunnel address change",
   [
     {
-      name: "whole",
+      name: "all resources present",
       kvs: REMOTE,
       expect: {
         others: { routes: routes({ ...HOST_ROUTES, ...POOL_ROUTE, "10.0.1.0/29": WORKLOAD_R1 }), vteps: VTEP_1 },
@@ -75,7 +75,7 @@ sequence(
       },
     },
     {
-      name: "the node has moved",
+      name: "node address changed",
       kvs: [...without(REMOTE, NODE_1), bgpNode(R1, "192.168.0.9/32")],
       expect: {
         others: {
@@ -90,7 +90,7 @@ sequence(
       },
     },
     {
-      name: "a MAC address of its own",
+      name: "explicit MAC address",
       kvs: [...REMOTE, tunnel(R1, "66:74:c5:72:3f:01", "VXLANTunnelMACAddr")],
       expect: { others: { vteps: vtep(R1, "192.168.0.2", "10.0.1.0", "66:74:c5:72:3f:01") } },
     },
@@ -99,10 +99,10 @@ sequence(
 );
 
 sequence(
-  "routes of IPv6 stand beside those of IPv4",
+  "computes IPv6 routes alongside IPv4 routes",
   [
     {
-      name: "two unencapsulated networks, no address of the node",
+      name: "unencapsulated pool and block on a node without an IPv6 address",
       kvs: [...REMOTE, pool("feed:beef::/64"), block("feed:beef::/122", R1)],
       expect: {
         others: {
@@ -129,7 +129,7 @@ sequence(
           routes: routes({
             "dead:beef:1::2/128": hostRoute(R1, "dead:beef:1::2"),
             "feed:beef::/64": { ip_pool_type: "VXLAN" },
-            "feed:beef::/122": { types: ["REMOTE_WORKLOAD"], ip_pool_type: "VXLAN", ...to(R1, "dead:beef:1::2") },
+            "feed:beef::/122": { types: ["REMOTE_WORKLOAD"], ip_pool_type: "VXLAN", ...toNode(R1, "dead:beef:1::2") },
           }),
           vteps: {
             [R1]: {
@@ -152,15 +152,15 @@ sequence(
 
 const R2_KVS: State = [bgpNode(R2, "192.168.0.3/32"), tunnel(R2, "10.0.2.0")];
 const BORROWED_R2 = {
-  ...to(R2, "192.168.0.3"),
+  ...toNode(R2, "192.168.0.3"),
   types: ["REMOTE_WORKLOAD" as const],
   ip_pool_type: "VXLAN" as const,
   borrowed: true,
 };
-const BORROWED_R1 = { ...BORROWED_R2, ...to(R1, "192.168.0.2") };
+const BORROWED_R1 = { ...BORROWED_R2, ...toNode(R1, "192.168.0.2") };
 
 sequence(
-  "an address that another host borrowed is routed to that",
+  "routes a borrowed address to the borrowing host",
   [
     {
       name: "from one remote host by another",
@@ -179,7 +179,7 @@ sequence(
       },
     },
     {
-      name: "the other way round",
+      name: "owner and borrower swapped",
       kvs: [...without(REMOTE, BLOCK_1), ...R2_KVS, block("10.0.1.0/29", R2, { 2: R1 })],
       expect: {
         others: {
@@ -213,15 +213,15 @@ sequence(
 );
 
 const LOCAL_BLOCK = block("10.0.0.0/29", HOST, { 2: R1 });
-const ON_HOST = { types: ["LOCAL_WORKLOAD" as const], ip_pool_type: "VXLAN" as const, ...to(HOST, "192.168.0.1") };
-const LENT = {
+const ON_HOST = { types: ["LOCAL_WORKLOAD" as const], ip_pool_type: "VXLAN" as const, ...toNode(HOST, "192.168.0.1") };
+const BORROWED_FROM_LOCAL = {
   types: ["REMOTE_WORKLOAD" as const, "LOCAL_WORKLOAD" as const],
   ip_pool_type: "VXLAN" as const,
   borrowed: true,
-  ...to(R1, "192.168.0.2"),
+  ...toNode(R1, "192.168.0.2"),
 };
 const crossSubnet = pool("10.0.0.0/16", { vxlan_mode: "cross-subnet" });
-const wide = (local: string, remote: string): State => [
+const crossSubnetState = (local: string, remote: string): State => [
   bgpNode(HOST, local),
   bgpNode(R1, remote),
   crossSubnet,
@@ -229,42 +229,42 @@ const wide = (local: string, remote: string): State => [
 ];
 
 sequence(
-  "a block of this host, with an address lent to another",
+  "routes a local block with an address borrowed by a remote host",
   [
     {
       name: "always encapsulated",
       kvs: [...HOST_KVS, POOL, LOCAL_BLOCK, tunnel(HOST, "10.0.0.0")],
       expect: {
         others: {
-          routes: routes({ ...HOST_ROUTES, ...POOL_ROUTE, "10.0.0.0/29": ON_HOST, "10.0.0.2/32": LENT }),
+          routes: routes({ ...HOST_ROUTES, ...POOL_ROUTE, "10.0.0.0/29": ON_HOST, "10.0.0.2/32": BORROWED_FROM_LOCAL }),
           vteps: vtep(HOST, "192.168.0.1", "10.0.0.0", "66:48:f6:56:dc:f1"),
         },
       },
     },
     {
       name: "cross-subnet, in one subnet",
-      kvs: wide("192.168.0.1/24", "192.168.0.2/24"),
+      kvs: crossSubnetState("192.168.0.1/24", "192.168.0.2/24"),
       expect: {
         others: {
           routes: routes({
             ...HOST_ROUTES,
             ...POOL_ROUTE,
             "10.0.0.0/29": { ...ON_HOST, same_subnet: true },
-            "10.0.0.2/32": { ...LENT, same_subnet: true },
+            "10.0.0.2/32": { ...BORROWED_FROM_LOCAL, same_subnet: true },
           }),
         },
       },
     },
     {
       name: "cross-subnet, alone in its subnet",
-      kvs: wide("192.168.0.1/32", "192.168.0.2"),
+      kvs: crossSubnetState("192.168.0.1/32", "192.168.0.2"),
       expect: {
         others: {
           routes: routes({
             ...HOST_ROUTES,
             ...POOL_ROUTE,
             "10.0.0.0/29": { ...ON_HOST, same_subnet: true },
-            "10.0.0.2/32": LENT,
+            "10.0.0.2/32": BORROWED_FROM_LOCAL,
           }),
         },
       },
@@ -276,22 +276,22 @@ sequence(
 const wl = workload("w", { ipv4_nets: ["10.0.0.5/32"] });
 
 sequence(
-  "a workload of this host has a route of its own, with or without a block",
+  "a local workload has its own route, with or without a block",
   [
     {
-      name: "without",
+      name: "without a block",
       kvs: [...HOST_KVS, wl],
       expect: {
         others: {
           routes: routes({
             ...HOST_ROUTES,
-            "10.0.0.5/32": { types: ["LOCAL_WORKLOAD"], local_workload: true, ...to(HOST, "192.168.0.1") },
+            "10.0.0.5/32": { types: ["LOCAL_WORKLOAD"], local_workload: true, ...toNode(HOST, "192.168.0.1") },
           }),
         },
       },
     },
     {
-      name: "in a block of this host",
+      name: "in a local block",
       kvs: [...HOST_KVS, POOL, block("10.0.0.0/29", HOST), wl],
       expect: {
         others: {
@@ -305,7 +305,7 @@ sequence(
       },
     },
     {
-      name: "in a block of another",
+      name: "in a remote block",
       kvs: [...HOST_KVS, POOL, block("10.0.0.0/29", R1), wl],
       expect: {
         others: {

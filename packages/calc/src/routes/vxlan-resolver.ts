@@ -4,11 +4,11 @@ import type { VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { nodeAddresses } from "./node-addresses.ts";
 
-/** Host settings that say where a node's tunnel ends. */
+/** The per-host settings that define a node's VXLAN tunnel endpoint. */
 const SETTINGS = ["IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr", "VXLANTunnelMACAddr", "VXLANTunnelMACAddrV6"] as const;
 type Setting = (typeof SETTINGS)[number];
 
-/** First byte of derived addresses: locally administered, unicast. */
+/** First byte of derived MAC addresses: locally administered, unicast. */
 const MAC_PREFIX = 0x66;
 
 interface Node {
@@ -18,10 +18,10 @@ interface Node {
 }
 
 /**
- * The ends of the VXLAN tunnels: a node has one for each family in which both its own and its tunnel's address are
- * known. This host's own is among them.
+ * Computes the VXLAN tunnel endpoint (VTEP) of every node, including the local node. A VTEP includes each IP family for
+ * which both the node address and the tunnel address are known.
  *
- * Invariant: `#sent` is what the sequencer was last given.
+ * Invariant: `#sent` contains the VTEPs last queued in the sequencer.
  */
 export class VxlanResolver {
   readonly #sequencer: EventSequencer;
@@ -41,9 +41,9 @@ export class VxlanResolver {
     this.#dirty.add(name);
   }
 
-  /** Settings that are not of tunnels are passed over. */
+  /** Records a per-host VXLAN setting. Ignores all other settings. */
   setHostConfig(hostname: string, name: string, value: string | undefined): void {
-    const setting = SETTINGS.find((one) => one === name);
+    const setting = SETTINGS.find((candidate) => candidate === name);
     if (setting === undefined) return;
     const { settings } = this.#node(hostname);
     if (value) settings.set(setting, value);
@@ -77,7 +77,7 @@ export class VxlanResolver {
   }
 }
 
-/** `undefined` while neither family is complete. */
+/** Returns a node's VTEP, or `undefined` if neither IP family has both a node address and a tunnel address. */
 function endpointOf(name: string, { ipv4, ipv6, settings }: Node): VXLANTunnelEndpointUpdate | undefined {
   const tunnel4 = settings.get("IPv4VXLANTunnelAddr");
   const tunnel6 = settings.get("IPv6VXLANTunnelAddr");
@@ -96,7 +96,7 @@ function endpointOf(name: string, { ipv4, ipv6, settings }: Node): VXLANTunnelEn
   };
 }
 
-/** The same on every host, without anybody storing it. */
+/** Derives a MAC address from the node name, so that all hosts agree on it without storing it. */
 function derivedMac(name: string): string {
   const bytes = [MAC_PREFIX, ...sha1(name).subarray(0, 5)];
   return bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(":");

@@ -4,18 +4,18 @@ import type { DataplaneRule } from "@bulrush/proto";
 import { encodeRule } from "./encode-rule.ts";
 import { identifyRules, policySeed } from "./rule-ids.ts";
 
-type Unidentified = Omit<DataplaneRule, "rule_id">;
+type RuleWithoutId = Omit<DataplaneRule, "rule_id">;
 
 const seed = policySeed("in", "default", { kind: "GlobalNetworkPolicy", namespace: "", name: "pol-1" });
 
-test("identifyRules() makes the known ids", () => {
-  const empty = { action: "", ip_version: "ANY" } as unknown as Unidentified;
-  const ids = (rules: readonly Unidentified[]): string[] => identifyRules(seed, rules).map((rule) => rule.rule_id);
+test("identifyRules() matches known rule IDs", () => {
+  const empty = { action: "", ip_version: "ANY" } as unknown as RuleWithoutId;
+  const ids = (rules: readonly RuleWithoutId[]): string[] => identifyRules(seed, rules).map((rule) => rule.rule_id);
   assert.deepEqual(ids([empty, empty]), ["JR-bt3cp1nq1VnqZ", "GFlmljySoGDK3mA9"]);
   assert.deepEqual(ids([{ action: "allow", ip_version: "ANY" }]), ["EU-9xcjcFZGlPaGw"]);
 });
 
-test("policySeed() differs for policies of one name", () => {
+test("policySeed() distinguishes policies that share a name", () => {
   const ids = [
     { kind: "GlobalNetworkPolicy", namespace: "", name: "x" },
     { kind: "StagedGlobalNetworkPolicy", namespace: "", name: "x" },
@@ -27,7 +27,7 @@ test("policySeed() differs for policies of one name", () => {
   assert.equal(new Set(seeds).size, seeds.length);
 });
 
-test("encodeRule() writes fields by number, in order, nested and long ones too", () => {
+test("encodeRule() writes fields in numeric order, including nested and long fields", () => {
   const bytes = encodeRule({
     action: "deny",
     ip_version: 6,

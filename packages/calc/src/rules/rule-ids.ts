@@ -3,15 +3,15 @@ import type { DataplaneRule, PolicyID } from "@bulrush/proto";
 import protobuf from "protobufjs/minimal.js";
 import { encodeRule } from "./encode-rule.ts";
 
-/** Characters of a rule id: 96 bits of a SHA-224. */
+/** Length of a rule ID in base64url characters: 96 bits of a SHA-224 hash. */
 const ID_LENGTH = 16;
 
 /** Shared by all rules, so that encoding a rule does not allocate and grow a new buffer. */
 const writer = protobuf.Writer.create();
 
 /**
- * What the chain of a policy's rules starts from. For a global policy the reference system's seed; the other kinds add
- * their kind and namespace, so that policies of one name do not share ids.
+ * Returns the hash seed for a policy's rule IDs. A GlobalNetworkPolicy uses Calico's seed. Other kinds add their kind
+ * and namespace, so that policies with the same name do not share IDs.
  */
 export function policySeed(direction: "in" | "out", tier: string, id: PolicyID): string {
   const name = id.kind === "GlobalNetworkPolicy" ? id.name : `${id.kind}/${id.namespace}/${id.name}`;
@@ -23,11 +23,11 @@ export function profileSeed(direction: "in" | "out", name: string): string {
 }
 
 /**
- * Gives each rule its id: the start of a hash over the seed, all rules before it and itself. So an id is stable while
- * nothing before it in its list changes, and says where a counter or a log line came from.
+ * Returns the rules with IDs, which attribute counters and logs to a rule. Each ID is a truncated hash of the seed, the
+ * preceding rules and the rule itself, so changes to later rules do not affect it.
  */
 export function identifyRules(seed: string, rules: readonly Omit<DataplaneRule, "rule_id">[]): DataplaneRule[] {
-  // Most lists are empty: all profiles', one direction of most policies.
+  // Many rule lists are empty, so avoid hashing the seed for them.
   if (rules.length === 0) return [];
   let hash = sha224(seed);
   const out: DataplaneRule[] = [];

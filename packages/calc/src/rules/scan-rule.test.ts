@@ -51,17 +51,17 @@ const cases: readonly [string, Rule, Record<string, unknown>][] = [
     { protocol: { name: "tcp" }, dst_named_port_ip_set_ids: [named("all()", "tcp", "web")] },
   ],
   [
-    "a named port beside a selector: the selector's set is implied",
+    "a named port with a selector omits the selector's IP set",
     { dst_selector: "has(a)", dst_ports: ["web"] },
     { dst_named_port_ip_set_ids: [named("has(a)", "any", "web")] },
   ],
   [
-    "a named port beside both selectors",
+    "a named port with positive and negated selectors",
     { dst_selector: "has(a)", "!dst_selector": "has(b)", dst_ports: ["web"] },
     { dst_named_port_ip_set_ids: [named("(has(a)) && (!has(b))", "any", "web")] },
   ],
   [
-    "a named and a numeric port beside a selector",
+    "named and numeric ports with a selector",
     { protocol: "sctp", src_selector: "has(a)", src_ports: ["web", 80] },
     {
       protocol: { name: "sctp" },
@@ -76,7 +76,7 @@ const cases: readonly [string, Rule, Record<string, unknown>][] = [
     { protocol: { name: "udp" }, not_dst_named_port_ip_set_ids: [named("all()", "udp", "web")] },
   ],
   [
-    "a negated named port beside both selectors",
+    "a negated named port with positive and negated selectors",
     { src_selector: "all()", "!src_selector": "foo == 'bar'", "!src_ports": ["web"] },
     {
       src_ip_set_ids: [sel("(all()) && (!(foo == 'bar'))")],
@@ -96,7 +96,7 @@ const cases: readonly [string, Rule, Record<string, unknown>][] = [
     },
   ],
   [
-    "nets, the single one last",
+    "src_net is appended to src_nets",
     { src_nets: ["10.0.0.0/8"], src_net: "11.0.0.0/8", "!dst_net": "12.0.0.0/8" },
     { src_net: ["10.0.0.0/8", "11.0.0.0/8"], not_dst_net: ["12.0.0.0/8"] },
   ],
@@ -106,7 +106,7 @@ const cases: readonly [string, Rule, Record<string, unknown>][] = [
     { not_protocol: { number: 6 }, not_icmp: { type: 3, code: 1 } },
   ],
   [
-    "what was written by the author",
+    "original selectors, HTTP match and metadata",
     {
       orig_src_selector: "a",
       orig_not_dst_selector: "b",
@@ -128,14 +128,14 @@ const cases: readonly [string, Rule, Record<string, unknown>][] = [
   ],
 ];
 
-test("scanRule() makes the dataplane's rule of each form", () => {
+test("scanRule() converts each kind of match to a dataplane rule", () => {
   const cache = new SpecCache();
-  for (const [what, rule, expected] of cases) {
+  for (const [title, rule, expected] of cases) {
     const scanned = scanRule(rule, cache);
-    assert.deepEqual(scanned.rule, { action: "allow", ip_version: "ANY", ...expected }, what);
+    assert.deepEqual(scanned.rule, { action: "allow", ip_version: "ANY", ...expected }, title);
     const named = Object.entries(scanned.rule).flatMap(([field, value]) =>
       field.endsWith("_ids") ? (value as readonly string[]) : [],
     );
-    assert.deepEqual(new Set(scanned.sets.map((set) => set.id)), new Set(named), what);
+    assert.deepEqual(new Set(scanned.sets.map((set) => set.id)), new Set(named), title);
   }
 });

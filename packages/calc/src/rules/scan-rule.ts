@@ -3,21 +3,21 @@ import type { DataplaneRule, IcmpMatch, IPVersion, PortRange, RuleProtocol } fro
 import { ALL_SELECTOR, type IpSetSpec, type NamedPortProtocol } from "../sets/ip-set-spec.ts";
 import type { SpecCache } from "./spec-cache.ts";
 
-/** The rule as the dataplane gets it, while it is being made. */
+/** A mutable dataplane rule under construction. */
 type Draft = { -readonly [K in keyof Omit<DataplaneRule, "rule_id">]: DataplaneRule[K] };
 
 export interface ScannedRule {
   readonly rule: Omit<DataplaneRule, "rule_id">;
-  /** The IP sets that it names. */
+  /** The IP sets that the rule references. */
   readonly sets: readonly IpSetSpec[];
 }
 
 /**
- * Turns a rule of the datastore into one for the dataplane: selectors, named ports and services become IP sets.
+ * Converts a datastore rule to a dataplane rule, replacing selectors, named ports and services with IP sets.
  *
- * Of one side, a selector and its negation make one set; a negation alone makes a set that must not hold. A positive
- * named port stands for (address, port) pairs of the endpoints that the side's selector picks, so that the selector's
- * own set can be left out unless there are numeric ports too.
+ * For the source or destination, a positive and a negated selector are combined into one IP set. A negated selector
+ * alone becomes a negated IP set match. A named port becomes a set of (address, port) pairs of the selected endpoints,
+ * so the selector's own IP set is omitted if all positive ports are named.
  */
 export function scanRule(rule: Rule, cache: SpecCache): ScannedRule {
   const sets: IpSetSpec[] = [];
@@ -105,25 +105,25 @@ function scanSide(cache: SpecCache, sets: IpSetSpec[], protocol: NamedPortProtoc
   const { selector: positive, notSelector: negative } = side;
   const ports = splitPorts(side.ports);
   const notPorts = splitPorts(side.notPorts);
-  let wanted: string | undefined;
-  if (positive) wanted = negative ? `(${positive}) && (!(${negative}))` : positive;
-  const picked = wanted === undefined ? ALL_SELECTOR : cache.selector(wanted);
+  let selectorText: string | undefined;
+  if (positive) selectorText = negative ? `(${positive}) && (!(${negative}))` : positive;
+  const portSelector = selectorText === undefined ? ALL_SELECTOR : cache.selector(selectorText);
   const use = (spec: IpSetSpec): string => {
     sets.push(spec);
     return spec.id;
   };
-  const named = ports?.names.map((name) => use(cache.namedPortSet(picked, protocol, name)));
-  const notNamed = notPorts?.names.map((name) => use(cache.namedPortSet(picked, protocol, name)));
-  // Positive named ports alone already say whose ports: the selector's set would add nothing.
+  const named = ports?.names.map((name) => use(cache.namedPortSet(portSelector, protocol, name)));
+  const notNamed = notPorts?.names.map((name) => use(cache.namedPortSet(portSelector, protocol, name)));
+  // Named port sets already contain only the selected endpoints, which makes the selector's IP set redundant.
   const impliedByPorts = ports !== undefined && ports.names.length > 0 && ports.ranges.length === 0;
   return {
     nets: nonEmpty(side.nets),
     ranges: nonEmpty(ports?.ranges),
-    setIds: wanted === undefined || impliedByPorts ? undefined : [use(cache.selectorSet(wanted))],
+    setIds: selectorText === undefined || impliedByPorts ? undefined : [use(cache.selectorSet(selectorText))],
     namedIds: nonEmpty(named),
     notNets: nonEmpty(side.notNets),
     notRanges: nonEmpty(notPorts?.ranges),
-    notSetIds: negative && wanted === undefined ? [use(cache.selectorSet(negative))] : undefined,
+    notSetIds: negative && selectorText === undefined ? [use(cache.selectorSet(negative))] : undefined,
     notNamedIds: nonEmpty(notNamed),
   };
 }
@@ -161,7 +161,7 @@ function actionOf(rule: Rule): DataplaneRule["action"] {
     case "log":
       return rule.action;
     default:
-      // Validation keeps other words out; one that came through must not open anything.
+      // Validation rejects unknown actions. Fail closed if an unknown action gets through.
       return "deny";
   }
 }
@@ -181,7 +181,7 @@ function icmpMatch(type: number | undefined, code: number | undefined): IcmpMatc
   return code === undefined ? { type } : { type, code };
 }
 
-/** Without a protocol, a name stands for the ports of all protocols; ports of other protocols have no names. */
+/** Returns the protocol for resolving named ports: "any" if the rule has none, and TCP unless it is UDP or SCTP. */
 function namedPortProtocol(protocol: Protocol | undefined): NamedPortProtocol {
   switch (typeof protocol === "string" ? protocol.toLowerCase() : protocol) {
     case undefined:

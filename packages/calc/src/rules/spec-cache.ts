@@ -8,15 +8,15 @@ import {
   serviceSet,
 } from "../sets/ip-set-spec.ts";
 
-/** Entries kept before the cache starts again: it only saves work, so it may forget. */
+/** Maximum number of entries per cache. A full cache is cleared, which only costs recomputation. */
 const MAX_ENTRIES = 1 << 15;
 
-/** Remembers parsed selectors and hashed ids: policies repeat a few selectors in thousands of rules. */
+/** Caches parsed selectors and IP set IDs, because thousands of rules often repeat a few selectors. */
 export class SpecCache {
   #selectors = new Map<string, SelectorSetSpec>();
-  #others = new Map<string, IpSetSpec>();
+  #portAndServiceSets = new Map<string, IpSetSpec>();
 
-  /** Throws a SelectorError for text that is no selector: validation keeps such text out of the graph. */
+  /** Returns the parsed selector. Throws a SelectorError for invalid text, which validation should have rejected. */
   selector(text: string): Selector {
     return this.selectorSet(text).selector;
   }
@@ -32,19 +32,19 @@ export class SpecCache {
   }
 
   namedPortSet(selector: Selector, protocol: NamedPortProtocol, port: string): IpSetSpec {
-    return this.#other(`${selector.text} ${protocol} ${port}`, () => namedPortSet(selector, protocol, port));
+    return this.#getOrCreate(`${selector.text} ${protocol} ${port}`, () => namedPortSet(selector, protocol, port));
   }
 
   serviceSet(service: string, withPorts: boolean): IpSetSpec {
-    return this.#other(`${withPorts ? "ports" : "addresses"} ${service}`, () => serviceSet(service, withPorts));
+    return this.#getOrCreate(`${withPorts ? "ports" : "addresses"} ${service}`, () => serviceSet(service, withPorts));
   }
 
-  #other(key: string, make: () => IpSetSpec): IpSetSpec {
-    let spec = this.#others.get(key);
+  #getOrCreate(key: string, create: () => IpSetSpec): IpSetSpec {
+    let spec = this.#portAndServiceSets.get(key);
     if (spec === undefined) {
-      spec = make();
-      if (this.#others.size >= MAX_ENTRIES) this.#others = new Map();
-      this.#others.set(key, spec);
+      spec = create();
+      if (this.#portAndServiceSets.size >= MAX_ENTRIES) this.#portAndServiceSets = new Map();
+      this.#portAndServiceSets.set(key, spec);
     }
     return spec;
   }

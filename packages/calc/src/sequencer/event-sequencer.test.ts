@@ -8,7 +8,7 @@ import { selectorSet } from "../sets/ip-set-spec.ts";
 import { EventSequencer } from "./event-sequencer.ts";
 import type { PendingTable } from "./pending-table.ts";
 
-class Rig {
+class Harness {
   #messages: CalcMessage[] = [];
   readonly sequencer = new EventSequencer((message) => void this.#messages.push(message));
 
@@ -27,7 +27,7 @@ class Rig {
   }
 }
 
-/** One object of every kind that has updates and removes: its table with a message of each. */
+/** Returns every pending table of the sequencer, with the name prefix of its messages. */
 function everyTable(sequencer: EventSequencer): [PendingTable<unknown, unknown>, string][] {
   const tables = [
     [sequencer.policies, "ActivePolicy"],
@@ -47,28 +47,28 @@ function everyTable(sequencer: EventSequencer): [PendingTable<unknown, unknown>,
   return tables as unknown as [PendingTable<unknown, unknown>, string][];
 }
 
-test("flush() sends what others depend on first, and removes it last", () => {
-  const rig = new Rig();
-  const { sequencer } = rig;
-  const [kept, dropped, fresh] = [rig.set("has(a)"), rig.set("has(b)"), rig.set("has(c)")];
-  sequencer.ipSets.onSetAdded(kept);
-  sequencer.ipSets.onSetAdded(dropped);
+test("flush() adds dependencies first and removes them last", () => {
+  const harness = new Harness();
+  const { sequencer } = harness;
+  const [retained, removed, added] = [harness.set("has(a)"), harness.set("has(b)"), harness.set("has(c)")];
+  sequencer.ipSets.onSetAdded(retained);
+  sequencer.ipSets.onSetAdded(removed);
   for (const [table, name] of everyTable(sequencer)) table.update("old", { msg: `${name}Update` });
-  rig.flush();
+  harness.flush();
 
-  // Everything at once, in an order that is none.
+  // Queue every kind of change, deliberately out of dependency order.
   for (const [table, name] of everyTable(sequencer).reverse()) {
     table.remove("old", { msg: `${name}Remove` });
     table.update("new", { msg: `${name}Update` });
   }
-  sequencer.ipSets.onSetRemoved(dropped);
-  sequencer.ipSets.onSetAdded(fresh);
-  kept.add("10.0.0.1/32");
+  sequencer.ipSets.onSetRemoved(removed);
+  sequencer.ipSets.onSetAdded(added);
+  retained.add("10.0.0.1/32");
   sequencer.onGlobalBgpConfig({ msg: "GlobalBGPConfigUpdate" } as GlobalBGPConfigUpdate);
   sequencer.onEncapsulation({ msg: "Encapsulation" } as Encapsulation);
   sequencer.onConfig({ msg: "ConfigUpdate" } as ConfigUpdate);
   sequencer.onDatastoreNotReady();
-  assert.deepEqual(rig.names(), [
+  assert.deepEqual(harness.names(), [
     "DatastoreNotReady",
     "ConfigUpdate",
     "IPSetUpdate",
@@ -103,47 +103,47 @@ test("flush() sends what others depend on first, and removes it last", () => {
     "ServiceRemove",
     "ServiceUpdate",
   ]);
-  assert.deepEqual(rig.flush(), []);
+  assert.deepEqual(harness.flush(), []);
 });
 
-test("flush() collapses what happened to one object, of every kind", () => {
-  const kinds = everyTable(new Rig().sequencer).length;
+test("flush() coalesces changes to the same object, for every kind", () => {
+  const kinds = everyTable(new Harness().sequencer).length;
   for (let i = 0; i < kinds; i++) {
-    const rig = new Rig();
-    const [table, name] = everyTable(rig.sequencer)[i] ?? assert.fail();
+    const harness = new Harness();
+    const [table, name] = everyTable(harness.sequencer)[i] ?? assert.fail();
     table.update("x", { msg: "first" });
     table.update("x", { msg: "last" });
-    assert.deepEqual(rig.names(), ["last"], `${name}: the last update`);
-    table.remove("y", { msg: "gone" });
+    assert.deepEqual(harness.names(), ["last"], `${name}: the last update`);
+    table.remove("y", { msg: "removed" });
     table.update("z", { msg: "new" });
-    table.remove("z", { msg: "gone" });
-    assert.deepEqual(rig.names(), [], `${name}: what was never sent is not removed`);
-    table.remove("x", { msg: "gone" });
+    table.remove("z", { msg: "removed" });
+    assert.deepEqual(harness.names(), [], `${name}: an unsent object is not removed`);
+    table.remove("x", { msg: "removed" });
     table.update("x", { msg: "back" });
-    assert.deepEqual(rig.names(), ["back"], `${name}: what comes back is updated only`);
-    table.remove("x", { msg: "gone" });
-    assert.deepEqual(rig.names(), ["gone"], name);
-    table.remove("x", { msg: "gone" });
-    assert.deepEqual(rig.names(), [], `${name}: removed once`);
+    assert.deepEqual(harness.names(), ["back"], `${name}: a recreated object is only updated`);
+    table.remove("x", { msg: "removed" });
+    assert.deepEqual(harness.names(), ["removed"], name);
+    table.remove("x", { msg: "removed" });
+    assert.deepEqual(harness.names(), [], `${name}: removed once`);
     table.update("b", { msg: "b" });
     table.update("a", { msg: "a" });
-    assert.deepEqual(rig.names(), ["a", "b"], `${name}: in order of id`);
+    assert.deepEqual(harness.names(), ["a", "b"], `${name}: in order of id`);
   }
 });
 
-test("flush() puts the members of a new set into it, and later ones into one delta", () => {
-  const rig = new Rig();
-  const set = rig.set("has(a)");
-  rig.sequencer.ipSets.onSetAdded(set);
+test("flush() sends a new IP set in full and later changes as one delta", () => {
+  const harness = new Harness();
+  const set = harness.set("has(a)");
+  harness.sequencer.ipSets.onSetAdded(set);
   set.add("10.0.0.1/32");
   set.add("10.0.0.2/32");
   set.remove("10.0.0.1/32");
-  assert.deepEqual(rig.flush(), [{ msg: "IPSetUpdate", id: set.id, members: ["10.0.0.2/32"], type: "NET" }]);
+  assert.deepEqual(harness.flush(), [{ msg: "IPSetUpdate", id: set.id, members: ["10.0.0.2/32"], type: "NET" }]);
   set.add("10.0.0.3/32");
   set.remove("10.0.0.2/32");
   set.add("10.0.0.4/32");
   set.remove("10.0.0.4/32");
-  assert.deepEqual(rig.flush(), [
+  assert.deepEqual(harness.flush(), [
     {
       msg: "IPSetDeltaUpdate",
       id: set.id,
@@ -153,38 +153,38 @@ test("flush() puts the members of a new set into it, and later ones into one del
   ]);
   set.remove("10.0.0.3/32");
   set.add("10.0.0.3/32");
-  assert.deepEqual(rig.flush(), [], "what cancels is not sent");
+  assert.deepEqual(harness.flush(), [], "changes that cancel out are not sent");
 });
 
-test("flush() replaces a set that went and came back by a full update", () => {
-  const rig = new Rig();
-  const set = rig.set("has(a)");
-  rig.sequencer.ipSets.onSetAdded(set);
+test("flush() sends a full update for an IP set that was removed and added again", () => {
+  const harness = new Harness();
+  const set = harness.set("has(a)");
+  harness.sequencer.ipSets.onSetAdded(set);
   set.add("10.0.0.1/32");
-  rig.flush();
+  harness.flush();
   set.add("10.0.0.9/32");
-  rig.sequencer.ipSets.onSetRemoved(set);
-  const again = rig.set("has(a)");
-  rig.sequencer.ipSets.onSetAdded(again);
-  again.add("10.0.0.2/32");
-  assert.deepEqual(rig.flush(), [{ msg: "IPSetUpdate", id: set.id, members: ["10.0.0.2/32"], type: "NET" }]);
-  rig.sequencer.ipSets.onSetRemoved(again);
-  const third = rig.set("has(a)");
-  rig.sequencer.ipSets.onSetAdded(third);
-  rig.sequencer.ipSets.onSetRemoved(third);
-  assert.deepEqual(rig.names(), ["IPSetRemove"]);
+  harness.sequencer.ipSets.onSetRemoved(set);
+  const recreated = harness.set("has(a)");
+  harness.sequencer.ipSets.onSetAdded(recreated);
+  recreated.add("10.0.0.2/32");
+  assert.deepEqual(harness.flush(), [{ msg: "IPSetUpdate", id: set.id, members: ["10.0.0.2/32"], type: "NET" }]);
+  harness.sequencer.ipSets.onSetRemoved(recreated);
+  const third = harness.set("has(a)");
+  harness.sequencer.ipSets.onSetAdded(third);
+  harness.sequencer.ipSets.onSetRemoved(third);
+  assert.deepEqual(harness.names(), ["IPSetRemove"]);
 });
 
-test("IP set calls out of order are bugs", () => {
-  const rig = new Rig();
-  const set = rig.set("has(a)");
-  const { ipSets } = rig.sequencer;
+test("out-of-order IP set calls throw", () => {
+  const harness = new Harness();
+  const set = harness.set("has(a)");
+  const { ipSets } = harness.sequencer;
   assert.throws(() => set.add("10.0.0.1/32"), /not known/);
   assert.throws(() => ipSets.onSetRemoved(set), /not known/);
   ipSets.onSetAdded(set);
   assert.throws(() => ipSets.onSetAdded(set), /added twice/);
-  rig.flush();
-  assert.throws(() => ipSets.onSetAdded(set), /was sent/);
+  harness.flush();
+  assert.throws(() => ipSets.onSetAdded(set), /already sent/);
   ipSets.onSetRemoved(set);
   assert.throws(() => ipSets.onSetRemoved(set), /not known/);
 });

@@ -34,7 +34,7 @@ import { PendingIpSets } from "./pending-ip-sets.ts";
 import { PendingTable } from "./pending-table.ts";
 
 /**
- * Collects what the calculators decide and sends it, on flush, in an order in which nothing refers to what is not there:
+ * Buffers the graph's output and sends it on flush in dependency order, so that no message references a missing object:
  *
  * ```
  *   1  DatastoreNotReady          9  profile removes          17 route updates
@@ -47,8 +47,8 @@ import { PendingTable } from "./pending-table.ts";
  *   8  endpoint removes          16  VTEP updates
  * ```
  *
- * What others depend on is added first and removed last; a route never stands without its VTEP; where a place can be
- * occupied by one thing (12 on), removes go first. Configuration is first because it may restart the process.
+ * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
+ * removals precede updates so that old and new objects cannot conflict. Configuration is first as it may cause a restart.
  */
 export class EventSequencer {
   readonly ipSets: PendingIpSets = new PendingIpSets();

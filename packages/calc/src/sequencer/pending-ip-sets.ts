@@ -9,13 +9,13 @@ interface Delta {
 }
 
 /**
- * IP sets that wait for a flush. A new set is read when it is sent, so its members need no list of their own; members
- * that come and go between two flushes cancel.
- *
- * Invariant: an id in `#added` has no delta; an id in `#removed` was sent and is not in `#added`.
+ * Buffers IP set changes until the next flush. The members of a new set are read at flush time and are not buffered.
+ * Adding and removing the same member between flushes cancels out.
  */
 export class PendingIpSets implements MemberListener {
+  /** New IP sets by ID. These sets have no pending delta. */
   readonly #added = new Map<string, ActiveIpSet>();
+  /** IDs of previously sent IP sets to remove. Disjoint from `#added`. */
   readonly #removed = new Set<string>();
   readonly #deltas = new Map<string, Delta>();
   readonly #sent = new Set<string>();
@@ -23,8 +23,8 @@ export class PendingIpSets implements MemberListener {
   onSetAdded(set: ActiveIpSet): void {
     const { id } = set;
     assert(!this.#added.has(id), () => `IP set ${id} was added twice`);
-    assert(!this.#sent.has(id) || this.#removed.has(id), () => `IP set ${id} was added though it was sent`);
-    // If it was sent and is to be removed, the full update replaces it.
+    assert(!this.#sent.has(id) || this.#removed.has(id), () => `Cannot add IP set ${id}: already sent`);
+    // The full update replaces any pending removal of the same IP set.
     this.#removed.delete(id);
     this.#added.set(id, set);
   }
@@ -75,7 +75,7 @@ export class PendingIpSets implements MemberListener {
     if (this.#added.has(id)) return;
     assert(
       this.#sent.has(id) && !this.#removed.has(id),
-      () => `Member ${member} is for IP set ${id}, which is not known`,
+      () => `Cannot update member ${member}: IP set ${id} is not known`,
     );
     let delta = this.#deltas.get(id);
     if (delta === undefined) this.#deltas.set(id, (delta = { added: new Set(), removed: new Set() }));

@@ -1,11 +1,10 @@
 import { compareStrings } from "@bulrush/base";
 
 /**
- * Updates and removes of one kind of object that wait for a flush, collapsed: the last update wins, an object that was
- * never sent is not removed, one that comes back is only updated. They leave in order of id, so that one state gives
- * one sequence of messages.
+ * Buffers and coalesces the updates and removals for one kind of object. The last update wins, an unsent object needs
+ * no removal, and a recreated object is only updated. Messages are flushed in ID order for deterministic output.
  *
- * Invariant: no id is in both `#updates` and `#removes`; every id in `#removes` was sent.
+ * Invariant: no ID is in both `#updates` and `#removes`, and every ID in `#removes` was previously sent.
  */
 export class PendingTable<U, R> {
   readonly #updates = new Map<string, U>();
@@ -40,13 +39,12 @@ export class PendingTable<U, R> {
     this.#removes.clear();
   }
 
-  /** Objects that the receiver has. */
+  /** Number of objects that were sent and not yet removed. */
   get sentCount(): number {
     return this.#sent.size;
   }
 }
 
-/** The keys in order. */
 export function sortedKeys(map: ReadonlyMap<string, unknown>): string[] {
   const keys = [...map.keys()];
   if (keys.length > 1) keys.sort(compareStrings);

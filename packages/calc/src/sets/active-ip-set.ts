@@ -3,23 +3,22 @@ import type { IPSetType } from "@bulrush/proto";
 import { type IpSetSpec, ipSetType } from "./ip-set-spec.ts";
 import { OverlapCover } from "./overlap-cover.ts";
 
-/** Told of members as they become visible or stop being so. */
+/** Notified when the members of an IP set change, after overlap suppression. */
 export interface MemberListener {
   onMemberAdded(set: ActiveIpSet, member: string): void;
   onMemberRemoved(set: ActiveIpSet, member: string): void;
 }
 
-/** A network of one address, in canonical text. */
+/** Returns true if a canonical CIDR is a single address (/32 or /128). */
 function isHostMember(member: string): boolean {
   return member.endsWith(member.includes(":") ? "/128" : "/32");
 }
 
 /**
- * An IP set in use: how often each member is there, and which of them are shown.
+ * An active IP set with reference-counted members and optional suppression of overlapping CIDRs.
  *
- * Invariant: `#counts` holds each member with the number of its sources (endpoints, slices). `#cover` exists only while
- * overlaps are suppressed and a network of more than one address is among the members: most sets never have one, and
- * are spared the trie.
+ * Invariant: `#counts` maps each member to its number of sources, such as endpoints or EndpointSlices. `#cover` exists
+ * only while suppression is enabled and a member is broader than one address, so most sets need no trie.
  */
 export class ActiveIpSet {
   readonly spec: IpSetSpec;
@@ -41,7 +40,7 @@ export class ActiveIpSet {
     return this.spec.id;
   }
 
-  /** One source more for a member. */
+  /** Adds a reference to a member. */
   add(member: string): void {
     const count = this.#counts.get(member);
     if (count !== undefined) {
@@ -51,13 +50,13 @@ export class ActiveIpSet {
     this.#counts.set(member, 1);
     if (this.#suppress && !isHostMember(member) && this.#broadCount++ === 0) {
       this.#cover = new OverlapCover();
-      for (const known of this.#counts.keys()) if (known !== member) this.#cover.fill(known);
+      for (const existing of this.#counts.keys()) if (existing !== member) this.#cover.fill(existing);
     }
     const visible = this.#cover?.add(member, (hidden) => this.#listener.onMemberRemoved(this, hidden)) ?? true;
     if (visible) this.#listener.onMemberAdded(this, member);
   }
 
-  /** One source less; the member must be there. */
+  /** Removes a reference to a member. Throws if the member is not in the set. */
   remove(member: string): void {
     const count = this.#counts.get(member);
     assert(count !== undefined, () => `Member ${member} of IP set ${this.id} was removed more often than added`);
@@ -66,12 +65,12 @@ export class ActiveIpSet {
       return;
     }
     this.#counts.delete(member);
-    const visible = this.#cover?.remove(member, (shown) => this.#listener.onMemberAdded(this, shown)) ?? true;
+    const visible = this.#cover?.remove(member, (uncovered) => this.#listener.onMemberAdded(this, uncovered)) ?? true;
     if (visible) this.#listener.onMemberRemoved(this, member);
     if (this.#suppress && !isHostMember(member) && --this.#broadCount === 0) this.#cover = undefined;
   }
 
-  /** The members as the dataplane is to see them. */
+  /** Returns the members to send to the dataplane, excluding suppressed overlaps. */
   visibleMembers(): string[] {
     const cover = this.#cover;
     if (cover === undefined) return [...this.#counts.keys()];

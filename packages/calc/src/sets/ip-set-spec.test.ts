@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseSelector } from "@bulrush/selector";
 import { namedPortSet, selectorSet, serviceSet } from "./ip-set-spec.ts";
 
-test("selectorSet() makes the known ids", () => {
+test("selectorSet() matches known IP set IDs", () => {
   for (const [text, id] of [
     ["all()", "s:5y5I3VdRZfDU01O--xXAPx2yxCQQqMf0M6IWug"],
     ["global()", "s:fiJDJdBoaP_zQxty70sMjIrxwAb5lgM6LYCAow"],
@@ -14,11 +14,11 @@ test("selectorSet() makes the known ids", () => {
     assert.equal(selectorSet(parseSelector(text)).id, id, text);
 });
 
-test("namedPortSet() makes the known id", () => {
+test("namedPortSet() matches a known IP set ID", () => {
   assert.equal(namedPortSet(parseSelector("all()"), "tcp", "tcpport").id, "n:RMAIMXhhyW5sWWm_0o9euzK6TlyAbtjf6Ta9Jw");
 });
 
-test("serviceSet() makes the known ids", () => {
+test("serviceSet() matches known IP set IDs", () => {
   assert.equal(serviceSet("default/svc", true).id, "svc:Jhwii46PCMT5NlhWsUqZmv7al8TeHFbNQMhoVg");
   assert.equal(serviceSet("default/svc", false).id, "svcnoport:T03S_6hogdrGKrNFBcbKTFsH_uKwDHEo8JddOg");
 });

@@ -2,22 +2,24 @@ import { base64Url, sha224 } from "@bulrush/base";
 import type { IPSetType } from "@bulrush/proto";
 import { parseSelector, type Selector } from "@bulrush/selector";
 
-/** "any" takes every port of the name, whatever its protocol. */
+/** The protocol of a named port match. "any" matches the port name for all protocols. */
 export type NamedPortProtocol = "tcp" | "udp" | "sctp" | "any";
 
-/** What an IP set is made from. The id is a hash of it, so equal specs share one set. */
+/** The definition of an IP set. The ID is a hash of the definition, so equal definitions share one set. */
 export type IpSetSpec = SelectorSetSpec | NamedPortSetSpec | ServiceSetSpec;
 
-/** The addresses and networks of everything that the selector picks. */
+/** An IP set of the addresses and CIDRs of all endpoints and network sets that match a selector. */
 export interface SelectorSetSpec {
   readonly kind: "selector";
   readonly id: string;
-  /** Default NET. A set of bare addresses is only for workloads, which have no networks. */
+  /**
+   * The IP set type; defaults to NET. Use IP only for selectors that match just workloads, which have single addresses.
+   */
   readonly type?: "IP";
   readonly selector: Selector;
 }
 
-/** The (address, protocol, port) of every port of that name on the endpoints that the selector picks. */
+/** An IP set of the (address, protocol, port) tuples for a named port on the endpoints that match a selector. */
 export interface NamedPortSetSpec {
   readonly kind: "named-port";
   readonly id: string;
@@ -26,16 +28,16 @@ export interface NamedPortSetSpec {
   readonly port: string;
 }
 
-/** The (address, protocol, port) of a service's endpoints, or (`withPorts` false) their addresses. */
+/** An IP set of a service's endpoints: (address, protocol, port) tuples if `withPorts` is true, otherwise addresses. */
 export interface ServiceSetSpec {
   readonly kind: "service";
   readonly id: string;
-  /** `namespace/name`. */
+  /** The service, as `namespace/name`. */
   readonly service: string;
   readonly withPorts: boolean;
 }
 
-/** Prefix, colon and hash of prefix and content: 38 characters of hash. */
+/** Returns an IP set ID of the form `<prefix>:<hash>`, where the hash is a 38-character base64url SHA-224. */
 function setId(prefix: string, content: string): string {
   return `${prefix}:${base64Url(sha224(`${prefix}:${content}`))}`;
 }
@@ -58,5 +60,5 @@ export function ipSetType(spec: IpSetSpec): IPSetType {
   return spec.withPorts ? "IP_AND_PORT" : "NET";
 }
 
-/** `all()`, parsed once. */
+/** The shared parsed form of the `all()` selector. */
 export const ALL_SELECTOR: Selector = parseSelector("");

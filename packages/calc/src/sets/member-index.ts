@@ -11,27 +11,27 @@ import { NO_NETS } from "./nets.ts";
 
 export const NO_PORTS: readonly EndpointPort[] = [];
 
-/** A selector with the IP sets that are made from it. */
+/** A selector and the address and named port IP sets derived from it. */
 class MemberSelector extends IndexedSelector {
-  plain: ActiveIpSet | undefined;
-  named: readonly ActiveIpSet[] = [];
+  addressSet: ActiveIpSet | undefined;
+  namedPortSets: readonly ActiveIpSet[] = [];
 }
 
-/** An endpoint or network set: what it gives to the sets that pick it. */
+/** An endpoint or network set, with the addresses and ports that it contributes to matching IP sets. */
 class MemberItem extends IndexedItem<MemberSelector> {
   nets: readonly string[] = NO_NETS;
   ports: readonly EndpointPort[] = NO_PORTS;
 }
 
 /**
- * Fills the IP sets of selectors and named ports from all endpoints and network sets of the cluster.
+ * Populates selector and named port IP sets from all endpoints and network sets in the cluster.
  *
- * Invariant: each set counts each of its members once for every item that gives it.
+ * Invariant: a member's reference count equals the number of matching items that contribute it.
  */
 export class MemberIndex {
   readonly #keys: LabelKeys;
   readonly #items = new Map<string, MemberItem>();
-  /** By canonical text. */
+  /** Active selectors, keyed by canonical text. */
   readonly #selectors = new Map<string, MemberSelector>();
   readonly #index: LabelIndex<MemberItem, MemberSelector>;
 
@@ -40,12 +40,12 @@ export class MemberIndex {
     this.#index = new LabelIndex(
       {
         onMatchStarted: (selector, item) => {
-          if (selector.plain !== undefined) give(selector.plain, item.nets, item.ports);
-          for (const set of selector.named) give(set, item.nets, item.ports);
+          if (selector.addressSet !== undefined) addMembers(selector.addressSet, item.nets, item.ports);
+          for (const set of selector.namedPortSets) addMembers(set, item.nets, item.ports);
         },
         onMatchStopped: (selector, item) => {
-          if (selector.plain !== undefined) take(selector.plain, item.nets, item.ports);
-          for (const set of selector.named) take(set, item.nets, item.ports);
+          if (selector.addressSet !== undefined) removeMembers(selector.addressSet, item.nets, item.ports);
+          for (const set of selector.namedPortSets) removeMembers(set, item.nets, item.ports);
         },
       },
       this.#items,
@@ -66,8 +66,8 @@ export class MemberIndex {
   }
 
   /**
-   * Adds or changes an endpoint or network set, named by the path of its key. `nets` are canonical, none twice. True
-   * when it is new.
+   * Adds or updates an endpoint or network set, identified by its datastore key path. `nets` must be canonical and free
+   * of duplicates. Returns true if the item is new.
    */
   setItem(
     path: string,
@@ -87,15 +87,15 @@ export class MemberIndex {
       const { nets: oldNets, ports: oldPorts } = item;
       item.nets = nets;
       item.ports = ports;
-      // The new before the old, so that what stays is never gone.
-      for (const selector of item.matches) this.#forEachSet(selector, (set) => give(set, nets, ports));
-      for (const selector of item.matches) this.#forEachSet(selector, (set) => take(set, oldNets, oldPorts));
+      // Add the new members first, so that an unchanged member's reference count never drops to zero.
+      for (const selector of item.matches) this.#forEachSet(selector, (set) => addMembers(set, nets, ports));
+      for (const selector of item.matches) this.#forEachSet(selector, (set) => removeMembers(set, oldNets, oldPorts));
     }
     this.#index.setItem(item, labels, profiles);
     return isNew;
   }
 
-  /** True when it was there. */
+  /** Removes an endpoint or network set. Returns true if it existed. */
   removeItem(path: string): boolean {
     const item = this.#items.get(path);
     if (item === undefined) return false;
@@ -104,63 +104,63 @@ export class MemberIndex {
     return true;
   }
 
-  /** The labels that a profile gives changed. */
+  /** Reevaluates the items that inherit labels from the changed profile. */
   onProfileChanged(name: string): void {
     this.#index.onProfileChanged(name);
   }
 
-  /** Fills sets that came into use. Each is told its members as they are found. */
+  /** Starts tracking newly active IP sets and populates them with their current members. */
   addSets(sets: readonly ActiveIpSet[]): void {
-    const fresh = new Set<MemberSelector>();
+    const newSelectors = new Set<MemberSelector>();
     for (const set of sets) {
       const { spec } = set;
-      assert(spec.kind !== "service", () => `IP set ${set.id} is not made from a selector`);
+      assert(spec.kind !== "service", () => `IP set ${set.id} is not based on a selector`);
       let selector = this.#selectors.get(spec.selector.text);
-      const known = selector !== undefined && !fresh.has(selector);
+      const isIndexed = selector !== undefined && !newSelectors.has(selector);
       if (selector === undefined) {
         selector = new MemberSelector(spec.selector, this.#keys);
         this.#selectors.set(selector.text, selector);
-        fresh.add(selector);
+        newSelectors.add(selector);
       }
-      if (spec.kind === "selector") selector.plain = set;
-      else selector.named = [...selector.named, set];
-      if (known) this.#index.forEachMatch(selector, (item) => give(set, item.nets, item.ports));
+      if (spec.kind === "selector") selector.addressSet = set;
+      else selector.namedPortSets = [...selector.namedPortSets, set];
+      if (isIndexed) this.#index.forEachMatch(selector, (item) => addMembers(set, item.nets, item.ports));
     }
-    this.#index.addSelectors([...fresh]);
+    this.#index.addSelectors([...newSelectors]);
   }
 
-  /** Forgets a set; its members are not taken out one by one. */
+  /** Stops tracking an IP set, without reporting the removal of individual members. */
   removeSet(set: ActiveIpSet): void {
     const { spec } = set;
-    assert(spec.kind !== "service", () => `IP set ${set.id} is not made from a selector`);
+    assert(spec.kind !== "service", () => `IP set ${set.id} is not based on a selector`);
     const selector = this.#selectors.get(spec.selector.text);
     assert(selector !== undefined, () => `IP set ${set.id} was removed but not added`);
-    if (spec.kind === "selector") selector.plain = undefined;
-    else selector.named = selector.named.filter((other) => other !== set);
-    if (selector.plain !== undefined || selector.named.length > 0) return;
+    if (spec.kind === "selector") selector.addressSet = undefined;
+    else selector.namedPortSets = selector.namedPortSets.filter((other) => other !== set);
+    if (selector.addressSet !== undefined || selector.namedPortSets.length > 0) return;
     this.#selectors.delete(selector.text);
     this.#index.removeSelector(selector);
   }
 
   #forEachSet(selector: MemberSelector, visit: (set: ActiveIpSet) => void): void {
-    if (selector.plain !== undefined) visit(selector.plain);
-    for (const set of selector.named) visit(set);
+    if (selector.addressSet !== undefined) visit(selector.addressSet);
+    for (const set of selector.namedPortSets) visit(set);
   }
 }
 
-function give(set: ActiveIpSet, nets: readonly string[], ports: readonly EndpointPort[]): void {
+function addMembers(set: ActiveIpSet, nets: readonly string[], ports: readonly EndpointPort[]): void {
   const { spec } = set;
   if (spec.kind !== "named-port") for (let i = 0; i < nets.length; i++) set.add(nets[i] as string);
   else for (const member of portMembers(spec, nets, ports)) set.add(member);
 }
 
-function take(set: ActiveIpSet, nets: readonly string[], ports: readonly EndpointPort[]): void {
+function removeMembers(set: ActiveIpSet, nets: readonly string[], ports: readonly EndpointPort[]): void {
   const { spec } = set;
   if (spec.kind !== "named-port") for (let i = 0; i < nets.length; i++) set.remove(nets[i] as string);
   else for (const member of portMembers(spec, nets, ports)) set.remove(member);
 }
 
-/** Each port of the name and protocol with each address; a repeated port gives its members once. */
+/** Returns the distinct `address,protocol:port` members that an endpoint contributes to a named port IP set. */
 function portMembers(
   spec: NamedPortSetSpec,
   nets: readonly string[],
@@ -179,7 +179,7 @@ function portMembers(
   return out;
 }
 
-/** The name of a protocol whose ports may have names. */
+/** Returns "tcp", "udp" or "sctp", or `undefined` for a protocol that does not support named ports. */
 function portProtocol(protocol: EndpointPort["protocol"]): string | undefined {
   const name = typeof protocol === "string" ? protocol.toLowerCase() : protocol;
   if (name === "tcp" || name === 6) return "tcp";

@@ -1,6 +1,6 @@
 import { cidrOf, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
 
-/** What an IP set member of a network that takes in everything is split into: the kernel has no interval for all. */
+/** The two /1 CIDRs that replace a /0 member, because a kernel set cannot represent the entire address space. */
 const HALVES: Readonly<Record<4 | 6, readonly [string, string]>> = {
   4: ["0.0.0.0/1", "128.0.0.0/1"],
   6: ["::/1", "8000::/1"],
@@ -8,7 +8,7 @@ const HALVES: Readonly<Record<4 | 6, readonly [string, string]>> = {
 
 export const NO_NETS: readonly string[] = [];
 
-/** The addresses of networks, each as a network of one. Bad text is left out. No entry twice. */
+/** Converts addresses or CIDRs to canonical /32 or /128 CIDRs, skipping malformed entries and duplicates. */
 export function hostNets(...lists: readonly (readonly string[])[]): readonly string[] {
   const out: string[] = [];
   for (const list of lists)
@@ -16,16 +16,16 @@ export function hostNets(...lists: readonly (readonly string[])[]): readonly str
       const slash = text.indexOf("/");
       const address = parseAddress(slash < 0 ? text : text.slice(0, slash));
       if (address === undefined) continue;
-      // IPv4 text that can be read is canonical: there is one way to write it.
+      // A valid IPv4 address has only one spelling, so it needs no reformatting.
       const isCanonical =
         address.family === 4 && text.length === slash + 3 && text.endsWith("/32") && !text.includes(":");
-      push(out, text, isCanonical ? text : formatCidr(cidrOf(address)));
+      pushUnique(out, text, isCanonical ? text : formatCidr(cidrOf(address)));
     }
-  // A copy has exactly the length it needs: one is kept for every endpoint of the cluster.
+  // Copy the array to release its spare capacity, because it is retained for every endpoint in the cluster.
   return out.length === 0 ? NO_NETS : out.slice();
 }
 
-/** Networks in canonical text, masked, one for everything in two halves. Bad text is left out. No entry twice. */
+/** Returns canonical, masked CIDRs, splitting a /0 into two /1s. Skips malformed entries and duplicates. */
 export function maskedNets(list: readonly string[]): readonly string[] {
   const out = new Set<string>();
   for (const text of list) {
@@ -37,7 +37,7 @@ export function maskedNets(list: readonly string[]): readonly string[] {
   return out.size === 0 ? NO_NETS : [...out];
 }
 
-/** Keeps the caller's string where it is canonical already: one object less to hold. */
-function push(out: string[], text: string, canonical: string): void {
+/** Appends a CIDR unless it is a duplicate. Reuses the input string if it is already canonical, to save memory. */
+function pushUnique(out: string[], text: string, canonical: string): void {
   if (!out.includes(canonical)) out.push(text === canonical ? text : canonical);
 }

@@ -2,24 +2,26 @@ import { assert } from "@bulrush/base";
 import { type Cidr, CidrTrie, parseCidr } from "@bulrush/ip";
 
 /**
- * The members of one set of networks, so arranged that those under a broader one can be told. The kernel refuses
- * intervals that overlap, and the broader member says it all.
+ * Tracks which members of an IP set are covered by a broader CIDR. Covered members are redundant and are hidden from
+ * the dataplane, because nftables rejects overlapping intervals.
  *
- * Invariant: the tries hold every member of the set.
+ * Invariant: the tries contain every member of the set.
  */
 export class OverlapCover {
   readonly #trie4 = new CidrTrie<string>();
   readonly #trie6 = new CidrTrie<string>();
 
-  /** Enters a member without asking who covers whom: for filling. */
+  /** Inserts an existing member during initialization, without checking for overlaps. */
   fill(member: string): void {
-    const cidr = read(member);
+    const cidr = parseMember(member);
     this.#trie(cidr).set(cidr, member);
   }
 
-  /** Enters a member. Returns whether it is visible, and hides (by `hide`) the visible ones that it now covers. */
+  /**
+   * Adds a member and calls `hide` for each visible member that it covers. Returns whether the new member is visible.
+   */
   add(member: string, hide: (member: string) => void): boolean {
-    const cidr = read(member);
+    const cidr = parseMember(member);
     const trie = this.#trie(cidr);
     const covered = this.#isCovered(trie, cidr);
     if (!covered) for (const [, inner] of trie.topmostDescendants(cidr)) hide(inner);
@@ -27,9 +29,11 @@ export class OverlapCover {
     return !covered;
   }
 
-  /** Takes a member out. Returns whether it was visible, and shows (by `show`) those that only it covered. */
+  /**
+   * Removes a member and calls `show` for each member that becomes uncovered. Returns whether the member was visible.
+   */
   remove(member: string, show: (member: string) => void): boolean {
-    const cidr = read(member);
+    const cidr = parseMember(member);
     const trie = this.#trie(cidr);
     trie.delete(cidr);
     if (this.#isCovered(trie, cidr)) return false;
@@ -37,9 +41,9 @@ export class OverlapCover {
     return true;
   }
 
-  /** Whether the member is outside all others. */
+  /** Returns true if no broader CIDR in the set covers this member. */
   isVisible(member: string): boolean {
-    const cidr = read(member);
+    const cidr = parseMember(member);
     return !this.#isCovered(this.#trie(cidr), cidr);
   }
 
@@ -53,8 +57,8 @@ export class OverlapCover {
   }
 }
 
-function read(member: string): Cidr {
+function parseMember(member: string): Cidr {
   const cidr = parseCidr(member);
-  assert(cidr !== undefined, () => `IP set member ${member} is not a network`);
+  assert(cidr !== undefined, () => `IP set member ${member} is not a valid CIDR`);
   return cidr;
 }

@@ -3,15 +3,15 @@ import { cidrOf, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
 import type { EndpointSliceResource } from "@bulrush/model";
 import type { ActiveIpSet } from "./active-ip-set.ts";
 
-/** The label that says whose endpoints a slice holds. */
+/** The label that names the Service to which an EndpointSlice belongs. */
 const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 interface Slice {
-  /** `namespace/name`. */
+  /** The owning service, as `namespace/name`. */
   readonly service: string;
-  /** "10.0.0.1,tcp:80". */
+  /** IP set members with ports, such as "10.0.0.1,tcp:80". */
   readonly portMembers: readonly string[];
-  /** "10.0.0.1/32". */
+  /** IP set members without ports, such as "10.0.0.1/32". */
   readonly addressMembers: readonly string[];
 }
 
@@ -21,49 +21,49 @@ interface ServiceSets {
 }
 
 /**
- * Fills the IP sets of services from endpoint slices. Every address counts, ready or not: traffic to an endpoint that
- * is just going away is the same traffic.
+ * Populates service IP sets from EndpointSlices. Endpoints are included regardless of readiness, so that policy still
+ * matches traffic to terminating endpoints.
  *
- * Invariant: `#slicesOf` lists for each service the slices that name it now; each set counts its members once a slice.
+ * Invariant: `#slicesByService` lists each service's current slices, and each slice holds one reference per member.
  */
 export class ServiceIndex {
   readonly #slices = new Map<string, Slice>();
-  readonly #slicesOf = new Map<string, Set<Slice>>();
+  readonly #slicesByService = new Map<string, Set<Slice>>();
   readonly #sets = new Map<string, ServiceSets>();
 
-  /** A slice by `namespace/name`; `undefined` when it has gone. */
+  /** Sets the EndpointSlice identified by `namespace/name`; `undefined` removes it. */
   setSlice(name: string, resource: EndpointSliceResource | undefined): void {
     const old = this.#slices.get(name);
     const next = resource === undefined ? undefined : readSlice(resource);
     if (next === undefined) this.#slices.delete(name);
     else {
       this.#slices.set(name, next);
-      let slices = this.#slicesOf.get(next.service);
-      if (slices === undefined) this.#slicesOf.set(next.service, (slices = new Set()));
+      let slices = this.#slicesByService.get(next.service);
+      if (slices === undefined) this.#slicesByService.set(next.service, (slices = new Set()));
       slices.add(next);
-      this.#move(next, true);
+      this.#updateMembers(next, true);
     }
     if (old === undefined) return;
-    const slices = this.#slicesOf.get(old.service);
+    const slices = this.#slicesByService.get(old.service);
     slices?.delete(old);
-    if (slices?.size === 0) this.#slicesOf.delete(old.service);
-    this.#move(old, false);
+    if (slices?.size === 0) this.#slicesByService.delete(old.service);
+    this.#updateMembers(old, false);
   }
 
   addSet(set: ActiveIpSet): void {
     const { spec } = set;
-    assert(spec.kind === "service", () => `IP set ${set.id} is not of a service`);
+    assert(spec.kind === "service", () => `IP set ${set.id} is not a service IP set`);
     let sets = this.#sets.get(spec.service);
     if (sets === undefined) this.#sets.set(spec.service, (sets = { withPorts: undefined, withoutPorts: undefined }));
     if (spec.withPorts) sets.withPorts = set;
     else sets.withoutPorts = set;
-    for (const slice of this.#slicesOf.get(spec.service) ?? [])
+    for (const slice of this.#slicesByService.get(spec.service) ?? [])
       for (const member of spec.withPorts ? slice.portMembers : slice.addressMembers) set.add(member);
   }
 
   removeSet(set: ActiveIpSet): void {
     const { spec } = set;
-    assert(spec.kind === "service", () => `IP set ${set.id} is not of a service`);
+    assert(spec.kind === "service", () => `IP set ${set.id} is not a service IP set`);
     const sets = this.#sets.get(spec.service);
     if (sets === undefined) return;
     if (spec.withPorts) sets.withPorts = undefined;
@@ -71,7 +71,7 @@ export class ServiceIndex {
     if (sets.withPorts === undefined && sets.withoutPorts === undefined) this.#sets.delete(spec.service);
   }
 
-  #move(slice: Slice, add: boolean): void {
+  #updateMembers(slice: Slice, add: boolean): void {
     const sets = this.#sets.get(slice.service);
     if (sets === undefined) return;
     for (const [set, members] of [
@@ -86,7 +86,7 @@ export class ServiceIndex {
   }
 }
 
-/** `undefined` for a slice without the label of a service. */
+/** Extracts the IP set members of an EndpointSlice. Returns `undefined` if the slice has no service name label. */
 function readSlice(resource: EndpointSliceResource): Slice | undefined {
   const name = resource.metadata.labels?.[SERVICE_NAME_LABEL];
   if (!name) return undefined;

@@ -63,45 +63,45 @@ function apply(...messages: readonly ToDataplane[]): DataplaneState {
   return state;
 }
 
-test("apply() takes messages in the order of the graph", () => {
-  const whole = [set("10.0.0.0/24"), policy(uses), profile, workload()];
-  const state = apply(...whole, { msg: "InSync" });
+test("apply() accepts messages in dependency order", () => {
+  const initial = [set("10.0.0.0/24"), policy(uses), profile, workload()];
+  const state = apply(...initial, { msg: "InSync" });
   assert.equal(state.inSync, true);
   assert.deepEqual([...state.policies.keys()], ["GlobalNetworkPolicy/p"]);
   assert.equal(state.endpointsOfWorkload("ns/w").length, 1);
   assert.equal(state.endpointsWithAddress("10.0.0.1").length, 1);
   state.apply(workload({ ipv4_nets: ["10.0.0.2/32"] }));
   assert.equal(state.endpointsWithAddress("10.0.0.1").length, 0);
-  const empty = apply(...whole, dropWorkload, dropProfile, dropPolicy, dropSet);
+  const empty = apply(...initial, dropWorkload, dropProfile, dropPolicy, dropSet);
   for (const map of [empty.workloadEndpoints, empty.profiles, empty.policies, empty.ipSets]) assert.equal(map.size, 0);
   assert.equal(empty.endpointsOfWorkload("ns/w").length, 0);
 });
 
-test("apply() refuses what breaks the guarantees", () => {
-  const whole = [set(), policy(uses), profile, workload()];
-  const rows: readonly [RegExp, readonly ToDataplane[]][] = [
+test("apply() rejects out-of-order and duplicate messages", () => {
+  const initial = [set(), policy(uses), profile, workload()];
+  const cases: readonly [RegExp, readonly ToDataplane[]][] = [
     [/refers to IP set s:1/, [policy(uses)]],
     [/refers to IP set s:1/, [policy({ not_dst_named_port_ip_set_ids: ["s:1"] })]],
     [/lists policy/, [profile, workload()]],
     [/has profile prof/, [set(), policy(uses), workload()]],
-    [/s:1 was removed while/, [...whole, dropSet]],
-    [/was removed while an endpoint lists it/, [...whole, dropPolicy]],
-    [/was removed while an endpoint has it/, [...whole, dropProfile]],
+    [/s:1 was removed while/, [...initial, dropSet]],
+    [/was removed while an endpoint lists it/, [...initial, dropPolicy]],
+    [/was removed while an endpoint references it/, [...initial, dropProfile]],
     [/which was not sent/, [dropSet]],
     [/which was not sent/, [dropWorkload]],
     [/which was not sent/, [dropPolicy]],
     [/which was not sent/, [{ msg: "RouteRemove", dst: "10.0.0.0/24" }]],
     [/which was not sent/, [delta(["10.0.0.1/32"], [])]],
-    [/where it is already/, [set("10.0.0.1/32"), delta(["10.0.0.1/32"], [])]],
-    [/where it is not/, [set(), delta([], ["10.0.0.1/32"])]],
-    [/member twice/, [set("10.0.0.1/32", "10.0.0.1/32")]],
+    [/already a member/, [set("10.0.0.1/32"), delta(["10.0.0.1/32"], [])]],
+    [/not a member/, [set(), delta([], ["10.0.0.1/32"])]],
+    [/duplicate member/, [set("10.0.0.1/32", "10.0.0.1/32")]],
     [/sent twice/, [{ msg: "InSync" }, { msg: "InSync" }]],
   ];
-  for (const [error, messages] of rows) assert.throws(() => apply(...messages), error);
-  apply(...whole, policy({}), dropSet);
+  for (const [error, messages] of cases) assert.throws(() => apply(...messages), error);
+  apply(...initial, policy({}), dropSet);
 });
 
-test("a full set replaces its members", () => {
+test("IPSetUpdate replaces all members of an existing IP set", () => {
   const state = apply(set("10.0.0.0/24", "10.0.1.1/32"), set("11.0.0.0/24"));
   assert.deepEqual([...(state.ipSets.get("s:1")?.members ?? [])], ["11.0.0.0/24"]);
 });

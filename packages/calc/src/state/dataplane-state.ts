@@ -26,63 +26,62 @@ import { policyIdText, workloadIdText } from "./id-text.ts";
 import { IpSetMembers } from "./ip-set-members.ts";
 import { ipSetsOfRules, policiesOfTiers, ReferenceCounts } from "./references.ts";
 
-/** A policy as sent. */
+/** An active policy and its ID, as received from the graph. */
 export interface StatePolicy {
   readonly id: PolicyID;
   readonly policy: DataplanePolicy;
 }
 
-/** A workload endpoint as sent. */
+/** A workload endpoint and its ID, as received from the graph. */
 export interface StateWorkload {
   readonly id: WorkloadEndpointID;
   readonly endpoint: DataplaneWorkloadEndpoint;
 }
 
 /**
- * What a dataplane knows after the messages that it got. `apply` throws an AssertionError when a message breaks a
- * guarantee of the graph: a reference to what was not sent, a remove of what is in use or unknown, a member added
- * twice. (That no endpoint comes before in-sync only the caller can tell: the message InSync follows the endpoints of
- * its flush.)
+ * An in-memory model of the dataplane state that the graph's messages describe. Callers must not modify its maps.
  *
- * The maps are the state itself: read them, never change them.
+ * `apply` throws an AssertionError if a message references a missing object, removes an unknown or referenced object,
+ * or adds a duplicate IP set member. It cannot check that endpoints wait for the in-sync status, because the InSync
+ * message follows the first endpoints.
  *
- * Invariant: what a policy, profile or endpoint here refers to is here too.
+ * Invariant: every object that a stored policy, profile or endpoint references is also stored.
  */
 export class DataplaneState {
-  /** Set by the first InSync. */
+  /** Whether the InSync message has been received. */
   inSync = false;
-  /** Undefined until it was sent, as the two below. */
+  /** The latest ConfigUpdate, or `undefined` if none has been received. */
   config: ConfigUpdate | undefined;
   encapsulation: Encapsulation | undefined;
   globalBgpConfig: GlobalBGPConfigUpdate | undefined;
-  /** By id. */
+  /** IP sets, keyed by ID. */
   readonly ipSets: Map<string, IpSetMembers> = new Map();
-  /** By {@link policyIdText}. */
+  /** Active policies, keyed by {@link policyIdText}. */
   readonly policies: Map<string, StatePolicy> = new Map();
-  /** By name. */
+  /** Active profiles, keyed by name. */
   readonly profiles: Map<string, DataplaneProfile> = new Map();
-  /** By {@link workloadIdText}. */
+  /** Workload endpoints, keyed by {@link workloadIdText}. */
   readonly workloadEndpoints: Map<string, StateWorkload> = new Map();
-  /** By id. */
+  /** Host endpoints, keyed by ID. */
   readonly hostEndpoints: Map<string, DataplaneHostEndpoint> = new Map();
-  /** By host name, as tunnel ends and WireGuard's. */
+  /** Host metadata, keyed by hostname. The VTEP and WireGuard maps use the same keys. */
   readonly hostMetadata: Map<string, HostMetadataUpdate> = new Map();
   readonly ipamPools: Map<string, IPAMPoolUpdate> = new Map();
-  /** By `namespace/name`. */
+  /** Service accounts, keyed by `namespace/name`. */
   readonly serviceAccounts: Map<string, ServiceAccountUpdate> = new Map();
   readonly namespaces: Map<string, NamespaceUpdate> = new Map();
-  /** By `dst`. */
+  /** Routes, keyed by destination CIDR. */
   readonly routes: Map<string, RouteUpdate> = new Map();
   readonly vteps: Map<string, VXLANTunnelEndpointUpdate> = new Map();
   readonly wireguard: Map<string, WireguardEndpointUpdate> = new Map();
   readonly wireguardV6: Map<string, WireguardEndpointV6Update> = new Map();
-  /** By `namespace/name`. */
+  /** Services, keyed by `namespace/name`. */
   readonly services: Map<string, ServiceUpdate> = new Map();
   readonly #workloadsByName = new Map<string, Set<string>>();
   readonly #workloadsByAddress = new Map<string, Set<string>>();
-  readonly #setUsers = new ReferenceCounts();
-  readonly #policyUsers = new ReferenceCounts();
-  readonly #profileUsers = new ReferenceCounts();
+  readonly #ipSetRefs = new ReferenceCounts();
+  readonly #policyRefs = new ReferenceCounts();
+  readonly #profileRefs = new ReferenceCounts();
 
   apply(message: ToDataplane): void {
     switch (message.msg) {
@@ -97,14 +96,14 @@ export class DataplaneState {
         let set = this.ipSets.get(message.id);
         if (set === undefined) this.ipSets.set(message.id, (set = new IpSetMembers(message.id, message.type)));
         set.replace(message.type, message.members);
-        assert(set.members.size === message.members.length, () => `IP set ${message.id} was sent with a member twice`);
+        assert(set.members.size === message.members.length, () => `IP set ${message.id} has a duplicate member`);
         return;
       }
       case "IPSetDeltaUpdate":
         this.#applyDelta(message);
         return;
       case "IPSetRemove":
-        assert(!this.#setUsers.has(message.id), () => `IP set ${message.id} was removed while a rule uses it`);
+        assert(!this.#ipSetRefs.has(message.id), () => `IP set ${message.id} was removed while a rule uses it`);
         remove(this.ipSets, message.id, "IP set");
         return;
       case "ActivePolicyUpdate": {
@@ -115,9 +114,9 @@ export class DataplaneState {
       }
       case "ActivePolicyRemove": {
         const text = policyIdText(message.id);
-        assert(!this.#policyUsers.has(text), () => `Policy ${text} was removed while an endpoint lists it`);
+        assert(!this.#policyRefs.has(text), () => `Policy ${text} was removed while an endpoint lists it`);
         remove(this.policies, text, "policy");
-        this.#setUsers.set(text, new Set());
+        this.#ipSetRefs.set(text, new Set());
         return;
       }
       case "ActiveProfileUpdate":
@@ -125,9 +124,12 @@ export class DataplaneState {
         this.profiles.set(message.id, message.profile);
         return;
       case "ActiveProfileRemove":
-        assert(!this.#profileUsers.has(message.id), () => `Profile ${message.id} was removed while an endpoint has it`);
+        assert(
+          !this.#profileRefs.has(message.id),
+          () => `Profile ${message.id} was removed while an endpoint references it`,
+        );
         remove(this.profiles, message.id, "profile");
-        this.#setUsers.set(`profile/${message.id}`, new Set());
+        this.#ipSetRefs.set(`profile/${message.id}`, new Set());
         return;
       case "WorkloadEndpointUpdate": {
         const text = workloadIdText(message.id);
@@ -161,29 +163,31 @@ export class DataplaneState {
     }
   }
 
-  /** The endpoints of a workload (`namespace/pod`), by {@link workloadIdText}, in order. */
+  /** Returns the endpoints of a workload (`namespace/pod`), sorted by {@link workloadIdText}. */
   endpointsOfWorkload(workload: string): readonly StateWorkload[] {
     return this.#list(this.#workloadsByName.get(workload));
   }
 
-  /** The endpoints that have an address, in canonical text; more than one where an address is just being reused. */
+  /**
+   * Returns the endpoints that have this canonical IP address. There may be several while the address is being reused.
+   */
   endpointsWithAddress(address: string): readonly StateWorkload[] {
     return this.#list(this.#workloadsByAddress.get(address));
   }
 
-  #list(texts: ReadonlySet<string> | undefined): readonly StateWorkload[] {
+  #list(ids: ReadonlySet<string> | undefined): readonly StateWorkload[] {
     const out: StateWorkload[] = [];
-    for (const text of [...(texts ?? [])].sort()) out.push(must(this.workloadEndpoints.get(text), text));
+    for (const text of [...(ids ?? [])].sort()) out.push(must(this.workloadEndpoints.get(text), text));
     return out;
   }
 
   #indexWorkload(text: string, add: boolean): void {
-    const known = this.workloadEndpoints.get(text);
-    if (known === undefined) return;
-    const { id, endpoint } = known;
-    change(this.#workloadsByName, id.workload, text, add);
+    const workload = this.workloadEndpoints.get(text);
+    if (workload === undefined) return;
+    const { id, endpoint } = workload;
+    updateIndex(this.#workloadsByName, id.workload, text, add);
     for (const net of [...endpoint.ipv4_nets, ...endpoint.ipv6_nets])
-      change(this.#workloadsByAddress, net.slice(0, net.indexOf("/")), text, add);
+      updateIndex(this.#workloadsByAddress, net.slice(0, net.indexOf("/")), text, add);
   }
 
   #applyRest(message: Exclude<ToDataplane, { msg: PolicyMessage }>): void {
@@ -255,31 +259,31 @@ export class DataplaneState {
 
   #applyDelta(message: IPSetDeltaUpdate): void {
     const set = this.ipSets.get(message.id);
-    assert(set !== undefined, () => `Members came for IP set ${message.id}, which was not sent`);
+    assert(set !== undefined, () => `Received a delta for IP set ${message.id}, which was not sent`);
     for (const member of message.removed_members)
-      assert(set.delete(member), () => `${member} was removed from IP set ${message.id}, where it is not`);
+      assert(set.delete(member), () => `Cannot remove ${member} from IP set ${message.id}: not a member`);
     for (const member of message.added_members) {
-      assert(!set.members.has(member), () => `${member} was added to IP set ${message.id}, where it is already`);
+      assert(!set.members.has(member), () => `Cannot add ${member} to IP set ${message.id}: already a member`);
       set.add(member);
     }
   }
 
   #useSets(owner: string, ids: ReadonlySet<string>): void {
     for (const id of ids) assert(this.ipSets.has(id), () => `${owner} refers to IP set ${id}, which was not sent`);
-    this.#setUsers.set(owner, ids);
+    this.#ipSetRefs.set(owner, ids);
   }
 
   #useEndpoint(owner: string, profiles: readonly string[], ...tiers: readonly (readonly TierInfo[])[]): void {
     const policies = policiesOfTiers(...tiers);
     for (const id of policies) assert(this.policies.has(id), () => `${owner} lists policy ${id}, which was not sent`);
     for (const id of profiles) assert(this.profiles.has(id), () => `${owner} has profile ${id}, which was not sent`);
-    this.#policyUsers.set(owner, policies);
-    this.#profileUsers.set(owner, new Set(profiles));
+    this.#policyRefs.set(owner, policies);
+    this.#profileRefs.set(owner, new Set(profiles));
   }
 
   #dropEndpoint(owner: string): void {
-    this.#policyUsers.set(owner, new Set());
-    this.#profileUsers.set(owner, new Set());
+    this.#policyRefs.set(owner, new Set());
+    this.#profileRefs.set(owner, new Set());
   }
 }
 
@@ -298,14 +302,14 @@ type PolicyMessage =
   | "HostEndpointUpdate"
   | "HostEndpointRemove";
 
-function remove(map: Map<string, unknown>, id: string, what: string): void {
-  assert(map.delete(id), () => `A remove came for ${what} ${id}, which was not sent`);
+function remove(map: Map<string, unknown>, id: string, kind: string): void {
+  assert(map.delete(id), () => `Cannot remove ${kind} ${id}, which was not sent`);
 }
 
-function change(index: Map<string, Set<string>>, key: string, text: string, add: boolean): void {
-  const texts = index.get(key) ?? new Set();
-  if (add) texts.add(text);
-  else texts.delete(text);
-  if (texts.size === 0) index.delete(key);
-  else index.set(key, texts);
+function updateIndex(index: Map<string, Set<string>>, key: string, text: string, add: boolean): void {
+  const ids = index.get(key) ?? new Set();
+  if (add) ids.add(text);
+  else ids.delete(text);
+  if (ids.size === 0) index.delete(key);
+  else index.set(key, ids);
 }

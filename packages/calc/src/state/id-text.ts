@@ -1,20 +1,20 @@
-// Texts here are joined, not added up: they are keys for long, and a sum keeps all its pieces.
+// These IDs are long-lived map keys. They use join() because concatenation creates V8 ropes that retain their parts.
 
 import type { PolicyID, WorkloadEndpointID } from "@bulrush/proto";
 
-/** `kind/namespace/name`, or `kind/name` for a kind without namespace: unique, and what people read. */
+/** Formats a policy ID as `kind/namespace/name`, or `kind/name` for a cluster-scoped policy. The result is unique. */
 export function policyIdText(id: { readonly kind: string; readonly namespace: string; readonly name: string }): string {
   return (id.namespace === "" ? [id.kind, id.name] : [id.kind, id.namespace, id.name]).join("/");
 }
 
-/** `orchestrator/workload/endpoint`, after `host/` where the id has a host name. */
+/** Formats a workload endpoint ID as `[host/]orchestrator/workload/endpoint`. */
 export function workloadIdText(id: WorkloadEndpointID): string {
   const { hostname, orchestrator, workload, endpoint } = id;
   const local = [orchestrator, workload, endpoint];
   return (hostname === undefined ? local : [hostname, ...local]).join("/");
 }
 
-/** True for the kinds that are only listed, for flow logs, and never judge a packet. */
+/** Returns true for staged policies, which are listed on endpoints but never enforced. */
 export function isStaged(id: PolicyID): boolean {
   return id.kind.startsWith("Staged");
 }

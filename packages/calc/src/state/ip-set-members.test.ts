@@ -25,7 +25,7 @@ test("findAddress() finds the member that covers an address", () => {
   assert.equal(found("fd00::5"), undefined);
 });
 
-test("findAddress() reads sets of addresses, bare or as networks of one", () => {
+test("findAddress() matches bare addresses and /32 CIDRs in a set of type IP", () => {
   const set = new IpSetMembers("all-istio-weps", "IP");
   set.add("10.0.0.1");
   set.add("10.0.0.3/32");
@@ -34,7 +34,7 @@ test("findAddress() reads sets of addresses, bare or as networks of one", () => 
   assert.equal(set.findAddress(address("10.0.0.2")), undefined);
 });
 
-test("findPort() needs address, protocol and port", () => {
+test("findPort() requires the address, protocol and port to match", () => {
   const set = new IpSetMembers("n:1", "IP_AND_PORT");
   set.add("10.0.0.1,tcp:80");
   assert.equal(set.findPort(address("10.0.0.1"), "tcp", 80), "10.0.0.1,tcp:80");

@@ -11,14 +11,14 @@ import {
 import type { IPSetType } from "@bulrush/proto";
 
 /**
- * The members of one IP set, with look-up by address.
+ * The members of an IP set, with lookup by address.
  *
- * Invariant: the tries hold exactly those members of a NET set that are networks of more than one address.
+ * Invariant: the tries contain exactly the members of a NET set that are broader than a single address.
  */
 export class IpSetMembers {
   readonly id: string;
   type: IPSetType;
-  /** Text as it was sent. Change it by the methods alone: the tries go with it. */
+  /** The member strings as received. Modify them only through this class's methods, which also update the tries. */
   readonly members: Set<string> = new Set();
   #broad4: CidrTrie<true> | undefined;
   #broad6: CidrTrie<true> | undefined;
@@ -36,7 +36,7 @@ export class IpSetMembers {
     else (this.#broad6 ??= new CidrTrie()).set(cidr, true);
   }
 
-  /** True when it was there. */
+  /** Removes a member. Returns true if it was present. */
   delete(member: string): boolean {
     if (!this.members.delete(member)) return false;
     const cidr = this.#broadCidr(member);
@@ -44,7 +44,7 @@ export class IpSetMembers {
     return true;
   }
 
-  /** What was there before is gone. */
+  /** Replaces the set's type and all its members. */
   replace(type: IPSetType, members: readonly string[]): void {
     this.type = type;
     this.members.clear();
@@ -53,7 +53,7 @@ export class IpSetMembers {
     for (const member of members) this.add(member);
   }
 
-  /** The member that covers the address, in a set of addresses or networks. */
+  /** Returns the member of an IP or NET set that covers the address, or `undefined`. */
   findAddress(address: Address): string | undefined {
     const bare = formatAddress(address);
     if (this.type === "IP" && this.members.has(bare)) return bare;
@@ -63,7 +63,7 @@ export class IpSetMembers {
     return found === undefined ? undefined : formatCidr(found[0]);
   }
 
-  /** The member of a set of (address, protocol, port). `protocol` is a lower-case name. */
+  /** Returns the matching member of an IP_AND_PORT set, or `undefined`. `protocol` must be a lowercase name. */
   findPort(address: Address, protocol: string, port: number): string | undefined {
     const text = `${formatAddress(address)},${protocol}:${port}`;
     return this.members.has(text) ? text : undefined;

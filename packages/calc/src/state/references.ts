@@ -2,7 +2,7 @@ import { assert } from "@bulrush/base";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
-/** Every IP set that a rule names. */
+/** Returns the IDs of all IP sets that a rule references. */
 function ipSetsOfRule(rule: DataplaneRule): string[] {
   const out: string[] = [];
   for (const ids of [
@@ -20,7 +20,7 @@ function ipSetsOfRule(rule: DataplaneRule): string[] {
   return out;
 }
 
-/** Every IP set that the rules of a policy or profile name, each once. */
+/** Returns the IDs of all IP sets that a policy or profile references. */
 export function ipSetsOfRules(owner: {
   readonly inbound_rules: readonly DataplaneRule[];
   readonly outbound_rules: readonly DataplaneRule[];
@@ -31,7 +31,7 @@ export function ipSetsOfRules(owner: {
   return out;
 }
 
-/** Every policy that the tiers name, each once. */
+/** Returns the IDs of all policies in the tier lists. */
 export function policiesOfTiers(...lists: readonly (readonly TierInfo[])[]): Set<string> {
   const out = new Set<string>();
   for (const tiers of lists)
@@ -43,15 +43,15 @@ export function policiesOfTiers(...lists: readonly (readonly TierInfo[])[]): Set
 }
 
 /**
- * Who refers to what: counts, by name of the thing referred to.
+ * Counts references from owners, such as endpoints, to named objects, such as policies.
  *
- * Invariant: every count is above zero, and is the number of owners that hold the name.
+ * Invariant: each stored count is positive and equals the number of owners that reference the name.
  */
 export class ReferenceCounts {
   readonly #counts = new Map<string, number>();
   readonly #byOwner = new Map<string, ReadonlySet<string>>();
 
-  /** Replaces what `owner` refers to. */
+  /** Replaces the set of names that `owner` references. */
   set(owner: string, names: ReadonlySet<string>): void {
     const old = this.#byOwner.get(owner);
     for (const name of names) this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
@@ -66,7 +66,7 @@ export class ReferenceCounts {
 
   #drop(name: string): void {
     const count = this.#counts.get(name);
-    assert(count !== undefined, () => `Reference to ${name} was not counted`);
+    assert(count !== undefined, () => `Cannot release ${name}: it has no references`);
     if (count === 1) this.#counts.delete(name);
     else this.#counts.set(name, count - 1);
   }

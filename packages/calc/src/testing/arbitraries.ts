@@ -14,8 +14,8 @@ import {
 import { HOST, type KV } from "./harness.ts";
 
 /**
- * Random contents of a datastore. Everything comes from small pools, so that names meet, sets are shared, and things go
- * and come back.
+ * fast-check generators of datastore contents. Values come from small pools, so that names collide, IP sets are shared
+ * and deleted objects are recreated.
  */
 
 const labelName = fc.constantFrom("app", "role", "env");
@@ -35,7 +35,7 @@ const term = fc.oneof(
 
 const selector: fc.Arbitrary<string> = fc.oneof(
   { weight: 3, arbitrary: term },
-  { weight: 1, arbitrary: term.map((one) => `!(${one})`) },
+  { weight: 1, arbitrary: term.map((operand) => `!(${operand})`) },
   {
     weight: 2,
     arbitrary: fc.tuple(term, fc.constantFrom("&&", "||"), term).map(([a, op, b]) => `(${a}) ${op} (${b})`),
@@ -47,7 +47,7 @@ const port = fc.constantFrom<(number | string)[]>(80, 443, "1000:2000", "web", "
 const optional = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.option(arbitrary, { nil: undefined, freq: 3 });
 
-/** Conditions that validation would let through: ports only beside a protocol that has them. */
+/** Generates valid rules, which have port matches only if their protocol supports ports. */
 const rule: fc.Arbitrary<Rule> = fc
   .record({
     action: fc.constantFrom<NonNullable<Rule["action"]>[]>("allow", "deny", "log", "next-tier"),
@@ -229,7 +229,7 @@ const anyTunnel: fc.Arbitrary<KV> = hostName.map((hostname) => ({
   value: "10.0.0.4",
 }));
 
-/** One key with one value. */
+/** Generates one datastore key-value pair. */
 export const anyKV: fc.Arbitrary<KV> = fc.oneof(
   { weight: 6, arbitrary: anyWorkload },
   { weight: 2, arbitrary: anyHostEndpoint },
@@ -261,15 +261,15 @@ export const anyKV: fc.Arbitrary<KV> = fc.oneof(
   },
 );
 
-/** What may happen: a key gets a value, one changes in a few fields, one loses its value, the graph is flushed. */
+/** A test step: set a key, change some fields of an existing value, delete a key or flush the graph. */
 export type Step =
   | { readonly set: KV }
   | { readonly change: number; readonly like: KV; readonly fields: number }
   | { readonly drop: number }
   | { readonly flush: true };
 
-/** The place of a key among those that are there. */
-const place = fc.nat({ max: 30 });
+/** Generates an index into the list of existing keys. */
+const keyIndex = fc.nat({ max: 30 });
 
 export const steps: fc.Arbitrary<Step[]> = fc.array(
   fc.oneof(
@@ -277,32 +277,35 @@ export const steps: fc.Arbitrary<Step[]> = fc.array(
     {
       weight: 6,
       arbitrary: fc
-        .tuple(place, anyKV, fc.integer({ min: 1, max: 0xffff }))
+        .tuple(keyIndex, anyKV, fc.integer({ min: 1, max: 0xffff }))
         .map(([change, like, fields]) => ({ change, like, fields })),
     },
-    { weight: 2, arbitrary: place.map((drop) => ({ drop })) },
+    { weight: 2, arbitrary: keyIndex.map((drop) => ({ drop })) },
     { weight: 2, arbitrary: fc.constant({ flush: true as const }) },
   ),
-  // The library's own sizes would give five.
+  // Without `size: "max"`, fast-check generates only about five steps.
   { maxLength: 60, size: "max" },
 );
 
-/** Values whose fields belong together. */
-const UNMIXED: ReadonlySet<string> = new Set(["Resource", "Block", "IPPool"]);
+/** Key types whose value fields are interdependent and cannot be changed individually. */
+const ATOMIC_TYPES: ReadonlySet<string> = new Set(["Resource", "Block", "IPPool"]);
 
-/** `kv` with some of its fields as in `like`; `undefined` when they are not of one type. */
-export function changed(kv: KV, like: KV, fields: number): KV | undefined {
+/**
+ * Returns `kv` with the fields in the `fields` bitmask copied from `like`, or `undefined` if the values cannot be
+ * mixed.
+ */
+export function mixFields(kv: KV, like: KV, fields: number): KV | undefined {
   const { value } = kv;
   const isPlain = typeof value === "object" && typeof like.value === "object" && !(value instanceof Map);
-  if (kv.key.type !== like.key.type || !isPlain || UNMIXED.has(kv.key.type)) return undefined;
+  if (kv.key.type !== like.key.type || !isPlain || ATOMIC_TYPES.has(kv.key.type)) return undefined;
   const next: Record<string, unknown> = {};
   Object.assign(next, value);
   const names = [...new Set([...Object.keys(value), ...Object.keys(like.value)])].sort();
   for (const [i, name] of names.entries()) {
     if (((fields >> i) & 1) === 0) continue;
-    const given = (like.value as unknown as Record<string, unknown>)[name];
-    if (given === undefined) delete next[name];
-    else next[name] = given;
+    const replacement = (like.value as unknown as Record<string, unknown>)[name];
+    if (replacement === undefined) delete next[name];
+    else next[name] = replacement;
   }
   return { key: kv.key, value: next as unknown as Value };
 }

@@ -16,7 +16,7 @@ import { parseSelector } from "@bulrush/selector";
 import { namedPortSet, type NamedPortProtocol, selectorSet, serviceSet } from "../sets/ip-set-spec.ts";
 import { HOST, type KV } from "./harness.ts";
 
-/** Builders of keys with values, with the defaults that most tests share. */
+/** Builders of datastore key-value pairs with common test defaults. */
 
 export function labelMap(labels: Readonly<Record<string, string>>): LabelMap {
   return new Map(Object.entries(labels));
@@ -107,7 +107,7 @@ export function slice(
   return { key: { type: "Resource", kind: "KubernetesEndpointSlice", namespace: "default", name }, value };
 }
 
-/** Ids of IP sets by what they are made from. */
+/** Functions that compute the ID of each kind of IP set. */
 export const setId = {
   selector: (text: string): string => selectorSet(parseSelector(text)).id,
   port: (text: string, protocol: NamedPortProtocol, port: string): string =>
@@ -116,7 +116,7 @@ export const setId = {
   serviceAddresses: (name: string): string => serviceSet(name, false).id,
 };
 
-// The endpoints that most sequences share.
+// Endpoints shared by most sequence tests.
 
 const ENDPOINT_1 = {
   labels: labelMap({ id: "loc-ep-1", a: "a", b: "b" }),
@@ -165,6 +165,6 @@ export const POLICY_1: KV = policy("pol-1", {
   outbound_rules: [{ src_selector: "b == 'b'" }],
 });
 
-/** The two sets of POLICY_1. */
+/** SET_A and SET_B are the IDs of the IP sets that POLICY_1 references. */
 export const SET_A: string = setId.selector("all()");
 export const SET_B: string = setId.selector("b == 'b'");

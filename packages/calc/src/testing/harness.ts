@@ -5,28 +5,28 @@ import type { CalcGraphConfig } from "../graph/config.ts";
 import type { CalcMessage } from "../graph/message.ts";
 import type { ParametersOf } from "../passthrough/config-batcher.ts";
 import { DataplaneState } from "../state/dataplane-state.ts";
-import { type Normal, normalState } from "./normal-state.ts";
+import { type NormalizedState, normalizeState } from "./normalized-state.ts";
 
-/** A key with its value, as a state lists them. */
+/** A datastore key-value pair. */
 export interface KV {
   readonly key: Key;
   readonly value: Value;
 }
 
-/** A state of the datastore, in the order in which its KVs are sent. */
+/** The datastore contents, in the order in which they are sent to the graph. */
 export type State = readonly KV[];
 
-/** When the graph is flushed. */
+/** The points in a test sequence at which the graph can be flushed. */
 const FLUSH_STRATEGIES = ["each KV", "each KV twice", "each state", "end only"] as const;
 
 export function update(key: Key, value: Value | undefined): Update {
   return { key, path: formatKey(key), value, revision: "1", type: value === undefined ? "deleted" : "updated" };
 }
 
-/** A graph with a dataplane that checks the order of what it gets. */
-export class Rig {
+/** Connects a graph to an in-memory dataplane that checks message ordering. */
+export class GraphHarness {
   readonly state: DataplaneState = new DataplaneState();
-  /** Messages of the last flush. */
+  /** Messages sent by the most recent flush. */
   messages: CalcMessage[] = [];
   readonly graph: CalcGraph;
   #inSync = false;
@@ -36,8 +36,8 @@ export class Rig {
     const sink = (message: CalcMessage): void => {
       this.messages.push(message);
       if (!this.#inSync) {
-        const early = ["WorkloadEndpointUpdate", "HostEndpointUpdate", "ConfigUpdate", "Encapsulation", "InSync"];
-        assert.ok(!early.includes(message.msg), `${message.msg} came before the datastore was in sync`);
+        const gated = ["WorkloadEndpointUpdate", "HostEndpointUpdate", "ConfigUpdate", "Encapsulation", "InSync"];
+        assert.ok(!gated.includes(message.msg), `${message.msg} was sent before the datastore was in sync`);
       }
       if (message.msg !== "DatastoreNotReady") this.state.apply(message);
     };
@@ -54,34 +54,34 @@ export class Rig {
     this.graph.flush();
   }
 
-  /** Sends what leads from the present state to `next`: deletes first, then what is new or changed. */
-  go(next: State, afterEach: () => void = () => undefined, times = 1): void {
-    const wanted = new Map(next.map((kv) => [formatKey(kv.key), kv]));
+  /** Sends the updates that change the datastore contents to `next`: deletions first, then additions and changes. */
+  setState(next: State, afterEach: () => void = () => undefined, times = 1): void {
+    const desired = new Map(next.map((kv) => [formatKey(kv.key), kv]));
     const updates: Update[] = [];
-    for (const [path, { key }] of this.#current) if (!wanted.has(path)) updates.push(update(key, undefined));
-    for (const [path, { key, value }] of wanted) {
-      const known = this.#current.get(path);
-      if (known === undefined || !sameValue(known.value, value)) updates.push(update(key, value));
+    for (const [path, { key }] of this.#current) if (!desired.has(path)) updates.push(update(key, undefined));
+    for (const [path, { key, value }] of desired) {
+      const existing = this.#current.get(path);
+      if (existing === undefined || !sameValue(existing.value, value)) updates.push(update(key, value));
     }
-    this.#current = wanted;
-    for (const one of updates)
+    this.#current = desired;
+    for (const change of updates)
       for (let i = 0; i < times; i++) {
-        this.graph.onUpdates([one]);
+        this.graph.onUpdates([change]);
         afterEach();
       }
   }
 
-  get normal(): Normal {
-    return normalState(this.state);
+  get normalized(): NormalizedState {
+    return normalizeState(this.state);
   }
 }
 
 export const HOST = "localhostname";
 
-/** Every way to send the states that must not make a difference, by name. */
+/** Returns named variants of a state sequence: reversed, merged, split and interleaved with empty states. */
 function expand(states: readonly State[]): [string, readonly State[]][] {
   const out: [string, readonly State[]][] = [
-    ["as they are", states],
+    ["original order", states],
     ["KVs reversed", states.map((state) => [...state].reverse())],
     ["states reversed", [...states].reverse()],
     ["empty between", states.flatMap((state) => [state, []])],
@@ -91,53 +91,57 @@ function expand(states: readonly State[]): [string, readonly State[]][] {
   return out;
 }
 
-/** The dataplane of a new graph that is given the state at once. */
-export function freshState(state: State, config: Partial<CalcGraphConfig> = {}, hostname: string = HOST): Normal {
-  const rig = new Rig(hostname, config);
-  rig.go(state);
-  rig.inSync();
-  rig.flush();
-  return rig.normal;
+/** Returns the dataplane state of a new graph that receives `state` before its first flush. */
+export function freshState(
+  state: State,
+  config: Partial<CalcGraphConfig> = {},
+  hostname: string = HOST,
+): NormalizedState {
+  const harness = new GraphHarness(hostname, config);
+  harness.setState(state);
+  harness.inSync();
+  harness.flush();
+  return harness.normalized;
 }
 
 /**
- * Sends the states in every order and with every flush strategy, and compares the dataplane after each state (where it
- * is flushed) with that of a new graph, and `check` with it. So the outcome is the same whatever came before.
+ * Checks that the graph's output is independent of update history. Calls `check` with a new graph's result for each
+ * state, then replays the states in several orders with every flush strategy and expects the same results.
  */
 export function runSequence(
   states: readonly State[],
-  check: (state: State, actual: Normal) => void,
+  check: (state: State, actual: NormalizedState) => void,
   config: Partial<CalcGraphConfig> = {},
 ): void {
   const fresh = new Map(states.map((state) => [state, freshState(state, config)]));
-  for (const [state, normal] of fresh) check(state, normal);
+  for (const [state, normalized] of fresh) check(state, normalized);
   const empty = freshState([], config);
-  const expected = (state: State): Normal =>
+  const expected = (state: State): NormalizedState =>
     state.length === 0 ? empty : (fresh.get(state) ?? freshState(state, config));
   for (const [order, sequence] of expand(states))
     for (const strategy of FLUSH_STRATEGIES)
       for (const syncFirst of [true, false]) {
-        const rig = new Rig(HOST, config);
-        const where = (i: number): string =>
+        const harness = new GraphHarness(HOST, config);
+        const describeStep = (i: number): string =>
           `${order}, flushed ${strategy}, in sync ${syncFirst ? "first" : "last"}, after state ${i}`;
-        if (syncFirst) rig.inSync();
+        if (syncFirst) harness.inSync();
         for (const [i, state] of sequence.entries()) {
-          const flush = (): void => rig.flush();
-          if (strategy === "each KV") rig.go(state, flush);
-          else if (strategy === "each KV twice") rig.go(state, flush, 2);
-          else rig.go(state);
+          const flush = (): void => harness.flush();
+          if (strategy === "each KV") harness.setState(state, flush);
+          else if (strategy === "each KV twice") harness.setState(state, flush, 2);
+          else harness.setState(state);
           if (strategy === "end only" || !syncFirst) continue;
-          rig.flush();
-          assert.deepEqual(rig.normal, expected(state), where(i));
-          rig.flush();
-          assert.deepEqual(rig.messages, [], `a second flush sent something: ${where(i)}`);
+          harness.flush();
+          assert.deepEqual(harness.normalized, expected(state), describeStep(i));
+          harness.flush();
+          assert.deepEqual(harness.messages, [], `a second flush sent messages: ${describeStep(i)}`);
         }
-        if (!syncFirst) rig.inSync();
-        rig.flush();
+        if (!syncFirst) harness.inSync();
+        harness.flush();
         const last = sequence.at(-1);
-        if (last !== undefined) assert.deepEqual(rig.normal, expected(last), where(sequence.length));
-        rig.go([]);
-        rig.flush();
-        assert.deepEqual(rig.normal, empty, `${where(sequence.length)}, then emptied`);
+        if (last !== undefined) assert.deepEqual(harness.normalized, expected(last), describeStep(sequence.length));
+        harness.setState([]);
+        harness.flush();
+        assert.deepEqual(harness.normalized, empty, `${describeStep(sequence.length)}, then emptied`);
       }
 }

@@ -19,5 +19,5 @@ export {
   tier,
   workload,
 } from "./fixtures.ts";
-export { type KV, Rig, type State, update } from "./harness.ts";
+export { type KV, GraphHarness, type State, update } from "./harness.ts";
 export { DEFAULT_CALC_CONFIG } from "../graph/config.ts";

@@ -2,33 +2,33 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CalcGraphConfig } from "../graph/config.ts";
 import { runSequence, type State } from "./harness.ts";
-import type { Normal } from "./normal-state.ts";
+import type { NormalizedState } from "./normalized-state.ts";
 
-/** What must be in the dataplane: the sections named are compared whole, sets of names where only names are given. */
+/** The expected dataplane state. Omitted sections are not checked. Policies and profiles are compared by name only. */
 interface Expected {
   readonly ipSets?: Readonly<Record<string, readonly string[]>>;
   readonly policies?: readonly string[];
   readonly profiles?: readonly string[];
-  readonly workloadTiers?: Normal["workloadTiers"];
-  readonly hostTiers?: Normal["hostTiers"];
+  readonly workloadTiers?: NormalizedState["workloadTiers"];
+  readonly hostTiers?: NormalizedState["hostTiers"];
   readonly others?: Readonly<Record<string, unknown>>;
-  readonly also?: (actual: Normal) => void;
+  readonly also?: (actual: NormalizedState) => void;
 }
 
-/** A state with what it must give. */
+/** A datastore state and the dataplane state that it must produce. */
 export interface ExpectedState {
   readonly name: string;
   readonly kvs: State;
   readonly expect: Expected;
 }
 
-/** A test that sends the states in every order and flush strategy and compares each with what is expected. */
+/** Defines a test that checks each state's expectations under several update orders and flush strategies. */
 export function sequence(name: string, states: readonly ExpectedState[], config: Partial<CalcGraphConfig> = {}): void {
   void test(name, () => {
     runSequence(
       states.map((state) => state.kvs),
       (kvs, actual) => {
-        const state = states.find((one) => one.kvs === kvs);
+        const state = states.find((candidate) => candidate.kvs === kvs);
         assert.ok(state !== undefined);
         compare(state, actual);
       },
@@ -37,7 +37,7 @@ export function sequence(name: string, states: readonly ExpectedState[], config:
   });
 }
 
-function compare({ name, expect }: ExpectedState, actual: Normal): void {
+function compare({ name, expect }: ExpectedState, actual: NormalizedState): void {
   const sorted = (sets: Readonly<Record<string, readonly string[]>>): unknown =>
     Object.fromEntries(Object.entries(sets).map(([id, members]) => [id, members.toSorted()]));
   if (expect.ipSets !== undefined) assert.deepEqual(actual.ipSets, sorted(expect.ipSets), name);

@@ -19,7 +19,7 @@ const layer = (values: Record<string, string>) => ({
   values: new Map(Object.entries(values)),
 });
 
-test("loadFelixConfig() has upstream's defaults", () => {
+test("loadFelixConfig() uses Calico's defaults", () => {
   const { values } = loadFelixConfig(local({}));
   assert.deepEqual(
     [values.HealthPort, values.PrometheusMetricsPort, values.TyphaReadTimeout, values.DataplaneWatchdogTimeout],
@@ -31,7 +31,7 @@ test("loadFelixConfig() has upstream's defaults", () => {
   );
 });
 
-test("loadFelixConfig() takes the environment over the file over the datastore", () => {
+test("loadFelixConfig() prefers the environment to the file, and the file to the datastore", () => {
   const layers = [layer({ InterfacePrefix: "c", VXLANPort: "3", LogPrefix: "ours" })];
   const { values } = loadFelixConfig({
     ...local({ FELIX_INTERFACEPREFIX: "a" }, "interfaceprefix=b\nVXLANPort=2"),
@@ -46,8 +46,8 @@ test("loadFelixConfig() ignores local settings in the datastore", () => {
   assert.equal(values.TyphaAddr, "");
 });
 
-test("loadFelixConfig() wants all TLS settings or none", () => {
-  const rows: readonly [env: Record<string, string>, want: RegExp | undefined][] = [
+test("loadFelixConfig() requires all TLS settings or none", () => {
+  const rows: readonly [env: Record<string, string>, expected: RegExp | undefined][] = [
     [{}, undefined],
     [{ FELIX_TYPHACN: "typha" }, /missing: TyphaKeyFile, TyphaCertFile, TyphaCAFile$/],
     [
@@ -64,14 +64,14 @@ test("loadFelixConfig() wants all TLS settings or none", () => {
       undefined,
     ],
   ];
-  for (const [env, want] of rows) {
+  for (const [env, expected] of rows) {
     const { errors } = loadFelixConfig(local(env));
-    if (want === undefined) assert.deepEqual(errors, []);
-    else assert.match(errors[0]?.message ?? "", want);
+    if (expected === undefined) assert.deepEqual(errors, []);
+    else assert.match(errors[0]?.message ?? "", expected);
   }
 });
 
-test("loadFelixConfig() never takes a TLS file that is missing for none", () => {
+test("loadFelixConfig() reports a missing TLS file instead of treating it as unset", () => {
   const { errors } = loadFelixConfig(local({ FELIX_TYPHAKEYFILE: "/nonexistent" }));
   assert.match(errors[0]?.message ?? "", /FELIX_TYPHAKEYFILE: "\/nonexistent" does not exist/);
 });
@@ -136,8 +136,12 @@ for (const [name, good, typos] of TYPOS) {
         { fileText: `${name} = ${typo}` },
         { layers: [layer({ [name]: typo }), lower] },
       ]) {
-        const kept = loadFelixConfig({ ...source, lastGood: before.origins });
-        assert.deepEqual([kept.values, kept.origins, kept.errors], [before.values, before.origins, []], typo);
+        const reloaded = loadFelixConfig({ ...source, lastGood: before.origins });
+        assert.deepEqual(
+          [reloaded.values, reloaded.origins, reloaded.errors],
+          [before.values, before.origins, []],
+          typo,
+        );
         assert.equal(loadFelixConfig({ layers: [lower], ...source }).errors[0]?.name, name, typo);
       }
     }
@@ -192,12 +196,12 @@ test("for every field, validation rejects exactly what an agent rejects, and the
       .find(({ values }) => !isDeepStrictEqual(values[name], defaults[key]));
     assert.ok(good, `no sample changes ${name}`);
     for (const value of samples) {
-      const what = `${field}: ${JSON.stringify(value)}`;
+      const label = `${field}: ${JSON.stringify(value)}`;
       const isInvalid = felixResourceProblems({ spec: { [field]: value } }).length > 0;
       const fresh = load(value);
-      assert.deepEqual([fresh.rejected.has(name), fresh.origins.has(name)], [isInvalid, !isInvalid], what);
-      assert.equal(fresh.errors.length > 0, isInvalid && critical === true, what);
-      if (isInvalid) assert.deepEqual(load(value, good.origins).values, good.values, what);
+      assert.deepEqual([fresh.rejected.has(name), fresh.origins.has(name)], [isInvalid, !isInvalid], label);
+      assert.equal(fresh.errors.length > 0, isInvalid && critical === true, label);
+      if (isInvalid) assert.deepEqual(load(value, good.origins).values, good.values, label);
     }
   }
 });

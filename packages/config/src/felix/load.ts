@@ -4,7 +4,9 @@ import type { ConfigLayer, ConfigProblem, ConfigSources } from "../sources.ts";
 import { FELIX_TABLE, type FelixConfig } from "./table.ts";
 import { countBits } from "./types.ts";
 
-/** Facts from ClusterInformation and Node that share the key space of settings. */
+/**
+ * Keys derived from ClusterInformation and Node resources that share the key space of settings but are not settings.
+ */
 const NOT_SETTINGS = /^(CalicoVersion|ClusterGUID|Variant|(IpInIp|IPv[46]VXLAN)TunnelAddr|VXLANTunnelMACAddr(V6)?)$/i;
 
 /** Loads the agent's settings and checks the rules that span several of them. See {@link loadConfig}. */

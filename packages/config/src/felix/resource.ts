@@ -16,7 +16,7 @@ interface FelixResource {
 
 /** An invalid value in a FelixConfiguration. */
 interface FieldProblem {
-  /** From the root of the resource. */
+  /** Path of the invalid field, from the root of the resource. */
   readonly path: readonly (string | number)[];
   readonly message: string;
 }

@@ -17,7 +17,7 @@ import { int, listOf, matching, oneOf, optional, refine, stringType } from "../t
 
 const UINT32_MAX = 0xffff_ffff;
 const MAX_ROUTE_TABLES = 65_535;
-/** Bounds the cost of the CEL rule over all ranges. */
+/** Maximum number of route table ranges, which bounds the cost of the CEL rule that sums them. */
 const MAX_TABLE_RANGES = 1000;
 
 /** An inclusive range. */
@@ -73,13 +73,13 @@ function parseCidr(input: string): string {
   return canonicalCidr(input) ?? invalid("is not a valid CIDR");
 }
 
-/** CIDRs or addresses. `pattern` restricts the items of the resource field. */
+/** Returns the setting type of a list of CIDRs or addresses. `pattern` restricts the items of the resource field. */
 export function cidrs(pattern?: string): SettingType<readonly string[]> {
   const anyOf = ["cidr", "ipv4", "ipv6"].map((format) => ({ format }));
   return listOf(stringType("CIDR", parseCidr), arrayField(stringField({ anyOf, ...(pattern && { pattern }) })));
 }
 
-/** Accepts Go's syntax for leading flags and named groups. */
+/** Parses a regular expression, accepting Go's syntax for leading flags and named groups. */
 function parseRegExp(input: string): RegExp {
   const [prefix = "", flags = ""] = /^\(\?([imsU]+)\)/.exec(input) ?? [];
   try {
@@ -91,7 +91,7 @@ function parseRegExp(input: string): RegExp {
 
 export const regExp: SettingType<RegExp> = {
   label: "regular expression",
-  // The rule is true for every expression that compiles.
+  // This CEL rule is true for every regular expression that compiles.
   field: withRule(stringField(), "''.matches(self) || !''.matches(self)", "not a regular expression"),
   parse: parseRegExp,
 };
@@ -180,7 +180,7 @@ const failsafeField = objectField(
   ({ protocol, net, port }) => [protocol.toLowerCase() || "tcp", net, port].filter(Boolean).join(":"),
 );
 
-/** An empty list in a resource means no failsafe ports, not the default ones. */
+/** The setting type of failsafe port lists. An empty list in a resource means no ports, not the default ports. */
 export const failsafePorts = listOf(failsafePort, {
   ...arrayField(failsafeField),
   toText: (value) => arrayField(failsafeField).toText(value) || "none",

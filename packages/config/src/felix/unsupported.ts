@@ -3,13 +3,16 @@ import type { Setting, SettingsTable, SettingType } from "../setting.ts";
 import { bool, int, listOf, port, seconds, text } from "../types.ts";
 import { cidrs, portRange, regExp, strictToggle, uint32 } from "./types.ts";
 
-function because(noEffect: string, rows: Record<string, SettingType<unknown> | Omit<Setting, "doc">>): SettingsTable {
+function unsupported(
+  noEffect: string,
+  rows: Record<string, SettingType<unknown> | Omit<Setting, "doc">>,
+): SettingsTable {
   return Object.fromEntries(
     Object.entries(rows).map(([name, row]) => [name, { ...("type" in row ? row : { type: row }), doc: "", noEffect }]),
   );
 }
 
-/** A setting whose field is checked and whose text is not. */
+/** Returns a setting type that validates the resource field but accepts any text from other sources. */
 function textOf(field: FieldCodec): SettingType<string> {
   return { ...text(), field };
 }
@@ -25,10 +28,10 @@ const conntrackTimeouts = objectField(Object.fromEntries(TIMERS.map((timer) => [
 
 /** Calico settings that are accepted, so that existing configurations remain valid, but have no effect. */
 export const UNSUPPORTED: SettingsTable = {
-  ...because("cloud APIs are not called", {
+  ...unsupported("cloud APIs are not called", {
     AWSSrcDstCheck: textOf(stringField({ enum: ["DoNothing", "Enable", "Disable"] })),
   }),
-  ...because("there is no eBPF dataplane", {
+  ...unsupported("there is no eBPF dataplane", {
     BPFAttachType: text(),
     BPFCTLBLogFilter: text(),
     BPFConnectTimeLoadBalancing: {
@@ -85,7 +88,7 @@ export const UNSUPPORTED: SettingsTable = {
     XDPEnabled: bool(),
     XDPRefreshInterval: seconds(),
   }),
-  ...because("the dataplane always uses nftables", {
+  ...unsupported("the dataplane always uses nftables", {
     ChainInsertMode: text(),
     IptablesBackend: text(),
     IptablesFilterAllowAction: text(),
@@ -100,8 +103,11 @@ export const UNSUPPORTED: SettingsTable = {
     MaxIpsetSize: int(),
     NFTablesMode: text(),
   }),
-  ...because("there is no external dataplane driver", { DataplaneDriver: text(), UseInternalDataplaneDriver: bool() }),
-  ...because("it is specific to Calico's Go runtime", {
+  ...unsupported("there is no external dataplane driver", {
+    DataplaneDriver: text(),
+    UseInternalDataplaneDriver: bool(),
+  }),
+  ...unsupported("it is specific to Calico's Go runtime", {
     DebugHost: text(),
     DebugMemoryProfilePath: text(),
     DebugPort: port(),
@@ -112,23 +118,23 @@ export const UNSUPPORTED: SettingsTable = {
     GoMaxProcs: int({ min: -1 }),
     GoMemoryLimitMB: int({ min: -1 }),
   }),
-  ...because("kernel features are always probed", { FeatureDetectOverride: text(), FeatureGates: text() }),
-  ...because("flow logs are not exported", {
+  ...unsupported("kernel features are always probed", { FeatureDetectOverride: text(), FeatureGates: text() }),
+  ...unsupported("flow logs are not exported", {
     FlowLogsCollectorDebugTrace: bool(),
     FlowLogsFlushInterval: seconds(),
     FlowLogsGoldmaneServer: text(),
     FlowLogsPolicyEvaluationMode: text(),
   }),
-  ...because("node ports need no rules", { KubeNodePortRanges: listOf(portRange, arrayField(portRange.field, 7)) }),
-  ...because("log lines have no file names", { LogDebugFilenameRegex: regExp }),
-  ...because("there is no syslog output", { LogSeveritySys: text() }),
-  ...because("netlink requests are synchronous", { NetlinkTimeoutSecs: seconds() }),
-  ...because("there is no policy-sync socket", { PolicySyncPathPrefix: text() }),
-  ...because("it is not implemented", { RequireMTUFile: bool() }),
-  ...because("usage reports are not sent", {
+  ...unsupported("node ports need no rules", { KubeNodePortRanges: listOf(portRange, arrayField(portRange.field, 7)) }),
+  ...unsupported("log lines have no file names", { LogDebugFilenameRegex: regExp }),
+  ...unsupported("there is no syslog output", { LogSeveritySys: text() }),
+  ...unsupported("netlink requests are synchronous", { NetlinkTimeoutSecs: seconds() }),
+  ...unsupported("there is no policy-sync socket", { PolicySyncPathPrefix: text() }),
+  ...unsupported("it is not implemented", { RequireMTUFile: bool() }),
+  ...unsupported("usage reports are not sent", {
     UsageReportingEnabled: bool(),
     UsageReportingInitialDelaySecs: seconds(),
     UsageReportingIntervalSecs: seconds(),
   }),
-  ...because("there is no Windows dataplane", { WindowsManageFirewallRules: strictToggle }),
+  ...unsupported("there is no Windows dataplane", { WindowsManageFirewallRules: strictToggle }),
 };

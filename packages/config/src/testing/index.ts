@@ -31,7 +31,7 @@ export function renderReference(program: string, prefix: "FELIX_" | "TYPHA_", ta
     `# Settings of ${program}`,
     "",
     "Generated from the settings table. Lists are comma-separated. A **critical** setting never falls back to its default.",
-    "See [Configuration](../../docs/configuration.md) for the sources, their priority and the handling of invalid values.",
+    "See [Configuration](../../docs/reference/configuration.md) for the sources, their priority and the handling of invalid values.",
     "",
     ...[header, header.map(() => "---"), ...rows].map(line),
     "",

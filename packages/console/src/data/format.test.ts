@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesText, countText, durationText } from "./format.ts";
+import { formatBytes, formatCount, formatDuration } from "./format.ts";
 
-test("bytesText() keeps to few digits", () => {
-  const rows: readonly (readonly [number, string])[] = [
+test("formatBytes() uses at most three digits", () => {
+  const cases: readonly (readonly [number, string])[] = [
     [0, "0 B"],
     [999, "999 B"],
     [1000, "1.0 kB"],
@@ -12,11 +12,11 @@ test("bytesText() keeps to few digits", () => {
     [999_600, "1.0 MB"],
     [5_400_000_000, "5.4 GB"],
   ];
-  for (const [bytes, text] of rows) assert.equal(bytesText(bytes), text);
+  for (const [bytes, text] of cases) assert.equal(formatBytes(bytes), text);
 });
 
-test("durationText() names the largest unit that says something", () => {
-  const rows: readonly (readonly [number, string])[] = [
+test("formatDuration() uses the largest suitable unit", () => {
+  const cases: readonly (readonly [number, string])[] = [
     [0, "0 ms"],
     [949.6, "950 ms"],
     [1200, "1.2 s"],
@@ -25,10 +25,10 @@ test("durationText() names the largest unit that says something", () => {
     [7_200_000, "2 h"],
     [172_800_000, "2 d"],
   ];
-  for (const [ms, text] of rows) assert.equal(durationText(ms), text);
+  for (const [ms, text] of cases) assert.equal(formatDuration(ms), text);
 });
 
-test("countText() sets thousands apart", () => {
-  assert.equal(countText(1_234_567), "1,234,567");
-  assert.equal(countText(571.4285), "571.4");
+test("formatCount() adds thousands separators", () => {
+  assert.equal(formatCount(1_234_567), "1,234,567");
+  assert.equal(formatCount(571.4285), "571.4");
 });

@@ -1,7 +1,7 @@
 const UNITS = ["B", "kB", "MB", "GB", "TB"] as const;
 
-/** `1.2 MB`, with at most three digits before the point. */
-export function bytesText(bytes: number): string {
+/** Formats a byte count in decimal units with at most three digits, such as `1.2 MB`. */
+export function formatBytes(bytes: number): string {
   let value = bytes;
   let unit = 0;
   while (value >= 999.5 && unit < UNITS.length - 1) {
@@ -11,8 +11,8 @@ export function bytesText(bytes: number): string {
   return `${unit === 0 || value >= 99.95 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`;
 }
 
-/** `0 ms` to `950 ms`, `1.2 s`, `5 min`, `3 h`, `2 d`. */
-export function durationText(ms: number): string {
+/** Formats milliseconds in the largest suitable unit, such as `950 ms`, `1.2 s`, `5 min`, `3 h` or `2 d`. */
+export function formatDuration(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 60_000) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`;
   if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min`;
@@ -20,7 +20,7 @@ export function durationText(ms: number): string {
   return `${Math.floor(ms / 86_400_000)} d`;
 }
 
-/** Thousands apart: `12,345`. */
-export function countText(count: number): string {
+/** Formats a number with thousands separators and at most one decimal place, such as `12,345`. */
+export function formatCount(count: number): string {
   return count.toLocaleString("en-US", { maximumFractionDigits: 1 });
 }

@@ -1,20 +1,22 @@
 import { compareStrings } from "@bulrush/base";
 import type { ClientView } from "@bulrush/proto/admin";
 
-/** Columns by which clients can be ordered. */
+/** The columns by which the client table can be sorted. */
 export type ClientOrder = "node" | "stream" | "version" | "behind" | "lag" | "connected" | "bytes";
 
-export interface ClientChoice {
-  /** Part of a node's name, address or version; case does not matter. */
+export interface ClientQuery {
+  /** A case-insensitive substring of the client's node name, address or version. */
   readonly search: string;
-  /** undefined: every stream. */
+  /** The syncer type to show, or undefined for all streams. */
   readonly stream: string | undefined;
   readonly order: ClientOrder;
   readonly isDescending: boolean;
 }
 
-/** Changes that the client has not reported as in force; those not sent, where it has reported nothing yet. */
-export function behindOf({ serverSequence, sentSequence, appliedSequence }: ClientView): number {
+/**
+ * Returns how many sequence numbers a client has yet to apply. Before its first ack, counts unsent sequence numbers.
+ */
+export function sequenceLag({ serverSequence, sentSequence, appliedSequence }: ClientView): number {
   return Math.max(0, serverSequence - (appliedSequence ?? sentSequence));
 }
 
@@ -22,22 +24,22 @@ const COMPARE: Readonly<Record<ClientOrder, (a: ClientView, b: ClientView) => nu
   node: (a, b) => compareStrings(a.hostname, b.hostname),
   stream: (a, b) => compareStrings(a.syncer, b.syncer),
   version: (a, b) => compareStrings(a.info, b.info),
-  behind: (a, b) => behindOf(a) - behindOf(b),
+  behind: (a, b) => sequenceLag(a) - sequenceLag(b),
   lag: (a, b) => a.lagMs - b.lagMs,
   connected: (a, b) => compareStrings(a.connectedAt, b.connectedAt),
   bytes: (a, b) => a.bytesSent - b.bytesSent,
 };
 
-/** The clients that are asked for, in the order asked for; equal ones by node and stream. */
-export function selectClients(clients: readonly ClientView[], choice: ClientChoice): readonly ClientView[] {
-  const { stream, order, isDescending } = choice;
-  const search = choice.search.trim().toLowerCase();
-  const wanted = clients.filter(
+/** Filters and sorts clients. Ties are broken by node name and then by stream. */
+export function selectClients(clients: readonly ClientView[], query: ClientQuery): readonly ClientView[] {
+  const { stream, order, isDescending } = query;
+  const search = query.search.trim().toLowerCase();
+  const matches = clients.filter(
     (client) =>
       (stream === undefined || client.syncer === stream) &&
       (search === "" ||
         [client.hostname, client.peer, client.info].some((text) => text.toLowerCase().includes(search))),
   );
   const sign = isDescending ? -1 : 1;
-  return wanted.sort((a, b) => sign * COMPARE[order](a, b) || COMPARE.node(a, b) || COMPARE.stream(a, b));
+  return matches.sort((a, b) => sign * COMPARE[order](a, b) || COMPARE.node(a, b) || COMPARE.stream(a, b));
 }

@@ -1,42 +1,42 @@
 import { useEffect, useState } from "preact/hooks";
 
-/** What was last read, and why it is not newer. */
+/** The last successful response from a polled URL, and the error if the latest request failed. */
 export interface Polled<T> {
   readonly value: T | undefined;
   readonly error: string | undefined;
-  /** When `value` was read: Unix ms. */
+  /** The time at which `value` was fetched, in Unix milliseconds. */
   readonly atMs: number;
 }
 
-const EVERY_MS = 2000;
+const POLL_INTERVAL_MS = 2000;
 
-/** Reads JSON; throws an Error with what the server says of it. */
+/** Fetches JSON. For an HTTP error status, throws an Error with the server's error message. */
 export async function fetchJson<T>(url: string, signal?: AbortSignal): Promise<T> {
   const response = await fetch(url, signal && { signal });
   const body: unknown = await response.json().catch(() => undefined);
   if (response.ok) return body as T;
-  const said = (body as { error?: unknown } | undefined)?.error;
-  throw new Error(typeof said === "string" ? said : `${url} answers ${response.status}`);
+  const message = (body as { error?: unknown } | undefined)?.error;
+  throw new Error(typeof message === "string" ? message : `${url} returned HTTP ${response.status}`);
 }
 
-/** Reads `url` every two seconds while the page is seen; the last good answer stays when one fails. */
+/** Polls `url` every two seconds while the page is visible. Keeps the last successful response after a failure. */
 export function usePolled<T>(url: string): Polled<T> {
   const [polled, setPolled] = useState<Polled<T>>({ value: undefined, error: undefined, atMs: 0 });
   useEffect(() => {
     const abort = new AbortController();
     let timer = 0;
-    const read = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       try {
         const value = document.hidden ? undefined : await fetchJson<T>(url, abort.signal);
         if (value !== undefined) setPolled({ value, error: undefined, atMs: Date.now() });
       } catch (error) {
         if (abort.signal.aborted) return;
-        const text = error instanceof TypeError ? "This Typha does not answer" : (error as Error).message;
+        const text = error instanceof TypeError ? "Cannot reach this Typha" : (error as Error).message;
         setPolled((last) => ({ ...last, error: text }));
       }
-      if (!abort.signal.aborted) timer = window.setTimeout(() => void read(), EVERY_MS);
+      if (!abort.signal.aborted) timer = window.setTimeout(() => void poll(), POLL_INTERVAL_MS);
     };
-    void read();
+    void poll();
     return () => {
       abort.abort();
       window.clearTimeout(timer);

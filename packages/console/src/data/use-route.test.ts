@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseRoute, routeHash } from "./use-route.ts";
 
-test("a page with its questions is an address, and back", () => {
+test("a page and its query survive a round trip through the URL fragment", () => {
   const query = new URLSearchParams({ from: "shop/web", to: "10.0.0.1", port: "80" });
   const hash = routeHash("explain", query);
   assert.equal(hash, "#/explain?from=shop%2Fweb&to=10.0.0.1&port=80");
@@ -10,7 +10,7 @@ test("a page with its questions is an address, and back", () => {
   assert.deepEqual([route.page, Object.fromEntries(route.query)], ["explain", Object.fromEntries(query)]);
 });
 
-test("no page, or one that is not known, is the first", () => {
+test("a missing or unknown page defaults to the clients page", () => {
   for (const hash of ["", "#", "#/", "#/nowhere", "#//clients"]) assert.equal(parseRoute(hash).page, "clients");
   assert.equal(routeHash("limit"), "#/limit");
 });

@@ -1,12 +1,12 @@
 import { useEffect, useState } from "preact/hooks";
 
-/** The pages, in the order of their keys: 1 is the first. */
+/** The console's pages, in the order of their keyboard shortcuts, starting at 1. */
 export const PAGES = ["clients", "limit", "streams", "policies", "explain"] as const;
 export type Page = (typeof PAGES)[number];
 
 export interface Route {
   readonly page: Page;
-  /** What stands behind `?`: the questions of a page are part of its address, so that they can be sent to somebody. */
+  /** The page's parameters. They are part of the URL so that users can share links. */
   readonly query: URLSearchParams;
 }
 
@@ -24,9 +24,9 @@ export function routeHash(page: Page, query: URLSearchParams = new URLSearchPara
 export function useRoute(): Route {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
-    const changed = (): void => setHash(location.hash);
-    window.addEventListener("hashchange", changed);
-    return () => window.removeEventListener("hashchange", changed);
+    const onHashChange = (): void => setHash(location.hash);
+    window.addEventListener("hashchange", onHashChange);
+    return () => window.removeEventListener("hashchange", onHashChange);
   }, []);
   return parseRoute(hash);
 }

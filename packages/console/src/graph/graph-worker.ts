@@ -1,15 +1,14 @@
 import { LoadedGraph } from "./loaded-graph.ts";
-import type { FromGraph, ToGraph } from "./messages.ts";
-import { FrameCutter } from "./read-frames.ts";
+import type { WorkerResponse, WorkerRequest } from "./messages.ts";
+import { FrameDecoder } from "./frame-decoder.ts";
 
 /**
- * The thread that has the graph, so that the page stays quick while it is made.
- *
- * Invariant: `graph` is the last that was loaded whole; a load that fails leaves it.
+ * The last successfully loaded calculation graph; a failed load leaves it unchanged. It is built in this web worker to
+ * keep the page responsive.
  */
 let graph: LoadedGraph | undefined;
 
-function tell(message: FromGraph): void {
+function send(message: WorkerResponse): void {
   postMessage(message);
 }
 
@@ -17,30 +16,30 @@ async function load(): Promise<void> {
   const response = await fetch("/api/v1/snapshot/felix");
   if (!response.ok || response.body === null) {
     const body = (await response.json().catch(() => ({}))) as { error?: string };
-    throw new Error(body.error ?? `The snapshot cannot be read: ${response.status}`);
+    throw new Error(body.error ?? `Failed to load the snapshot: HTTP ${response.status}`);
   }
-  const all = Number(response.headers.get("x-bulrush-keys"));
+  const totalKeys = Number(response.headers.get("x-bulrush-keys"));
   const next = new LoadedGraph();
-  const cutter = new FrameCutter();
+  const decoder = new FrameDecoder();
   const reader = response.body.getReader();
   for (;;) {
     const { done, value } = await reader.read();
     if (done) break;
-    for (const message of cutter.push(value)) next.take(message);
-    tell({ type: "progress", text: `Reading the snapshot: ${next.keys} of ${all} keys` });
+    for (const message of decoder.push(value)) next.addMessage(message);
+    send({ type: "progress", text: `Loading the snapshot: ${next.keys} of ${totalKeys} keys` });
   }
-  cutter.end();
-  tell({ type: "progress", text: `Working out the policies of ${all} keys` });
+  decoder.end();
+  send({ type: "progress", text: `Computing policies from ${totalKeys} keys` });
   const snapshot = next.finish(response.headers.get("x-bulrush-epoch") ?? "", Date.now());
   graph = next;
-  tell({ type: "loaded", snapshot });
+  send({ type: "loaded", snapshot });
 }
 
-addEventListener("message", ({ data }: MessageEvent<ToGraph>) => {
+addEventListener("message", ({ data }: MessageEvent<WorkerRequest>) => {
   if (data.type === "load") {
-    load().catch((error: unknown) => tell({ type: "failed", message: (error as Error).message }));
+    load().catch((error: unknown) => send({ type: "failed", message: (error as Error).message }));
     return;
   }
-  const answer = graph?.explain(data.flow) ?? { ok: false, problem: "There is no snapshot yet" };
-  tell({ type: "explained", id: data.id, answer });
+  const result = graph?.explain(data.flow) ?? { ok: false, problem: "No snapshot is loaded yet" };
+  send({ type: "explained", id: data.id, result });
 });

@@ -25,25 +25,25 @@ function pod(name: string, address: string): KV {
   });
 }
 
-function policy(name: string, over: object): KV {
+function policy(name: string, overrides: object): KV {
   return kv(`/calico/v1/policy/GlobalNetworkPolicy//${name}`, {
     tier: "default",
     inbound_rules: [],
     outbound_rules: [],
     selector: "all()",
     types: ["ingress"],
-    ...over,
+    ...overrides,
   });
 }
 
-function loaded(kvs: readonly KV[]): {
+function loadGraph(kvs: readonly KV[]): {
   readonly graph: LoadedGraph;
   readonly snapshot: ReturnType<LoadedGraph["finish"]>;
 } {
   const graph = new LoadedGraph();
-  graph.take({ type: "snapshot", kvs });
-  graph.take({ type: "snapshot-end", sequence: 9, count: kvs.length });
-  graph.take({ type: "status", sequence: 9, status: "in-sync" });
+  graph.addMessage({ type: "snapshot", kvs });
+  graph.addMessage({ type: "snapshot-end", sequence: 9, count: kvs.length });
+  graph.addMessage({ type: "status", sequence: 9, status: "in-sync" });
   return { graph, snapshot: graph.finish("e", 5) };
 }
 
@@ -68,10 +68,10 @@ const KVS: readonly KV[] = [
   kv("/calico/v1/something/new", {}),
 ];
 
-test("the tiers and their policies stand in the order of evaluation, with what they apply to", () => {
-  const { snapshot } = loaded(KVS);
+test("lists tiers and policies in evaluation order with their matching endpoints", () => {
+  const { snapshot } = loadGraph(KVS);
   assert.deepEqual([snapshot.epoch, snapshot.sequence, snapshot.status, snapshot.atMs], ["e", 9, "in-sync", 5]);
-  assert.deepEqual([snapshot.keys, snapshot.unknownKeys, snapshot.ends], [8, 1, ["shop/db", "shop/web"]]);
+  assert.deepEqual([snapshot.keys, snapshot.unknownKeys, snapshot.workloads], [8, 1, ["shop/db", "shop/web"]]);
   assert.deepEqual(
     snapshot.tiers.map(({ name, order, defaultAction, policies }) => [
       name,
@@ -96,33 +96,34 @@ test("the tiers and their policies stand in the order of evaluation, with what t
   assert.equal(item("db-from-web")?.egress, null);
   assert.deepEqual([item("a-none")?.endpoints, item("b-late")?.endpoints], [0, 2]);
   assert.deepEqual(
-    [item("watch")?.traits, item("watch")?.ingress, item("watch")?.egress],
+    [item("watch")?.flags, item("watch")?.ingress, item("watch")?.egress],
     [["applyOnForward"], null, ["allow"]],
   );
 });
 
-test("a flow is explained on the snapshot, and what cannot be asked is named", () => {
-  const { graph } = loaded(KVS);
-  const ask = (from: string, to: string, port: string, protocol = "TCP"): ReturnType<LoadedGraph["explain"]> =>
+test("explains valid flows and reports an error for invalid flows", () => {
+  const { graph } = loadGraph(KVS);
+  const explain = (from: string, to: string, port: string, protocol = "TCP"): ReturnType<LoadedGraph["explain"]> =>
     graph.explain({ from, to, protocol, port });
-  const verdicts = (answer: ReturnType<LoadedGraph["explain"]>): unknown =>
-    answer.ok && answer.answers.map(({ verdict: { verdict, ingress } }) => [verdict, ingress?.policy, ingress?.rule]);
+  const verdicts = (result: ReturnType<LoadedGraph["explain"]>): unknown =>
+    result.ok &&
+    result.explanations.map(({ verdict: { verdict, ingress } }) => [verdict, ingress?.policy, ingress?.rule]);
   const byRule = [["allow", "GlobalNetworkPolicy/db-from-web", 0]];
-  assert.deepEqual(verdicts(ask("shop/web", " shop/db ", "5432")), byRule);
-  assert.deepEqual(verdicts(ask("shop/web", "shop/db", "80")), [["deny", "GlobalNetworkPolicy/b-late", 0]]);
-  const rows: readonly (readonly [ReturnType<LoadedGraph["explain"]>, RegExp])[] = [
-    [ask("", "shop/db", "1"), /^No "from" in the flow/],
-    [ask("shop/web", "shop/cache", "1"), /^Unknown pod "shop\/cache"/],
-    [ask("shop/web", "db", "1"), /neither namespace\/pod nor an address/],
-    [ask("shop/web", "shop/db", "70000"), /^Bad port "70000"/],
-    [ask("shop/web", "service:shop/db", "80"), /^Unknown service "shop\/db"$/],
-    [ask("shop/web", "shop/db", ""), /needs a port/],
-    [ask("shop/web", "shop/db", "1", "carrier-pigeon"), /^Unknown protocol "carrier-pigeon"/],
+  assert.deepEqual(verdicts(explain("shop/web", " shop/db ", "5432")), byRule);
+  assert.deepEqual(verdicts(explain("shop/web", "shop/db", "80")), [["deny", "GlobalNetworkPolicy/b-late", 0]]);
+  const cases: readonly (readonly [ReturnType<LoadedGraph["explain"]>, RegExp])[] = [
+    [explain("", "shop/db", "1"), /^No "from" in the flow/],
+    [explain("shop/web", "shop/cache", "1"), /^Unknown pod "shop\/cache"/],
+    [explain("shop/web", "db", "1"), /neither namespace\/pod nor an address/],
+    [explain("shop/web", "shop/db", "70000"), /^Invalid port "70000"/],
+    [explain("shop/web", "service:shop/db", "80"), /^Unknown service "shop\/db"$/],
+    [explain("shop/web", "shop/db", ""), /needs a port/],
+    [explain("shop/web", "shop/db", "1", "carrier-pigeon"), /^Unknown protocol "carrier-pigeon"/],
   ];
-  for (const [answer, problem] of rows) {
-    assert.ok(!answer.ok);
-    assert.match(answer.problem, problem);
+  for (const [result, problem] of cases) {
+    assert.ok(!result.ok);
+    assert.match(result.problem, problem);
   }
-  assert.ok(ask("shop/web", "8.8.8.8", "", "icmp").ok, "icmp has no port");
-  assert.ok(ask("shop/web", "8.8.8.8", "443", "icmp").ok, "one that is typed says nothing");
+  assert.ok(explain("shop/web", "8.8.8.8", "", "icmp").ok, "icmp has no port");
+  assert.ok(explain("shop/web", "8.8.8.8", "443", "icmp").ok, "the port is ignored for ICMP");
 });

@@ -2,20 +2,20 @@ import { compareStrings } from "@bulrush/base";
 import { Explainer, type FlowText, type KnownEnds, knownEnds, parseFlow, targetsOf } from "@bulrush/explain";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
-import type { AskedFlow, Explained, ExplainAnswer, LoadedSnapshot } from "./messages.ts";
+import type { FlowInput, FlowExplanation, ExplainResult, LoadedSnapshot } from "./messages.ts";
 import { listPolicies } from "./policy-list.ts";
 
-/** The graph of all hosts on one snapshot of a Typha: the code that agents run, without a kernel. */
+/** Runs the agents' calculation graph for all hosts on one Typha snapshot, without a dataplane. */
 export class LoadedGraph {
   readonly #explainer = new Explainer();
   readonly #updates: Update[] = [];
-  #ends: KnownEnds | undefined;
+  #endpoints: KnownEnds | undefined;
   #unknownKeys = 0;
   #sequence = 0;
   #status = "";
 
-  /** A message of the snapshot, in its order. */
-  take(message: ServerMessage): void {
+  /** Adds the next message of the snapshot. */
+  addMessage(message: ServerMessage): void {
     if (message.type === "snapshot") for (const kv of message.kvs) this.#add(kv);
     else if (message.type === "snapshot-end") this.#sequence = message.sequence;
     else if (message.type === "status") this.#status = message.status;
@@ -25,11 +25,11 @@ export class LoadedGraph {
     return this.#updates.length;
   }
 
-  /** After the last message. `epoch` and `atMs` (Unix ms) are handed on. */
+  /** Computes the graph after the last message and returns a summary that includes `epoch` and `atMs` (Unix ms). */
   finish(epoch: string, atMs: number): LoadedSnapshot {
     this.#explainer.update(this.#updates);
     const { state } = this.#explainer;
-    this.#ends = knownEnds(state, this.#updates);
+    this.#endpoints = knownEnds(state, this.#updates);
     const workloads = new Set([...state.workloadEndpoints.values()].map(({ id }) => id.workload));
     return {
       epoch,
@@ -39,40 +39,40 @@ export class LoadedGraph {
       atMs,
       unknownKeys: this.#unknownKeys,
       tiers: listPolicies(this.#updates, state),
-      ends: [...workloads].sort(compareStrings),
+      workloads: [...workloads].sort(compareStrings),
     };
   }
 
-  explain(asked: AskedFlow): ExplainAnswer {
-    const [from, to, protocol, port] = [asked.from, asked.to, asked.protocol, asked.port].map((text) => text.trim());
+  explain(input: FlowInput): ExplainResult {
+    const [from, to, protocol, port] = [input.from, input.to, input.protocol, input.port].map((text) => text.trim());
     const text: FlowText = { from, to, protocol, port };
     const targets = targetsOf(this.#updates, text);
     if ("problem" in targets) return { ok: false, problem: targets.problem };
-    const answers: Explained[] = [];
+    const explanations: FlowExplanation[] = [];
     for (const target of targets.flows) {
-      if (this.#ends === undefined) return { ok: false, problem: "There is no snapshot yet" };
-      const parsed = parseFlow(target, this.#ends);
+      if (this.#endpoints === undefined) return { ok: false, problem: "No snapshot is loaded yet" };
+      const parsed = parseFlow(target, this.#endpoints);
       if ("problem" in parsed) return { ok: false, problem: parsed.problem };
       try {
-        const flow = { ...asked, to: String(target.to), port: String(target.port) };
-        answers.push({ flow, verdict: this.#explainer.explain(parsed.flow, true) });
+        const flow = { ...input, to: String(target.to), port: String(target.port) };
+        explanations.push({ flow, verdict: this.#explainer.explain(parsed.flow, true) });
       } catch (error) {
         return { ok: false, problem: (error as Error).message };
       }
     }
-    return { ok: true, answers };
+    return { ok: true, explanations };
   }
 
   #add({ path, value, revision, updateType }: KV): void {
-    const read = readKV(path, value);
-    if (read === undefined) {
+    const parsed = readKV(path, value);
+    if (parsed === undefined) {
       this.#unknownKeys++;
       return;
     }
     this.#updates.push({
-      key: read.key,
-      path: read.path,
-      value: read.value as Value | undefined,
+      key: parsed.key,
+      path: parsed.path,
+      value: parsed.value as Value | undefined,
       revision,
       type: updateType,
     });

@@ -1,48 +1,48 @@
 import type { FlowVerdict } from "@bulrush/explain";
 import type { ListedTier } from "./policy-list.ts";
 
-/** A flow as it is typed. */
-export interface AskedFlow {
+/** A flow as the user entered it in the Explain form. */
+export interface FlowInput {
   readonly from: string;
   readonly to: string;
   readonly protocol: string;
-  /** "" where the protocol has none. */
+  /** The destination port, or "" for protocols without ports. */
   readonly port: string;
 }
 
-/** To the thread that has the graph. */
-export type ToGraph =
+/** A message from the page to the graph worker. */
+export type WorkerRequest =
   | { readonly type: "load" }
-  | { readonly type: "explain"; readonly id: number; readonly flow: AskedFlow };
+  | { readonly type: "explain"; readonly id: number; readonly flow: FlowInput };
 
-/** From it. */
-export type FromGraph =
+/** A message from the graph worker to the page. */
+export type WorkerResponse =
   | { readonly type: "progress"; readonly text: string }
   | { readonly type: "failed"; readonly message: string }
   | { readonly type: "loaded"; readonly snapshot: LoadedSnapshot }
-  | { readonly type: "explained"; readonly id: number; readonly answer: ExplainAnswer };
+  | { readonly type: "explained"; readonly id: number; readonly result: ExplainResult };
 
-/** What the graph was made from, and what the pages show of it. */
+/** A loaded snapshot's metadata, and the policies and endpoints that the pages display. */
 export interface LoadedSnapshot {
   readonly epoch: string;
   readonly sequence: number;
   readonly status: string;
   readonly keys: number;
   readonly atMs: number;
-  /** Keys that this version does not know. */
+  /** The number of keys that this console version does not recognize. */
   readonly unknownKeys: number;
   readonly tiers: readonly ListedTier[];
-  /** What a flow may start or end at, in order. */
-  readonly ends: readonly string[];
+  /** Sorted workload names, suggested as flow sources and destinations. */
+  readonly workloads: readonly string[];
 }
 
-/** A flow, and what is said of it. */
-export interface Explained {
-  readonly flow: AskedFlow;
+/** A flow and its policy verdict. */
+export interface FlowExplanation {
+  readonly flow: FlowInput;
   readonly verdict: FlowVerdict;
 }
 
-/** One for each backend where a service was asked for, else one. */
-export type ExplainAnswer =
-  | { readonly ok: true; readonly answers: readonly Explained[] }
+/** The result of explaining a flow. A Service destination yields one explanation per backend. */
+export type ExplainResult =
+  | { readonly ok: true; readonly explanations: readonly FlowExplanation[] }
   | { readonly ok: false; readonly problem: string };

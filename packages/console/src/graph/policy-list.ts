@@ -2,31 +2,31 @@ import { compareStrings } from "@bulrush/base";
 import { compareOrders, compareTiers, type DataplaneState, isStaged, policyIdText } from "@bulrush/calc";
 import type { Policy, PolicyKey, Rule, Tier, Update } from "@bulrush/model";
 import type { TierInfo } from "@bulrush/proto";
-import { ruleText } from "./rule-text.ts";
+import { formatRule } from "./rule-text.ts";
 
-/** A tier with its policies, in the order in which they are looked at. Plain data: it goes between threads. */
+/** A tier with its policies in evaluation order. Plain data, so that the worker can post it to the page. */
 export interface ListedTier {
   readonly name: string;
-  /** null: last. */
+  /** The tier's order. Tiers with a null order are evaluated last. */
   readonly order: number | null;
-  /** What becomes of what no policy of it decides. */
+  /** The action for traffic on which no policy in the tier reaches a verdict. */
   readonly defaultAction: "Deny" | "Pass";
   readonly policies: readonly ListedPolicy[];
 }
 
 export interface ListedPolicy {
-  /** `kind/namespace/name`, as verdicts name it. */
+  /** The policy ID in the `kind/namespace/name` format that verdicts use. */
   readonly id: string;
   readonly order: number | null;
   readonly selector: string;
-  /** How many endpoints it applies to. */
+  /** The number of endpoints that the policy applies to. */
   readonly endpoints: number;
-  /** Some of them. */
+  /** The names of up to 20 endpoints that the policy applies to. */
   readonly examples: readonly string[];
   readonly staged: boolean;
-  /** doNotTrack and the like. */
-  readonly traits: readonly string[];
-  /** null: the policy says nothing of this direction. */
+  /** The flags set on the policy: doNotTrack, preDNAT or applyOnForward. */
+  readonly flags: readonly string[];
+  /** The formatted ingress rules, or null if the policy does not apply to ingress. */
   readonly ingress: readonly string[] | null;
   readonly egress: readonly string[] | null;
 }
@@ -34,8 +34,8 @@ export interface ListedPolicy {
 const MAX_EXAMPLES = 20;
 
 /**
- * All policies as they are evaluated: tiers with a resource first, then with an order, then the lower order, then by
- * name; policies by their order, then by name, namespace and kind.
+ * Lists all tiers and policies in evaluation order. Tiers are sorted by order and then name, with unordered tiers and
+ * then missing Tier resources last. Policies are sorted by order, name, namespace and kind.
  */
 export function listPolicies(updates: Iterable<Update>, state: DataplaneState): readonly ListedTier[] {
   const tiers = new Map<string, Tier>();
@@ -45,7 +45,7 @@ export function listPolicies(updates: Iterable<Update>, state: DataplaneState): 
     if (key.type === "Tier") tiers.set(key.name, value as Tier);
     else if (key.type === "Policy") policies.push({ key, value: value as Policy });
   }
-  const users = usersOf(state);
+  const endpointNames = endpointsByPolicy(state);
   const byTier = Map.groupBy(policies, ({ value }) => (value.tier === "" ? "default" : value.tier));
   for (const name of tiers.keys()) if (!byTier.has(name)) byTier.set(name, []);
   return [...byTier]
@@ -55,23 +55,23 @@ export function listPolicies(updates: Iterable<Update>, state: DataplaneState): 
       order: tiers.get(name)?.order ?? null,
       defaultAction: tiers.get(name)?.defaultAction === "Pass" ? "Pass" : "Deny",
       policies: members
-        .sort((a, b) => compareOrders(a.value.order, b.value.order) || compareStrings(sortText(a.key), sortText(b.key)))
-        .map(({ key, value }) => listed(key, value, users.get(policyIdText(key)) ?? [])),
+        .sort((a, b) => compareOrders(a.value.order, b.value.order) || compareStrings(sortKey(a.key), sortKey(b.key)))
+        .map(({ key, value }) => toListedPolicy(key, value, endpointNames.get(policyIdText(key)) ?? [])),
     }));
 }
 
-function listed(key: PolicyKey, value: Policy, users: readonly string[]): ListedPolicy {
+function toListedPolicy(key: PolicyKey, value: Policy, endpointNames: readonly string[]): ListedPolicy {
   const types = (value.types ?? []).map((type) => type.toLowerCase());
   const rules = (direction: string, list: readonly Rule[]): readonly string[] | null =>
-    types.length === 0 || types.includes(direction) ? list.map(ruleText) : null;
+    types.length === 0 || types.includes(direction) ? list.map(formatRule) : null;
   return {
     id: policyIdText(key),
     order: value.order ?? null,
     selector: value.selector === "" ? "all()" : value.selector,
-    endpoints: users.length,
-    examples: users.slice(0, MAX_EXAMPLES),
+    endpoints: endpointNames.length,
+    examples: endpointNames.slice(0, MAX_EXAMPLES),
     staged: isStaged(key),
-    traits: [
+    flags: [
       ...(value.untracked === true ? ["doNotTrack"] : []),
       ...(value.pre_dnat === true ? ["preDNAT"] : []),
       ...(value.apply_on_forward === true ? ["applyOnForward"] : []),
@@ -81,23 +81,23 @@ function listed(key: PolicyKey, value: Policy, users: readonly string[]): Listed
   };
 }
 
-/** The endpoints of each policy: pods by their names, host endpoints by theirs. */
-function usersOf(state: DataplaneState): ReadonlyMap<string, readonly string[]> {
-  const users = new Map<string, string[]>();
-  const note = (name: string, lists: readonly (readonly TierInfo[])[]): void => {
+/** Returns the names of the workload and host endpoints that each policy applies to, by policy ID. */
+function endpointsByPolicy(state: DataplaneState): ReadonlyMap<string, readonly string[]> {
+  const endpointNames = new Map<string, string[]>();
+  const addEndpoint = (name: string, lists: readonly (readonly TierInfo[])[]): void => {
     const ids = lists.flat().flatMap((tier) => [...tier.ingress_policies, ...tier.egress_policies].map(policyIdText));
     for (const id of new Set(ids)) {
-      const list = users.get(id);
-      if (list === undefined) users.set(id, [name]);
+      const list = endpointNames.get(id);
+      if (list === undefined) endpointNames.set(id, [name]);
       else list.push(name);
     }
   };
-  for (const { id, endpoint } of state.workloadEndpoints.values()) note(id.workload, [endpoint.tiers]);
+  for (const { id, endpoint } of state.workloadEndpoints.values()) addEndpoint(id.workload, [endpoint.tiers]);
   for (const [id, { tiers, untracked_tiers, pre_dnat_tiers, forward_tiers }] of state.hostEndpoints)
-    note(id, [tiers, untracked_tiers, pre_dnat_tiers, forward_tiers]);
-  return users;
+    addEndpoint(id, [tiers, untracked_tiers, pre_dnat_tiers, forward_tiers]);
+  return endpointNames;
 }
 
-function sortText({ name, namespace, kind }: PolicyKey): string {
+function sortKey({ name, namespace, kind }: PolicyKey): string {
   return `${name}/${namespace}/${kind}`;
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Rule } from "@bulrush/model";
-import { ruleText } from "./rule-text.ts";
+import { formatRule } from "./rule-text.ts";
 
-const ROWS: readonly (readonly [Rule, string])[] = [
+const CASES: readonly (readonly [Rule, string])[] = [
   [{}, "allow"],
   [{ action: "next-tier" }, "pass"],
   [
@@ -23,6 +23,6 @@ const ROWS: readonly (readonly [Rule, string])[] = [
   [{ http: { methods: ["GET"], paths: [{ exact: "/a" }, { prefix: "/b" }] } }, "allow GET path /a path /b*"],
 ];
 
-test("ruleText() says every condition of a rule", () => {
-  for (const [rule, text] of ROWS) assert.equal(ruleText(rule), text);
+test("formatRule() includes every match condition", () => {
+  for (const [rule, text] of CASES) assert.equal(formatRule(rule), text);
 });

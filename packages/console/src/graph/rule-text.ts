@@ -1,31 +1,31 @@
 import type { Port, Rule } from "@bulrush/model";
 
-/** A rule in a line: `allow tcp from app == 'web' to ports 80, 443`. */
-export function ruleText(rule: Rule): string {
+/** Formats a policy rule as one line, such as `allow tcp from app == 'web' to ports 80, 443`. */
+export function formatRule(rule: Rule): string {
   const action = rule.action === undefined || rule.action === "" ? "allow" : rule.action;
   const parts: string[] = [action === "next-tier" ? "pass" : action];
   if (rule.ip_version !== undefined) parts.push(`IPv${rule.ip_version}`);
   if (rule.protocol !== undefined) parts.push(String(rule.protocol));
   if (rule["!protocol"] !== undefined) parts.push(`not ${rule["!protocol"]}`);
-  if (rule.icmp_type !== undefined) parts.push(icmpText(rule.icmp_type, rule.icmp_code));
-  if (rule["!icmp_type"] !== undefined) parts.push(`not ${icmpText(rule["!icmp_type"], rule["!icmp_code"])}`);
-  const from = peerText({
-    nets: nets(rule.src_net, rule.src_nets),
-    notNets: nets(rule["!src_net"], rule["!src_nets"]),
+  if (rule.icmp_type !== undefined) parts.push(formatIcmp(rule.icmp_type, rule.icmp_code));
+  if (rule["!icmp_type"] !== undefined) parts.push(`not ${formatIcmp(rule["!icmp_type"], rule["!icmp_code"])}`);
+  const from = formatPeer({
+    nets: mergeNets(rule.src_net, rule.src_nets),
+    notNets: mergeNets(rule["!src_net"], rule["!src_nets"]),
     selector: rule.src_selector,
     notSelector: rule["!src_selector"],
     ports: rule.src_ports,
     notPorts: rule["!src_ports"],
-    service: serviceText(rule.src_service, rule.src_service_ns),
+    service: formatService(rule.src_service, rule.src_service_ns),
   });
-  const to = peerText({
-    nets: nets(rule.dst_net, rule.dst_nets),
-    notNets: nets(rule["!dst_net"], rule["!dst_nets"]),
+  const to = formatPeer({
+    nets: mergeNets(rule.dst_net, rule.dst_nets),
+    notNets: mergeNets(rule["!dst_net"], rule["!dst_nets"]),
     selector: rule.dst_selector,
     notSelector: rule["!dst_selector"],
     ports: rule.dst_ports,
     notPorts: rule["!dst_ports"],
-    service: serviceText(rule.dst_service, rule.dst_service_ns),
+    service: formatService(rule.dst_service, rule.dst_service_ns),
   });
   if (from !== "") parts.push(`from ${from}`);
   if (to !== "") parts.push(`to ${to}`);
@@ -45,32 +45,32 @@ interface Peer {
   readonly service: string;
 }
 
-function peerText({ nets: inside, notNets, selector = "", notSelector = "", ports, notPorts, service }: Peer): string {
+function formatPeer({ nets: cidrs, notNets, selector = "", notSelector = "", ports, notPorts, service }: Peer): string {
   return [
     selector,
-    inside.join(", "),
+    cidrs.join(", "),
     service,
     ...(notSelector === "" ? [] : [`not (${notSelector})`]),
     ...(notNets.length === 0 ? [] : [`not ${notNets.join(", ")}`]),
-    portsText("", ports),
-    portsText("not ", notPorts),
+    formatPorts("", ports),
+    formatPorts("not ", notPorts),
   ]
     .filter((part) => part !== "")
     .join(" and ");
 }
 
-function portsText(before: string, ports: readonly Port[] = []): string {
-  return ports.length === 0 ? "" : `${before}${ports.length === 1 ? "port" : "ports"} ${ports.join(", ")}`;
+function formatPorts(prefix: string, ports: readonly Port[] = []): string {
+  return ports.length === 0 ? "" : `${prefix}${ports.length === 1 ? "port" : "ports"} ${ports.join(", ")}`;
 }
 
-function nets(one: string | undefined, many: readonly string[] = []): readonly string[] {
-  return one === undefined || one === "" ? many : [one, ...many];
+function mergeNets(cidr: string | undefined, cidrs: readonly string[] = []): readonly string[] {
+  return cidr === undefined || cidr === "" ? cidrs : [cidr, ...cidrs];
 }
 
-function serviceText(name = "", namespace = ""): string {
+function formatService(name = "", namespace = ""): string {
   return name === "" ? "" : `service ${namespace === "" ? "" : `${namespace}/`}${name}`;
 }
 
-function icmpText(type: number, code: number | undefined): string {
+function formatIcmp(type: number, code: number | undefined): string {
   return `type ${type}${code === undefined ? "" : ` code ${code}`}`;
 }

@@ -1,60 +1,62 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
-import type { AskedFlow, ExplainAnswer, FromGraph, LoadedSnapshot, ToGraph } from "./messages.ts";
+import type { FlowInput, ExplainResult, WorkerResponse, LoadedSnapshot, WorkerRequest } from "./messages.ts";
 
-/** The graph on a snapshot, as pages see it. */
+/** The state and operations of the graph worker that pages use. */
 export interface GraphView {
-  /** The newest snapshot that was loaded whole. */
+  /** The last successfully loaded snapshot. */
   readonly snapshot: LoadedSnapshot | undefined;
-  /** What is being done; undefined when nothing is. */
+  /** A progress message while a snapshot is loading, otherwise undefined. */
   readonly progress: string | undefined;
   readonly error: string | undefined;
-  /** Reads the present snapshot. */
+  /** Loads Typha's current snapshot. */
   readonly load: () => void;
-  /** Resolves with the answer on the snapshot that is loaded then. */
-  readonly explain: (flow: AskedFlow) => Promise<ExplainAnswer>;
+  /** Evaluates a flow against the currently loaded snapshot. */
+  readonly explain: (flow: FlowInput) => Promise<ExplainResult>;
 }
 
 type State = Pick<GraphView, "snapshot" | "progress" | "error">;
 
-/** Starts the thread of the graph, and loads a snapshot, when it is first wanted: clusters are large. */
-export function useGraph(isWanted: boolean): GraphView {
+/**
+ * Starts the graph worker and loads a snapshot once `isEnabled` is true. Loading is lazy because snapshots are large.
+ */
+export function useGraph(isEnabled: boolean): GraphView {
   const [state, setState] = useState<State>({ snapshot: undefined, progress: undefined, error: undefined });
   const worker = useRef<Worker>(undefined);
-  const waiting = useRef(new Map<number, (answer: ExplainAnswer) => void>());
+  const pending = useRef(new Map<number, (result: ExplainResult) => void>());
   const nextId = useRef(0);
-  const tell = useCallback((message: ToGraph) => worker.current?.postMessage(message), []);
+  const send = useCallback((message: WorkerRequest) => worker.current?.postMessage(message), []);
   const load = useCallback(() => {
-    setState((last) => ({ ...last, progress: "Asking for the snapshot", error: undefined }));
-    tell({ type: "load" });
+    setState((last) => ({ ...last, progress: "Requesting the snapshot", error: undefined }));
+    send({ type: "load" });
   }, []);
   const explain = useCallback(
-    (flow: AskedFlow) =>
-      new Promise<ExplainAnswer>((resolve) => {
+    (flow: FlowInput) =>
+      new Promise<ExplainResult>((resolve) => {
         const id = nextId.current++;
-        waiting.current.set(id, resolve);
-        tell({ type: "explain", id, flow });
+        pending.current.set(id, resolve);
+        send({ type: "explain", id, flow });
       }),
     [],
   );
   useEffect(() => {
-    if (!isWanted || worker.current !== undefined) return;
+    if (!isEnabled || worker.current !== undefined) return;
     worker.current = new Worker("graph-worker.js", { type: "module" });
-    worker.current.onmessage = ({ data }: MessageEvent<FromGraph>) => {
+    worker.current.onmessage = ({ data }: MessageEvent<WorkerResponse>) => {
       if (data.type === "progress") setState((last) => ({ ...last, progress: data.text }));
       else if (data.type === "failed") setState((last) => ({ ...last, progress: undefined, error: data.message }));
       else if (data.type === "loaded") setState({ snapshot: data.snapshot, progress: undefined, error: undefined });
       else {
-        waiting.current.get(data.id)?.(data.answer);
-        waiting.current.delete(data.id);
+        pending.current.get(data.id)?.(data.result);
+        pending.current.delete(data.id);
       }
     };
     worker.current.onerror = ({ message }) => {
-      const problem = `The thread of the graph has failed: ${message}`;
+      const problem = `The policy evaluation worker failed: ${message}`;
       setState((last) => ({ ...last, progress: undefined, error: problem }));
-      for (const answer of waiting.current.values()) answer({ ok: false, problem });
-      waiting.current.clear();
+      for (const resolve of pending.current.values()) resolve({ ok: false, problem });
+      pending.current.clear();
     };
     load();
-  }, [isWanted]);
+  }, [isEnabled]);
   return { ...state, load, explain };
 }

@@ -1,10 +1,10 @@
 import type { ClientsView, ClientView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { bytesText, countText, durationText } from "../data/format.ts";
-import { behindOf, type ClientChoice, type ClientOrder, selectClients } from "../data/select-clients.ts";
+import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
+import { sequenceLag, type ClientQuery, type ClientOrder, selectClients } from "../data/select-clients.ts";
 import { usePolled } from "../data/use-polled.ts";
-import { Figures } from "../parts/figures.tsx";
+import { Stats } from "../components/stats.tsx";
 
 const COLUMNS: readonly (readonly [ClientOrder, string])[] = [
   ["node", "Node"],
@@ -15,35 +15,35 @@ const COLUMNS: readonly (readonly [ClientOrder, string])[] = [
   ["connected", "Connected"],
   ["bytes", "Sent"],
 ];
-/** Rows that are shown at first, and more at a time: a browser is slow with thousands. */
-const ROWS = 200;
-/** A client that lags this long is worth a look. */
+/** The number of table rows to add at a time. Rendering thousands of rows is slow. */
+const PAGE_SIZE = 200;
+/** Clients with at least this much lag are highlighted. */
 const SLOW_MS = 1000;
 
-/** Every client with its place in its stream. */
+/** Renders the connected clients with their stream positions and lag. */
 export function ClientsPage(): JSX.Element {
   const { value } = usePolled<ClientsView>("/api/v1/clients");
-  const [choice, setChoice] = useState<ClientChoice>({
+  const [query, setQuery] = useState<ClientQuery>({
     search: "",
     stream: undefined,
     order: "lag",
     isDescending: true,
   });
-  const [rows, setRows] = useState(ROWS);
+  const [rows, setRows] = useState(PAGE_SIZE);
   const clients = value?.clients ?? [];
-  const chosen = useMemo(() => selectClients(clients, choice), [clients, choice]);
-  if (value === undefined) return <p class="dim">Reading the clients …</p>;
+  const matches = useMemo(() => selectClients(clients, query), [clients, query]);
+  if (value === undefined) return <p class="dim">Loading clients …</p>;
   const slow = clients.filter(({ lagMs }) => lagMs >= SLOW_MS).length;
   const streams = [...new Set(clients.map(({ syncer }) => syncer))].sort();
   return (
     <>
-      <Figures
-        of={[
-          { name: "Streams", value: countText(clients.length) },
-          { name: "Nodes", value: countText(new Set(clients.map(({ hostname }) => hostname)).size) },
-          { name: "Lag over 1 s", value: countText(slow), tone: slow > 0 ? "warn" : "good" },
-          { name: "Getting a snapshot", value: countText(clients.filter(({ inSnapshot }) => inSnapshot).length) },
-          { name: "Sent in all", value: bytesText(clients.reduce((sum, { bytesSent }) => sum + bytesSent, 0)) },
+      <Stats
+        items={[
+          { name: "Streams", value: formatCount(clients.length) },
+          { name: "Nodes", value: formatCount(new Set(clients.map(({ hostname }) => hostname)).size) },
+          { name: "Lag over 1 s", value: formatCount(slow), tone: slow > 0 ? "warn" : "good" },
+          { name: "Receiving snapshot", value: formatCount(clients.filter(({ inSnapshot }) => inSnapshot).length) },
+          { name: "Total sent", value: formatBytes(clients.reduce((sum, { bytesSent }) => sum + bytesSent, 0)) },
         ]}
       />
       <div class="row bar">
@@ -51,15 +51,15 @@ export function ClientsPage(): JSX.Element {
           Search{" "}
           <input
             type="search"
-            value={choice.search}
+            value={query.search}
             placeholder="node, address or version"
-            onInput={({ currentTarget }) => setChoice({ ...choice, search: currentTarget.value })}
+            onInput={({ currentTarget }) => setQuery({ ...query, search: currentTarget.value })}
           />
         </label>
         <label>
           Stream{" "}
           <select
-            onChange={({ currentTarget }) => setChoice({ ...choice, stream: currentTarget.value || undefined })}
+            onChange={({ currentTarget }) => setQuery({ ...query, stream: currentTarget.value || undefined })}
           >
             <option value="">all</option>
             {streams.map((stream) => (
@@ -68,14 +68,14 @@ export function ClientsPage(): JSX.Element {
           </select>
         </label>
         <span class="dim" aria-live="polite">
-          {countText(chosen.length)} of {countText(clients.length)}
+          {formatCount(matches.length)} of {formatCount(clients.length)}
         </span>
       </div>
-      {clients.length === 0 ? <p>No client is connected.</p> : <ClientTable {...{ chosen, rows, choice, setChoice }} />}
-      {chosen.length > rows && (
+      {clients.length === 0 ? <p>No clients are connected.</p> : <ClientTable {...{ matches, rows, query, setQuery }} />}
+      {matches.length > rows && (
         <p>
-          <button type="button" onClick={() => setRows(rows + ROWS)}>
-            Show more of the other {countText(chosen.length - rows)}
+          <button type="button" onClick={() => setRows(rows + PAGE_SIZE)}>
+            Show more ({formatCount(matches.length - rows)} remaining)
           </button>
         </p>
       )}
@@ -84,48 +84,48 @@ export function ClientsPage(): JSX.Element {
 }
 
 interface TableProps {
-  readonly chosen: readonly ClientView[];
+  readonly matches: readonly ClientView[];
   readonly rows: number;
-  readonly choice: ClientChoice;
-  readonly setChoice: (choice: ClientChoice) => void;
+  readonly query: ClientQuery;
+  readonly setQuery: (query: ClientQuery) => void;
 }
 
-function ClientTable({ chosen, rows, choice, setChoice }: TableProps): JSX.Element {
+function ClientTable({ matches, rows, query, setQuery }: TableProps): JSX.Element {
   const nowMs = Date.now();
   const sortBy = (order: ClientOrder): void =>
-    setChoice({ ...choice, order, isDescending: choice.order === order ? !choice.isDescending : order === "lag" });
+    setQuery({ ...query, order, isDescending: query.order === order ? !query.isDescending : order === "lag" });
   return (
     <div class="scroll" tabIndex={0} role="region" aria-label="Clients">
       <table>
         <thead>
           <tr>
             {COLUMNS.map(([order, title]) => (
-              <th key={order} aria-sort={ariaSort(choice, order)} class={isNumber(order) ? "number" : undefined}>
+              <th key={order} aria-sort={ariaSort(query, order)} class={isNumber(order) ? "number" : undefined}>
                 <button type="button" class="plain" onClick={() => sortBy(order)}>
                   {title}
-                  {choice.order === order ? (choice.isDescending ? " ↓" : " ↑") : ""}
+                  {query.order === order ? (query.isDescending ? " ↓" : " ↑") : ""}
                 </button>
               </th>
             ))}
           </tr>
         </thead>
         <tbody>
-          {chosen.slice(0, rows).map((client) => (
+          {matches.slice(0, rows).map((client) => (
             <tr key={client.connectionId}>
               <td>
-                {client.hostname} {client.duplicate && <span class="tag warn">twice</span>}
+                {client.hostname} {client.duplicate && <span class="tag warn">duplicate</span>}
                 <div class="dim small">{client.peer}</div>
               </td>
               <td>{client.syncer}</td>
               <td>{client.info}</td>
-              <td class="number" title={`sequence ${client.appliedSequence ?? "not said"} of ${client.serverSequence}`}>
-                {client.inSnapshot ? "in snapshot" : countText(behindOf(client))}
+              <td class="number" title={`Applied sequence ${client.appliedSequence ?? "unknown"} of ${client.serverSequence}`}>
+                {client.inSnapshot ? "in snapshot" : formatCount(sequenceLag(client))}
               </td>
-              <td class={`number ${client.lagMs >= SLOW_MS ? "text-warn" : ""}`}>{durationText(client.lagMs)}</td>
+              <td class={`number ${client.lagMs >= SLOW_MS ? "text-warn" : ""}`}>{formatDuration(client.lagMs)}</td>
               <td class="number" title={client.connectedAt}>
-                {durationText(Math.max(0, nowMs - Date.parse(client.connectedAt)))}
+                {formatDuration(Math.max(0, nowMs - Date.parse(client.connectedAt)))}
               </td>
-              <td class="number">{bytesText(client.bytesSent)}</td>
+              <td class="number">{formatBytes(client.bytesSent)}</td>
             </tr>
           ))}
         </tbody>
@@ -138,7 +138,7 @@ function isNumber(order: ClientOrder): boolean {
   return order === "behind" || order === "lag" || order === "connected" || order === "bytes";
 }
 
-function ariaSort(choice: ClientChoice, order: ClientOrder): "ascending" | "descending" | undefined {
-  if (choice.order !== order) return undefined;
-  return choice.isDescending ? "descending" : "ascending";
+function ariaSort(query: ClientQuery, order: ClientOrder): "ascending" | "descending" | undefined {
+  if (query.order !== order) return undefined;
+  return query.isDescending ? "descending" : "ascending";
 }

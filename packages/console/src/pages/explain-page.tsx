@@ -1,51 +1,51 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { routeHash } from "../data/use-route.ts";
-import type { AskedFlow, ExplainAnswer } from "../graph/messages.ts";
+import type { FlowInput, ExplainResult } from "../graph/messages.ts";
 import type { GraphView } from "../graph/use-graph.ts";
-import { GraphBar } from "../parts/graph-bar.tsx";
-import { Verdict } from "../parts/verdict.tsx";
+import { GraphBar } from "../components/graph-bar.tsx";
+import { Verdict } from "../components/verdict.tsx";
 
-const FIELDS: readonly (readonly [keyof AskedFlow, label: string, hint: string])[] = [
+const FIELDS: readonly (readonly [keyof FlowInput, label: string, hint: string])[] = [
   ["from", "From", "namespace/pod or address"],
   ["to", "To", "namespace/pod, address, service:namespace/name"],
   ["protocol", "Protocol", "tcp"],
   ["port", "Port", "443"],
 ];
-/** Names that are offered: more make the list slow. */
-const MAX_OFFERED = 1000;
+/** The maximum number of autocomplete suggestions. Longer lists are slow to render. */
+const MAX_SUGGESTIONS = 1000;
 
 interface Props {
   readonly graph: GraphView;
-  /** The flow: `from`, `to`, `protocol`, `port`. */
+  /** URL parameters that describe the flow: `from`, `to`, `protocol` and `port`. */
   readonly query: URLSearchParams;
 }
 
-/** May this connection be made, and which rule says so? Worked out here, on the snapshot of this Typha. */
+/** Shows whether a flow is allowed and which rule decides. The browser evaluates the flow against Typha's snapshot. */
 export function ExplainPage({ graph, query }: Props): JSX.Element {
-  const asked: AskedFlow = {
+  const submitted: FlowInput = {
     from: query.get("from") ?? "",
     to: query.get("to") ?? "",
     protocol: query.get("protocol") ?? "tcp",
     port: query.get("port") ?? "",
   };
-  const [typed, setTyped] = useState(asked);
-  const [answer, setAnswer] = useState<ExplainAnswer>();
+  const [draft, setDraft] = useState(submitted);
+  const [explanation, setExplanation] = useState<ExplainResult>();
   const { snapshot } = graph;
-  const isAsked = asked.from !== "" || asked.to !== "";
+  const hasFlow = submitted.from !== "" || submitted.to !== "";
   useEffect(() => {
-    if (snapshot === undefined || !isAsked) return;
-    let isOld = false;
-    void graph.explain(asked).then((result) => {
-      if (!isOld) setAnswer(result);
+    if (snapshot === undefined || !hasFlow) return;
+    let isStale = false;
+    void graph.explain(submitted).then((response) => {
+      if (!isStale) setExplanation(response);
     });
     return () => {
-      isOld = true;
+      isStale = true;
     };
-  }, [snapshot, asked.from, asked.to, asked.protocol, asked.port]);
+  }, [snapshot, submitted.from, submitted.to, submitted.protocol, submitted.port]);
   const submit = (event: Event): void => {
     event.preventDefault();
-    location.hash = routeHash("explain", new URLSearchParams({ ...typed }));
+    location.hash = routeHash("explain", new URLSearchParams({ ...draft }));
   };
   return (
     <>
@@ -56,17 +56,17 @@ export function ExplainPage({ graph, query }: Props): JSX.Element {
             {label}
             <input
               name={name}
-              value={typed[name]}
+              value={draft[name]}
               placeholder={hint}
-              list={name === "from" || name === "to" ? "ends" : undefined}
+              list={name === "from" || name === "to" ? "workloads" : undefined}
               autocomplete="off"
-              onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
+              onInput={({ currentTarget }) => setDraft({ ...draft, [name]: currentTarget.value })}
             />
           </label>
         ))}
-        <datalist id="ends">
-          {(snapshot?.ends ?? []).slice(0, MAX_OFFERED).map((end) => (
-            <option key={end} value={end} />
+        <datalist id="workloads">
+          {(snapshot?.workloads ?? []).slice(0, MAX_SUGGESTIONS).map((workload) => (
+            <option key={workload} value={workload} />
           ))}
         </datalist>
         <button type="submit" class="primary">
@@ -74,7 +74,7 @@ export function ExplainPage({ graph, query }: Props): JSX.Element {
         </button>
       </form>
       <div aria-live="polite">
-        {answer !== undefined && isAsked && (answer.ok ? answer.answers.map(({ flow, verdict }) => <Verdict key={`${flow.to} ${flow.port}`} flow={flow} verdict={verdict} />) : <p class="notice bad">{answer.problem}</p>)}
+        {explanation !== undefined && hasFlow && (explanation.ok ? explanation.explanations.map(({ flow, verdict }) => <Verdict key={`${flow.to} ${flow.port}`} flow={flow} verdict={verdict} />) : <p class="notice bad">{explanation.problem}</p>)}
       </div>
     </>
   );

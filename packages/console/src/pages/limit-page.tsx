@@ -1,50 +1,50 @@
 import type { LimitForecast, StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { countText } from "../data/format.ts";
+import { formatCount } from "../data/format.ts";
 import { fetchJson } from "../data/use-polled.ts";
-import { Figures } from "../parts/figures.tsx";
+import { Stats } from "../components/stats.tsx";
 
 type Inputs = Readonly<Record<"typhas" | "nodes" | "lower" | "upper" | "syncerTypes" | "connections" | "basis", string>>;
 
 const FIELDS: readonly (readonly [name: Exclude<keyof Inputs, "basis">, label: string])[] = [
-  ["typhas", "Typhas that are ready"],
+  ["typhas", "Ready Typhas"],
   ["nodes", "Nodes"],
   ["lower", "Lower limit"],
   ["upper", "Upper limit"],
-  ["syncerTypes", "Streams of a node"],
-  ["connections", "Connections (may be empty)"],
+  ["syncerTypes", "Streams per node"],
+  ["connections", "Connections (optional)"],
 ];
 
-/** The connection limit of this Typha, what it is worked out from, and what it would be. */
+/** Renders this Typha's connection limit, the inputs to the limit, and a calculator for other cluster sizes. */
 export function LimitPage({ status }: { readonly status: StatusView | undefined }): JSX.Element {
-  if (status === undefined) return <p class="dim">Reading the limit …</p>;
+  if (status === undefined) return <p class="dim">Loading the connection limit …</p>;
   const { connections, balance } = status;
   return (
     <>
-      <Figures
-        of={[
-          { name: "Streams here", value: countText(connections.streaming) },
+      <Stats
+        items={[
+          { name: "Active streams", value: formatCount(connections.streaming) },
           balance === null
             ? { name: "Limit", value: "none", note: "TYPHA_CONNECTIONREBALANCINGMODE is not kubernetes" }
             : {
                 name: "Limit",
-                value: countText(balance.limit),
+                value: formatCount(balance.limit),
                 note: balance.reason,
                 tone: connections.streaming > balance.limit ? "warn" : "good",
               },
-          { name: "More are rejected", value: countText(connections.limit), note: "the upper limit" },
+          { name: "Upper limit", value: formatCount(connections.limit), note: "further connections are rejected" },
           ...(balance === null
             ? []
             : [
-                { name: "Ready Typhas", value: balance.typhas === null ? "unknown" : countText(balance.typhas) },
-                { name: "Nodes", value: balance.nodes === null ? "unknown" : countText(balance.nodes) },
+                { name: "Ready Typhas", value: balance.typhas === null ? "unknown" : formatCount(balance.typhas) },
+                { name: "Nodes", value: balance.nodes === null ? "unknown" : formatCount(balance.nodes) },
               ]),
         ]}
       />
       {balance?.problem !== null && balance?.problem !== undefined && <p class="notice warn">{balance.problem}</p>}
       {balance !== null && balance.peers.length > 0 && <Peers balance={balance} />}
-      <WhatIf key={balance === null ? "none" : "some"} status={status} />
+      <LimitCalculator key={balance === null ? "none" : "some"} status={status} />
     </>
   );
 }
@@ -52,24 +52,24 @@ export function LimitPage({ status }: { readonly status: StatusView | undefined 
 function Peers({ balance }: { readonly balance: NonNullable<StatusView["balance"]> }): JSX.Element {
   return (
     <section>
-      <h2>The other Typhas</h2>
-      <div class="scroll" tabIndex={0} role="region" aria-label="The other Typhas">
+      <h2>Peer Typhas</h2>
+      <div class="scroll" tabIndex={0} role="region" aria-label="Peer Typhas">
         <table>
           <thead>
             <tr>
               <th>Address</th>
               <th class="number">Streams</th>
               <th class="number">Limit</th>
-              <th>Takes clients</th>
+              <th>Accepts clients</th>
             </tr>
           </thead>
           <tbody>
-            {balance.peers.map(({ address, streams, limit, takesClients }) => (
+            {balance.peers.map(({ address, streams, limit, acceptsClients }) => (
               <tr key={address}>
                 <td>{address}</td>
-                <td class="number">{streams === null ? "does not answer" : countText(streams)}</td>
-                <td class="number">{limit === null ? "–" : countText(limit)}</td>
-                <td>{takesClients ? "yes" : "no"}</td>
+                <td class="number">{streams === null ? "unreachable" : formatCount(streams)}</td>
+                <td class="number">{limit === null ? "–" : formatCount(limit)}</td>
+                <td>{acceptsClients ? "yes" : "no"}</td>
               </tr>
             ))}
           </tbody>
@@ -80,9 +80,9 @@ function Peers({ balance }: { readonly balance: NonNullable<StatusView["balance"
 }
 
 function inputsOf({ balance, connections }: StatusView): Inputs {
-  const known = balance?.peers.map(({ streams }) => streams) ?? [];
-  const all = known.every((streams) => streams !== null)
-    ? String(known.reduce<number>((sum, streams) => sum + (streams ?? 0), connections.streaming))
+  const peerStreams = balance?.peers.map(({ streams }) => streams) ?? [];
+  const total = peerStreams.every((streams) => streams !== null)
+    ? String(peerStreams.reduce<number>((sum, streams) => sum + (streams ?? 0), connections.streaming))
     : "";
   return {
     typhas: String(balance?.typhas ?? 3),
@@ -90,13 +90,13 @@ function inputsOf({ balance, connections }: StatusView): Inputs {
     lower: String(balance?.settings.lower ?? 400),
     upper: String(balance?.settings.upper ?? 10_000),
     syncerTypes: String(balance?.settings.syncerTypes ?? 4),
-    connections: balance === null ? "" : all,
+    connections: balance === null ? "" : total,
     basis: balance?.settings.basis ?? "formula",
   };
 }
 
-/** Asks the server, whose code the limit is. */
-function WhatIf({ status }: { readonly status: StatusView }): JSX.Element {
+/** Renders the connection limit calculator. The server computes the forecast, so it matches the real limit. */
+function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Element {
   const [inputs, setInputs] = useState<Inputs>(() => inputsOf(status));
   const [forecast, setForecast] = useState<LimitForecast>();
   const [problem, setProblem] = useState<string>();
@@ -104,8 +104,8 @@ function WhatIf({ status }: { readonly status: StatusView }): JSX.Element {
     const abort = new AbortController();
     const query = new URLSearchParams(Object.entries(inputs).filter(([, value]) => value !== ""));
     fetchJson<LimitForecast>(`/api/v1/forecast?${query}`, abort.signal).then(
-      (answer) => {
-        setForecast(answer);
+      (response) => {
+        setForecast(response);
         setProblem(undefined);
       },
       (error: unknown) => {
@@ -117,7 +117,7 @@ function WhatIf({ status }: { readonly status: StatusView }): JSX.Element {
   const { mean, ratio } = forecast ?? {};
   return (
     <section>
-      <h2>What if</h2>
+      <h2>Limit calculator</h2>
       <form class="fields" onSubmit={(event) => event.preventDefault()}>
         {FIELDS.map(([name, label]) => (
           <label key={name}>
@@ -146,13 +146,13 @@ function WhatIf({ status }: { readonly status: StatusView }): JSX.Element {
         {problem !== undefined && <p class="notice bad">{problem}</p>}
         {problem === undefined && forecast !== undefined && (
           <>
-            <Figures
-              of={[
-                { name: "Limit would be", value: countText(forecast.limit), note: forecast.reason },
-                { name: "Connections in all", value: countText(forecast.connections) },
-                { name: "Mean of a Typha", value: mean === undefined || mean === null ? "–" : countText(mean) },
+            <Stats
+              items={[
+                { name: "Projected limit", value: formatCount(forecast.limit), note: forecast.reason },
+                { name: "Total connections", value: formatCount(forecast.connections) },
+                { name: "Mean per Typha", value: mean === undefined || mean === null ? "–" : formatCount(mean) },
                 {
-                  name: "Slack",
+                  name: "Headroom",
                   value: ratio === undefined || ratio === null ? "–" : `${ratio.toFixed(2)} times the mean`,
                 },
               ]}

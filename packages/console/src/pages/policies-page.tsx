@@ -1,23 +1,23 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { countText } from "../data/format.ts";
+import { formatCount } from "../data/format.ts";
 import type { ListedPolicy, ListedTier } from "../graph/policy-list.ts";
 import type { GraphView } from "../graph/use-graph.ts";
-import { GraphBar } from "../parts/graph-bar.tsx";
+import { GraphBar } from "../components/graph-bar.tsx";
 
-/** Policies of a tier that are shown at first. */
-const SHOWN = 100;
+/** The number of policies per tier to show at a time. */
+const PAGE_SIZE = 100;
 
 interface Props {
   readonly graph: GraphView;
-  /** `policy`: the one that is asked for. */
+  /** URL parameters. `policy` is the ID of a policy to search for and expand. */
   readonly query: URLSearchParams;
 }
 
-/** Every policy, in the order in which packets meet them. */
+/** Renders all policies by tier, in evaluation order. */
 export function PoliciesPage({ graph, query }: Props): JSX.Element {
-  const asked = query.get("policy") ?? "";
-  const [search, setSearch] = useState(asked);
+  const selectedId = query.get("policy") ?? "";
+  const [search, setSearch] = useState(selectedId);
   const text = search.trim().toLowerCase();
   const tiers = (graph.snapshot?.tiers ?? []).map((tier) => ({
     ...tier,
@@ -40,42 +40,42 @@ export function PoliciesPage({ graph, query }: Props): JSX.Element {
         </label>
       </div>
       {tiers.map((tier) => (
-        <Tier key={tier.name} tier={tier} asked={asked} />
+        <Tier key={tier.name} tier={tier} selectedId={selectedId} />
       ))}
       {graph.snapshot !== undefined && (
         <p class="dim">
-          Behind all tiers come the profiles of the endpoint (its namespace and service account); what they do not
-          decide is denied.
+          The endpoint's profiles (namespace and service account) are evaluated after all tiers. Traffic that no profile
+          allows is denied.
         </p>
       )}
     </>
   );
 }
 
-function Tier({ tier, asked }: { readonly tier: ListedTier; readonly asked: string }): JSX.Element {
-  const [shown, setShown] = useState(SHOWN);
+function Tier({ tier, selectedId }: { readonly tier: ListedTier; readonly selectedId: string }): JSX.Element {
+  const [visibleCount, setVisibleCount] = useState(PAGE_SIZE);
   return (
     <section>
       <h2>
         Tier {tier.name} <span class="dim small">order {tier.order ?? "last"}</span>
       </h2>
       <ol class="policies">
-        {tier.policies.slice(0, shown).map((policy) => (
+        {tier.policies.slice(0, visibleCount).map((policy) => (
           <li key={policy.id}>
-            <PolicyItem policy={policy} isOpen={policy.id === asked} />
+            <PolicyItem policy={policy} isOpen={policy.id === selectedId} />
           </li>
         ))}
       </ol>
-      {tier.policies.length > shown && (
-        <button type="button" onClick={() => setShown(shown + SHOWN)}>
-          Show more of the other {countText(tier.policies.length - shown)}
+      {tier.policies.length > visibleCount && (
+        <button type="button" onClick={() => setVisibleCount(visibleCount + PAGE_SIZE)}>
+          Show more ({formatCount(tier.policies.length - visibleCount)} remaining)
         </button>
       )}
       <p class="dim">
-        {tier.policies.length === 0 ? "No policy. " : ""}
+        {tier.policies.length === 0 ? "No policies. " : ""}
         {tier.defaultAction === "Pass"
-          ? "What none of them decides goes on to the next tier."
-          : "Where one of them applies to an endpoint, what none decides is denied."}
+          ? "Default action: Pass. Unmatched traffic continues to the next tier."
+          : "Default action: Deny. Unmatched traffic is denied for endpoints that a policy in this tier selects."}
       </p>
     </section>
   );
@@ -87,13 +87,13 @@ function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonl
       <summary>
         <span class="name">{policy.id}</span> <span class="dim small">order {policy.order ?? "last"}</span>{" "}
         {policy.staged && <span class="tag">staged</span>}{" "}
-        {policy.traits.map((trait) => (
-          <span key={trait} class="tag">
-            {trait}
+        {policy.flags.map((flag) => (
+          <span key={flag} class="tag">
+            {flag}
           </span>
         ))}{" "}
         <span class={`small ${policy.endpoints === 0 ? "text-warn" : "dim"}`}>
-          {policy.endpoints === 0 ? "applies to nothing" : `applies to ${countText(policy.endpoints)}`}
+          {policy.endpoints === 0 ? "no matching endpoints" : `matching endpoints: ${formatCount(policy.endpoints)}`}
         </span>
       </summary>
       <p>
@@ -112,12 +112,12 @@ function PolicyItem({ policy, isOpen }: { readonly policy: ListedPolicy; readonl
 }
 
 function Rules({ title, rules }: { readonly title: string; readonly rules: readonly string[] | null }): JSX.Element {
-  if (rules === null) return <p class="dim">{title}: not its business</p>;
+  if (rules === null) return <p class="dim">{title}: not covered by this policy</p>;
   return (
     <>
       <h3>{title}</h3>
       {rules.length === 0 ? (
-        <p class="dim">No rule: nothing is let in by this policy.</p>
+        <p class="dim">No rules. This policy allows no traffic in this direction.</p>
       ) : (
         <ol start={0} class="rules">
           {rules.map((rule, i) => (

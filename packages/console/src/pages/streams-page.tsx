@@ -1,13 +1,13 @@
 import type { CachesView, CacheView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
-import { bytesText, countText, durationText } from "../data/format.ts";
+import { formatBytes, formatCount, formatDuration } from "../data/format.ts";
 import { usePolled } from "../data/use-polled.ts";
-import { Figures } from "../parts/figures.tsx";
+import { Stats } from "../components/stats.tsx";
 
-/** The four streams: what they hold, how old it is, and how fast changes are in force. */
+/** Renders the cache size, datastore freshness and propagation latency of each sync stream. */
 export function StreamsPage(): JSX.Element {
   const { value } = usePolled<CachesView>("/api/v1/caches");
-  if (value === undefined) return <p class="dim">Reading the streams …</p>;
+  if (value === undefined) return <p class="dim">Loading streams …</p>;
   return (
     <>
       {value.caches.map((cache) => (
@@ -19,35 +19,35 @@ export function StreamsPage(): JSX.Element {
 
 function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
   const { propagation, retained, kinds } = cache;
-  const ms = (value: number | null): string => (value === null ? "–" : durationText(value));
+  const ms = (value: number | null): string => (value === null ? "–" : formatDuration(value));
   return (
     <section>
       <h2>
         {cache.syncer}{" "}
         <span class={`tag ${cache.status === "in-sync" ? "good" : "warn"}`}>{cache.status}</span>
       </h2>
-      <Figures
-        of={[
-          { name: "Keys", value: countText(cache.keys), note: `sequence ${countText(cache.sequence)}` },
-          { name: "Datastore heard", value: `${durationText(cache.upstreamAgeMs)} ago` },
+      <Stats
+        items={[
+          { name: "Keys", value: formatCount(cache.keys), note: `sequence ${formatCount(cache.sequence)}` },
+          { name: "Last datastore response", value: `${formatDuration(cache.upstreamAgeMs)} ago` },
           {
-            name: "In force within",
+            name: "Propagation latency",
             value: ms(propagation.p50Ms),
             note:
               propagation.samples === 0
-                ? "no client has said yet"
-                : `p90 ${ms(propagation.p90Ms)}, p99 ${ms(propagation.p99Ms)}, most ${ms(propagation.maxMs)}`,
+                ? "no acks received yet"
+                : `p90 ${ms(propagation.p90Ms)}, p99 ${ms(propagation.p99Ms)}, max ${ms(propagation.maxMs)}`,
           },
-          { name: "Flush window", value: durationText(cache.flushWindowMs) },
+          { name: "Flush window", value: formatDuration(cache.flushWindowMs) },
           {
-            name: "Kept for those who return",
-            value: bytesText(retained.bytes),
-            note: `${countText(retained.breadcrumbs)} breadcrumbs from ${countText(retained.oldestSequence)}`,
+            name: "Resume buffer",
+            value: formatBytes(retained.bytes),
+            note: `${formatCount(retained.breadcrumbs)} breadcrumbs from sequence ${formatCount(retained.oldestSequence)}`,
           },
           {
-            name: "Changes",
-            value: countText(cache.updates),
-            note: `${countText(cache.skipped)} changed nothing`,
+            name: "Updates",
+            value: formatCount(cache.updates),
+            note: `${formatCount(cache.skipped)} no-op updates skipped`,
           },
         ]}
       />
@@ -58,12 +58,12 @@ function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
               <th>Kind</th>
               <th>State</th>
               <th class="number">Keys</th>
-              <th class="number">Unusable</th>
-              <th class="number">Heard</th>
+              <th class="number">Invalid</th>
+              <th class="number">Last response</th>
             </tr>
           </thead>
           <tbody>
-            {kinds.map(({ kind, status, reason, code, since, unusable, upstreamAgeMs, keys }) => (
+            {kinds.map(({ kind, status, reason, code, since, invalid, upstreamAgeMs, keys }) => (
               <tr key={kind}>
                 <td>{kind}</td>
                 <td>
@@ -76,9 +76,9 @@ function Stream({ cache }: { readonly cache: CacheView }): JSX.Element {
                     </div>
                   )}
                 </td>
-                <td class="number">{countText(keys)}</td>
-                <td class={`number ${unusable > 0 ? "text-warn" : ""}`}>{countText(unusable)}</td>
-                <td class="number">{upstreamAgeMs === null ? "–" : `${durationText(upstreamAgeMs)} ago`}</td>
+                <td class="number">{formatCount(keys)}</td>
+                <td class={`number ${invalid > 0 ? "text-warn" : ""}`}>{formatCount(invalid)}</td>
+                <td class="number">{upstreamAgeMs === null ? "–" : `${formatDuration(upstreamAgeMs)} ago`}</td>
               </tr>
             ))}
           </tbody>

@@ -10,7 +10,7 @@ import {
   type FieldPath,
   isBlocking,
   type Issue,
-  kindFacts,
+  lookupKind,
   type KubernetesNodeResource,
   type PodResource,
   type Resource,
@@ -26,13 +26,15 @@ import { isUnscoped } from "../v1/config.ts";
 export interface ConversionOptions {
   /** Derive IPAM blocks and tunnel addresses from the pod CIDRs of nodes. Default false. */
   readonly usePodCIDR?: boolean;
-  /** FELIX_INTERFACEPREFIX. Default "cali". */
+  /** The workload interface name prefix (FELIX_INTERFACEPREFIX). Defaults to "cali". */
   readonly interfacePrefix?: string;
 }
 
-/** How a resource is listed as an item. */
+/** Describes how one kind of Kubernetes resource is converted to a datastore item. */
 interface Mapping {
-  /** The item's name, or undefined to leave the resource out. Runs before validation. Default: the resource's name. */
+  /**
+   * Returns the item name, or undefined to skip the resource. Runs before validation. Defaults to the resource name.
+   */
   readonly name?: (resource: Resource) => string | undefined;
   /** Converts a validated resource to v3. The issues concern data encoded in annotations. Default: no conversion. */
   readonly toV3?: (
@@ -65,10 +67,10 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
  * @returns Undefined for a resource that no driver lists, such as a host-networked or unscheduled pod.
  */
 export function toItem(resource: Resource, options: ConversionOptions = {}): ConvertedItem | undefined {
-  const facts = kindFacts(resource.apiVersion, resource.kind);
-  if (facts === undefined) return undefined;
-  const kind = facts.listedAs;
-  const mapping = (facts.apiVersion === CALICO_V3 ? undefined : KUBERNETES_MAPPINGS[facts.kind]) ?? {};
+  const info = lookupKind(resource.apiVersion, resource.kind);
+  if (info === undefined) return undefined;
+  const kind = info.listedAs;
+  const mapping = (info.apiVersion === CALICO_V3 ? undefined : KUBERNETES_MAPPINGS[info.kind]) ?? {};
   const { toV3 } = mapping;
   const subject = { kind: resource.kind, namespace: resource.metadata.namespace ?? "", name: resource.metadata.name };
   const namespace = kind === "Profile" ? "" : subject.namespace;
@@ -95,24 +97,26 @@ function findInvalid(resource: unknown): FieldPath[] {
 const ENVELOPE_FIELDS: ReadonlySet<unknown> = new Set(["metadata", "spec", "status"]);
 
 function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Issue[]): Resource | undefined {
-  // Agents must learn that their settings are invalid. If they saw none, they would use the defaults.
+  // Forward an invalid FelixConfiguration. If it were dropped, agents would silently use the default settings.
   if (kind === "FelixConfiguration" && isUnscoped(resource.metadata.name)) return resource;
   const syntax = RECOVERY[kind]?.policy;
   if (syntax === undefined) return dropInvalidFields(kind, resource, findInvalid);
   if (kind === "KubernetesClusterNetworkPolicy" && !hasTierAndSubject(resource)) return undefined;
-  const { apiVersion, kind: writtenKind, metadata } = resource;
-  const envelope = { apiVersion, kind: writtenKind, metadata: { name: metadata.name } };
+  const { apiVersion, kind: manifestKind, metadata } = resource;
+  const envelope = { apiVersion, kind: manifestKind, metadata: { name: metadata.name } };
   // An unknown field beside the spec may be a misindented part of it.
-  const stray = issues.some((issue) => isBlocking(issue) && !ENVELOPE_FIELDS.has(issue.path[0] ?? "spec"));
+  const hasUnknownTopLevelField = issues.some(
+    (issue) => isBlocking(issue) && !ENVELOPE_FIELDS.has(issue.path[0] ?? "spec"),
+  );
   const findInvalidInSpec = (spec: unknown): FieldPath[] => [
     ...findInvalid({ ...envelope, spec }).map((path) => path.slice(1)),
-    ...(stray ? [["(unknown)"]] : []),
+    ...(hasUnknownTopLevelField ? [["(unknown)"]] : []),
   ];
-  // Defaults come first: the directions depend on the rules as written.
+  // Apply defaults first, because the default policy types depend on the original rules.
   return { ...resource, spec: failClosedPolicy(syntax, applyDefaults(resource).spec ?? {}, findInvalidInSpec) };
 }
 
-/** Returns the v3 fallback for an item of which only the key is known, if its kind has one. */
+/** Returns the v3 fallback for an object that could not be parsed, or undefined if its kind has no fallback. */
 export function unparsableFallback({ kind, name }: ItemKey): Resource | undefined {
   const resource = { apiVersion: CALICO_V3, kind, metadata: { name } };
   if (kind === "Tier") return resource;

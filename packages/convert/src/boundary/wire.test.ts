@@ -13,7 +13,7 @@ const NODE: Key = { type: "Resource", kind: "Node", namespace: "", name: "h" };
 
 const GOOD = { tier: "default", selector: "has(a)", inbound_rules: [{ action: "allow" }], outbound_rules: [] };
 const BAD = { ...GOOD, inbound_rules: [{ action: "allow", src_selector: "(" }] };
-const CLOSED = { ...GOOD, inbound_rules: [] };
+const FAIL_CLOSED = { ...GOOD, inbound_rules: [] };
 
 /** Sends successive values of one key through a new validator. */
 function send(key: Key, ...values: unknown[]): { values: unknown[]; outcomes: string[] } {
@@ -27,14 +27,14 @@ function send(key: Key, ...values: unknown[]): { values: unknown[]; outcomes: st
 
 test("keeps the last good policy until it is deleted", () => {
   assert.deepEqual(send(POLICY, GOOD, BAD, undefined, BAD), {
-    values: [GOOD, undefined, CLOSED],
-    outcomes: ["kept-last-good", "closed"],
+    values: [GOOD, undefined, FAIL_CLOSED],
+    outcomes: ["kept-last-good", "fallback"],
   });
 });
 
 test("replaces one fallback with the next", () => {
   const selector = "has(c)";
-  assert.deepEqual(send(POLICY, BAD, { ...BAD, selector }).values, [CLOSED, { ...CLOSED, selector }]);
+  assert.deepEqual(send(POLICY, BAD, { ...BAD, selector }).values, [FAIL_CLOSED, { ...FAIL_CLOSED, selector }]);
 });
 
 test("keeps the last good network set, because a deny rule may select it", () => {
@@ -52,7 +52,7 @@ test("removes a workload endpoint that becomes invalid", () => {
 test("limits a policy with an invalid selector to the scope of its key", () => {
   const key = { ...POLICY, kind: "KubernetesNetworkPolicy", namespace: "shop" } as const;
   const selector = "projectcalico.org/orchestrator == 'k8s' && projectcalico.org/namespace == 'shop'";
-  assert.deepEqual(send(key, { ...GOOD, selector: "(" }).values, [{ ...CLOSED, selector }]);
+  assert.deepEqual(send(key, { ...GOOD, selector: "(" }).values, [{ ...FAIL_CLOSED, selector }]);
 });
 
 test("removes null fields, which would crash the calculation graph", () => {

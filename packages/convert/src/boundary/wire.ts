@@ -16,11 +16,11 @@ import {
 } from "@bulrush/model";
 import { podSelectorText } from "../kubernetes/label-selector.ts";
 
-/** Receives each invalid update, its first issues, and what was forwarded instead. */
-type OnInvalid = (update: Update, issues: readonly Issue[], outcome: "kept-last-good" | "closed" | "removed") => void;
+/** Called for each invalid update, with a bounded list of validation issues and the recovery action taken. */
+type OnInvalid = (update: Update, issues: readonly Issue[], outcome: "kept-last-good" | "fallback" | "removed") => void;
 
 const MAX_REPORTED_ISSUES = 20;
-/** Exceeds the nesting of every v1 schema. */
+/** The recursion limit for v1 values. No v1 schema is nested this deeply. */
 const MAX_VALUE_DEPTH = 8;
 
 /**
@@ -29,7 +29,7 @@ const MAX_VALUE_DEPTH = 8;
  * {@link RECOVERY} specifies. Pass every update of a stream through the same validator.
  */
 export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Update[]) => Update[] {
-  // Holds only the live keys of kinds that keep their last good version.
+  // The validity of the last forwarded value, by key path. Only tracks kinds that keep their last good version.
   const forwarded = new Map<string, Validity>();
 
   const admit = (update: Update): Update | undefined => {
@@ -50,14 +50,17 @@ export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Up
       return undefined;
     }
     if (fallback && RECOVERY[kind]?.keepLastGood) forwarded.set(path, "fallback");
-    onInvalid(update, issues, fallback ? "closed" : "removed");
+    onInvalid(update, issues, fallback ? "fallback" : "removed");
     return { ...update, value: fallback };
   };
 
   return (updates) => updates.map((update) => admit(normalize(update))).filter((update) => update !== undefined);
 }
 
-/** Validation accepts null for an absent field. Consumers expect that only in values that are sent as they are stored. */
+/**
+ * Removes null fields from an update. Validation accepts null for an absent field, but consumers only handle null in
+ * Resource and Block values.
+ */
 function normalize(update: Update): Update {
   const { key, value } = update;
   if (key.type === "Resource" || key.type === "Block") return update;
@@ -65,7 +68,7 @@ function normalize(update: Update): Update {
   return normalized === value ? update : { ...update, value: normalized as Value };
 }
 
-/** Returns `value` itself if it has no null fields. */
+/** Removes null fields recursively, copying only the objects that change. */
 function withoutNullFields(value: unknown, depth: number): unknown {
   if (depth === 0 || !(isObject(value) || Array.isArray(value))) return value;
   let copy: object | undefined;
@@ -90,14 +93,14 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
   return key.type === "Tier" ? { defaultAction: "Deny", ...(rest as object | undefined) } : rest;
 }
 
-/** Selects every endpoint to which a policy with this key could apply. */
+/** Returns a selector for every endpoint to which a policy with this key could apply. */
 function scopeOf({ kind, namespace }: PolicyKey): string {
   const terms = kind.includes("Kubernetes") ? [podSelectorText(undefined)] : [];
   if (namespace !== "") terms.push(namespaceTerm(namespace));
   return terms.join(" && ");
 }
 
-/** The kind of resource from which a key is converted. */
+/** Returns the resource kind from which a v1 key is derived. */
 function kindOf(key: Key): DatastoreKind {
   switch (key.type) {
     case "Policy":

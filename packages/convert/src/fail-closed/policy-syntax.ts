@@ -1,15 +1,15 @@
 import type { FieldPath } from "@bulrush/model";
 
-/** The names that one policy format uses for the concepts that all formats share. */
+/** Describes the field names of a policy format, so that one fail-closed algorithm can handle every format. */
 export interface PolicySyntax {
   readonly rules: readonly [ingress: string, egress: string];
   /** Dotted paths of the fields that select endpoints, most specific first. */
   readonly selectors: readonly string[];
   readonly tier?: string;
   readonly order?: string;
-  /** The list of directions, and its entries in the order of `rules`. */
+  /** The name of the policy types field, and its values for ingress and egress. */
   readonly types?: { readonly field: string; readonly values: readonly [ingress: string, egress: string] };
-  /** The flags that choose the netfilter hook. */
+  /** The boolean policy fields that determine the netfilter hook. */
   readonly flags?: readonly [applyOnForward: string, ...others: string[]];
   /** Fields that do not affect any verdict. */
   readonly hints: readonly string[];
@@ -39,7 +39,7 @@ export const CALICO_SYNTAX: PolicySyntax = {
       return [[side], ...["source", "destination"].flatMap((peer) => POD_CONDITIONS.map((name) => [peer, name]))];
     if ((side !== "source" && side !== "destination") || field === undefined) return [path.slice(0, 1)];
     if (PEER_CONDITIONS.has(field)) return [[side, field]];
-    // Without an invalid or misspelled namespaceSelector, the pod conditions would narrow to the policy's namespace.
+    // Removing only a bad namespaceSelector would limit the pod conditions to the policy's namespace, so remove both.
     return [field, ...POD_CONDITIONS].map((name) => [side, name]);
   },
 };

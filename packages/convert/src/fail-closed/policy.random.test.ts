@@ -1,4 +1,4 @@
-/** Policies spoilt at one place, of every kind: what goes out lets through nothing that the policy was meant to stop. */
+/** Corrupts one field of a policy and checks that the fail-closed fallback allows nothing that the original denied. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -13,9 +13,9 @@ import {
 import fc from "fast-check";
 import { createWireValidator } from "../boundary/wire.ts";
 import { convertResources } from "../store/convert-resources.ts";
-import { isNoWider, type Packet, type Party, verdictOf } from "../testing/reference-verdict.ts";
+import { isNoWider, type Packet, type Endpoint, verdictOf } from "../testing/policy-oracle.ts";
 
-/** The long form tries other things each time; the short one always the same. */
+/** Long test runs use a random seed. Normal runs use a fixed seed. */
 const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 20_000 } : { numRuns: 500, seed: 1 };
 
 const V3 = "projectcalico.org/v3";
@@ -24,7 +24,7 @@ function policy(apiVersion: string, kind: string, spec: object, namespace?: stri
   return { apiVersion, kind, metadata: { name: "p", ...(namespace !== undefined && { namespace }) }, spec };
 }
 
-const RULES = [
+const INGRESS_RULES = [
   {
     action: "Deny",
     protocol: "TCP",
@@ -55,12 +55,18 @@ const RULES = [
   },
   { action: "Allow", protocol: "ICMP", notICMP: { type: 3 } },
 ];
-const OUT = [
+const EGRESS_RULES = [
   { action: "Deny", destination: { services: { name: "svc", namespace: "shop" } } },
   { action: "Allow", destination: { services: { name: "svc2", namespace: "shop" } } },
   { action: "Allow", protocol: "TCP", destination: { nets: ["10.0.0.0/8"], notNets: ["10.1.0.0/16"], ports: [80] } },
 ];
-const CALICO = { order: 5, selector: "app == 'web'", types: ["Ingress", "Egress"], ingress: RULES, egress: OUT };
+const CALICO = {
+  order: 5,
+  selector: "app == 'web'",
+  types: ["Ingress", "Egress"],
+  ingress: INGRESS_RULES,
+  egress: EGRESS_RULES,
+};
 const SELECTOR = {
   matchLabels: { app: "web" },
   matchExpressions: [
@@ -109,7 +115,7 @@ const CLUSTER = {
   ],
 };
 
-const MEANT: readonly Resource[] = [
+const VALID_POLICIES: readonly Resource[] = [
   policy(V3, "NetworkPolicy", { ...CALICO, serviceAccountSelector: "role == 'r'" }, "shop"),
   policy(V3, "GlobalNetworkPolicy", { ...CALICO, namespaceSelector: "team == 'a'" }),
   policy(V3, "StagedNetworkPolicy", { ...CALICO, stagedAction: "Set" }, "shop"),
@@ -118,8 +124,10 @@ const MEANT: readonly Resource[] = [
   policy("policy.networking.k8s.io/v1alpha2", "ClusterNetworkPolicy", CLUSTER),
 ];
 
-/** What is written where something else should stand. Some of it is right in some places, none of it only in part. */
-const SPOILT: readonly unknown[] = [
+/**
+ * Replacement values that corrupt a field. For any one field, each value is either entirely valid or entirely invalid.
+ */
+const CORRUPT_VALUES: readonly unknown[] = [
   null,
   "",
   " ",
@@ -150,42 +158,51 @@ const SPOILT: readonly unknown[] = [
   JSON.parse('{"__proto__":{"a":1}}'),
 ];
 
-type Place = readonly (string | number)[];
+type Path = readonly (string | number)[];
 
-/** Every place below a value. */
-function placesIn(value: unknown, path: Place = []): Place[] {
+/** Returns the paths of all nested fields and list entries of a value. */
+function pathsIn(value: unknown, path: Path = []): Path[] {
   if (typeof value !== "object" || value === null) return path.length === 0 ? [] : [path];
-  const below = Object.entries(value).flatMap(([name, part]) =>
-    placesIn(part, [...path, Array.isArray(value) ? Number(name) : name]),
+  const nested = Object.entries(value).flatMap(([name, fieldValue]) =>
+    pathsIn(fieldValue, [...path, Array.isArray(value) ? Number(name) : name]),
   );
-  return [path, ...below];
+  return [path, ...nested];
 }
 
-/** The value with another part at a place. */
-function changed(value: unknown, [first, ...rest]: Place, change: (part: unknown) => unknown): unknown {
+/** Returns a copy of `value` with `change` applied to the field at the path. */
+function updateAt(value: unknown, [first, ...rest]: Path, change: (fieldValue: unknown) => unknown): unknown {
   if (first === undefined) return change(value);
-  const below = changed((value as Record<string | number, unknown>)[first], rest, change);
-  if (Array.isArray(value)) return value.map((item: unknown, i) => (i === first ? below : item));
-  return { ...(value as object), [first]: below };
+  const nested = updateAt((value as Record<string | number, unknown>)[first], rest, change);
+  if (Array.isArray(value)) return value.map((item: unknown, i) => (i === first ? nested : item));
+  return { ...(value as object), [first]: nested };
 }
 
-function withSurprise(part: unknown): unknown {
-  return isObject(part) ? { ...part, surprise: 1 } : part;
+function withUnknownField(fieldValue: unknown): unknown {
+  return isObject(fieldValue) ? { ...fieldValue, surprise: 1 } : fieldValue;
 }
 
-interface Made {
+interface ConversionResult {
   readonly policy: Policy | undefined;
-  readonly isNamed: boolean;
+  readonly hasBlockingError: boolean;
 }
 
-function make(resource: Resource): Made {
+function convert(resource: Resource): ConversionResult {
   const { updates, problems } = convertResources([applyDefaults(resource)]);
-  const found = updates.find(({ key }) => key.type === "Policy")?.value as Policy | undefined;
-  return { policy: found, isNamed: problems.some(({ severity, enforceable }) => severity === "error" && !enforceable) };
+  const actual = updates.find(({ key }) => key.type === "Policy")?.value as Policy | undefined;
+  return {
+    policy: actual,
+    hasBlockingError: problems.some(({ severity, enforceable }) => severity === "error" && !enforceable),
+  };
 }
 
-function party(address: string, namespace: string, team: string, own: object, services: readonly string[] = []): Party {
-  const labels = new Map(Object.entries(own as Record<string, string>));
+function endpoint(
+  address: string,
+  namespace: string,
+  team: string,
+  ownLabels: object,
+  services: readonly string[] = [],
+): Endpoint {
+  const labels = new Map(Object.entries(ownLabels as Record<string, string>));
   if (namespace !== "") {
     labels.set("projectcalico.org/namespace", namespace).set("projectcalico.org/orchestrator", "k8s");
     labels.set("projectcalico.org/serviceaccount", "sa").set("pcns.team", team).set("pcsa.role", "r");
@@ -193,18 +210,18 @@ function party(address: string, namespace: string, team: string, own: object, se
   return { address, labels, ports: new Map([["http", 8080]]), services };
 }
 
-const PARTIES: readonly Party[] = [
-  party("10.1.0.1", "shop", "a", { app: "web" }, ["shop/svc"]),
-  party("10.2.0.1", "shop", "a", { app: "bad" }, ["shop/svc2"]),
-  party("10.3.0.1", "other", "b", { app: "web" }),
-  party("10.4.0.1", "other", "b", { app: "bad", trusted: "x" }),
-  party("10.9.0.1", "", "", { app: "bad" }),
-  party("192.168.0.1", "", "", {}),
+const ENDPOINTS: readonly Endpoint[] = [
+  endpoint("10.1.0.1", "shop", "a", { app: "web" }, ["shop/svc"]),
+  endpoint("10.2.0.1", "shop", "a", { app: "bad" }, ["shop/svc2"]),
+  endpoint("10.3.0.1", "other", "b", { app: "web" }),
+  endpoint("10.4.0.1", "other", "b", { app: "bad", trusted: "x" }),
+  endpoint("10.9.0.1", "", "", { app: "bad" }),
+  endpoint("192.168.0.1", "", "", {}),
 ];
 
-const packet: fc.Arbitrary<Packet> = fc.record({
-  source: fc.constantFrom(...PARTIES),
-  destination: fc.constantFrom(...PARTIES),
+const arbitraryPacket: fc.Arbitrary<Packet> = fc.record({
+  source: fc.constantFrom(...ENDPOINTS),
+  destination: fc.constantFrom(...ENDPOINTS),
   protocol: fc.constantFrom(6, 17, 1, 132),
   sourcePort: fc.constantFrom(5, 40_000),
   destinationPort: fc.constantFrom(80, 81, 85, 53, 8080, 8050, 1000),
@@ -212,92 +229,106 @@ const packet: fc.Arbitrary<Packet> = fc.record({
   icmpCode: fc.constantFrom(0, 1),
 });
 
-const spoilt = fc.constantFrom(...MEANT).chain((meant) =>
+const mutation = fc.constantFrom(...VALID_POLICIES).chain((original) =>
   fc.record({
-    meant: fc.constant(meant),
-    place: fc.constantFrom(...placesIn(meant.spec)),
-    part: fc.constantFrom(...SPOILT),
-    isExtra: fc.integer({ min: 0, max: 9 }).map((n) => n === 0),
+    original: fc.constant(original),
+    fieldPath: fc.constantFrom(...pathsIn(original.spec)),
+    fieldValue: fc.constantFrom(...CORRUPT_VALUES),
+    addUnknownField: fc.integer({ min: 0, max: 9 }).map((n) => n === 0),
   }),
 );
 
-test("a policy with one unreadable place lets through nothing that it was meant to stop", () => {
-  let closed = 0;
+test("a policy with one invalid field allows nothing that the original denied", () => {
+  let invalidCount = 0;
   fc.assert(
     fc.property(
-      spoilt,
-      fc.array(packet, { minLength: 20, maxLength: 20 }),
+      mutation,
+      fc.array(arbitraryPacket, { minLength: 20, maxLength: 20 }),
       fc.constantFrom("ingress" as const, "egress" as const),
-      ({ meant, place, part, isExtra }, packets, direction) => {
-        const spec = changed(meant.spec, place, isExtra ? withSurprise : () => part);
-        const resource: Resource = { ...meant, spec };
-        const { policy: found, isNamed } = make(resource);
-        const refused = validateResource(applyDefaults(resource)).filter(isBlocking);
-        // What is right is another policy, which may let through what it likes.
-        if (!isNamed && refused.length === 0) return;
-        closed++;
-        // A cluster policy of no tier or for nobody is none, as its API says.
+      ({ original, fieldPath, fieldValue, addUnknownField }, packets, direction) => {
+        const spec = updateAt(original.spec, fieldPath, addUnknownField ? withUnknownField : () => fieldValue);
+        const resource: Resource = { ...original, spec };
+        const { policy: actual, hasBlockingError } = convert(resource);
+        const blockingIssues = validateResource(applyDefaults(resource)).filter(isBlocking);
+        // A mutation that is still valid is a different policy, which may legitimately allow more.
+        if (!hasBlockingError && blockingIssues.length === 0) return;
+        invalidCount++;
+        // A ClusterNetworkPolicy without a valid tier or subject is ignored.
         if (
-          meant.kind === "ClusterNetworkPolicy" &&
-          [undefined, "tier", "subject"].includes(place[0] as string) &&
-          !found
+          original.kind === "ClusterNetworkPolicy" &&
+          [undefined, "tier", "subject"].includes(fieldPath[0] as string) &&
+          !actual
         )
           return;
-        const right = make(meant).policy;
-        assert.ok(right !== undefined && found !== undefined, "The policy is gone");
-        // Its tiers pass at their end, so that no match is as if it were not there.
-        const isApart = meant.kind === "ClusterNetworkPolicy" ? "apart" : undefined;
-        for (const one of packets) {
-          const [is, should] = [verdictOf(found, one, direction), verdictOf(right, one, direction)];
-          if (is === isApart && should === "continue") continue;
-          assert.ok(isNoWider(is, should), `${is} instead of ${should}`);
+        const expected = convert(original).policy;
+        assert.ok(
+          expected !== undefined && actual !== undefined,
+          "The invalid policy was dropped instead of failing closed",
+        );
+        // ClusterNetworkPolicy tiers default to Pass, so a policy that does not apply equals a policy with no matching
+        // rule.
+        const equivalentToContinue = original.kind === "ClusterNetworkPolicy" ? "inapplicable" : undefined;
+        for (const sample of packets) {
+          const [actualVerdict, expectedVerdict] = [
+            verdictOf(actual, sample, direction),
+            verdictOf(expected, sample, direction),
+          ];
+          if (actualVerdict === equivalentToContinue && expectedVerdict === "continue") continue;
+          assert.ok(
+            isNoWider(actualVerdict, expectedVerdict),
+            `Verdict ${actualVerdict} is more permissive than ${expectedVerdict}`,
+          );
         }
       },
     ),
     PARAMETERS,
   );
-  assert.ok(closed > PARAMETERS.numRuns / 5, `only ${closed} policies were spoilt`);
+  assert.ok(invalidCount > PARAMETERS.numRuns / 5, `Only ${invalidCount} mutations produced an invalid policy`);
 });
 
-test("the policies that are spoilt here are right without it", () => {
-  for (const meant of MEANT) assert.deepEqual([validateResource(meant), make(meant).isNamed], [[], false], meant.kind);
+test("the fixture policies are valid before they are corrupted", () => {
+  for (const original of VALID_POLICIES)
+    assert.deepEqual([validateResource(original), convert(original).hasBlockingError], [[], false], original.kind);
 });
 
 test("an invalid field other than a selector never changes which endpoints a policy selects", () => {
-  for (const meant of MEANT) {
-    const selector = make(meant).policy?.selector;
-    const places = placesIn(meant.spec).filter(
+  for (const original of VALID_POLICIES) {
+    const selector = convert(original).policy?.selector;
+    const fieldPaths = pathsIn(original.spec).filter(
       (path) => path.length <= 2 && !/selector|subject/i.test(String(path[0])),
     );
     fc.assert(
-      fc.property(fc.constantFrom(...places), fc.constantFrom(...SPOILT), (place, part) => {
-        const spec = changed(meant.spec, place, place.length === 0 ? withSurprise : () => part);
-        const found = make({ ...meant, spec }).policy;
-        if (meant.kind !== "ClusterNetworkPolicy" || place[0] !== "tier") assert.equal(found?.selector, selector);
+      fc.property(fc.constantFrom(...fieldPaths), fc.constantFrom(...CORRUPT_VALUES), (fieldPath, fieldValue) => {
+        const spec = updateAt(original.spec, fieldPath, fieldPath.length === 0 ? withUnknownField : () => fieldValue);
+        const actual = convert({ ...original, spec }).policy;
+        if (original.kind !== "ClusterNetworkPolicy" || fieldPath[0] !== "tier")
+          assert.equal(actual?.selector, selector);
       }),
     );
   }
 });
 
 test("a policy that is corrupted on the wire allows nothing that the original denied", () => {
-  const updates = convertResources(MEANT.map(applyDefaults)).updates.filter(({ key }) => key.type === "Policy");
+  const updates = convertResources(VALID_POLICIES.map(applyDefaults)).updates.filter(
+    ({ key }) => key.type === "Policy",
+  );
   const target = fc
     .constantFrom(...updates)
-    .chain((update) => fc.tuple(fc.constant(update), fc.constantFrom(...placesIn(update.value))));
+    .chain((update) => fc.tuple(fc.constant(update), fc.constantFrom(...pathsIn(update.value))));
   fc.assert(
     fc.property(
       target,
-      fc.constantFrom(...SPOILT),
-      fc.array(packet, { minLength: 10 }),
-      ([update, place], part, packets) => {
-        const meant = update.value as Policy;
-        const value = changed(meant, place, () => part) as Policy;
-        const found = createWireValidator(() => {})([{ ...update, value }])[0]?.value as Policy;
+      fc.constantFrom(...CORRUPT_VALUES),
+      fc.array(arbitraryPacket, { minLength: 10 }),
+      ([update, fieldPath], fieldValue, packets) => {
+        const original = update.value as Policy;
+        const value = updateAt(original, fieldPath, () => fieldValue) as Policy;
+        const actual = createWireValidator(() => {})([{ ...update, value }])[0]?.value as Policy;
         fc.pre(validateV1(update.key, value).length > 0);
-        if (place.length > 0 && place[0] !== "selector") assert.equal(found.selector, meant.selector);
+        if (fieldPath.length > 0 && fieldPath[0] !== "selector") assert.equal(actual.selector, original.selector);
         for (const direction of ["ingress", "egress"] as const)
-          for (const one of packets)
-            assert.ok(isNoWider(verdictOf(found, one, direction), verdictOf(meant, one, direction)));
+          for (const sample of packets)
+            assert.ok(isNoWider(verdictOf(actual, sample, direction), verdictOf(original, sample, direction)));
       },
     ),
     PARAMETERS,

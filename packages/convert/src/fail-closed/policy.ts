@@ -2,14 +2,14 @@ import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
 import type { PolicySyntax } from "./policy-syntax.ts";
 import { type FindInvalid, prune } from "./prune.ts";
 
-/** Sorts before every valid order, and survives JSON. */
+/** A policy order that sorts before every other order. Unlike -Infinity, it can be serialized as JSON. */
 const FIRST_ORDER = -Number.MAX_VALUE;
 
 type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown";
 
 /**
  * Converts an invalid policy to one in the same format that allows nothing that the intended policy could have denied.
- * Valid selectors are always kept, and a valid tier and order except as listed.
+ * Valid selectors are always kept, as are a valid tier and order, except as listed below.
  *
  * | Invalid field | Result |
  * |---|---|
@@ -20,34 +20,34 @@ type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown
  * | The order (*) | The policy is first in its tier. |
  * | The types (*) | The policy applies to both directions. |
  * | A hook flag (*) | The flag is removed, and the policy also applies to forwarded traffic. |
- * | The tier (*) | The policy is first in the default tier, and ends with a deny rule in place of its tier's. |
+ * | The tier (*) | The policy is first in the default tier, and ends with a deny rule that replaces the end-of-tier deny. |
  * | An unknown field, or the whole policy (*) | Both directions end with a deny rule. |
- * | An unknown field, with no order or the default tier | Also first in its tier: the field may be either, misspelled. |
+ * | An unknown field, with no order or the default tier | Also first in its tier, in case `order` or `tier` is misspelled. |
  * | A hint | The hint is removed. |
  *
  * (*) The policy may now apply where it was not intended to, so its allow rules are dropped and its pass rules deny.
  *
- * @param findInvalid Validates a policy in this format. It is also called with parts of `written`.
+ * @param findInvalid Validates a policy in this format. It is also called with parts of `input`.
  */
-export function failClosedPolicy(syntax: PolicySyntax, written: unknown, findInvalid: FindInvalid): JsonObject {
+export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInvalid: FindInvalid): JsonObject {
   const { rules: lists, order, types, flags, deny } = syntax;
-  const fields = isObject(written) ? written : {};
+  const fields = isObject(input) ? input : {};
   const header: JsonObject = { ...fields, [lists[0]]: [], [lists[1]]: [] };
   const isInvalidAlone = (field: string): boolean =>
     findInvalid({ [field]: header[field] }).some((path) => path.length === 0 || path[0] === field);
   const { value: policy, invalid } = prune(header, findInvalid, (path) => {
     if (path.length > 0) return [selectorAt(syntax, path) ?? path.slice(0, 1)];
-    // Validation gave up on locating the errors.
+    // An empty path means that validation could not locate the errors, so validate each field separately.
     return Object.keys(header)
       .filter(isInvalidAlone)
       .map((field) => [field]);
   });
-  const faults = new Set<Role>(isObject(written) ? invalid.map((path) => roleOf(syntax, path)) : ["unknown"]);
+  const faults = new Set<Role>(isObject(input) ? invalid.map((path) => roleOf(syntax, path)) : ["unknown"]);
   faults.delete("hint");
 
   const usesDefaultPosition =
     (order && fields[order] === undefined) || (syntax.tier && (fields[syntax.tier] ?? "default") === "default");
-  const positionUnknown = isObject(written) && faults.has("unknown") && usesDefaultPosition;
+  const positionUnknown = isObject(input) && faults.has("unknown") && usesDefaultPosition;
   if (order && (faults.has("order") || faults.has("tier") || positionUnknown)) policy[order] = FIRST_ORDER;
   if (types && (faults.has("types") || faults.has("unknown"))) policy[types.field] = types.values;
   if (flags && faults.has("flag")) policy[flags[0]] = true;
@@ -59,13 +59,13 @@ export function failClosedPolicy(syntax: PolicySyntax, written: unknown, findInv
         .map((path) => path.slice(2));
     const rules = fields[list] ?? [];
     const isList = Array.isArray(rules);
-    const closed = isList
+    const fallbackRules = isList
       ? rules.flatMap((rule) => failClosedRule(syntax, rule, findInvalidInRule, faults.size > 0))
       : [];
-    if (deny && (!isList || faults.has("tier") || faults.has("unknown"))) closed.push({ action: deny });
-    policy[list] = closed;
+    if (deny && (!isList || faults.has("tier") || faults.has("unknown"))) fallbackRules.push({ action: deny });
+    policy[list] = fallbackRules;
 
-    // Defaulting derives the types from the rule lists, and overlooks a malformed one.
+    // The default policy types ignore a malformed rule list, so enable the direction of that list here.
     const enabled = types && policy[types.field];
     if (!isList && types && Array.isArray(enabled) && enabled.length > 0)
       policy[types.field] = [...new Set([...enabled, types.values[direction]])];
@@ -76,9 +76,9 @@ export function failClosedPolicy(syntax: PolicySyntax, written: unknown, findInv
 /** Returns the rule, a deny rule that matches at least the same packets, or nothing. */
 function failClosedRule(syntax: PolicySyntax, rule: unknown, findInvalid: FindInvalid, denyOnly: boolean): unknown[] {
   const isValid = findInvalid(rule).length === 0;
-  const written = isObject(rule) && typeof rule["action"] === "string" ? rule["action"].toLowerCase() : "";
+  const inputAction = isObject(rule) && typeof rule["action"] === "string" ? rule["action"].toLowerCase() : "";
   // A valid rule without an action allows. In an invalid rule, the action may have been lost or misspelled.
-  const action = written || (isValid ? "allow" : "deny");
+  const action = inputAction || (isValid ? "allow" : "deny");
   if (isValid && (!denyOnly || action === "log")) return [rule];
   if (syntax.deny === undefined || ["allow", "accept", "log"].includes(action)) return [];
   const denyAll = { action: syntax.deny };

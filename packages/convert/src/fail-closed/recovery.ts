@@ -3,11 +3,11 @@ import { CALICO_SYNTAX, CLUSTER_SYNTAX, KUBERNETES_SYNTAX, type PolicySyntax } f
 import { type FindInvalid, prune } from "./prune.ts";
 
 interface Recovery {
-  /** Set where a missing or partial object could allow denied traffic, or restart agents. */
+  /** Keeps the last good version. Set for kinds where a missing or partial object could fail open or restart agents. */
   readonly keepLastGood?: true;
-  /** The fallback is the fail-closed policy. */
+  /** For policy kinds, the syntax used to build the fail-closed fallback. */
   readonly policy?: PolicySyntax;
-  /** The fallback is the object without its invalid fields, provided that they are all within these. */
+  /** The fields that may be dropped if they are invalid. An object with any other invalid field has no fallback. */
   readonly droppable?: "any" | readonly string[];
 }
 
@@ -31,7 +31,7 @@ export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
   // A missing profile denies everything.
   Profile: { keepLastGood: true },
   Node: { droppable: "any" },
-  // A stale endpoint would keep an address that another pod may have by now. A missing one gets no traffic.
+  // A stale endpoint could keep an address that was reassigned to another pod, whereas a missing endpoint fails closed.
   WorkloadEndpoint: { droppable: ["containers", "initContainers", "mac", "qosControls"] },
 };
 
@@ -40,12 +40,15 @@ export type Validity = "valid" | "fallback" | "unusable";
 
 const RANK: Readonly<Record<Validity, number>> = { unusable: 0, fallback: 1, valid: 2 };
 
-/** Whether the `current` version of an object stays in effect instead of the `next`. A deletion always takes effect. */
+/**
+ * Returns whether the `current` version of an object stays in effect instead of the `next`. Does not apply to
+ * deletions.
+ */
 export function keepsLastGood(kind: DatastoreKind, current: Validity, next: Validity): boolean {
   return RANK[next] < RANK[current] && RECOVERY[kind]?.keepLastGood === true;
 }
 
-/** Returns `value` without its invalid fields and list entries, or undefined if its kind cannot do without them. */
+/** Returns `value` without its invalid fields and list entries, or undefined if any of them may not be dropped. */
 export function dropInvalidFields<T>(kind: DatastoreKind, value: T, findInvalid: FindInvalid): T | undefined {
   const droppable = RECOVERY[kind]?.droppable ?? [];
   const pruned = prune(value, findInvalid, (path): FieldPath[] => {

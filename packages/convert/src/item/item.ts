@@ -1,6 +1,6 @@
 import type { DatastoreKind, Issue, Resource } from "@bulrush/model";
 
-/** Identifies an item. `namespace` is empty for cluster-scoped kinds. */
+/** Identifies a datastore item. `namespace` is empty for cluster-scoped kinds. */
 export interface ItemKey {
   readonly kind: DatastoreKind;
   readonly namespace: string;
@@ -16,9 +16,12 @@ export interface ItemSubject {
 
 /** A stored resource after validation, in its v3 form. */
 export interface ConvertedItem extends ItemKey {
-  /** With a blocking issue, this is the fail-closed fallback, or undefined if there is none. */
+  /**
+   * The v3 resource. After a blocking validation error, this is the fail-closed fallback, or undefined if there is
+   * none.
+   */
   readonly value: Resource | undefined;
   readonly issues?: readonly Issue[];
-  /** Default: the item's own key. */
+  /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatProblem } from "./problem.ts";
 
-test("formatProblem() is one line that does nothing to a terminal, whatever the input holds", () => {
+test("formatProblem() escapes newlines and terminal control characters", () => {
   const problem = formatProblem({
     severity: "error",
     message: 'Cannot parse, found "\n"',

@@ -2,13 +2,13 @@ import { printable } from "@bulrush/base";
 import { type FieldPath, formatPath, type Issue } from "@bulrush/model";
 import type { ItemSubject } from "./item.ts";
 
-/** Where in the input something stands. */
+/** A location in a manifest file. */
 export interface SourcePosition {
-  /** Path as it was reached: below the directory that was given, or "-" for standard input. */
+  /** The file path, starting with the path that the user supplied, or "-" for standard input. */
   readonly file: string;
-  /** Counts from 1; 0 when the whole file is meant. */
+  /** The 1-based index of the YAML document, or 0 for the whole file. */
   readonly document: number;
-  /** Counts from 1; 0 when not known. */
+  /** The 1-based line number, or 0 if unknown. */
   readonly line: number;
 }
 
@@ -16,13 +16,13 @@ export interface SourcePosition {
 export interface Problem extends Omit<Issue, "path"> {
   readonly path?: FieldPath;
   readonly source?: SourcePosition;
-  /** As written in the manifest, where known. */
+  /** The resource kind as written in the manifest, if known. */
   readonly kind?: string;
   readonly namespace?: string;
   readonly name?: string;
-  /** What was done about it: "kept the last good contents", "ignored". */
+  /** How the problem was handled, such as "ignored". */
   readonly effect?: string;
-  /** Since when it is so, clock milliseconds, where somebody has watched it. */
+  /** The time at which the problem was first observed, in milliseconds, if it is tracked. */
   readonly sinceMs?: number;
 }
 
@@ -43,7 +43,10 @@ export function problemOf(
   };
 }
 
-/** One line, whatever the input holds: `policies/web.yaml:12 (document 2): NetworkPolicy shop/web: spec.order: ...`. */
+/**
+ * Formats a problem as one line, with control characters escaped: `policies/web.yaml:12 (document 2): NetworkPolicy
+ * shop/web: spec.order: ...`.
+ */
 export function formatProblem(problem: Problem): string {
   const { source } = problem;
   const parts: string[] = [];
@@ -61,17 +64,17 @@ export function formatProblem(problem: Problem): string {
 }
 
 /**
- * At most `max` problems: the first ones, and one that counts the rest and is as severe as the worst of them. Input
- * that is all wrong fills no log.
+ * Truncates a list of problems to `max` entries, so that bad input cannot flood the log. The last entry counts the
+ * omitted problems and has their highest severity.
  */
 export function boundedProblems(problems: readonly Problem[], max: number): readonly Problem[] {
   if (problems.length <= max) return problems;
-  const rest = problems.slice(max - 1);
-  const { source } = rest[0] ?? {};
-  const more: Problem = {
-    severity: rest.some(({ severity }) => severity === "error") ? "error" : "warning",
-    message: `${rest.length} more problems`,
+  const omitted = problems.slice(max - 1);
+  const { source } = omitted[0] ?? {};
+  const summary: Problem = {
+    severity: omitted.some(({ severity }) => severity === "error") ? "error" : "warning",
+    message: `${omitted.length} more problems`,
     ...(source !== undefined && { source }),
   };
-  return [...problems.slice(0, max - 1), more];
+  return [...problems.slice(0, max - 1), summary];
 }

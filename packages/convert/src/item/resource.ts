@@ -1,4 +1,4 @@
-import { kindFacts, type Resource, type ResourceMetadata } from "@bulrush/model";
+import { lookupKind, type Resource, type ResourceMetadata } from "@bulrush/model";
 import type { SourcePosition } from "./problem.ts";
 
 /** One object of a manifest, with the defaults that an API server would have set. */
@@ -7,33 +7,36 @@ export interface ManifestResource {
   readonly source: SourcePosition;
 }
 
-/** A resource, and where it was read if it was. */
-export interface PlacedResource {
+/** A resource with its position in a manifest, if it was loaded from a file. */
+export interface SourcedResource {
   readonly resource: Resource;
   readonly source?: SourcePosition;
 }
 
-/** The kind of what is written, as its author writes it: a Calico `NetworkPolicy` is not a Kubernetes one. */
+/** The API version and kind of a resource. The API version distinguishes Calico's NetworkPolicy from Kubernetes'. */
 export interface ResourceType {
-  /** `projectcalico.org/v3` for Calico's kinds (never the name of their CRD group), else the group and version. */
+  /** The API group and version. Calico kinds always use `projectcalico.org/v3`, never their CRD group. */
   readonly apiVersion: string;
   readonly kind: string;
 }
 
-/** Names one stored resource. `namespace` is "" for the kinds without one. */
+/** Identifies a stored resource. `namespace` is empty for cluster-scoped kinds. */
 export interface ResourceId extends ResourceType {
   readonly namespace: string;
   readonly name: string;
 }
 
-/** The id of a resource: the group and version that we read; the namespace `default` where one is needed and not said. */
+/**
+ * Returns the ID of a resource, with a normalized API version. For namespaced kinds, the namespace defaults to
+ * `default`.
+ */
 export function resourceIdOf({ apiVersion, kind, metadata }: Resource): ResourceId {
-  const facts = kindFacts(apiVersion, kind);
-  const namespace = facts?.namespaced === true ? (metadata.namespace ?? "") || "default" : "";
-  return { apiVersion: facts?.apiVersion ?? apiVersion, kind, namespace, name: metadata.name };
+  const info = lookupKind(apiVersion, kind);
+  const namespace = info?.namespaced === true ? (metadata.namespace ?? "") || "default" : "";
+  return { apiVersion: info?.apiVersion ?? apiVersion, kind, namespace, name: metadata.name };
 }
 
-/** The metadata that a v3 resource inherits from the Kubernetes resource from which it is converted. */
+/** Returns the metadata that a v3 resource inherits from the Kubernetes resource from which it is converted. */
 export function derivedMetadata({ metadata }: Resource, name: string): ResourceMetadata {
   return {
     name,

@@ -40,18 +40,18 @@ test("maps tier, priority and subject", () => {
   );
 });
 
-test("makes no policy of an unknown tier or without a subject", () => {
+test("ignores a policy with an unknown tier or no subject", () => {
   assert.deepEqual(convert({ tier: "bogus" }), { spec: undefined, fields: ["spec.tier"] });
   assert.deepEqual(convert({ subject: {} }), { spec: undefined, fields: ["spec.subject"] });
 });
 
-test("takes a namespaces peer as the pods in them", () => {
+test("converts a namespaces peer to the pods in those namespaces", () => {
   const { rules } = ingressOf({ action: "Accept", name: "r" });
   const source = { selector: PODS, namespaceSelector: "all()" };
   assert.deepEqual(rules, [{ action: "Allow", source, destination: {}, metadata: { annotations: { name: "r" } } }]);
 });
 
-test("merges ports by protocol, named ones of any protocol", () => {
+test("merges ports by protocol and matches named ports on any protocol", () => {
   const protocols = [
     { tcp: { destinationPort: { number: 2 } } },
     { tcp: { destinationPort: { range: { start: 3, end: 5 } } } },
@@ -69,21 +69,21 @@ test("merges ports by protocol, named ones of any protocol", () => {
   );
 });
 
-test("takes networks on egress", () => {
+test("converts network peers in egress rules", () => {
   const { spec, fields } = convert({ egress: [{ action: "Accept", to: [{ networks: ["0.0.0.0/0"] }] }] });
   assert.deepEqual(fields, []);
   assert.deepEqual(spec?.egress, [{ action: "Allow", destination: { nets: ["0.0.0.0/0"] } }]);
   assert.deepEqual(spec?.types, ["Egress"]);
 });
 
-test("drops a rule whose action would only log or let through", () => {
+test("drops a rule with the unsupported action Log or Allow", () => {
   for (const action of ["Log", "Allow"]) {
     const { rules, fields } = ingressOf({ action });
     assert.deepEqual([rules, fields], [[], ["spec.ingress[0].action"]]);
   }
 });
 
-test("denies what a rule without a readable action matches", () => {
+test("converts a rule with an invalid action to a deny rule", () => {
   const protocols = [{ tcp: { destinationPort: { number: 80 } } }];
   const source = { selector: PODS, namespaceSelector: "all()" };
   for (const action of [undefined, null, 7, "deny", "constructor"]) {
@@ -94,7 +94,7 @@ test("denies what a rule without a readable action matches", () => {
   assert.deepEqual(convert({ ingress: [null] }).spec?.ingress, [DENY_ALL]);
 });
 
-test("denies both directions where it does not know a field", () => {
+test("denies both directions if the spec has an unknown field", () => {
   const { spec, fields } = convert({ ingres: [], ingress: [{ action: "Accept", from: [{ namespaces: {} }] }] });
   assert.deepEqual(fields, ["spec.ingres"]);
   assert.deepEqual(
@@ -103,14 +103,14 @@ test("denies both directions where it does not know a field", () => {
   );
 });
 
-test("does not take an empty list of networks for every network", () => {
+test("does not treat an empty list of networks as a wildcard in an Accept rule", () => {
   const egressOf = (action: string, to: readonly object[]) => convert({ egress: [{ action, to }] });
   const accept = egressOf("Accept", [{ networks: [] }]);
   assert.deepEqual([accept.spec?.egress, accept.fields], [[], ["spec.egress[0].to[0].networks"]]);
   assert.deepEqual(egressOf("Deny", [{ networks: [] }]).spec?.egress, [{ action: "Deny", destination: {} }]);
 });
 
-test("denies everything where a Deny or Pass has bad ports", () => {
+test("denies all traffic if a Deny or Pass rule has invalid ports", () => {
   const protocols = [{ tcp: { destinationPort: { range: { start: 40, end: 20 } } } }];
   for (const action of ["Deny", "Pass"]) {
     const { rules, fields } = ingressOf({ action, protocols });
@@ -120,17 +120,17 @@ test("denies everything where a Deny or Pass has bad ports", () => {
   assert.deepEqual(ingressOf({ action: "Accept", protocols }).rules, []);
 });
 
-test("closes a rule with a peer of an unknown kind", () => {
+test("fails closed on a rule with an unknown peer type", () => {
   const from = [{ pods: { namespaceSelector: {}, podSelector: {} } }, { nodes: {} }];
   const protocols = [{ tcp: { destinationPort: { number: 80 } } }];
   assert.deepEqual(ingressOf({ action: "Accept", from, protocols }).rules, []);
-  const closed = [{ action: "Deny", protocol: "TCP", source: {}, destination: { ports: [80] } }];
-  assert.deepEqual(ingressOf({ action: "Deny", from, protocols }).rules, closed);
-  assert.deepEqual(ingressOf({ action: "Pass", from, protocols }).rules, closed);
+  const fallback = [{ action: "Deny", protocol: "TCP", source: {}, destination: { ports: [80] } }];
+  assert.deepEqual(ingressOf({ action: "Deny", from, protocols }).rules, fallback);
+  assert.deepEqual(ingressOf({ action: "Pass", from, protocols }).rules, fallback);
   assert.deepEqual(ingressOf({ action: "Pass", from, protocols }).fields, ["spec.ingress[0].from[1].nodes"]);
 });
 
-test("closes what names domains, on its ports where it has some", () => {
+test("fails closed on a rule with domain names and keeps its ports", () => {
   const to = [{ domainNames: ["example.org"] }, { networks: ["10.0.0.0/8"] }];
   const protocols = [{ destinationNamedPort: "https" }];
   const { spec, fields } = convert({
@@ -143,7 +143,7 @@ test("closes what names domains, on its ports where it has some", () => {
   assert.deepEqual(fields, ["spec.egress[0].to[0].domainNames", "spec.egress[1].to[0].domainNames"]);
 });
 
-test("closes a policy whose subject cannot be read", () => {
+test("fails closed on a policy with an invalid subject", () => {
   const { spec, fields } = convert({
     subject: { namespaces: { matchExpressions: [{ key: "a", operator: "Is" }] } },
     ingress: [

@@ -18,7 +18,7 @@ import { type Direction, expandRule, type PortMatch } from "./expand-rule.ts";
 const TIERS = { Admin: "kube-admin", Baseline: "kube-baseline" } as const;
 const ACTIONS = { Accept: "Allow", Deny: "Deny", Pass: "Pass" } as const;
 
-/** Whether an unvalidated policy names a known tier and a subject. Like Calico, we ignore one that does not. */
+/** Returns whether an unvalidated policy has a known tier and a subject. Other policies are ignored, as in Calico. */
 export function hasTierAndSubject({ spec }: Resource): boolean {
   const { tier, subject } = isObject(spec) ? spec : {};
   const hasSubject = isObject(subject) && Boolean(subject["namespaces"] || subject["pods"]);
@@ -26,8 +26,8 @@ export function hasTierAndSubject({ spec }: Resource): boolean {
 }
 
 /**
- * Converts a validated ClusterNetworkPolicy to a v3 GlobalNetworkPolicy. A fail-closed fallback may lack its subject or
- * the peers of a rule, and then matches all of them.
+ * Converts a validated ClusterNetworkPolicy to a v3 GlobalNetworkPolicy. In a fail-closed fallback, a missing subject
+ * selects all pods, and a rule without peers matches all peers.
  */
 export function convertClusterNetworkPolicy(policy: Resource): GlobalNetworkPolicyResource {
   const spec = policy.spec as ClusterNetworkPolicySpec;
@@ -48,7 +48,9 @@ export function convertClusterNetworkPolicy(policy: Resource): GlobalNetworkPoli
   };
 }
 
-/** `namespaces` selects only the pods in them, although network sets also carry namespace labels. */
+/**
+ * Converts a subject or peer to selectors. The pod selector is always set, to exclude network sets in the namespaces.
+ */
 function podSelectors({ namespaces, pods }: ClusterPolicySubject): { namespaceSelector: string; selector: string } {
   return {
     namespaceSelector: namespaceSelectorText((pods ? pods.namespaceSelector : namespaces) ?? {}),

@@ -6,9 +6,9 @@ export type KubernetesPort = readonly [low: number, high: number] | string;
 export type Direction = "ingress" | "egress";
 
 export interface PortMatch {
-  /** Empty for any protocol. */
+  /** The protocol name, or empty to match any protocol. */
   readonly protocol: string;
-  /** Undefined for all ports of the protocol. */
+  /** The port to match, or undefined for all ports of the protocol. */
   readonly port: KubernetesPort | undefined;
 }
 
@@ -37,8 +37,8 @@ export function expandRule(
 }
 
 /**
- * Ports in their shortest form: named ones first as they came, then numbers in ascending order, with neighbours and
- * overlaps made one range.
+ * Deduplicates ports and merges adjacent or overlapping ranges. Returns named ports first, in input order, followed by
+ * numeric ports in ascending order.
  */
 export function mergePorts(ports: readonly KubernetesPort[]): Port[] {
   const names = new Set<string>();

@@ -4,7 +4,10 @@ function quoted(values: readonly string[] | undefined): string {
   return (values ?? []).map((value) => `'${value}'`).join(", ");
 }
 
-/** Readable selectors only: what the check of its policy lets in. Begins with `first`; "" for no condition at all. */
+/**
+ * Converts a validated Kubernetes label selector to Calico syntax, after the term `first`. Returns "" if there are no
+ * terms.
+ */
 function labelSelectorText(selector: LabelSelector | undefined | null, first = ""): string {
   let text = first;
   const add = (term: string): void => {
@@ -33,12 +36,14 @@ function labelSelectorText(selector: LabelSelector | undefined | null, first = "
 
 const IS_POD = `${ORCHESTRATOR_LABEL} == 'k8s'`;
 
-/** Pods only: what is not of Kubernetes never matches, not even an empty selector. */
+/** Converts a pod selector to Calico syntax. The result matches only Kubernetes pods, even for an empty selector. */
 export function podSelectorText(selector: LabelSelector | undefined | null): string {
   return labelSelectorText(selector, IS_POD);
 }
 
-/** Absent: "", no condition. Present but empty: every namespace. */
+/**
+ * Converts a namespace selector to Calico syntax. Returns "" for an absent selector and `all()` for an empty selector.
+ */
 export function namespaceSelectorText(selector: LabelSelector | undefined | null): string {
   if (selector === undefined || selector === null) return "";
   return labelSelectorText(selector) || "all()";

@@ -18,7 +18,7 @@ function migration(
 }
 
 for (const phase of ["Scheduling", "Scheduled", "PreparingTarget", "TargetReady", "Running", "Failed"]) {
-  test(`convertMigration() tells how the target is found in phase ${phase}`, () => {
+  test(`convertMigration() returns the target pod selector in phase ${phase}`, () => {
     assert.deepEqual(convertMigration(migration(phase)), {
       apiVersion: "projectcalico.org/v3",
       kind: "LiveMigration",
@@ -33,7 +33,7 @@ for (const phase of ["Scheduling", "Scheduled", "PreparingTarget", "TargetReady"
   });
 }
 
-test("convertMigration() names the pod that is left", () => {
+test("convertMigration() identifies the source pod", () => {
   const state = { sourcePod: "virt-launcher-db-x", sourceNode: "node-1" };
   const { Source } = (convertMigration(migration("Running", { state }))?.spec ?? {}) as { readonly Source?: unknown };
   assert.deepEqual(Source, {
@@ -41,15 +41,15 @@ test("convertMigration() names the pod that is left", () => {
   });
 });
 
-for (const [what, resource] of [
-  ["that has not begun", migration("Pending")],
-  ["that is done", migration("Succeeded")],
+for (const [description, resource] of [
+  ["that is pending", migration("Pending")],
+  ["that has succeeded", migration("Succeeded")],
   ["without a phase", migration("")],
-  ["without the name of its machine", migration("Running", { vmiName: "" })],
-  ["whose machine has a quote in its name", migration("Running", { vmiName: "a' || all() || 'b" })],
+  ["without a VMI name", migration("Running", { vmiName: "" })],
+  ["with a quote in its VMI name", migration("Running", { vmiName: "a' || all() || 'b" })],
   ["without a UID", migration("Running", { uid: "" })],
 ] as const) {
-  test(`convertMigration() makes nothing of one ${what}`, () => {
+  test(`convertMigration() skips a migration ${description}`, () => {
     assert.equal(convertMigration(resource), undefined);
   });
 }

@@ -1,6 +1,9 @@
 import { CALICO_V3, isObject, type JsonObject, type Resource } from "@bulrush/model";
 
-/** The phases of a KubeVirt migration in which its target pod takes over; a failed one must be taken back. */
+/**
+ * The KubeVirt migration phases that produce a LiveMigration. Failed is included so that the migration can be rolled
+ * back.
+ */
 const PHASES: ReadonlySet<string> = new Set([
   "Scheduling",
   "Scheduled",
@@ -17,25 +20,25 @@ function objectAt(object: JsonObject, field: string): JsonObject {
   return isObject(value) ? value : {};
 }
 
-function textAt(object: JsonObject, field: string): string {
+function stringAt(object: JsonObject, field: string): string {
   const value = object[field];
   return typeof value === "string" ? value : "";
 }
 
 /**
- * A kubevirt.io VirtualMachineInstanceMigration as a v3 LiveMigration: which pod its virtual machine leaves and how the
- * pod is found that it moves to. Undefined while there is nothing to prepare for (not begun, done), and for one without
- * the name of its machine or without UID. The field names of the spec are those of Calico's Go type, which has no others.
+ * Converts a KubeVirt VirtualMachineInstanceMigration to a v3 LiveMigration, which identifies the source pod and
+ * selects the target pod. The spec fields are capitalized, as Calico serializes them.
+ * @returns Undefined if the migration has not started, has succeeded, or lacks a UID or a valid VMI name.
  */
 export function convertMigration(migration: Resource): Resource | undefined {
   const { namespace = "", name, uid = "", resourceVersion, creationTimestamp } = migration.metadata;
   const spec = isObject(migration.spec) ? migration.spec : {};
   const status = isObject(migration.status) ? migration.status : {};
-  const machine = textAt(spec, "vmiName");
-  // A name with a quote would end the text in the selector below.
-  if (!PHASES.has(textAt(status, "phase")) || !/^[a-z0-9][-.a-z0-9]*$/.test(machine) || uid === "") return undefined;
+  const vmiName = stringAt(spec, "vmiName");
+  // Validate the VMI name, because a quote in it would allow selector injection.
+  if (!PHASES.has(stringAt(status, "phase")) || !/^[a-z0-9][-.a-z0-9]*$/.test(vmiName) || uid === "") return undefined;
   const state = objectAt(status, "migrationState");
-  const sourcePod = textAt(state, "sourcePod");
+  const sourcePod = stringAt(state, "sourcePod");
   return {
     apiVersion: CALICO_V3,
     kind: "LiveMigration",
@@ -50,19 +53,21 @@ export function convertMigration(migration: Resource): Resource | undefined {
       ...(sourcePod !== "" && {
         Source: {
           Workload: {
-            Hostname: textAt(state, "sourceNode"),
+            Hostname: stringAt(state, "sourceNode"),
             OrchestratorID: "k8s",
             WorkloadID: `${namespace}/${sourcePod}`,
           },
         },
       }),
-      Target: { Selector: targetSelector(machine, uid) },
+      Target: { Selector: targetSelector(vmiName, uid) },
     },
   };
 }
 
-/** The pod of the machine that this migration has made. KubeVirt's labels differ between its versions. */
-function targetSelector(machine: string, uid: string): string {
-  const ofMachine = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"].map((label) => `${label} == '${machine}'`);
-  return `(${ofMachine.join(" || ")}) && kubevirt.io/migrationJobUID == '${uid}'`;
+/**
+ * Returns a selector for the migration's target pod. The label that holds the VMI name depends on the KubeVirt version.
+ */
+function targetSelector(vmiName: string, uid: string): string {
+  const vmiTerms = ["vmi.kubevirt.io/id", "vm.kubevirt.io/name"].map((label) => `${label} == '${vmiName}'`);
+  return `(${vmiTerms.join(" || ")}) && kubevirt.io/migrationJobUID == '${uid}'`;
 }

@@ -26,7 +26,7 @@ function ingressOf(rule: unknown): readonly RuleSpec[] {
   return spec.ingress ?? [];
 }
 
-test("puts the policy into the tier default, order 1000", () => {
+test("assigns the policy to the default tier with order 1000", () => {
   assert.deepEqual(convert({ podSelector: {}, ingress: [{}] }).spec, {
     tier: "default",
     order: 1000,
@@ -48,10 +48,10 @@ const POD_SELECTORS: readonly (readonly [selector: Parameters<typeof podSelector
 ];
 
 for (const [selector, want] of POD_SELECTORS) {
-  test(`podSelectorText() writes ${JSON.stringify(selector)}`, () => assert.equal(podSelectorText(selector), want));
+  test(`podSelectorText() converts ${JSON.stringify(selector)}`, () => assert.equal(podSelectorText(selector), want));
 }
 
-test("namespaceSelectorText() tells an empty selector from none", () => {
+test("namespaceSelectorText() distinguishes an empty selector from an absent selector", () => {
   assert.equal(namespaceSelectorText({}), "all()");
   assert.equal(namespaceSelectorText(undefined), "");
   assert.equal(
@@ -83,16 +83,16 @@ const MERGES: readonly (readonly [ports: readonly KubernetesPort[], want: readon
 ];
 
 for (const [ports, want] of MERGES) {
-  test(`mergePorts() makes ${JSON.stringify(want)}`, () => assert.deepEqual(mergePorts(ports), want));
+  test(`mergePorts() produces ${JSON.stringify(want)}`, () => assert.deepEqual(mergePorts(ports), want));
 }
 
-test("takes a port entry without a number as all ports of TCP", () => {
+test("treats an empty port entry as all TCP ports", () => {
   const [rule, ...others] = ingressOf({ ports: [{ port: 80 }, {}] });
   assert.deepEqual(rule, { action: "Allow", protocol: "TCP", source: {}, destination: {} });
   assert.deepEqual(others, []);
 });
 
-test("makes one rule for each protocol and peer", () => {
+test("creates one rule for each protocol and peer", () => {
   const from = [{ podSelector: { matchLabels: { a: "1" } } }, { namespaceSelector: {} }];
   const ports = [{ port: 53, protocol: "UDP" }, { port: 80, endPort: 90 }, { port: "http" }];
   const selectors = [`${PODS} && a == '1'`, PODS];
@@ -114,12 +114,12 @@ test("puts egress peers and ports on the destination", () => {
   assert.deepEqual(spec.egress, [{ action: "Allow", protocol: "TCP", destination }]);
 });
 
-test("masks exceptions", () => {
+test("clears the host bits of except CIDRs", () => {
   const [rule] = ingressOf({ from: [{ ipBlock: { cidr: "10.0.0.0/8", except: ["10.1.1.1/16"] } }] });
   assert.deepEqual(rule?.source, { nets: ["10.0.0.0/8"], notNets: ["10.1.0.0/16"] });
 });
 
-test("names the types in one order", () => {
+test("normalizes the order of the policy types and defaults to Ingress", () => {
   assert.deepEqual(convert({ policyTypes: ["Egress", "Ingress"] }).spec.types, ["Ingress", "Egress"]);
   assert.deepEqual(convert({}).spec.types, ["Ingress"]);
   const isolated = convert({ policyTypes: ["Ingress"] }).spec;
@@ -128,36 +128,36 @@ test("names the types in one order", () => {
 
 const BAD_RULES: readonly (readonly [what: string, rule: unknown, field: string])[] = [
   ["a port below 1", { ports: [{ port: -50 }] }, "spec.ingress[0].ports[0].port"],
-  ["a port of two numbers", { ports: [{ port: "-50:-1" }] }, "spec.ingress[0].ports[0].port"],
+  ["a port range written as a string", { ports: [{ port: "-50:-1" }] }, "spec.ingress[0].ports[0].port"],
   ["a protocol that has no ports", { ports: [{ port: 1, protocol: "ICMP" }] }, "spec.ingress[0].ports[0].protocol"],
   ["an endPort below its port", { ports: [{ port: 9, endPort: 8 }] }, "spec.ingress[0].ports[0].endPort"],
-  ["a CIDR that is none", { from: [{ ipBlock: { cidr: "/55" } }] }, "spec.ingress[0].from[0].ipBlock.cidr"],
+  ["an invalid CIDR", { from: [{ ipBlock: { cidr: "/55" } }] }, "spec.ingress[0].from[0].ipBlock.cidr"],
   [
-    "an exception that is none",
+    "an invalid except CIDR",
     { from: [{ ipBlock: { cidr: "10.0.0.0/8", except: ["10.1.0.0/16", "x"] } }] },
     "spec.ingress[0].from[0].ipBlock.except[1]",
   ],
   [
-    "an exception outside of its block",
+    "an except CIDR outside its ipBlock",
     { from: [{ ipBlock: { cidr: "10.0.0.0/8", except: ["10.1.0.0/16", "11.0.0.0/16"] } }] },
     "spec.ingress[0].from[0].ipBlock.except[1]",
   ],
   [
-    "an exception of the other family",
+    "an except CIDR of the wrong IP family",
     { from: [{ ipBlock: { cidr: "2001:db8::/32", except: ["10.1.0.0/16"] } }] },
     "spec.ingress[0].from[0].ipBlock.except[0]",
   ],
   [
-    "an exception of everything",
+    "an except CIDR equal to its ipBlock",
     { from: [{ ipBlock: { cidr: "10.0.0.0/8", except: ["10.0.0.0/8"] } }] },
     "spec.ingress[0].from[0].ipBlock.except[0]",
   ],
   ["an endPort after a port name", { ports: [{ port: "http", endPort: 8 }] }, "spec.ingress[0].ports[0].endPort"],
   ["an endPort without a port", { ports: [{ endPort: 8 }] }, "spec.ingress[0].ports[0].endPort"],
-  ["a peer that is null", { from: [null] }, "spec.ingress[0].from[0]"],
-  ["a rule that is null", null, "spec.ingress[0]"],
+  ["a null peer", { from: [null] }, "spec.ingress[0].from[0]"],
+  ["a null value", null, "spec.ingress[0]"],
   [
-    "a block beside a selector",
+    "both an ipBlock and a selector",
     { from: [{ podSelector: {}, ipBlock: { cidr: "10.0.0.0/8" } }] },
     "spec.ingress[0].from[0]",
   ],
@@ -167,16 +167,16 @@ const BAD_RULES: readonly (readonly [what: string, rule: unknown, field: string]
     "spec.ingress[0].from[0].podSelector.matchExpressions[0].values",
   ],
   [
-    "values that its operator has no use for",
+    "values for the Exists operator",
     { from: [{ podSelector: { matchExpressions: [{ key: "k", operator: "Exists", values: ["a"] }] } }] },
     "spec.ingress[0].from[0].podSelector.matchExpressions[0].values",
   ],
   ["an ipBlock without a CIDR", { from: [{ ipBlock: {} }] }, "spec.ingress[0].from[0].ipBlock.cidr"],
   ["an empty peer", { from: [{}] }, "spec.ingress[0].from[0]"],
-  ["a misspelt peer", { from: [{ podSelectr: {} }] }, "spec.ingress[0].from[0].podSelectr"],
-  ["a misspelt field", { form: [{ podSelector: {} }] }, "spec.ingress[0].form"],
+  ["a misspelled peer", { from: [{ podSelectr: {} }] }, "spec.ingress[0].from[0].podSelectr"],
+  ["a misspelled field", { form: [{ podSelector: {} }] }, "spec.ingress[0].form"],
   [
-    "an operator that is none",
+    "an unknown operator",
     { from: [{ podSelector: { matchExpressions: [{ key: "k", operator: "Is" }] } }] },
     "spec.ingress[0].from[0].podSelector.matchExpressions[0].operator",
   ],
@@ -187,18 +187,18 @@ const BAD_RULES: readonly (readonly [what: string, rule: unknown, field: string]
   ],
 ];
 
-for (const [what, rule, field] of BAD_RULES) {
-  test(`drops a rule with ${what} and keeps the others`, () => {
+for (const [description, rule, field] of BAD_RULES) {
+  test(`drops a rule with ${description} and keeps the others`, () => {
     const { spec, fields } = convert({ ingress: [rule, { ports: [{ port: 80 }] }] });
     assert.ok(fields.includes(field), fields.join(" "));
     assert.deepEqual(
-      spec.ingress?.map((kept) => kept.destination?.ports),
+      spec.ingress?.map((remaining) => remaining.destination?.ports),
       [[80]],
     );
   });
 }
 
-test("isolates the namespace when it cannot tell which pods are meant", () => {
+test("isolates the whole namespace if the pod selector is invalid", () => {
   for (const bad of [
     { podSelector: { matchLabels: { a: 1 } }, ingress: [{}] },
     { podSelectr: {}, ingress: [{}] },
@@ -212,12 +212,12 @@ test("isolates the namespace when it cannot tell which pods are meant", () => {
   }
 });
 
-test("takes unreadable types as both", () => {
+test("applies to both directions if the policy types are invalid", () => {
   const { spec } = convert({ policyTypes: ["Inbound"], ingress: [{}] });
   assert.deepEqual([spec.types, spec.ingress], [["Ingress", "Egress"], []]);
 });
 
-test("takes both directions where it does not know a field", () => {
+test("applies to both directions if the spec has an unknown field", () => {
   const { spec, fields } = convert({ podSelector: {}, policyTypes: ["Ingress"], a: 1 });
   assert.deepEqual(fields, ["spec.a"]);
   assert.deepEqual(spec.types, ["Ingress", "Egress"]);

@@ -2,14 +2,13 @@ import { isObject, type NodeResource, type NodeSpec } from "@bulrush/model";
 
 const PREFIX = "projectcalico.org/";
 
-/** An annotation to set, or null to take it away. */
+/** A merge patch for annotations. A null value removes the annotation. */
 export type AnnotationPatch = Readonly<Record<string, string | null>>;
 
 /**
- * The annotations of a Kubernetes Node that say what a v3 Node says, for a merge patch: what `convertKubernetesNode`
- * reads. What a Kubernetes Node says itself (addresses, pod CIDRs, its own labels) is not the writer's to change.
- *
- * @param kubernetesLabels The labels of the Kubernetes Node: what is equal to them is not kept a second time.
+ * Returns the annotation patch that stores a v3 Node on a Kubernetes Node, the inverse of `convertKubernetesNode`.
+ * Fields that Kubernetes owns (addresses, pod CIDRs and Kubernetes labels) are not written.
+ * @param kubernetesLabels The labels of the Kubernetes Node. They are not duplicated in the labels annotation.
  */
 export function nodeAnnotations(
   node: NodeResource,
@@ -17,7 +16,9 @@ export function nodeAnnotations(
 ): AnnotationPatch {
   const spec: NodeSpec = isObject(node.spec) ? node.spec : {};
   const { bgp, wireguard } = spec;
-  const own = Object.entries(node.metadata.labels ?? {}).filter(([name, value]) => kubernetesLabels[name] !== value);
+  const calicoLabels = Object.entries(node.metadata.labels ?? {}).filter(
+    ([name, value]) => kubernetesLabels[name] !== value,
+  );
   const fields: Readonly<Record<string, string | number | undefined>> = {
     IPv4Address: bgp?.ipv4Address,
     IPv6Address: bgp?.ipv6Address,
@@ -33,7 +34,7 @@ export function nodeAnnotations(
     WireguardPublicKey: node.status?.wireguardPublicKey,
     WireguardPublicKeyV6: node.status?.wireguardPublicKeyV6,
     Interfaces: spec.interfaces && spec.interfaces.length > 0 ? JSON.stringify(spec.interfaces) : undefined,
-    labels: own.length > 0 ? JSON.stringify(Object.fromEntries(own)) : undefined,
+    labels: calicoLabels.length > 0 ? JSON.stringify(Object.fromEntries(calicoLabels)) : undefined,
   };
   return Object.fromEntries(
     Object.entries(fields).map(([name, value]) => [

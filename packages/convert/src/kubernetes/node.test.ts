@@ -57,7 +57,7 @@ test("convertKubernetesNode() reads the annotations", () => {
   assert.deepEqual(resource.status, { wireguardPublicKey: KEY, podCIDRs: ["10.1.2.0/24"] });
 });
 
-test("convertKubernetesNode() takes tunnel addresses from the pod CIDR when told to", () => {
+test("convertKubernetesNode() derives tunnel addresses from the pod CIDR if usePodCIDR is set", () => {
   const spec = { podCIDRs: ["fd00:1::/64", "10.1.2.0/24"] };
   const { resource } = convertKubernetesNode(node({ WireguardPublicKey: KEY }, { spec }), { usePodCIDR: true });
   assert.equal(resource.spec?.bgp?.ipv4IPIPTunnelAddr, "10.1.2.1");
@@ -66,27 +66,31 @@ test("convertKubernetesNode() takes tunnel addresses from the pod CIDR when told
   assert.equal(keyless.resource.spec?.wireguard, undefined);
 });
 
-test("convertKubernetesNode() takes the address of the pod CIDR before an annotation from other times", () => {
-  const before = { IPv4IPIPTunnelAddr: "10.9.9.9", IPv4WireguardInterfaceAddr: "10.9.9.8", WireguardPublicKey: KEY };
+test("convertKubernetesNode() prefers the pod CIDR address to a stale annotation", () => {
+  const staleAnnotations = {
+    IPv4IPIPTunnelAddr: "10.9.9.9",
+    IPv4WireguardInterfaceAddr: "10.9.9.8",
+    WireguardPublicKey: KEY,
+  };
   const spec = { podCIDRs: ["10.1.2.0/24"] };
-  const { resource } = convertKubernetesNode(node(before, { spec }), { usePodCIDR: true });
+  const { resource } = convertKubernetesNode(node(staleAnnotations, { spec }), { usePodCIDR: true });
   assert.equal(resource.spec?.bgp?.ipv4IPIPTunnelAddr, "10.1.2.1");
   assert.equal(resource.spec.wireguard?.interfaceIPv4Address, "10.1.2.1");
 });
 
-test("convertKubernetesNode() reads the host's interfaces, and writes them back", () => {
+test("host interfaces round-trip through the Interfaces annotation", () => {
   const Interfaces = '[{"name":"eth0","addresses":["10.0.0.1","fd00::1"]}]';
   const { resource, issues } = convertKubernetesNode(node({ Interfaces }), { usePodCIDR: false });
   assert.deepEqual(issues, []);
   assert.deepEqual(resource.spec?.interfaces, [{ name: "eth0", addresses: ["10.0.0.1", "fd00::1"] }]);
   assert.equal(nodeAnnotations(resource, {})["projectcalico.org/Interfaces"], Interfaces);
   for (const bad of ["{", "{}", "[5]", '[{"name":5}]', '[{"name":"a","addresses":[5]}]']) {
-    const left = convertKubernetesNode(node({ Interfaces: bad }), { usePodCIDR: false });
-    assert.deepEqual([left.resource.spec?.interfaces, left.issues.length], [undefined, 1], bad);
+    const result = convertKubernetesNode(node({ Interfaces: bad }), { usePodCIDR: false });
+    assert.deepEqual([result.resource.spec?.interfaces, result.issues.length], [undefined, 1], bad);
   }
 });
 
-test("convertKubernetesNode() leaves out what is no good and says so", () => {
+test("convertKubernetesNode() ignores invalid annotations with a warning", () => {
   const { resource, issues } = convertKubernetesNode(
     node({
       IPv4Address: "fd00::1/64",
@@ -102,7 +106,7 @@ test("convertKubernetesNode() leaves out what is no good and says so", () => {
   assert.ok(issues.every((issue) => issue.severity === "warning"));
 });
 
-test("convertKubernetesNode() overlays its own labels with those of Kubernetes", () => {
+test("convertKubernetesNode() prefers Kubernetes labels to Calico labels", () => {
   const { resource } = convertKubernetesNode(node({ labels: '{"zone":"b","rack":"7"}' }), { usePodCIDR: false });
   assert.deepEqual(resource.metadata.labels, { zone: "a", rack: "7" });
 });

@@ -17,11 +17,14 @@ import { derivedMetadata } from "../item/resource.ts";
 const PREFIX = "projectcalico.org/";
 
 export interface NodeConversionOptions {
-  /** Tunnel addresses come from the node's pod CIDR where no annotation names one. */
+  /** Derives the IPIP and WireGuard tunnel addresses from the node's IPv4 pod CIDR, in preference to annotations. */
   readonly usePodCIDR?: boolean;
 }
 
-/** A Kubernetes Node as a v3 Node. The Calico fields are kept in annotations; one that is no good is left out. */
+/**
+ * Converts a Kubernetes Node to a v3 Node. Calico's fields come from annotations; an invalid annotation is ignored with
+ * a warning.
+ */
 export function convertKubernetesNode(
   node: KubernetesNodeResource,
   { usePodCIDR }: NodeConversionOptions,
@@ -35,32 +38,32 @@ export function convertKubernetesNode(
   const ipv6Address = read("IPv6Address", familyCidr(6));
   const publicKey = read("WireguardPublicKey", wireguardKey);
   const publicKeyV6 = read("WireguardPublicKeyV6", wireguardKey);
-  const bgp = defined<NodeBgpSpec>({
+  const bgp = omitUndefined<NodeBgpSpec>({
     ipv4Address,
     ipv6Address,
     asNumber: read("ASNumber", asNumber),
     routeReflectorClusterID: read("RouteReflectorClusterID", familyAddress(4)),
-    // With pod CIDRs nobody hands out tunnel addresses: an annotation is left from before.
+    // With usePodCIDR, IPAM does not assign tunnel addresses, so an existing annotation is stale.
     ipv4IPIPTunnelAddr: podAddress ?? read("IPv4IPIPTunnelAddr", familyAddress(4)),
   });
-  const wireguard = defined<NonNullable<NodeSpec["wireguard"]>>({
+  const wireguard = omitUndefined<NonNullable<NodeSpec["wireguard"]>>({
     interfaceIPv4Address:
       (publicKey === undefined ? undefined : podAddress) ?? read("IPv4WireguardInterfaceAddr", familyAddress(4)),
     interfaceIPv6Address: read("IPv6WireguardInterfaceAddr", familyAddress(6)),
   });
   const addresses = addressesOf(node, [ipv4Address, ipv6Address]);
-  const spec = defined<NodeSpec>({
-    bgp: filled(bgp),
+  const spec = omitUndefined<NodeSpec>({
+    bgp: undefinedIfEmpty(bgp),
     ipv4VXLANTunnelAddr: read("IPv4VXLANTunnelAddr", familyAddress(4)),
     vxlanTunnelMACAddr: read("VXLANTunnelMACAddr", macAddress),
     ipv6VXLANTunnelAddr: read("IPv6VXLANTunnelAddr", familyAddress(6)),
     vxlanTunnelMACAddrV6: read("VXLANTunnelMACAddrV6", macAddress),
-    wireguard: filled(wireguard),
+    wireguard: undefinedIfEmpty(wireguard),
     interfaces: interfacesOf(metadata.annotations?.[`${PREFIX}Interfaces`], issues),
     orchRefs: [{ nodeName: metadata.name, orchestrator: "k8s" }],
     addresses: addresses.length > 0 ? addresses : undefined,
   });
-  const status = defined<NonNullable<NodeResource["status"]>>({
+  const status = omitUndefined<NonNullable<NodeResource["status"]>>({
     wireguardPublicKey: publicKey,
     wireguardPublicKeyV6: publicKeyV6,
     podCIDRs: podCIDRs.length > 0 ? podCIDRs : undefined,
@@ -79,44 +82,44 @@ export function convertKubernetesNode(
   return { resource, issues };
 }
 
-/** Reads a value, or undefined if it is no good. */
-type Read = (text: string) => string | undefined;
+/** Parses an annotation value. Returns undefined if the value is invalid. */
+type AnnotationParser = (text: string) => string | undefined;
 
-const macAddress: Read = (text) => (/^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/i.test(text) ? text : undefined);
+const macAddress: AnnotationParser = (text) => (/^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/i.test(text) ? text : undefined);
 
-const wireguardKey: Read = (text) => (isWireguardKey(text) ? text : undefined);
+const wireguardKey: AnnotationParser = (text) => (isWireguardKey(text) ? text : undefined);
 
-/** A CIDR or address of a family, as given: the length says how big the host's network is. */
-function familyCidr(family: 4 | 6): Read {
+/** Returns a parser for a CIDR or address of one IP family. Host bits are kept, because they identify the node. */
+function familyCidr(family: 4 | 6): AnnotationParser {
   return (text) => (parseCidr(text)?.family === family ? text : undefined);
 }
 
-function familyAddress(family: 4 | 6): Read {
+function familyAddress(family: 4 | 6): AnnotationParser {
   return (text) => {
     const address = parseAddress(text);
     return address?.family === family ? formatAddress(address) : undefined;
   };
 }
 
-const asNumber: Read = (text) => parseAsNumber(text)?.toString();
+const asNumber: AnnotationParser = (text) => parseAsNumber(text)?.toString();
 
 function annotationReader(annotations: Readonly<Record<string, string>>, issues: Issue[]) {
-  return (name: string, read: Read): string | undefined => {
+  return (name: string, parse: AnnotationParser): string | undefined => {
     const text = annotations[PREFIX + name];
     if (text === undefined || text === "") return undefined;
-    const value = read(text);
+    const value = parse(text);
     if (value === undefined)
-      issues.push(warningAt(["metadata", "annotations", `${PREFIX}${name}`], `Not usable: "${text}"; left out`));
+      issues.push(warningAt(["metadata", "annotations", `${PREFIX}${name}`], `Ignoring invalid value "${text}"`));
     return value;
   };
 }
 
-/** The fields that have a value. */
-function defined<T extends object>(fields: { readonly [K in keyof T]: T[K] | undefined }): T {
+/** Returns the object without its undefined fields. */
+function omitUndefined<T extends object>(fields: { readonly [K in keyof T]: T[K] | undefined }): T {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
 }
 
-function filled<T extends object>(object: T): T | undefined {
+function undefinedIfEmpty<T extends object>(object: T): T | undefined {
   return Object.keys(object).length > 0 ? object : undefined;
 }
 
@@ -125,7 +128,7 @@ function podCidrsOf({ spec }: KubernetesNodeResource): readonly string[] {
   return spec?.podCIDR ? [spec.podCIDR] : [];
 }
 
-/** Base address plus one of the first IPv4 pod CIDR. */
+/** Returns the network address plus one of the first IPv4 pod CIDR. */
 function firstPodAddress(cidrs: readonly string[]): string | undefined {
   for (const text of cidrs) {
     const cidr = parseCidr(text);
@@ -151,16 +154,21 @@ function addressesOf(node: KubernetesNodeResource, bgp: readonly (string | undef
   return out;
 }
 
-/** The host's interfaces, which its agent writes as a JSON list. */
+/** Parses the Interfaces annotation, a JSON list of the host's interfaces. */
 function interfacesOf(annotation: string | undefined, issues: Issue[]): NodeSpec["interfaces"] {
   if (annotation === undefined || annotation === "") return undefined;
   try {
     const list: unknown = JSON.parse(annotation);
     if (Array.isArray(list) && list.every(isInterface)) return list;
   } catch {
-    // Named below.
+    // Malformed JSON is reported as a warning below.
   }
-  issues.push(warningAt(["metadata", "annotations", `${PREFIX}Interfaces`], "Not a JSON list of interfaces; left out"));
+  issues.push(
+    warningAt(
+      ["metadata", "annotations", `${PREFIX}Interfaces`],
+      "Ignoring annotation: must be a JSON list of interfaces",
+    ),
+  );
   return undefined;
 }
 
@@ -172,7 +180,7 @@ function isInterface(value: unknown): value is Interface {
   return Array.isArray(addresses) && addresses.every((address) => typeof address === "string");
 }
 
-/** Calico's own labels are in an annotation; those of Kubernetes win. */
+/** Merges the labels in Calico's annotation with the Kubernetes labels, which take precedence. */
 function labelsOf(
   annotation: string | undefined,
   labels: Readonly<Record<string, string>> = {},
@@ -180,12 +188,14 @@ function labelsOf(
 ): Readonly<Record<string, string>> {
   if (annotation === undefined) return labels;
   try {
-    const own: unknown = JSON.parse(annotation);
-    if (isObject(own) && Object.values(own).every((value) => typeof value === "string"))
-      return { ...(own as Record<string, string>), ...labels };
+    const calicoLabels: unknown = JSON.parse(annotation);
+    if (isObject(calicoLabels) && Object.values(calicoLabels).every((value) => typeof value === "string"))
+      return { ...(calicoLabels as Record<string, string>), ...labels };
   } catch {
-    // Named below.
+    // Malformed JSON is reported as a warning below.
   }
-  issues.push(warningAt(["metadata", "annotations", `${PREFIX}labels`], "Not a JSON object of strings; left out"));
+  issues.push(
+    warningAt(["metadata", "annotations", `${PREFIX}labels`], "Ignoring annotation: must be a JSON object of strings"),
+  );
   return labels;
 }

@@ -38,7 +38,7 @@ function labelsOf(parts: PodParts): ReadonlyMap<string, string> {
   return value["labels"] as ReadonlyMap<string, string>;
 }
 
-/** The v1 value, or undefined where there is no endpoint. */
+/** Converts a pod to its v1 endpoint value. Returns undefined if the pod has no v1 endpoint. */
 function v1Of(parts: PodParts): Record<string, unknown> | undefined {
   const update = convertResources([pod(parts)]).updates.find(({ key }) => key.type === "WorkloadEndpoint");
   return update?.value as Record<string, unknown> | undefined;
@@ -47,46 +47,50 @@ function v1Of(parts: PodParts): Record<string, unknown> | undefined {
 const DELETED = { deletionTimestamp: "2026-01-01T00:00:00Z" };
 
 const ADDRESSES: readonly (readonly [what: string, parts: PodParts, want: readonly string[]])[] = [
-  ["the pod's address", { status: { podIP: "192.168.0.1" } }, ["192.168.0.1/32"]],
+  ["uses status.podIP", { status: { podIP: "192.168.0.1" } }, ["192.168.0.1/32"]],
   [
-    "the annotation's addresses",
+    "uses the podIPs annotation",
     { annotations: { [`${CNI}podIPs`]: "192.168.0.1/32,fd5f:8067::1/128" } },
     ["192.168.0.1/32", "fd5f:8067::1/128"],
   ],
-  ["the one annotation address", { annotations: { [`${CNI}podIP`]: "10.0.0.1/32" } }, ["10.0.0.1/32"]],
-  ["the AWS addresses", { annotations: { "vpc.amazonaws.com/pod-ips": "10.0.0.9" } }, ["10.0.0.9/32"]],
+  ["uses the podIP annotation", { annotations: { [`${CNI}podIP`]: "10.0.0.1/32" } }, ["10.0.0.1/32"]],
+  ["uses the AWS pod-ips annotation", { annotations: { "vpc.amazonaws.com/pod-ips": "10.0.0.9" } }, ["10.0.0.9/32"]],
   [
-    "the status before the annotation",
+    "prefers the status to the annotation",
     { annotations: { [`${CNI}podIP`]: "10.0.0.1/32" }, status: { podIP: "10.0.0.2" } },
     ["10.0.0.2/32"],
   ],
   [
-    "podIPs before podIP",
+    "prefers podIPs to podIP",
     { status: { podIP: "10.0.0.2", podIPs: [{ ip: "10.0.0.3" }, { ip: "fd00::3" }] } },
     ["10.0.0.3/32", "fd00::3/128"],
   ],
   [
-    "none when terminating and released",
+    "drops the released address of a terminating pod",
     { annotations: { [`${CNI}podIP`]: "" }, metadata: DELETED, status: { podIP: "10.0.0.2" } },
     [],
   ],
-  ["the address when terminating", { metadata: DELETED, status: { podIP: "10.0.0.2" } }, ["10.0.0.2/32"]],
-  ["none when Succeeded", { status: { podIP: "10.0.0.2", phase: "Succeeded" } }, []],
-  ["none when Failed", { status: { podIP: "10.0.0.2", phase: "Failed" } }, []],
-  ["none when Completed", { status: { podIP: "10.0.0.2", phase: "Completed" } }, []],
-  ["the address when Pending", { status: { podIP: "10.0.0.2", phase: "Pending" } }, ["10.0.0.2/32"]],
-  ["the address when Unknown", { status: { podIP: "10.0.0.2", phase: "Unknown" } }, ["10.0.0.2/32"]],
-  ["none when only scheduled", {}, []],
+  [
+    "keeps the unreleased address of a terminating pod",
+    { metadata: DELETED, status: { podIP: "10.0.0.2" } },
+    ["10.0.0.2/32"],
+  ],
+  ["drops the address in phase Succeeded", { status: { podIP: "10.0.0.2", phase: "Succeeded" } }, []],
+  ["drops the address in phase Failed", { status: { podIP: "10.0.0.2", phase: "Failed" } }, []],
+  ["drops the address in phase Completed", { status: { podIP: "10.0.0.2", phase: "Completed" } }, []],
+  ["keeps the address in phase Pending", { status: { podIP: "10.0.0.2", phase: "Pending" } }, ["10.0.0.2/32"]],
+  ["keeps the address in phase Unknown", { status: { podIP: "10.0.0.2", phase: "Unknown" } }, ["10.0.0.2/32"]],
+  ["returns no addresses for a pod that is only scheduled", {}, []],
 ];
 
-for (const [what, parts, want] of ADDRESSES) {
-  test(`convertPod() takes ${what}`, () => {
+for (const [description, parts, want] of ADDRESSES) {
+  test(`convertPod() ${description}`, () => {
     assert.deepEqual(specOf(parts).ipNetworks, want);
     assert.equal(v1Of(parts) === undefined, want.length === 0);
   });
 }
 
-test("isVisiblePod() wants a node and a network of the pod's own, whatever the phase", () => {
+test("isVisiblePod() accepts scheduled pods without hostNetwork, in any phase", () => {
   assert.ok(isVisiblePod(pod({ status: { phase: "Failed" } })));
   assert.ok(!isVisiblePod(pod({ spec: { nodeName: "" } })));
   assert.ok(!isVisiblePod(pod({ spec: { hostNetwork: true } })));
@@ -96,7 +100,7 @@ test("isFinishedPod() ignores a blank address of a pod that is not being deleted
   assert.ok(!isFinishedPod(pod({ annotations: { [`${CNI}podIP`]: "" } })));
 });
 
-test("convertPod() makes the whole endpoint", () => {
+test("convertPod() populates the metadata and spec of the endpoint", () => {
   const { resource, issues } = convertPod(
     pod({
       annotations: { [`${CNI}containerID`]: "abc", "k8s.v1.cni.cncf.io/network-status": "[]", other: "x" },
@@ -138,7 +142,7 @@ test("convertPod() makes the whole endpoint", () => {
 
 const POD_IP: PodStatus = { podIP: "10.0.0.1" };
 
-test("convertPod() keeps ports with a name or on the host; v1 has only the named ones", () => {
+test("convertPod() keeps named ports and host ports, and v1 keeps only named ports", () => {
   const ports = [
     { containerPort: 1234 },
     { containerPort: 5000, hostPort: 5000 },
@@ -181,16 +185,16 @@ test("convertPod() masks the allowed source prefixes", () => {
   assert.deepEqual(specOf(parts).allowSpoofedSourcePrefixes, ["1.1.0.0/16"]);
 });
 
-for (const [what, parts] of [
+for (const [description, parts] of [
   ["an empty source prefix", { annotations: { [`${CNI}allowedSourcePrefixes`]: '[""]' }, status: POD_IP }],
-  ["a source prefix that is none", { annotations: { [`${CNI}allowedSourcePrefixes`]: '["gumbo"]' }, status: POD_IP }],
-  ["a network in place of an address", { annotations: { [`${CNI}podIPs`]: "10.0.0.0/24" } }],
-  ["an address that is none, among others", { status: { podIPs: [{ ip: "10.0.0.1" }, { ip: "x" }] } }],
-  ["floating addresses that are no JSON", { annotations: { [`${CNI}floatingIPs`]: "1.1.1.1" }, status: POD_IP }],
-  ["an address that is none", { status: { podIP: "10.0.0.300" } }],
-  ["a name that no endpoint can have", { metadata: { name: "web-" }, status: POD_IP }],
+  ["an invalid source prefix", { annotations: { [`${CNI}allowedSourcePrefixes`]: '["gumbo"]' }, status: POD_IP }],
+  ["a subnet as the pod IP", { annotations: { [`${CNI}podIPs`]: "10.0.0.0/24" } }],
+  ["one invalid address among several", { status: { podIPs: [{ ip: "10.0.0.1" }, { ip: "x" }] } }],
+  ["a floatingIPs annotation that is not JSON", { annotations: { [`${CNI}floatingIPs`]: "1.1.1.1" }, status: POD_IP }],
+  ["an invalid pod IP", { status: { podIP: "10.0.0.300" } }],
+  ["a pod name that ends with a dash", { metadata: { name: "web-" }, status: POD_IP }],
 ] as const) {
-  test(`convertPod() refuses ${what}`, () => {
+  test(`convertPod() rejects ${description}`, () => {
     const { resource, issues } = toV3<WorkloadEndpointResource>(pod(parts));
     assert.equal(resource, undefined);
     assert.equal(issues.length, 1);
@@ -198,7 +202,7 @@ for (const [what, parts] of [
   });
 }
 
-test("convertPod() leaves a service account that is no label value to v1", () => {
+test("a service account name of 63 characters becomes a label only in v1", () => {
   const serviceAccountName = "a".repeat(63);
   const parts: PodParts = { spec: { serviceAccountName }, status: POD_IP };
   const label = "projectcalico.org/serviceaccount";
@@ -206,13 +210,13 @@ test("convertPod() leaves a service account that is no label value to v1", () =>
   assert.equal(labelsOf(parts).get(label), serviceAccountName);
 });
 
-test("isFinishedPod() takes a deletion timestamp of null for none", () => {
+test("isFinishedPod() treats a null deletion timestamp as absent", () => {
   const annotations = { [`${CNI}podIP`]: "" };
   assert.equal(isFinishedPod(pod({ annotations, metadata: { deletionTimestamp: null } })), false);
   assert.equal(isFinishedPod(pod({ annotations, metadata: DELETED })), true);
 });
 
-test("an endpoint keeps a port whose name no rule can have", () => {
+test("an endpoint keeps a port whose name is not a valid Kubernetes port name", () => {
   const containers = [
     {
       ports: [
@@ -227,7 +231,7 @@ test("an endpoint keeps a port whose name no rule can have", () => {
   ]);
 });
 
-test("a pod cannot give itself the labels of its profiles", () => {
+test("a pod cannot spoof namespace or service account labels", () => {
   const parts: PodParts = { metadata: { labels: { "pcns.env": "prod", "pcsa.x": "y", app: "web" } }, status: POD_IP };
   const labels = labelsOf(parts);
   assert.deepEqual(
@@ -263,9 +267,9 @@ for (const [annotations, control, want] of QOS_ROWS) {
   });
 }
 
-test("convertPod() prefers its own bandwidth to that of Kubernetes", () => {
+test("convertPod() prefers Calico's bandwidth annotation to the Kubernetes annotation", () => {
   const kubernetes = { "kubernetes.io/ingress-bandwidth": "10M" };
-  const own = { [`${QOS}ingressBandwidth`]: "20M" };
+  const calico = { [`${QOS}ingressBandwidth`]: "20M" };
   assert.equal(specOf({ annotations: kubernetes }).qosControls?.["ingressBandwidth"], 1e7);
-  assert.equal(specOf({ annotations: { ...kubernetes, ...own } }).qosControls?.["ingressBandwidth"], 2e7);
+  assert.equal(specOf({ annotations: { ...kubernetes, ...calico } }).qosControls?.["ingressBandwidth"], 2e7);
 });

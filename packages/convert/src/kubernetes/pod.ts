@@ -29,32 +29,35 @@ const ANNOTATIONS = {
   networkStatus: "k8s.v1.cni.cncf.io/network-status",
 } as const;
 
-/** What the endpoint keeps of the pod's annotations. */
-const KEPT_ANNOTATIONS = [ANNOTATIONS.containerID, ANNOTATIONS.networkStatus] as const;
+/** The pod annotations that are copied to the workload endpoint. */
+const COPIED_ANNOTATIONS = [ANNOTATIONS.containerID, ANNOTATIONS.networkStatus] as const;
 
-/** Longer names do not fit into a label value. */
+/**
+ * The longest service account name that is added as a label to a v3 endpoint, because label values are limited in
+ * length.
+ */
 const MAX_SERVICE_ACCOUNT_LABEL = 62;
 
 export interface PodConversionOptions {
-  /** FELIX_INTERFACEPREFIX; the first of a comma-separated list. Default "cali". */
+  /** Comma-separated interface prefixes (FELIX_INTERFACEPREFIX), of which the first is used. Defaults to "cali". */
   readonly interfacePrefix?: string;
 }
 
-/** `resource` undefined: the pod cannot be converted, `issues` say why. */
+/** The result of converting a pod. If conversion fails, `resource` is undefined and `issues` contains the error. */
 export interface ConvertedPod {
   readonly resource: WorkloadEndpointResource | undefined;
   readonly issues: readonly Issue[];
 }
 
 /**
- * True for a pod that has an endpoint: on a node and with a network of its own. The phase plays no part, so that an
- * endpoint never goes away because a pod ends: it loses its addresses.
+ * Returns whether a pod has a workload endpoint, which requires it to be scheduled and not host-networked. The phase is
+ * ignored: a finished pod keeps its v3 endpoint and only loses its addresses.
  */
 export function isVisiblePod({ spec }: PodResource): boolean {
   return typeof spec?.nodeName === "string" && spec.nodeName !== "" && spec.hostNetwork !== true;
 }
 
-/** The name of a visible pod's workload endpoint. Throws a RangeError for a malformed pod or node name. */
+/** Returns the name of a pod's workload endpoint. Throws a RangeError for a malformed pod or node name. */
 export function podEndpointName(pod: PodResource): string {
   return formatWorkloadName({
     node: pod.spec?.nodeName ?? "",
@@ -64,30 +67,30 @@ export function podEndpointName(pod: PodResource): string {
   });
 }
 
-const FINISHED: ReadonlySet<string | undefined> = new Set(["Succeeded", "Failed", "Completed"]);
+const FINISHED_PHASES: ReadonlySet<string | undefined> = new Set(["Succeeded", "Failed", "Completed"]);
 
-/** True when the pod's addresses are no longer its own. */
+/** Returns whether a pod has terminated or released its IP addresses, so that other pods may reuse them. */
 export function isFinishedPod({ metadata, status }: PodResource): boolean {
-  if (FINISHED.has(status?.phase)) return true;
+  if (FINISHED_PHASES.has(status?.phase)) return true;
   if ((metadata.deletionTimestamp ?? undefined) === undefined) return false;
   const annotations = metadata.annotations ?? {};
-  // Blank but there: the CNI plugin has released the addresses.
+  // The CNI plugin sets the annotation to an empty string when it releases the addresses.
   return annotations[ANNOTATIONS.podIP] === "" || annotations[ANNOTATIONS.awsPodIPs] === "";
 }
 
-/** A visible pod as a workload endpoint. */
+/** Converts a pod that passes {@link isVisiblePod} to a v3 WorkloadEndpoint. */
 export function convertPod(pod: PodResource, options: PodConversionOptions = {}): ConvertedPod {
   const issues: Issue[] = [];
   try {
     return { resource: convert(pod, options, issues), issues };
   } catch (error) {
-    if (!(error instanceof Unusable)) throw error;
+    if (!(error instanceof InvalidPodError)) throw error;
     return { resource: undefined, issues: [...issues, error.issue] };
   }
 }
 
-/** Carries an issue out of the conversion. */
-class Unusable extends Error {
+/** Aborts the conversion of a pod. {@link convertPod} catches the error and returns its issue. */
+class InvalidPodError extends Error {
   readonly issue: Issue;
 
   constructor(field: FieldPath, message: string) {
@@ -98,10 +101,7 @@ class Unusable extends Error {
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-/*
- * Runs for every pod of a cluster. Fields are set one by one where they are there: an object literal with a conditional
- * spread for each took three times as long.
- */
+// This is a hot path. Optional fields are assigned individually because conditional spreads are three times slower.
 function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[]): WorkloadEndpointResource {
   const { metadata, spec = {} } = pod;
   const namespace = metadata.namespace ?? "";
@@ -149,88 +149,95 @@ function metadataOf(pod: PodResource, namespace: string, account: string): Resou
   if (uid !== undefined) metadata.uid = uid;
   if (resourceVersion !== undefined) metadata.resourceVersion = resourceVersion;
   if (creationTimestamp !== undefined) metadata.creationTimestamp = creationTimestamp;
-  const kept: Record<string, string> = {};
-  let hasKept = false;
-  for (const name of KEPT_ANNOTATIONS) {
+  const copied: Record<string, string> = {};
+  let hasAnnotations = false;
+  for (const name of COPIED_ANNOTATIONS) {
     const text = annotations?.[name];
     if (text === undefined) continue;
-    kept[name] = text;
-    hasKept = true;
+    copied[name] = text;
+    hasAnnotations = true;
   }
-  if (hasKept) metadata.annotations = kept;
+  if (hasAnnotations) metadata.annotations = copied;
   return metadata;
 }
 
-/** The addresses of a comma-separated list, each trimmed; none for what is absent. */
-function listed(text: string | undefined): readonly string[] {
-  if (text === undefined || text === "") return NO_TEXTS;
-  if (!text.includes(",")) return text.trim() === "" ? NO_TEXTS : [text.trim()];
+/** Splits a comma-separated list, trims the entries and drops empty entries. */
+function splitList(text: string | undefined): readonly string[] {
+  if (text === undefined || text === "") return EMPTY_LIST;
+  if (!text.includes(",")) return text.trim() === "" ? EMPTY_LIST : [text.trim()];
   return text
     .split(",")
     .map((part) => part.trim())
     .filter((part) => part !== "");
 }
 
-const NO_TEXTS: readonly string[] = [];
+const EMPTY_LIST: readonly string[] = [];
 
-/** The sources of a pod's addresses in the order in which they count. */
+/** The fields that can hold a pod's IP addresses, in order of precedence. */
 const ADDRESS_SOURCES: readonly (readonly [field: FieldPath, read: (pod: PodResource) => readonly string[]])[] = [
   [["status", "podIPs"], ({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "").filter((ip) => ip !== "")],
-  [["status", "podIP"], ({ status }) => listed(status?.podIP)],
+  [["status", "podIP"], ({ status }) => splitList(status?.podIP)],
   ...[ANNOTATIONS.podIPs, ANNOTATIONS.podIP, ANNOTATIONS.awsPodIPs].map(
     (name): readonly [FieldPath, (pod: PodResource) => readonly string[]] => [
       ["metadata", "annotations", name],
-      ({ metadata }) => listed(metadata.annotations?.[name]),
+      ({ metadata }) => splitList(metadata.annotations?.[name]),
     ],
   ),
 ];
 
-/** The first source that names an address; the status comes late, the annotations are the CNI plugin's own. */
+/**
+ * Returns the pod's IP addresses. Falls back to annotations, which the CNI plugin sets before the kubelet updates the
+ * status.
+ */
 function networksOf(pod: PodResource): Cidr[] {
   for (const [field, read] of ADDRESS_SOURCES) {
     const addresses = read(pod);
     if (addresses.length === 0) continue;
     return addresses.map((text) => {
       const cidr = parseCidr(text);
-      // A network would lay claim to the addresses of others.
-      if (cidr === undefined || !isHostCidr(cidr)) throw new Unusable(field, `Expected an address, found "${text}"`);
+      // Accepting a subnet would let the pod claim the addresses of other pods.
+      if (cidr === undefined || !isHostCidr(cidr))
+        throw new InvalidPodError(field, `Expected an address, found "${text}"`);
       return cidr;
     });
   }
   return [];
 }
 
-function jsonStrings(field: string, text: string | undefined): readonly string[] {
+function parseJsonStrings(field: string, text: string | undefined): readonly string[] {
   if (text === undefined || text === "") return [];
   try {
     const value: unknown = JSON.parse(text);
     if (Array.isArray(value) && value.every((entry) => typeof entry === "string")) return value;
   } catch {
-    // Named below.
+    // Malformed JSON is reported by the error below.
   }
-  throw new Unusable(["metadata", "annotations", field], `Expected a JSON list of strings, found ${text.slice(0, 60)}`);
+  throw new InvalidPodError(
+    ["metadata", "annotations", field],
+    `Expected a JSON list of strings, found ${text.slice(0, 60)}`,
+  );
 }
 
-/** Each floating address to the pod's own address of its family. */
+/** Maps each floating IP to the pod IP of the same family. */
 function natsOf(text: string | undefined, networks: readonly Cidr[]): readonly NatSpec[] {
   const out: NatSpec[] = [];
-  for (const external of jsonStrings(ANNOTATIONS.floatingIPs, text)) {
+  for (const external of parseJsonStrings(ANNOTATIONS.floatingIPs, text)) {
     const address = parseAddress(external);
     const field = ["metadata", "annotations", ANNOTATIONS.floatingIPs];
-    if (address === undefined) throw new Unusable(field, `Expected an address, found "${external}"`);
-    const own = networks.find((network) => network.family === address.family);
-    if (own === undefined) continue;
-    const [internal = ""] = formatCidr(own).split("/");
+    if (address === undefined) throw new InvalidPodError(field, `Expected an address, found "${external}"`);
+    const podNetwork = networks.find((network) => network.family === address.family);
+    if (podNetwork === undefined) continue;
+    const [internal = ""] = formatCidr(podNetwork).split("/");
     out.push({ internalIP: internal, externalIP: formatCidr(cidrOf(address)).split("/")[0] ?? "" });
   }
   return out;
 }
 
 function prefixesOf(text: string | undefined): readonly string[] {
-  return jsonStrings(ANNOTATIONS.allowedSourcePrefixes, text).map((prefix) => {
+  return parseJsonStrings(ANNOTATIONS.allowedSourcePrefixes, text).map((prefix) => {
     const cidr = canonicalCidr(prefix);
     if (cidr === undefined)
-      throw new Unusable(
+      throw new InvalidPodError(
         ["metadata", "annotations", ANNOTATIONS.allowedSourcePrefixes],
         `Expected a CIDR, found ${JSON.stringify(prefix)}`,
       );

@@ -10,32 +10,35 @@ import {
 } from "@bulrush/model";
 import { derivedMetadata } from "../item/resource.ts";
 
-/** What a profile of the name is made from, or undefined for a name that is neither. */
+/** Parses a `kns.<namespace>` or `ksa.<namespace>.<account>` profile name. Returns undefined for any other name. */
 export function parseProfileName(
   name: string,
 ): { readonly namespace: string; readonly serviceAccount?: string } | undefined {
   if (name.startsWith(NAMESPACE_PROFILE_PREFIX)) return { namespace: name.slice(NAMESPACE_PROFILE_PREFIX.length) };
   if (!name.startsWith(SERVICE_ACCOUNT_PROFILE_PREFIX)) return undefined;
-  // A namespace has no dot, a service account may.
+  // Split at the first dot: service account names may contain dots, but namespace names may not.
   const [, namespace = "", serviceAccount = ""] =
     /^([^.]+)\.(.+)$/.exec(name.slice(SERVICE_ACCOUNT_PROFILE_PREFIX.length)) ?? [];
   return namespace === "" ? undefined : { namespace, serviceAccount };
 }
 
-/** The name of the profile of a Namespace or ServiceAccount. */
+/** Returns the profile name for a Namespace or ServiceAccount. */
 export function profileName({ kind, metadata: { namespace = "", name } }: Resource): string {
   return kind === "Namespace"
     ? NAMESPACE_PROFILE_PREFIX + name
     : `${SERVICE_ACCOUNT_PROFILE_PREFIX}${namespace}.${name}`;
 }
 
-/** The labels of a resource under a prefix, and its name as one more. */
-function prefixed(prefix: string, { metadata }: Resource): Record<string, string> {
+/** Returns the labels of a resource plus a label for its name, with `prefix` added to every key. */
+function prefixedLabels(prefix: string, { metadata }: Resource): Record<string, string> {
   const out = Object.entries(metadata.labels ?? {}).map(([name, value]) => [prefix + name, value] as const);
   return Object.fromEntries([...out, [prefix + NAME_LABEL, metadata.name]]);
 }
 
-/** A Namespace as the profile of all its pods: its labels, and everything allowed that no policy stops. */
+/**
+ * Converts a Namespace to a profile that passes its labels on to its pods and allows traffic to which no policy
+ * applies.
+ */
 export function convertNamespace(namespace: Resource): ProfileResource {
   return {
     apiVersion: CALICO_V3,
@@ -44,22 +47,22 @@ export function convertNamespace(namespace: Resource): ProfileResource {
     spec: {
       ingress: [{ action: "Allow" }],
       egress: [{ action: "Allow" }],
-      labelsToApply: prefixed(NAMESPACE_LABEL_PREFIX, namespace),
+      labelsToApply: prefixedLabels(NAMESPACE_LABEL_PREFIX, namespace),
     },
   };
 }
 
-/** A ServiceAccount as the profile of the pods that run under it: its labels only. */
+/** Converts a ServiceAccount to a profile that passes its labels on to its pods. The profile has no rules. */
 export function convertServiceAccount(account: Resource): ProfileResource {
   return {
     apiVersion: CALICO_V3,
     kind: "Profile",
     metadata: derivedMetadata(account, profileName(account)),
-    spec: { labelsToApply: prefixed(SERVICE_ACCOUNT_LABEL_PREFIX, account) },
+    spec: { labelsToApply: prefixedLabels(SERVICE_ACCOUNT_LABEL_PREFIX, account) },
   };
 }
 
-/** The profile that every datastore has: it allows everything. */
+/** The built-in profile that allows all traffic. */
 export const DEFAULT_ALLOW_PROFILE: ProfileResource = {
   apiVersion: CALICO_V3,
   kind: "Profile",

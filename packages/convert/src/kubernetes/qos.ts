@@ -4,7 +4,10 @@ import { parseQuantity } from "./quantity.ts";
 
 const PREFIX = "qos.projectcalico.org/";
 
-/** Lowest and highest value of each control; the units are bits a second, bits, packets a second, packets, connections. */
+/**
+ * The inclusive range of each QoS control. Bandwidth and Peakrate are in bits per second, Burst is in bits, and
+ * PacketRate is in packets per second.
+ */
 const QOS_BOUNDS = {
   Bandwidth: [1e3, 1e15],
   Burst: [1e3, 34_359_738_360],
@@ -20,27 +23,30 @@ type QosControl = keyof typeof QOS_BOUNDS;
 const DEFAULT_BURST = 2 ** 32;
 const DEFAULT_PACKET_BURST = 5;
 
-/** The QoS annotations of a pod; undefined if there are none. What is no good is clamped or left out, with a warning. */
+/**
+ * Parses the QoS annotations of a pod, or returns undefined if it has none. Out-of-range values are clamped and invalid
+ * values are ignored, each with a warning in `issues`.
+ */
 export function qosControlsOf(annotations: Readonly<Record<string, string>>, issues: Issue[]): QoSControls | undefined {
-  if (!Object.keys(annotations).some(isQos)) return undefined;
+  if (!Object.keys(annotations).some(isQosAnnotation)) return undefined;
   const out: Record<string, number> = {};
   for (const direction of ["ingress", "egress"] as const)
-    Object.assign(out, directionOf(direction, annotations, issues));
+    Object.assign(out, controlsForDirection(direction, annotations, issues));
   const dscp = annotations[`${PREFIX}dscp`];
   if (dscp !== undefined) {
     const value = parseDscp(dscp);
     if (value === undefined)
-      issues.push(warningAt(["metadata", "annotations", `${PREFIX}dscp`], `Not a DSCP: "${dscp}"; left out`));
+      issues.push(warningAt(["metadata", "annotations", `${PREFIX}dscp`], `Ignoring invalid DSCP value "${dscp}"`));
     else out["dscp"] = value;
   }
   return Object.keys(out).length > 0 ? out : undefined;
 }
 
-function isQos(annotation: string): boolean {
+function isQosAnnotation(annotation: string): boolean {
   return annotation.startsWith(PREFIX) || annotation.endsWith("gress-bandwidth");
 }
 
-function directionOf(
+function controlsForDirection(
   direction: "ingress" | "egress",
   annotations: Readonly<Record<string, string>>,
   issues: Issue[],
@@ -49,45 +55,46 @@ function directionOf(
   const warn = (control: QosControl, message: string): void => {
     issues.push(warningAt(["metadata", "annotations", `${PREFIX}${direction}${control}`], message));
   };
-  const read = (control: QosControl, text: string | undefined): number | undefined => {
+  const parse = (control: QosControl, text: string | undefined): number | undefined => {
     if (text === undefined) return undefined;
     const value = parseQuantity(text);
     if (value === undefined) {
-      warn(control, `Not a quantity: "${text}"; left out`);
+      warn(control, `Ignoring invalid quantity "${text}"`);
       return undefined;
     }
     const [low, high] = QOS_BOUNDS[control];
     const clamped = Math.min(high, Math.max(low, value));
-    if (clamped !== value) warn(control, `"${text}" is outside ${low} to ${high}; ${clamped} is used`);
+    if (clamped !== value) warn(control, `"${text}" is outside the range ${low} to ${high}; using ${clamped}`);
     return clamped;
   };
-  const own = (control: QosControl): number | undefined =>
-    read(control, annotations[`${PREFIX}${direction}${control}`]);
+  const readAnnotation = (control: QosControl): number | undefined =>
+    parse(control, annotations[`${PREFIX}${direction}${control}`]);
   const set = (control: QosControl, value: number | undefined): void => {
     if (value !== undefined) out[`${direction}${control}`] = value;
   };
-  const bandwidth = own("Bandwidth") ?? read("Bandwidth", annotations[`kubernetes.io/${direction}-bandwidth`]);
-  const burst = own("Burst");
-  let peakrate = own("Peakrate");
+  const bandwidth =
+    readAnnotation("Bandwidth") ?? parse("Bandwidth", annotations[`kubernetes.io/${direction}-bandwidth`]);
+  const burst = readAnnotation("Burst");
+  let peakrate = readAnnotation("Peakrate");
   if (peakrate !== undefined && peakrate <= (bandwidth ?? 0)) {
-    warn("Peakrate", "Must be above the bandwidth; left out");
+    warn("Peakrate", "Ignoring peak rate: must be greater than the bandwidth");
     peakrate = undefined;
   }
   set("Bandwidth", bandwidth);
   if (bandwidth !== undefined) set("Burst", burst ?? DEFAULT_BURST);
   set("Peakrate", peakrate);
-  const minburst = own("Minburst");
+  const minburst = readAnnotation("Minburst");
   if (peakrate !== undefined) set("Minburst", minburst);
-  else if (minburst !== undefined) warn("Minburst", "Means nothing without a peak rate; left out");
-  const packetRate = own("PacketRate");
-  const packetBurst = own("PacketBurst");
+  else if (minburst !== undefined) warn("Minburst", "Ignoring minimum burst: requires a peak rate");
+  const packetRate = readAnnotation("PacketRate");
+  const packetBurst = readAnnotation("PacketBurst");
   set("PacketRate", packetRate);
   if (packetRate !== undefined) set("PacketBurst", packetBurst ?? DEFAULT_PACKET_BURST);
-  set("MaxConnections", own("MaxConnections"));
+  set("MaxConnections", readAnnotation("MaxConnections"));
   return out;
 }
 
-/** Clamps the validated controls of a v3 endpoint to their bounds. A limit of 0 means no limit. */
+/** Clamps the validated QoS controls of a v3 endpoint to their allowed ranges. A limit of 0 means no limit. */
 export function clampQosControls({
   dscp,
   ...limits

@@ -17,7 +17,7 @@ const SUFFIXES: Readonly<Record<string, number>> = {
   Ei: 2 ** 60,
 };
 
-/** A Kubernetes quantity (`10M`, `8Gi`, `1e3`) as a number, rounded up to a whole one; undefined if it is none. */
+/** Parses a Kubernetes quantity (`10M`, `8Gi`, `1e3`), rounded up to an integer. Returns undefined if it is invalid. */
 export function parseQuantity(text: string): number | undefined {
   const match = /^([+-]?(?:\d+\.?\d*|\.\d+))(?:[eE]([+-]?\d{1,3})|([numkMGTPE]|[KMGTPE]i)?)$/.exec(text.trim());
   if (match === null) return undefined;

@@ -4,48 +4,48 @@ import { sha1 } from "@bulrush/base";
 export interface WorkloadName {
   readonly node: string;
   readonly orchestrator: string;
-  /** The pod, for Kubernetes. */
+  /** The workload name. In Kubernetes, this is the pod name. */
   readonly workload: string;
   readonly endpoint: string;
 }
 
-function escaped(part: string, what: string): string {
+function escapePart(part: string, partName: string): string {
   if (part === "" || part.startsWith("-") || part.endsWith("-")) {
-    throw new RangeError(`The ${what} of a workload endpoint must not be empty or begin or end with "-"`);
+    throw new RangeError(`The ${partName} of a workload endpoint must not be empty or begin or end with "-"`);
   }
   return part.replaceAll("-", "--");
 }
 
 /**
- * `node--1-k8s-pod--name-eth0`: each part with its dashes doubled.
+ * Formats a workload endpoint name, such as `node--1-k8s-pod--name-eth0`. Dashes within a part are doubled.
  *
  * @throws RangeError if a part is empty or begins or ends with a dash.
  */
 export function formatWorkloadName({ node, orchestrator, workload, endpoint }: WorkloadName): string {
-  const what = orchestrator === "k8s" ? "pod" : "workload";
-  return `${escaped(node, "node")}-${escaped(orchestrator, "orchestrator")}-${escaped(workload, what)}-${escaped(endpoint, "endpoint")}`;
+  const partName = orchestrator === "k8s" ? "pod" : "workload";
+  return `${escapePart(node, "node")}-${escapePart(orchestrator, "orchestrator")}-${escapePart(workload, partName)}-${escapePart(endpoint, "endpoint")}`;
 }
 
 /**
- * The parts of a name, or undefined if it has not exactly four. The endpoint may be empty: that is how the names of all
- * endpoints of one pod begin.
+ * Parses a workload endpoint name. Returns undefined unless it has exactly four parts. The endpoint part may be empty,
+ * as in the name prefix that all endpoints of a pod share.
  */
 export function parseWorkloadName(name: string): WorkloadName | undefined {
-  // A lone dash separates, "--" stands for "-"; no part begins or ends with a dash, so this reads from the left.
+  // "-" is a separator and "--" an escaped dash. No part starts or ends with a dash, so the syntax is unambiguous.
   const parts: string[] = [];
   let start = 0;
   let hasDash = false;
-  for (let at = name.indexOf("-"); ; at = name.indexOf("-", at)) {
-    if (at >= 0 && name.charCodeAt(at + 1) === DASH) {
+  for (let index = name.indexOf("-"); ; index = name.indexOf("-", index)) {
+    if (index >= 0 && name.charCodeAt(index + 1) === DASH) {
       hasDash = true;
-      at += 2;
+      index += 2;
       continue;
     }
-    const part = name.slice(start, at < 0 ? undefined : at);
-    // Joined, the part is a text of its own: what `replaceAll` gives holds on to the whole name.
+    const part = name.slice(start, index < 0 ? undefined : index);
+    // join() creates a flat string, whereas the result of replaceAll() would keep the whole name in memory.
     parts.push(hasDash ? part.split("--").join("-") : part);
-    if (at < 0) break;
-    start = ++at;
+    if (index < 0) break;
+    start = ++index;
     hasDash = false;
   }
   const [node = "", orchestrator = "", workload = "", endpoint = ""] = parts;
@@ -56,9 +56,8 @@ export function parseWorkloadName(name: string): WorkloadName | undefined {
 const DASH = 45;
 
 /**
- * The host side interface of a pod: `cali` and 11 hex digits of the SHA-1 of `namespace.pod`.
- *
- * @param prefixes Comma-separated, the first counts (FELIX_INTERFACEPREFIX). Default "cali".
+ * Returns the host-side interface name of a pod: a prefix and 11 hex digits of the SHA-1 of `namespace.pod`.
+ * @param prefixes Comma-separated interface prefixes (FELIX_INTERFACEPREFIX), of which the first is used.
  */
 export function workloadInterfaceName(namespace: string, pod: string, prefixes = "cali"): string {
   const prefix = prefixes.split(",")[0]?.trim() || "cali";

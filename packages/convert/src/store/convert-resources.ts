@@ -2,13 +2,13 @@ import { compareStrings } from "@bulrush/base";
 import { type ConversionOptions, toItem } from "../boundary/datastore.ts";
 import { type DatastoreKind, type Resource, type Update, validateResource } from "@bulrush/model";
 import { type Problem, problemOf } from "../item/problem.ts";
-import { type ManifestResource, type PlacedResource, resourceIdOf } from "../item/resource.ts";
+import { type ManifestResource, type SourcedResource, resourceIdOf } from "../item/resource.ts";
 import { converterOf } from "../v1/converters.ts";
 import { storeItems } from "./items.ts";
 import { KeyTracker } from "./key-tracker.ts";
 
-export interface Converted {
-  /** Sorted by path. Every `type` is "new". */
+export interface ConversionResult {
+  /** The v1 updates, sorted by key path. All have the type "new". */
   readonly updates: readonly Update[];
   /** Every validation and conversion issue, including those of resources that produce no update. */
   readonly problems: readonly Problem[];
@@ -22,8 +22,8 @@ export interface Converted {
 export function convertResources(
   resources: Iterable<Resource | ManifestResource>,
   options: ConversionOptions = {},
-): Converted {
-  const entries = [...resources].map((entry): PlacedResource => ("resource" in entry ? entry : { resource: entry }));
+): ConversionResult {
+  const entries = [...resources].map((entry): SourcedResource => ("resource" in entry ? entry : { resource: entry }));
   const store = storeItems(entries, (resource) => toItem(resource, options));
   const problems = [...store.problems];
   for (const { resource, source } of store.unlisted)

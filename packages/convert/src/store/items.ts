@@ -1,35 +1,34 @@
 import { errorAt, type Resource } from "@bulrush/model";
 import { type Problem, problemOf, type SourcePosition } from "../item/problem.ts";
 import { builtInResources } from "./built-in.ts";
-import type { PlacedResource } from "../item/resource.ts";
+import type { SourcedResource } from "../item/resource.ts";
 import type { ConvertedItem } from "../item/item.ts";
 import { undeclaredNamespaces } from "./undeclared.ts";
 
-export interface PlacedItem {
+export interface SourcedItem {
   readonly item: ConvertedItem;
   readonly source: SourcePosition | undefined;
 }
 
 export interface StoreItems {
-  /** No two of one kind, namespace and name. */
-  readonly items: readonly PlacedItem[];
-  /** Resources that have no item, such as host-networked pods. */
-  readonly unlisted: readonly PlacedResource[];
+  /** The converted items, unique by kind, namespace and name. */
+  readonly items: readonly SourcedItem[];
+  /** Resources that conversion skipped, such as host-networked pods. */
+  readonly unlisted: readonly SourcedResource[];
   readonly problems: readonly Problem[];
 }
 
 /**
- * What a store with these resources lists: their items, and those that every store has. Of two items with one key (a
- * Node of Calico and one of Kubernetes, a Namespace and its profile written by hand) the first counts and the other is
- * reported.
+ * Converts resources to datastore items and adds the built-in resources. If two items have the same key, such as a
+ * Calico Node and a Kubernetes Node, the first is used and the second is reported as a problem.
  */
 export function storeItems(
-  resources: readonly PlacedResource[],
+  resources: readonly SourcedResource[],
   convert: (resource: Resource) => ConvertedItem | undefined,
 ): StoreItems {
-  const byKey = new Map<string, PlacedItem>();
+  const byKey = new Map<string, SourcedItem>();
   const problems: Problem[] = [...undeclaredNamespaces(resources)];
-  const unlisted: PlacedResource[] = [];
+  const unlisted: SourcedResource[] = [];
   for (const entry of resources) {
     const { resource, source } = entry;
     const item = convert(resource);
@@ -40,7 +39,7 @@ export function storeItems(
     const key = keyOf(item);
     const first = byKey.get(key);
     if (first === undefined) byKey.set(key, { item, source });
-    else problems.push(alreadyDefined({ item, source }, first));
+    else problems.push(duplicateProblem({ item, source }, first));
   }
   for (const resource of builtInResources(resources.map((entry) => entry.resource))) {
     const item = convert(resource);
@@ -53,8 +52,13 @@ function keyOf({ kind, namespace, name }: ConvertedItem): string {
   return `${kind} ${namespace}/${name}`;
 }
 
-function alreadyDefined({ item, source }: PlacedItem, first: PlacedItem): Problem {
+function duplicateProblem({ item, source }: SourcedItem, first: SourcedItem): Problem {
   const { kind, name } = first.item.subject ?? first.item;
-  const where = first.source === undefined ? "" : ` in ${first.source.file}:${first.source.line}`;
-  return problemOf(item.subject ?? item, errorAt([], `Already defined by ${kind} ${name}${where}`), source, "ignored");
+  const location = first.source === undefined ? "" : ` in ${first.source.file}:${first.source.line}`;
+  return problemOf(
+    item.subject ?? item,
+    errorAt([], `Already defined by ${kind} ${name}${location}`),
+    source,
+    "ignored",
+  );
 }

@@ -2,24 +2,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ItemKey } from "../item/item.ts";
 import { type DatastoreKind, errorAt, type Policy, type Update } from "@bulrush/model";
-import { run, type Stored, tracker } from "../testing/harness.ts";
+import { applyState, type ResourceState, createTracker } from "../testing/harness.ts";
 import type { KeyTracker } from "./key-tracker.ts";
 
-/** An item of which the driver could read only the key. */
+/** Represents a stored object whose key is known but whose value could not be parsed. */
 const UNPARSABLE = "unparsable";
 
-type State = Stored | typeof UNPARSABLE;
+type State = ResourceState | typeof UNPARSABLE;
 
-function set(on: KeyTracker, key: ItemKey, state: State): readonly Update[] {
-  if (state === UNPARSABLE) return on.set({ ...key, value: undefined, issues: [errorAt([], "Not JSON")] }, "x").updates;
-  return run(on, key.kind, key.name, { ...state, namespace: key.namespace }).updates;
+function set(keyTracker: KeyTracker, key: ItemKey, state: State): readonly Update[] {
+  if (state === UNPARSABLE)
+    return keyTracker.set({ ...key, value: undefined, issues: [errorAt([], "Not JSON")] }, "x").updates;
+  return applyState(keyTracker, key.kind, key.name, { ...state, namespace: key.namespace }).updates;
 }
 
 const POOL = { cidr: "10.0.0.0/16" };
 const HOST = { node: "n", interfaceName: "eth0" };
 
-/** Kind, name, namespace, what is right, and what is wrong with it then. */
-const KEPT: readonly (readonly [DatastoreKind, string, string, Stored, readonly State[]])[] = [
+/** Test cases as [kind, name, namespace, valid version, invalid versions]. */
+const LAST_GOOD_CASES: readonly (readonly [DatastoreKind, string, string, ResourceState, readonly State[]])[] = [
   [
     "NetworkSet",
     "s",
@@ -95,25 +96,25 @@ const KEPT: readonly (readonly [DatastoreKind, string, string, Stored, readonly 
   ["Tier", "t", "", { spec: { order: 1 } }, [UNPARSABLE, { spec: { order: "1" } }]],
 ];
 
-for (const [kind, name, namespace, good, states] of KEPT) {
+for (const [kind, name, namespace, good, states] of LAST_GOOD_CASES) {
   for (const bad of states) {
-    test(`${kind} ${name} stays as it was while it is ${JSON.stringify(bad)}`, () => {
+    test(`${kind} ${name} keeps its last good version when updated to ${JSON.stringify(bad)}`, () => {
       const key = { kind, name, namespace };
-      const on = tracker(kind);
-      const { length } = set(on, key, good);
+      const keyTracker = createTracker(kind);
+      const { length } = set(keyTracker, key, good);
       assert.ok(length > 0);
-      assert.deepEqual(set(on, key, bad), []);
-      on.startResync();
-      assert.deepEqual([...set(on, key, bad), ...on.finishResync("y")], []);
-      assert.equal(on.size, length);
-      assert.equal(on.delete(key, "z").length, length);
-      assert.equal(on.size, 0);
+      assert.deepEqual(set(keyTracker, key, bad), []);
+      keyTracker.startResync();
+      assert.deepEqual([...set(keyTracker, key, bad), ...keyTracker.finishResync("y")], []);
+      assert.equal(keyTracker.size, length);
+      assert.equal(keyTracker.delete(key, "z").length, length);
+      assert.equal(keyTracker.size, 0);
     });
   }
 }
 
-/** Kinds of which an unreadable version is none. */
-const REMOVED: readonly (readonly [DatastoreKind, string, string, Stored, State])[] = [
+/** Test cases for kinds that treat an invalid version as a deletion. */
+const DELETION_CASES: readonly (readonly [DatastoreKind, string, string, ResourceState, State])[] = [
   [
     "WorkloadEndpoint",
     "n-k8s-p-eth0",
@@ -125,36 +126,40 @@ const REMOVED: readonly (readonly [DatastoreKind, string, string, Stored, State]
   ["CalicoNodeStatus", "c", "", { spec: { node: "n" } }, UNPARSABLE],
 ];
 
-for (const [kind, name, namespace, good, bad] of REMOVED) {
-  test(`${kind} is none while it cannot be read`, () => {
+for (const [kind, name, namespace, good, bad] of DELETION_CASES) {
+  test(`${kind} is deleted when it becomes invalid`, () => {
     const key = { kind, name, namespace };
-    const on = tracker(kind);
+    const keyTracker = createTracker(kind);
     assert.deepEqual(
-      [...set(on, key, good), ...set(on, key, bad)].map(({ type }) => type),
+      [...set(keyTracker, key, good), ...set(keyTracker, key, bad)].map(({ type }) => type),
       ["new", "deleted"],
     );
   });
 }
 
 test("denies everything in the namespace of a new policy that cannot be parsed", () => {
-  const [update] = set(tracker("NetworkPolicy"), { kind: "NetworkPolicy", namespace: "ns", name: "p" }, UNPARSABLE);
+  const [update] = set(
+    createTracker("NetworkPolicy"),
+    { kind: "NetworkPolicy", namespace: "ns", name: "p" },
+    UNPARSABLE,
+  );
   assert.ok(update);
   const { selector, types, inbound_rules } = update.value as Policy;
   assert.equal(selector, "projectcalico.org/namespace == 'ns'");
   assert.deepEqual([types, inbound_rules], [["ingress", "egress"], [{ action: "deny" }]]);
 });
 
-test("gives a contested CIDR to the pool with the lower name, and hands it over when that pool leaves", () => {
-  const on = tracker("IPPool");
+test("assigns a duplicate CIDR to the pool with the lower name, and reassigns it when that pool releases it", () => {
+  const keyTracker = createTracker("IPPool");
   const describe = ({ type, revision }: Update): string => `${type} ${revision}`;
   const step = (name: string, revision: string, spec = POOL): string[] =>
-    run(on, "IPPool", name, { spec, revision }).updates.map(describe);
+    applyState(keyTracker, "IPPool", name, { spec, revision }).updates.map(describe);
   assert.deepEqual(step("b", "1"), ["new 1"]);
   assert.deepEqual(step("a", "2"), ["updated 2"]);
   assert.deepEqual(step("c", "3"), []);
   assert.deepEqual(step("a", "4", { cidr: "10.1.0.0/16" }), ["updated 1", "new 4"]);
-  on.startResync();
+  keyTracker.startResync();
   assert.deepEqual(step("c", "3"), []);
-  assert.deepEqual(on.finishResync("5").map(describe), ["updated 3", "deleted 5"]);
-  assert.equal(on.size, 1);
+  assert.deepEqual(keyTracker.finishResync("5").map(describe), ["updated 3", "deleted 5"]);
+  assert.equal(keyTracker.size, 1);
 });

@@ -14,16 +14,16 @@ import { keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
 
-/** The version of an item that is in effect. */
+/** The version of a datastore item that is in effect. */
 interface Entry {
   readonly revision: string;
   readonly validity: Validity;
   readonly keys: readonly Key[];
-  /** The last full list that included the item. */
+  /** The most recent resync generation in which the item was seen. */
   generation: number;
 }
 
-/** One item's value for a key that several items may produce. */
+/** A resource's candidate value for a v1 key that several resources can produce, such as an IP pool's CIDR. */
 interface Claim {
   readonly id: string;
   readonly revision: string;
@@ -32,13 +32,13 @@ interface Claim {
 
 export interface TrackedChange {
   readonly updates: readonly Update[];
-  /** The item's own issues, and those found while converting it. */
+  /** The validation and conversion issues of the item. */
   readonly issues: readonly Issue[];
   /** Describes how blocking issues were handled. */
   readonly effect?: string;
 }
 
-/** These keys derive from a CIDR rather than the item's name, so two items can collide. */
+/** Key types that derive from a CIDR rather than a resource name, so that two resources can produce the same key. */
 const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "BlockAffinity"]);
 
 /**
@@ -59,7 +59,7 @@ export class KeyTracker {
     this.#convert = convert;
   }
 
-  /** The number of keys that the consumer holds. */
+  /** The number of v1 keys that have been emitted and not deleted. */
   get size(): number {
     return this.#size;
   }
@@ -92,7 +92,7 @@ export class KeyTracker {
     return this.#delete(idOf(item), revision);
   }
 
-  /** Starts a full list. Every key stays until `finishResync`, so a failed list can simply start again. */
+  /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */
   startResync(): void {
     this.#generation++;
   }

@@ -1,4 +1,4 @@
-import { kindFacts, type Resource } from "@bulrush/model";
+import { lookupKind, type Resource } from "@bulrush/model";
 import type { Problem } from "../item/problem.ts";
 import type { ManifestResource } from "../item/resource.ts";
 
@@ -7,25 +7,28 @@ export interface MergedManifests {
   readonly problems: readonly Problem[];
 }
 
-/** What two resources must not share: kind (of either group), namespace and name. */
+/**
+ * Returns a string that identifies a resource by API version, kind, namespace and name. Calico's API groups are
+ * equivalent.
+ */
 export function identityOf({ apiVersion, kind, metadata }: Resource): string {
-  const version = kindFacts(apiVersion, kind)?.apiVersion ?? apiVersion;
+  const version = lookupKind(apiVersion, kind)?.apiVersion ?? apiVersion;
   return `${version} ${kind} ${metadata.namespace ?? ""}/${metadata.name}`;
 }
 
-/** The resources of all files in order; of two with one identity the first counts and the other is reported. */
+/** Concatenates the resources of all files. Keeps the first definition of each resource and reports duplicates. */
 export function mergeManifests(files: Iterable<readonly ManifestResource[]>): MergedManifests {
-  const first = new Map<string, ManifestResource>();
+  const byIdentity = new Map<string, ManifestResource>();
   const problems: Problem[] = [];
   for (const entry of iterate(files)) {
     const identity = identityOf(entry.resource);
-    const known = first.get(identity);
-    if (known === undefined) {
-      first.set(identity, entry);
+    const existing = byIdentity.get(identity);
+    if (existing === undefined) {
+      byIdentity.set(identity, entry);
       continue;
     }
     const { kind, metadata } = entry.resource;
-    const { file, line } = known.source;
+    const { file, line } = existing.source;
     problems.push({
       severity: "error",
       message: `Already defined in ${file}${line > 0 ? `:${line}` : ""}`,
@@ -36,7 +39,7 @@ export function mergeManifests(files: Iterable<readonly ManifestResource[]>): Me
       effect: "ignored",
     });
   }
-  return { resources: [...first.values()], problems };
+  return { resources: [...byIdentity.values()], problems };
 }
 
 function* iterate(files: Iterable<readonly ManifestResource[]>): Iterable<ManifestResource> {

@@ -1,14 +1,14 @@
 import { NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
 import type { Problem } from "../item/problem.ts";
-import type { PlacedResource } from "../item/resource.ts";
+import type { SourcedResource } from "../item/resource.ts";
 
-/** Warnings for pods in namespaces that no manifest defines: an API server would have refused them. */
-export function undeclaredNamespaces(resources: readonly PlacedResource[]): readonly Problem[] {
+/** Returns a warning for each namespace that has pods but no manifest. An API server would reject those pods. */
+export function undeclaredNamespaces(resources: readonly SourcedResource[]): readonly Problem[] {
   const declared = new Set(["default"]);
   for (const { resource } of resources) {
     const { apiVersion, kind, metadata } = resource;
     if (apiVersion === "v1" && kind === "Namespace") declared.add(metadata.name);
-    // A profile written by hand stands in for the namespace.
+    // An explicit `kns.` profile is equivalent to declaring the namespace.
     if (kind === "Profile" && metadata.name.startsWith(NAMESPACE_PROFILE_PREFIX))
       declared.add(metadata.name.slice(NAMESPACE_PROFILE_PREFIX.length));
   }
@@ -26,7 +26,7 @@ export function undeclaredNamespaces(resources: readonly PlacedResource[]): read
       namespace,
       name: metadata.name,
       path: ["metadata", "namespace"],
-      effect: "its pods get only the traffic that a policy allows",
+      effect: "traffic of its pods is denied unless a policy allows it",
     });
   }
   return problems;

@@ -4,7 +4,7 @@ import { type Converter, type KeyValue, passThrough } from "./converter.ts";
 
 type Parameter = readonly [name: string, value: string | undefined];
 
-/** Returns one pair for each parameter that is set: for the given node, or global if `hostname` is undefined. */
+/** Returns a key-value pair for each parameter that is set. The keys are global if `hostname` is undefined. */
 export function configPairs(hostname: string | undefined, parameters: Iterable<Parameter>): KeyValue[] {
   const scope =
     hostname === undefined ? ({ type: "GlobalConfig" } as const) : ({ type: "HostConfig", hostname } as const);
@@ -15,12 +15,15 @@ function hostnameOf(resourceName: string): string | undefined {
   return /^node\.(.+)$/.exec(resourceName)?.[1];
 }
 
-/** Whether a configuration applies by its name, `default` or `node.<hostname>`, rather than by a node selector. */
+/** Returns whether a configuration applies by its name, `default` or `node.<hostname>`, rather than by a node selector. */
 export function isUnscoped(resourceName: string): boolean {
   return resourceName === "default" || hostnameOf(resourceName) !== undefined;
 }
 
-/** A configuration with a node selector is sent unchanged, because each agent evaluates the selector. */
+/**
+ * Converts a FelixConfiguration to config keys. If it has a node selector, it is sent unchanged for each agent to
+ * evaluate.
+ */
 export const convertFelixConfiguration: Converter = (resource, item) =>
   isUnscoped(item.name) ? configPairs(hostnameOf(item.name), felixParametersOf(resource)) : passThrough(resource, item);
 

@@ -1,24 +1,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatPath, isBlocking, type Resource } from "@bulrush/model";
-import { convert, fieldsOf, kvs, run, type Stored, tracker } from "../testing/harness.ts";
+import { convert, fieldsOf, valuesByPath, applyState, type ResourceState, createTracker } from "../testing/harness.ts";
 
-test("Tier: order and default action", () => {
+test("Tier: converts the order and defaults the action to Deny", () => {
   const path = "/calico/v1/policy/tier/t/metadata";
-  const of = (spec: unknown): unknown => convert("Tier", "t", { spec })[path];
-  assert.deepEqual(of({ order: 3, defaultAction: "Pass" }), { order: 3, defaultAction: "Pass" });
-  assert.deepEqual(of({ order: 3 }), { order: 3, defaultAction: "Deny" });
-  assert.deepEqual(of({}), { defaultAction: "Deny" });
+  const convertSpec = (spec: unknown): unknown => convert("Tier", "t", { spec })[path];
+  assert.deepEqual(convertSpec({ order: 3, defaultAction: "Pass" }), { order: 3, defaultAction: "Pass" });
+  assert.deepEqual(convertSpec({ order: 3 }), { order: 3, defaultAction: "Deny" });
+  assert.deepEqual(convertSpec({}), { defaultAction: "Deny" });
 });
 
-test("Tier: what is unreadable denies and comes last", () => {
-  const result = run(tracker("Tier"), "Tier", "t", { spec: { order: "first", defaultAction: "Accept" } });
+test("Tier: drops an invalid order and replaces an invalid default action with Deny", () => {
+  const result = applyState(createTracker("Tier"), "Tier", "t", { spec: { order: "first", defaultAction: "Accept" } });
   assert.equal(result.effect, "failing closed");
-  assert.deepEqual(kvs(result), { "/calico/v1/policy/tier/t/metadata": { defaultAction: "Deny" } });
+  assert.deepEqual(valuesByPath(result), { "/calico/v1/policy/tier/t/metadata": { defaultAction: "Deny" } });
   assert.deepEqual(fieldsOf(result.issues), ["spec.order", "spec.defaultAction"]);
 });
 
-test("Profile: rules, labels and the resource; no labels, no key", () => {
+test("Profile: emits its rules, the resource, and a labels key only if it has labels", () => {
   const spec = { ingress: [{ action: "Allow" }], labelsToApply: { b: "2", a: "1" } };
   const out = convert("Profile", "a/b", { spec });
   assert.deepEqual(out["/calico/v1/policy/profile/a%2fb/rules"], {
@@ -32,13 +32,13 @@ test("Profile: rules, labels and the resource; no labels, no key", () => {
   assert.equal(bare["/calico/v1/policy/profile/p/labels"], undefined);
 });
 
-test("NetworkSet: masked nets, namespace label and profile; without bad nets, while it was never read well", () => {
-  const result = run(tracker("NetworkSet"), "NetworkSet", "s", {
+test("NetworkSet: masks CIDRs, adds the namespace label and profile, and drops the invalid CIDRs of a new set", () => {
+  const result = applyState(createTracker("NetworkSet"), "NetworkSet", "s", {
     namespace: "ns",
     labels: { a: "b" },
     spec: { nets: ["10.2402.0.0/16", "1.2.3.4/24", "::1"] },
   });
-  assert.deepEqual(kvs(result), {
+  assert.deepEqual(valuesByPath(result), {
     "/calico/v1/netset/ns%2fs": {
       nets: ["1.2.3.0/24", "::1/128"],
       labels: { a: "b", "projectcalico.org/namespace": "ns" },
@@ -52,12 +52,12 @@ test("NetworkSet: masked nets, namespace label and profile; without bad nets, wh
   assert.equal(result.effect, "field ignored");
 });
 
-test("GlobalNetworkSet: nets and labels", () => {
+test("GlobalNetworkSet: converts nets and labels", () => {
   const out = convert("GlobalNetworkSet", "s", { labels: { a: "b" }, spec: { nets: ["10.0.0.0/8"] } });
   assert.deepEqual(out, { "/calico/v1/netset/s": { nets: ["10.0.0.0/8"], labels: { a: "b" } } });
 });
 
-test("IPPool: every field", () => {
+test("IPPool: converts every field", () => {
   const spec = { cidr: "10.0.0.1/16", ipipMode: "CrossSubnet", vxlanMode: "Never", natOutgoing: true, disabled: true };
   assert.deepEqual(convert("IPPool", "p", { spec }), {
     "/calico/v1/ipam/v4/pool/10.0.0.0-16": {
@@ -77,8 +77,8 @@ test("IPPool: every field", () => {
   assert.deepEqual([(v6 as { ipip: string }).ipip, (v6 as { vxlan_mode: string }).vxlan_mode], ["", "always"]);
 });
 
-test("HostEndpoint: addresses by family, all ports, DSCP", () => {
-  const result = run(tracker("HostEndpoint"), "HostEndpoint", "eth", {
+test("HostEndpoint: splits addresses by IP family and converts ports and DSCP", () => {
+  const result = applyState(createTracker("HostEndpoint"), "HostEndpoint", "eth", {
     labels: { a: "b" },
     annotations: { "qos.projectcalico.org/dscp": "EF" },
     spec: {
@@ -89,7 +89,7 @@ test("HostEndpoint: addresses by family, all ports, DSCP", () => {
       ports: [{ name: "ssh", protocol: "TCP", port: 22 }],
     },
   });
-  assert.deepEqual(kvs(result), {
+  assert.deepEqual(valuesByPath(result), {
     "/calico/v1/host/node-1/endpoint/eth": {
       name: "*",
       expected_ipv4_addrs: ["10.0.0.1"],
@@ -103,8 +103,8 @@ test("HostEndpoint: addresses by family, all ports, DSCP", () => {
   assert.deepEqual(fieldsOf(result.issues), ["spec.expectedIPs[2]"]);
 });
 
-test("HostEndpoint: what is wrong with its profiles, ports and addresses is left out and named", () => {
-  const result = run(tracker("HostEndpoint"), "HostEndpoint", "eth", {
+test("HostEndpoint: drops and reports invalid profiles, ports and addresses", () => {
+  const result = applyState(createTracker("HostEndpoint"), "HostEndpoint", "eth", {
     spec: {
       node: "n",
       interfaceName: "eth0",
@@ -119,7 +119,7 @@ test("HostEndpoint: what is wrong with its profiles, ports and addresses is left
       ],
     },
   });
-  assert.deepEqual(kvs(result), {
+  assert.deepEqual(valuesByPath(result), {
     "/calico/v1/host/n/endpoint/eth": {
       name: "eth0",
       expected_ipv4_addrs: [],
@@ -140,11 +140,12 @@ test("FelixConfiguration: node.<hostname> sets parameters of that node, even inv
   });
 });
 
-test("FelixConfiguration: annotations override, add, and are taken back; so are fields", () => {
-  const on = tracker("FelixConfiguration");
+test("FelixConfiguration: annotations override or add parameters, and removed parameters are deleted", () => {
+  const keyTracker = createTracker("FelixConfiguration");
   const X = "/calico/v1/config/X";
   const log = "/calico/v1/config/LogSeverityScreen";
-  const step = (state: Stored | undefined): unknown => kvs(run(on, "FelixConfiguration", "default", state));
+  const step = (state: ResourceState | undefined): unknown =>
+    valuesByPath(applyState(keyTracker, "FelixConfiguration", "default", state));
   const annotations = { "config.projectcalico.org/X": "1", "config.projectcalico.org/LogSeverityScreen": "Debug" };
   assert.deepEqual(step({ spec: { logSeverityScreen: "Info" }, annotations }), { [X]: "1", [log]: "Debug" });
   assert.deepEqual(step({ spec: { logSeverityScreen: "Info" } }), { [X]: undefined, [log]: "Info" });
@@ -152,7 +153,7 @@ test("FelixConfiguration: annotations override, add, and are taken back; so are 
   assert.deepEqual(step(undefined), {});
 });
 
-test("FelixConfiguration: one for some nodes travels as it is", () => {
+test("FelixConfiguration: passes through unchanged if it has a node selector", () => {
   const spec = { nodeSelector: "has(x)", bpfEnabled: true };
   const out = convert("FelixConfiguration", "rack-1", { spec });
   const path = "/calico/resources/v3/projectcalico.org/felixconfigurations/rack-1";
@@ -168,7 +169,7 @@ const CLUSTER = {
   datastoreReady: true,
 };
 
-test("ClusterInformation: five keys, four for a host", () => {
+test("ClusterInformation: emits four config keys, and the ready flag only for the default resource", () => {
   assert.deepEqual(convert("ClusterInformation", "default", { spec: CLUSTER }), {
     "/calico/v1/config/ClusterGUID": "g",
     "/calico/v1/config/ClusterType": "k8s",
@@ -183,17 +184,17 @@ test("ClusterInformation: five keys, four for a host", () => {
   );
 });
 
-test("WorkloadEndpoint: something of a shape that no check foresaw is an error, not a throw", () => {
-  const result = run(tracker("WorkloadEndpoint"), "WorkloadEndpoint", "n-k8s-p-eth0", {
+test("WorkloadEndpoint: reports a malformed spec instead of throwing", () => {
+  const result = applyState(createTracker("WorkloadEndpoint"), "WorkloadEndpoint", "n-k8s-p-eth0", {
     namespace: "ns",
     spec: { ipNetworks: "10.0.0.1" },
   });
-  assert.deepEqual(kvs(result), {});
+  assert.deepEqual(valuesByPath(result), {});
   assert.equal(result.issues[0]?.severity, "error");
 });
 
-test("WorkloadEndpoint: bounds of QoS that the kernel would refuse are clamped or left out, and DSCP has its names", () => {
-  for (const [controls, wanted] of [
+test("WorkloadEndpoint: clamps or drops invalid QoS controls and resolves DSCP names", () => {
+  for (const [controls, expected] of [
     [
       { ingressPacketRate: 10, dscp: 46 },
       { ingressPacketRate: 10, dscp: 46 },
@@ -206,19 +207,22 @@ test("WorkloadEndpoint: bounds of QoS that the kernel would refuse are clamped o
     ["fast", undefined],
   ] as const) {
     const spec = { node: "n", ipNetworks: ["10.0.0.1/32"], interfaceName: "cali1", qosControls: controls };
-    const result = run(tracker("WorkloadEndpoint"), "WorkloadEndpoint", "n-k8s-p-eth0", { namespace: "ns", spec });
-    const [endpoint] = Object.values(kvs(result)) as { readonly qosControls?: unknown }[];
+    const result = applyState(createTracker("WorkloadEndpoint"), "WorkloadEndpoint", "n-k8s-p-eth0", {
+      namespace: "ns",
+      spec,
+    });
+    const [endpoint] = Object.values(valuesByPath(result)) as { readonly qosControls?: unknown }[];
     assert.ok(endpoint);
-    assert.deepEqual(endpoint.qosControls, wanted);
+    assert.deepEqual(endpoint.qosControls, expected);
   }
 });
 
-test("raw kinds travel as they are, under their own kind", () => {
+test("BGPPeer: passes through under a resource key", () => {
   const peer = convert("BGPPeer", "p", { spec: { peerIP: "10.0.0.1", asNumber: 64512 } });
   assert.deepEqual(Object.keys(peer), ["/calico/resources/v3/projectcalico.org/bgppeers/p"]);
 });
 
-test("IPAMBlock: keyed by the CIDR in its name", () => {
+test("IPAMBlock: is keyed by its CIDR", () => {
   const spec = { cidr: "10.0.128.0/17", allocations: [], unallocated: [], attributes: [], affinity: "host:n" };
   const out = convert("IPAMBlock", "10-0-128-0-17", { spec });
   assert.deepEqual(out, { "/calico/ipam/v2/assignment/ipv4/block/10.0.128.0-17": spec });

@@ -14,7 +14,7 @@ export interface ConverterOptions {
   readonly nodeName?: string;
 }
 
-/** Returns the v3-to-v1 conversion of a kind. Kinds that agents do not read convert to nothing. */
+/** Returns the v3-to-v1 converter for a kind. Kinds that agents do not read produce no keys. */
 export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName = "" }: ConverterOptions): Converter {
   const converters: Partial<Record<DatastoreKind, Converter<never>>> = {
     NetworkPolicy: convertPolicy,

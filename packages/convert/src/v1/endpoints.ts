@@ -23,7 +23,7 @@ import { normalizeAddress, normalizeCidr } from "../item/addresses.ts";
 import { clampQosControls } from "../kubernetes/qos.ts";
 import { parseWorkloadName } from "../kubernetes/workload-name.ts";
 import type { Converter } from "./converter.ts";
-import { SharedParts } from "./shared-parts.ts";
+import { ValueInterner } from "./value-interner.ts";
 import { sortedMap } from "./sorted-map.ts";
 
 const NONE: readonly string[] = [];
@@ -34,38 +34,40 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 const isIPv6 = (text: string): boolean => text.includes(":");
 const isIPv4 = (text: string): boolean => !isIPv6(text);
 
-/** Converts workload endpoints, sharing equal labels and lists among them. One without addresses has no v1 form. */
+/**
+ * Creates a workload endpoint converter that interns labels and lists. An endpoint without addresses produces no key.
+ */
 export function workloadEndpointConverter(): Converter<WorkloadEndpointResource> {
-  const parts = new SharedParts();
+  const interner = new ValueInterner();
   return ({ metadata, spec }, item) => {
     const name = parseWorkloadName(item.name);
     if (!name?.endpoint) throw new RangeError("The name must have the form node-orchestrator-workload-endpoint");
     if (!spec?.ipNetworks?.length) return [];
     const key: WorkloadEndpointKey = {
       type: "WorkloadEndpoint",
-      hostname: parts.text(name.node),
-      orchestrator: parts.text(name.orchestrator),
+      hostname: interner.text(name.node),
+      orchestrator: interner.text(name.orchestrator),
       // join() creates a flat string. A template literal would keep both parts alive.
       workload: [item.namespace, name.workload].join("/"),
-      endpoint: parts.text(name.endpoint),
+      endpoint: interner.text(name.endpoint),
     };
-    return [{ key, value: workloadEndpointOf(metadata, spec, parts) }];
+    return [{ key, value: workloadEndpointOf(metadata, spec, interner) }];
   };
 }
 
 function workloadEndpointOf(
   metadata: ResourceMetadata,
   spec: WorkloadEndpointSpec,
-  parts: SharedParts,
+  interner: ValueInterner,
 ): WorkloadEndpoint {
   const networks = (spec.ipNetworks ?? NONE).map(normalizeCidr);
   const endpoint: Writable<WorkloadEndpoint> = {
     state: "active",
     name: spec.interfaceName ?? "",
-    profile_ids: parts.plain(spec.profiles ?? NONE),
+    profile_ids: interner.plain(spec.profiles ?? NONE),
     ipv4_nets: networks.some(isIPv4) ? networks.filter(isIPv4) : NONE,
     ipv6_nets: networks.some(isIPv6) ? networks.filter(isIPv6) : NONE,
-    labels: parts.map(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "", workloadLabels),
+    labels: interner.map(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "", workloadLabels),
   };
   if (spec.mac) endpoint.mac = spec.mac;
   for (const { internalIP, externalIP } of spec.ipNATs ?? []) {
@@ -76,8 +78,8 @@ function workloadEndpointOf(
   if (spec.ipv4Gateway) endpoint.ipv4_gateway = normalizeAddress(spec.ipv4Gateway);
   if (spec.ipv6Gateway) endpoint.ipv6_gateway = normalizeAddress(spec.ipv6Gateway);
   const ports = namedPorts(spec.ports ?? []);
-  if (ports.length > 0) endpoint.ports = parts.plain(ports);
-  if (typeof metadata.generateName === "string") endpoint.generate_name = parts.text(metadata.generateName);
+  if (ports.length > 0) endpoint.ports = interner.plain(ports);
+  if (typeof metadata.generateName === "string") endpoint.generate_name = interner.text(metadata.generateName);
   if (spec.allowSpoofedSourcePrefixes?.length)
     endpoint.allow_spoofed_source_ips = spec.allowSpoofedSourcePrefixes.map(normalizeCidr);
   const annotations = sortedMap(metadata.annotations ?? {});
@@ -120,7 +122,10 @@ export const convertHostEndpoint: Converter<Required<ResourceOf<HostEndpointSpec
   return [{ key: { type: "HostEndpoint", hostname: spec.node, endpoint: name }, value }];
 };
 
-/** A namespaced set gets its namespace's label and profile, so that namespace selectors match it. */
+/**
+ * Converts a network set. A namespaced set gets its namespace's label and profile, so that namespace selectors match
+ * it.
+ */
 export const convertNetworkSet: Converter<ResourceOf<NetworkSetSpec>> = ({ metadata, spec }, { namespace, name }) => {
   const nets = [...new Set(spec?.nets?.map(normalizeCidr))];
   const labels = metadata.labels ?? {};

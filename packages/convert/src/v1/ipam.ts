@@ -41,7 +41,7 @@ interface BlockAffinitySpec {
   readonly cidr: string;
   readonly type?: string;
   readonly state?: string;
-  /** A string in crd.projectcalico.org/v1. */
+  /** The deletion flag, which crd.projectcalico.org/v1 stores as a string. */
   readonly deleted?: boolean | string;
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatKey, type Resource } from "@bulrush/model";
-import { convert, fieldsOf, kvs, run, tracker } from "../testing/harness.ts";
+import { convert, fieldsOf, valuesByPath, applyState, createTracker } from "../testing/harness.ts";
 
 const NODE_SPEC = {
   bgp: { ipv4IPIPTunnelAddr: "10.0.0.1", ipv4Address: "1.2.3.4/24" },
@@ -13,7 +13,7 @@ const NODE_SPEC = {
 };
 const PUBLIC_KEY = "jlkVyQYooZYzI2wFfNhSZez5eWh44yfq1wKVjLvSXgY=";
 
-test("Node: five host settings, WireGuard, and the node", () => {
+test("Node: emits five host config keys, a WireGuard key and the resource", () => {
   const out = convert("Node", "n", { spec: NODE_SPEC, status: { wireguardPublicKey: PUBLIC_KEY } });
   assert.deepEqual((out["/calico/resources/v3/projectcalico.org/nodes/n"] as Resource).spec, NODE_SPEC);
   delete out["/calico/resources/v3/projectcalico.org/nodes/n"];
@@ -27,10 +27,10 @@ test("Node: five host settings, WireGuard, and the node", () => {
   });
 });
 
-test("Node: an unusable tunnel address or key is dropped, and the node stays", () => {
+test("Node: drops an invalid tunnel address or public key and keeps the node", () => {
   const spec = { ...NODE_SPEC, ipv4VXLANTunnelAddr: "10.0.0.2/24" };
-  const result = run(tracker("Node"), "Node", "n", { spec, status: { wireguardPublicKey: "short" } });
-  const out = kvs(result);
+  const result = applyState(createTracker("Node"), "Node", "n", { spec, status: { wireguardPublicKey: "short" } });
+  const out = valuesByPath(result);
   assert.equal(out["/calico/v1/host/n/config/IPv4VXLANTunnelAddr"], undefined);
   assert.equal(out["/calico/v1/host/n/config/IpInIpTunnelAddr"], "10.0.0.1");
   assert.deepEqual(out["/calico/v1/host/n/wireguard"], { interfaceIPv4Addr: "10.0.0.3" });
@@ -38,7 +38,7 @@ test("Node: an unusable tunnel address or key is dropped, and the node stays", (
   assert.deepEqual(fieldsOf(result.issues), ["spec.ipv4VXLANTunnelAddr", "status.wireguardPublicKey"]);
 });
 
-test("Node: an address of the other family is left out, and what is beside it stays", () => {
+test("Node: drops addresses of the wrong IP family and keeps the other fields", () => {
   const spec = {
     bgp: { ipv4IPIPTunnelAddr: "fd00::1" },
     ipv4VXLANTunnelAddr: "fd00::2",
@@ -51,20 +51,25 @@ test("Node: an address of the other family is left out, and what is beside it st
     assert.equal(out[`/calico/v1/host/n/config/${name}`], undefined, name);
 });
 
-test("Node: a delete takes all of it away", () => {
-  const on = tracker("Node");
-  run(on, "Node", "n", { spec: NODE_SPEC });
-  const out = kvs(run(on, "Node", "n", undefined));
+test("Node: deletion removes all derived keys", () => {
+  const keyTracker = createTracker("Node");
+  applyState(keyTracker, "Node", "n", { spec: NODE_SPEC });
+  const out = valuesByPath(applyState(keyTracker, "Node", "n", undefined));
   assert.equal(Object.keys(out).length, 7);
   assert.ok(Object.values(out).every((value) => value === undefined));
 });
 
-test("Node: pod CIDRs become blocks, and what vanished is deleted", () => {
-  const on = tracker("Node", true);
+test("Node: converts pod CIDRs to blocks and deletes the blocks of removed CIDRs", () => {
+  const keyTracker = createTracker("Node", true);
   const blocks = (cidrs: readonly string[] | undefined): unknown => {
-    const result = run(on, "Node", "n", cidrs === undefined ? undefined : { spec: {}, status: { podCIDRs: cidrs } });
-    const found = result.updates.filter(({ key }) => key.type === "Block");
-    return found.map(({ key, value }) => [formatKey(key).split("/").at(-1), value !== undefined]);
+    const result = applyState(
+      keyTracker,
+      "Node",
+      "n",
+      cidrs === undefined ? undefined : { spec: {}, status: { podCIDRs: cidrs } },
+    );
+    const blockUpdates = result.updates.filter(({ key }) => key.type === "Block");
+    return blockUpdates.map(({ key, value }) => [formatKey(key).split("/").at(-1), value !== undefined]);
   };
   assert.deepEqual(blocks(["10.1.0.0/24", "10.2.0.0/24"]), [
     ["10.1.0.0-24", true],
@@ -78,9 +83,9 @@ test("Node: pod CIDRs become blocks, and what vanished is deleted", () => {
 });
 
 test("Node: a network that two nodes claim passes to the second when the first is deleted", () => {
-  const on = tracker("Node", true);
+  const keyTracker = createTracker("Node", true);
   const blocks = (name: string, cidrs: readonly string[] | undefined): unknown => {
-    const result = run(on, "Node", name, cidrs && { spec: {}, status: { podCIDRs: cidrs } });
+    const result = applyState(keyTracker, "Node", name, cidrs && { spec: {}, status: { podCIDRs: cidrs } });
     return result.updates
       .filter(({ key }) => key.type === "Block")
       .map(({ value }) => (value as { affinity?: string } | undefined)?.affinity);

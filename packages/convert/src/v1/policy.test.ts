@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { type DatastoreKind, isBlocking, type Policy, type PolicyKind, type Rule } from "@bulrush/model";
-import { fieldsOf, run as store, tracker } from "../testing/harness.ts";
+import { fieldsOf, applyState, createTracker } from "../testing/harness.ts";
 
 interface Outcome {
   readonly policy: Policy | undefined;
@@ -13,7 +13,7 @@ interface Outcome {
 function run(kind: PolicyKind & DatastoreKind, spec: unknown): Outcome {
   const isGlobal = kind.includes("Global") || kind.includes("Cluster");
   const namespace = isGlobal ? "" : "ns";
-  const change = store(tracker(kind), kind, "p", { namespace, spec });
+  const change = applyState(createTracker(kind), kind, "p", { namespace, spec });
   const [update] = change.updates;
   if (update) assert.deepEqual(update.key, { type: "Policy", kind, namespace, name: "p" });
   const fields = fieldsOf(change.issues.filter(isBlocking));
@@ -22,15 +22,15 @@ function run(kind: PolicyKind & DatastoreKind, spec: unknown): Outcome {
 
 const NS = "projectcalico.org/namespace == 'ns'";
 
-// projectcalico/calico#1338, projectcalico/calico#2797
-test("knows actions and types in any case, as they were put past Calico's API", () => {
-  const written = run("GlobalNetworkPolicy", {
+// Regression test for projectcalico/calico#1338 and projectcalico/calico#2797
+test("accepts actions and policy types case-insensitively", () => {
+  const result = run("GlobalNetworkPolicy", {
     types: ["ingress", "EGRESS"],
     ingress: [{ action: "allow", protocol: "tcp" }, { action: "LOG" }, { action: "deny" }],
     egress: [{ action: "pass" }, { action: "Deny" }],
   });
-  assert.deepEqual([written.fields, written.isFallback], [[], false]);
-  assert.deepEqual(written.policy, {
+  assert.deepEqual([result.fields, result.isFallback], [[], false]);
+  assert.deepEqual(result.policy, {
     tier: "default",
     selector: "",
     types: ["ingress", "egress"],
@@ -118,7 +118,7 @@ test("converts a global policy with its flags", () => {
   });
 });
 
-test("takes the types from the rules where none are named", () => {
+test("derives the policy types from the rules if they are not set", () => {
   const typesOf = (spec: object): readonly string[] | undefined => run("NetworkPolicy", spec).policy?.types;
   assert.deepEqual(typesOf({}), ["ingress"]);
   assert.deepEqual(typesOf({ egress: [{ action: "Deny" }] }), ["egress"]);
@@ -126,7 +126,7 @@ test("takes the types from the rules where none are named", () => {
   assert.deepEqual(typesOf({ types: ["Egress", "Ingress"] }), ["egress", "ingress"]);
 });
 
-test("keeps a staged action and takes Delete as absent", () => {
+test("keeps the staged action and omits a policy staged for deletion", () => {
   assert.equal(run("StagedNetworkPolicy", { stagedAction: "Learn" }).policy?.staged_action, "Learn");
   assert.equal(run("StagedNetworkPolicy", {}).policy?.staged_action, undefined);
   for (const kind of ["StagedNetworkPolicy", "StagedGlobalNetworkPolicy", "StagedKubernetesNetworkPolicy"] as const)
@@ -156,8 +156,8 @@ const DENY: Rule = { action: "deny" };
 const TCP_80 = { protocol: "TCP", destination: { ports: [80] } };
 const DENY_TCP_80: Rule = { action: "deny", protocol: "tcp", dst_ports: [80] };
 
-/** An ingress rule that cannot be read in full, the field that is named, and what it becomes. */
-const CLOSED_RULES: readonly (readonly [rule: object, field: string, want: readonly Rule[]])[] = [
+/** Test cases as [invalid ingress rule, reported field, expected fail-closed rules]. */
+const INVALID_RULES: readonly (readonly [rule: object, field: string, want: readonly Rule[]])[] = [
   [{ action: "Allow", source: { selector: "a ==" } }, "source.selector", []],
   [{ action: "Allow", source: { nets: ["10.2402.0.0/16", "1.2.3.4/24"] } }, "source.nets[0]", []],
   [{ action: "Allow", source: { notNets: ["1.2.3.4/33"] } }, "source.notNets[0]", []],
@@ -182,15 +182,15 @@ const CLOSED_RULES: readonly (readonly [rule: object, field: string, want: reado
   [{ action: "Permit", ...TCP_80 }, "action", [DENY_TCP_80]],
   [{ ...TCP_80 }, "action", [DENY_TCP_80]],
   [{ action: "Deny", source: { selector: "global()" } }, "source.selector", [DENY]],
-  // Which namespaces are meant is unknown: not only the policy's own.
+  // The intended namespaces are unknown, so the deny rule must not be limited to the policy's namespace.
   [{ action: "Deny", source: { namespaceSelector: "a ==", selector: "has(b)" } }, "source.namespaceSelector", [DENY]],
   [{ action: "Deny", source: { serviceAccounts: { names: ["a'b"] } } }, "source.serviceAccounts.names[0]", [DENY]],
-  // A service without a name would be no condition at all.
+  // A service match without a name would match all traffic.
   [{ action: "Allow", source: { services: {} } }, "source.services.name", []],
   [{ action: "Allow", source: { services: { name: "" } } }, "source.services.name", []],
   [{ action: "Deny", source: { services: { name: "A b" } } }, "source.services.name", [DENY]],
   [{ action: "Deny", source: { services: { name: "a", namespace: "x/y" } } }, "source.services.namespace", [DENY]],
-  // An exception of everything would leave nothing to deny.
+  // Negating the entire address space would make the deny rule match nothing.
   [{ action: "Deny", source: { notNets: ["0.0.0.0/0"] } }, "source.notNets[0]", [DENY]],
   [{ action: "Allow", source: { notNets: ["::/0"] } }, "source.notNets[0]", []],
   [{ action: "Allow", notICMP: { type: 8 } }, "notICMP", []],
@@ -200,8 +200,8 @@ const CLOSED_RULES: readonly (readonly [rule: object, field: string, want: reado
   [{ action: "Allow", protocol: "UDP", http: { methods: ["GET"] } }, "http", []],
 ];
 
-for (const [rule, field, want] of CLOSED_RULES) {
-  test(`closes the rule ${JSON.stringify(rule)}`, () => {
+for (const [rule, field, want] of INVALID_RULES) {
+  test(`fails closed on the rule ${JSON.stringify(rule)}`, () => {
     const { policy, fields, isFallback } = run("NetworkPolicy", { selector: "a == 'b'", ingress: [rule] });
     assert.deepEqual(fields, [`spec.ingress[0].${field}`]);
     assert.ok(isFallback);
@@ -210,12 +210,12 @@ for (const [rule, field, want] of CLOSED_RULES) {
   });
 }
 
-test("closes the HTTP rule of a direction in which nothing looks into HTTP", () => {
+test("fails closed on an HTTP match in an egress rule", () => {
   const { policy, fields } = run("NetworkPolicy", { egress: [{ action: "Allow", http: { methods: ["GET"] } }] });
   assert.deepEqual([fields, policy?.outbound_rules], [["spec.egress[0].http"], []]);
 });
 
-test("closes the rule of a global policy whose service has no namespace", () => {
+test("fails closed on a service match without a namespace in a global policy", () => {
   const source = { services: { name: "svc" } };
   const { policy, fields } = run("GlobalNetworkPolicy", {
     ingress: [
@@ -246,7 +246,7 @@ test("removes only the invalid selector of a policy, and allows nothing", () => 
   }
 });
 
-test("puts a policy of an unreadable tier first in the default one, for its endpoints, and ends it", () => {
+test("moves a policy with an invalid tier to the start of the default tier and appends a deny rule", () => {
   const { policy, fields } = run("NetworkPolicy", { ...RULES, selector: "a == 'b'", order: 7, tier: -1 });
   assert.deepEqual(fields, ["spec.tier"]);
   assert.deepEqual([policy?.tier, policy?.selector, policy?.types], ["default", `(a == 'b') && ${NS}`, ["ingress"]]);
@@ -254,19 +254,19 @@ test("puts a policy of an unreadable tier first in the default one, for its endp
   assert.deepEqual(policy?.inbound_rules, [DENY_TCP_80, DENY_TCP_80, DENY]);
 });
 
-test("puts a policy of unreadable order first", () => {
+test("evaluates a policy with an invalid order first", () => {
   const { policy } = run("NetworkPolicy", { ...RULES, order: "ten" });
   assert.ok((policy?.order ?? 0) < -1e300);
   assert.deepEqual(policy?.inbound_rules, [DENY_TCP_80, DENY_TCP_80]);
 });
 
-test("takes unreadable types as both directions", () => {
+test("applies to both directions if the policy types are invalid", () => {
   const { policy } = run("NetworkPolicy", { ...RULES, types: ["Inbound"] });
   assert.deepEqual(policy?.types, ["ingress", "egress"]);
   assert.deepEqual(policy?.inbound_rules, [DENY_TCP_80, DENY_TCP_80]);
 });
 
-test("denies everything where it cannot tell the rules", () => {
+test("denies all traffic if the rule list is malformed or misspelled", () => {
   const list = run("NetworkPolicy", { types: ["Ingress"], ingress: { action: "Deny" } });
   assert.deepEqual(list.policy?.inbound_rules, [DENY]);
   const unknown = run("NetworkPolicy", { ingres: [{ action: "Deny" }], selector: "has(x)" });
@@ -275,18 +275,18 @@ test("denies everything where it cannot tell the rules", () => {
     [unknown.policy?.inbound_rules, unknown.policy?.outbound_rules, unknown.policy?.types, unknown.policy?.selector],
     [[DENY], [DENY], ["ingress", "egress"], `(has(x)) && ${NS}`],
   );
-  const nothing = run("GlobalNetworkPolicy", "all");
-  assert.deepEqual([nothing.policy?.inbound_rules, nothing.policy?.outbound_rules], [[DENY], [DENY]]);
+  const malformed = run("GlobalNetworkPolicy", "all");
+  assert.deepEqual([malformed.policy?.inbound_rules, malformed.policy?.outbound_rules], [[DENY], [DENY]]);
 });
 
-test("leaves out unreadable hints only", () => {
+test("drops invalid performance hints without changing the rules", () => {
   const { policy, isFallback } = run("NetworkPolicy", { ingress: [ALLOW], performanceHints: "fast" });
   assert.ok(isFallback);
   assert.deepEqual(policy?.inbound_rules, [{ action: "allow" }]);
 });
 
-test("makes a valid value of anything", () => {
-  const words = fc.constantFrom<unknown>(
+test("produces a valid v1 policy for arbitrary input", () => {
+  const scalar = fc.constantFrom<unknown>(
     "Allow",
     "Deny",
     "Pass",
@@ -302,7 +302,7 @@ test("makes a valid value of anything", () => {
     true,
     "Ingress",
   );
-  const value = fc.oneof(words, fc.array(words, { maxLength: 2 }), fc.constant({}), fc.constant({ names: ["x y"] }));
+  const value = fc.oneof(scalar, fc.array(scalar, { maxLength: 2 }), fc.constant({}), fc.constant({ names: ["x y"] }));
   const side = fc.dictionary(
     fc.constantFrom("nets", "notNets", "selector", "notSelector", "namespaceSelector", "ports", "serviceAccounts", "x"),
     value,

@@ -17,17 +17,20 @@ const ACTIONS = { allow: "allow", deny: "deny", log: "log", pass: "next-tier" } 
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-function readPorts(ports: readonly unknown[]): Port[] {
+function parsePorts(ports: readonly unknown[]): Port[] {
   return ports.map(parsePort).filter((port) => port !== undefined);
 }
 
-function isFilled<T>(list: readonly T[] | undefined | null): list is readonly T[] {
+function isNonEmpty<T>(list: readonly T[] | undefined | null): list is readonly T[] {
   return list !== undefined && list !== null && list.length > 0;
 }
 
 type Side = "src" | "dst";
 
-/** Where the fields of a side go. Written out, because to put each name together anew cost as much as all the rest. */
+/**
+ * Returns the v1 field names for a rule's source or destination. They are precomputed because building them for each
+ * rule doubles the conversion time.
+ */
 function fieldsOf<S extends Side>(side: S) {
   return {
     selector: `${side}_selector`,
@@ -51,30 +54,30 @@ type SideFields = ReturnType<typeof fieldsOf<Side>>;
 const SOURCE: SideFields = fieldsOf("src");
 const DESTINATION: SideFields = fieldsOf("dst");
 
-function convertSide(out: Writable<Rule>, to: SideFields, side: EntityRule, namespace: string): void {
+function convertSide(out: Writable<Rule>, fields: SideFields, side: EntityRule, namespace: string): void {
   const selector = entitySelector(side, namespace);
-  if (selector !== "") out[to.selector] = selector;
-  if (isFilled(side.nets)) out[to.nets] = side.nets.map(normalizeCidr);
-  if (isFilled(side.ports)) out[to.ports] = readPorts(side.ports);
-  if (side.notSelector) out[to.notSelector] = side.notSelector;
-  if (isFilled(side.notNets)) out[to.notNets] = side.notNets.map(normalizeCidr);
-  if (isFilled(side.notPorts)) out[to.notPorts] = readPorts(side.notPorts);
+  if (selector !== "") out[fields.selector] = selector;
+  if (isNonEmpty(side.nets)) out[fields.nets] = side.nets.map(normalizeCidr);
+  if (isNonEmpty(side.ports)) out[fields.ports] = parsePorts(side.ports);
+  if (side.notSelector) out[fields.notSelector] = side.notSelector;
+  if (isNonEmpty(side.notNets)) out[fields.notNets] = side.notNets.map(normalizeCidr);
+  if (isNonEmpty(side.notPorts)) out[fields.notPorts] = parsePorts(side.notPorts);
   if (side.services?.name) {
-    out[to.service] = side.services.name;
-    out[to.serviceNamespace] = side.services.namespace || namespace;
+    out[fields.service] = side.services.name;
+    out[fields.serviceNamespace] = side.services.namespace || namespace;
   }
-  if (side.selector) out[to.origSelector] = side.selector;
-  if (side.namespaceSelector) out[to.origNamespaceSelector] = side.namespaceSelector;
-  if (side.notSelector) out[to.origNotSelector] = side.notSelector;
+  if (side.selector) out[fields.origSelector] = side.selector;
+  if (side.namespaceSelector) out[fields.origNamespaceSelector] = side.namespaceSelector;
+  if (side.notSelector) out[fields.origNotSelector] = side.notSelector;
   const accounts = side.serviceAccounts;
-  if (isFilled(accounts?.names)) out[to.accountNames] = accounts.names;
-  if (accounts?.selector) out[to.accountSelector] = accounts.selector;
+  if (isNonEmpty(accounts?.names)) out[fields.accountNames] = accounts.names;
+  if (accounts?.selector) out[fields.accountSelector] = accounts.selector;
 }
 
 function convertHttp(http: NonNullable<RuleSpec["http"]>): HTTPMatch {
   const paths = (http.paths ?? []).map((path) => (path.exact ? { exact: path.exact } : { prefix: path.prefix ?? "" }));
   return {
-    ...(isFilled(http.methods) && { methods: http.methods }),
+    ...(isNonEmpty(http.methods) && { methods: http.methods }),
     ...(paths.length > 0 && { paths }),
   };
 }
@@ -95,7 +98,7 @@ export function convertRules(
 }
 
 function convertRule(rule: RuleSpec, namespace: string): Rule {
-  // Clients that bypass Calico's API server store actions in any case.
+  // Clients that bypass Calico's API server can store actions with any capitalization.
   const out: Writable<Rule> = { action: ACTIONS[rule.action.toLowerCase() as keyof typeof ACTIONS] };
   if (rule.ipVersion) out.ip_version = rule.ipVersion;
   const protocol = parseProtocol(rule.protocol);

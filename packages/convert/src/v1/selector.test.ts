@@ -26,7 +26,7 @@ const APPLIES: readonly (readonly [spec: AppliesTo, namespace: string, want: str
     "",
     `((${S}) && ${Q}) && ${R}`,
   ],
-  // A user's own all(), and one in a value, mean what they say.
+  // all() is not rewritten in the endpoint selector or inside a string literal.
   [{ selector: "all()", namespaceSelector: "all()" }, "", `(all()) && has(${NS})`],
   [{ namespaceSelector: "x == 'all()' || all()" }, "", `(pcns.x == "all()" || has(${NS}))`],
   // A namespaced policy has no namespace selector.
@@ -34,7 +34,7 @@ const APPLIES: readonly (readonly [spec: AppliesTo, namespace: string, want: str
 ];
 
 for (const [spec, namespace, want] of APPLIES) {
-  test(`appliesToSelector() makes ${JSON.stringify(spec)} in "${namespace}" ${want}`, () => {
+  test(`appliesToSelector() converts ${JSON.stringify(spec)} in "${namespace}" to ${want}`, () => {
     assert.equal(appliesToSelector(spec, namespace), want);
     parseSelector(want);
   });
@@ -68,7 +68,7 @@ const SIDES: readonly (readonly [side: EntityRule, namespace: string, want: stri
 ];
 
 for (const [side, namespace, want] of SIDES) {
-  test(`entitySelector() makes ${JSON.stringify(side)} in "${namespace}" ${want}`, () => {
+  test(`entitySelector() converts ${JSON.stringify(side)} in "${namespace}" to ${want}`, () => {
     assert.equal(entitySelector(side, namespace), want);
     parseSelector(want);
   });

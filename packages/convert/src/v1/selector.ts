@@ -14,19 +14,21 @@ import {
   notNode,
   Op,
   prefixLabels,
-  readSelector,
+  tryParseSelectorCached,
   Selector,
   type SelectorNode,
 } from "@bulrush/selector";
 
-/** `all()` and `global()` replaced in the tree, where a text search would also hit values and other selectors. */
+/** Replaces `all()` and `global()` in a selector's syntax tree. Text replacement would also change string literals. */
 function replaceConstants(selector: Selector, all: SelectorNode, global?: SelectorNode): Selector {
   return mapSelector(selector, (node) => (node.op === Op.all ? all : node.op === Op.global ? (global ?? node) : node));
 }
 
-/** A selector over the labels that an endpoint has from a profile. Throws on text that cannot be read. */
+/**
+ * Parses a selector and prefixes its label names to match labels inherited from a profile. Throws on a syntax error.
+ */
 function profileSelector(text: string, prefix: string): Selector {
-  const result = readSelector(text);
+  const result = tryParseSelectorCached(text);
   if (!result.ok) throw result.error;
   return prefixLabels(result.selector, prefix);
 }
@@ -42,9 +44,8 @@ export interface AppliesTo {
 }
 
 /**
- * The one selector that says which endpoints a policy is for. All selectors of `spec` must be readable.
- *
- * @param namespace "" for the global kinds.
+ * Combines a policy's validated endpoint, namespace and service account selectors into one v1 selector.
+ * @param namespace The policy's namespace. Empty for global policies.
  */
 export function appliesToSelector(spec: AppliesTo, namespace: string): string {
   let text = isBlank(spec.selector) ? "" : (spec.selector as string);
@@ -52,7 +53,7 @@ export function appliesToSelector(spec: AppliesTo, namespace: string): string {
   const add = (extra: string | undefined, prefix: string, label: string): void => {
     if (isBlank(extra)) return;
     let selector = profileSelector(extra as string, prefix);
-    // In a namespace every workload has one anyway; without one, "any namespace" leaves out what is in none.
+    // In a global policy, all() must exclude endpoints that have no namespace or service account.
     if (namespace === "") selector = replaceConstants(selector, hasLabel(label));
     text = text === "" ? selector.text : `(${text}) && ${selector.text}`;
   };
@@ -61,26 +62,26 @@ export function appliesToSelector(spec: AppliesTo, namespace: string): string {
   return text;
 }
 
-/** Longer texts are read each time, so that what is remembered stays small. */
-const MAX_REMEMBERED_LENGTH = 512;
+/** Selectors longer than this many characters are not cached, to bound the cache's memory. */
+const MAX_CACHED_LENGTH = 512;
 
 const IN_NAMESPACE = hasLabel(NAMESPACE_LABEL);
 const IN_NO_NAMESPACE = notNode(IN_NAMESPACE);
 
-/** Many policies let in the same few namespaces. */
+/** Caches converted namespace selectors, because many policies use the same few. */
 const namespaceSelectors = new QuickLRU<string, string>({ maxSize: 1024 });
 
-/** A namespace selector of a rule, over the labels that the graph knows. */
+/** Converts a rule's namespace selector to a selector over the labels that endpoints inherit from their namespace. */
 function ruleNamespaceSelector(text: string): string {
-  const known = namespaceSelectors.get(text);
-  if (known !== undefined) return known;
+  const cached = namespaceSelectors.get(text);
+  if (cached !== undefined) return cached;
   const selector = profileSelector(text, NAMESPACE_LABEL_PREFIX);
   const translated = replaceConstants(selector, IN_NAMESPACE, IN_NO_NAMESPACE).text;
-  if (text.length <= MAX_REMEMBERED_LENGTH) namespaceSelectors.set(text, translated);
+  if (text.length <= MAX_CACHED_LENGTH) namespaceSelectors.set(text, translated);
   return translated;
 }
 
-/** The service accounts of one side of a rule; "" for no condition. */
+/** Converts a rule's service account match to a selector. Returns "" if the match is absent or empty. */
 function serviceAccountSelector(match: EntityRule["serviceAccounts"]): string {
   if (match === undefined || match === null) return "";
   const names = match.names ?? [];
@@ -91,19 +92,20 @@ function serviceAccountSelector(match: EntityRule["serviceAccounts"]): string {
 }
 
 /**
- * The one positive selector of a side of a rule; "" for no condition.
- *
- * @param namespace The policy's own; "" for the global kinds.
+ * Combines the endpoint, namespace and service account selectors of a rule's source or destination. Returns "" if they
+ * impose no condition. `notSelector` is converted separately.
+ * @param namespace The policy's namespace. Empty for global policies.
  */
 export function entitySelector(side: EntityRule, namespace: string): string {
-  const namesNamespaces = !isBlank(side.namespaceSelector);
-  let where = "";
-  if (namesNamespaces) where = ruleNamespaceSelector(side.namespaceSelector as string);
-  else if (namespace !== "") where = namespaceTerm(namespace);
+  const hasNamespaceSelector = !isBlank(side.namespaceSelector);
+  let scope = "";
+  if (hasNamespaceSelector) scope = ruleNamespaceSelector(side.namespaceSelector as string);
+  else if (namespace !== "") scope = namespaceTerm(namespace);
   const accounts = serviceAccountSelector(side.serviceAccounts);
-  const own = isBlank(side.selector) ? "" : (side.selector as string);
-  const parts = accounts === "" || own === "" ? accounts + own : `(${accounts}) && (${own})`;
-  if (where !== "" && (parts !== "" || !isBlank(side.notSelector) || namesNamespaces))
-    return parts === "" ? where : `(${where}) && (${parts})`;
+  const endpointSelector = isBlank(side.selector) ? "" : (side.selector as string);
+  const parts =
+    accounts === "" || endpointSelector === "" ? accounts + endpointSelector : `(${accounts}) && (${endpointSelector})`;
+  if (scope !== "" && (parts !== "" || !isBlank(side.notSelector) || hasNamespaceSelector))
+    return parts === "" ? scope : `(${scope}) && (${parts})`;
   return parts;
 }

@@ -1,6 +1,6 @@
 /**
- * A plain object of strings as a Map, sorted by key (UTF-16 units, as `<` has it). Where a name is in both, the one in
- * `extra` counts. The Map is the caller's.
+ * Copies an object of strings to a new Map, sorted by key in UTF-16 order. Entries in `extra` are added and take
+ * precedence.
  */
 export function sortedMap(
   object: Readonly<Record<string, string>>,
@@ -11,7 +11,7 @@ export function sortedMap(
   names.sort();
   const out = new Map<string, string>();
   for (const name of names) out.set(name, object[name] as string);
-  // Each has its place already.
+  // These keys were inserted above, so setting them preserves the sort order.
   for (const [name, value] of extra) out.set(name, value);
   return out;
 }

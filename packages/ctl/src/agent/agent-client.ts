@@ -5,71 +5,82 @@ import { inputError } from "../errors.ts";
 
 const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";
 const TIMEOUT_MS = 60_000;
-const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
 
 export const SOCKET_OPTION: OptionSpec = {
   name: "socket",
   value: "PATH",
-  doc: `Admin socket of the agent of this host (its setting AdminSocketPath). Default: ${DEFAULT_SOCKET}.`,
+  doc: `Admin socket of the local agent (its AdminSocketPath setting). Default: ${DEFAULT_SOCKET}.`,
 };
 
-/** One JSON value from the agent of this host. Throws CTL_INPUT, naming the socket, where there is no good answer. */
-export async function askAgent<T>(args: Arguments, path: string): Promise<T> {
-  const pieces: Buffer[] = [];
+/**
+ * Sends a GET request to the local agent's admin socket and returns the parsed JSON response.
+ *
+ * @throws CtlError CTL_INPUT if the agent is unreachable or responds with a status other than 200.
+ */
+export async function queryAgent<T>(args: Arguments, path: string): Promise<T> {
+  const chunks: Buffer[] = [];
   let bytes = 0;
-  return during(args, path, async (answer) => {
-    for await (const piece of answer as AsyncIterable<Buffer>) {
-      pieces.push(piece);
-      if ((bytes += piece.length) > MAX_ANSWER_BYTES) throw new Error("the answer is too long");
+  return withResponse(args, path, async (response) => {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      chunks.push(chunk);
+      if ((bytes += chunk.length) > MAX_RESPONSE_BYTES) throw new Error("Agent response exceeds the size limit");
     }
-    return JSON.parse(Buffer.concat(pieces).toString("utf8")) as T;
+    return JSON.parse(Buffer.concat(chunks).toString("utf8")) as T;
   });
 }
 
-/** JSON values, one a line, as they come; resolves when the agent ends them. Throws as {@link askAgent}. */
-export async function followAgent<T>(
+/**
+ * Streams newline-delimited JSON from the local agent to `onValue` until the agent ends the response. Throws the same
+ * errors as {@link queryAgent}.
+ */
+export async function streamFromAgent<T>(
   args: Arguments,
   path: string,
   onValue: (value: T) => Promise<void>,
 ): Promise<void> {
-  await during(args, path, async (answer) => {
+  await withResponse(args, path, async (response) => {
     let rest = "";
-    for await (const piece of answer.setEncoding("utf8") as AsyncIterable<string>) {
-      const lines = (rest + piece).split("\n");
+    for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>) {
+      const lines = (rest + chunk).split("\n");
       rest = lines.pop() ?? "";
-      if (rest.length > MAX_ANSWER_BYTES) throw new Error("a line is too long");
+      if (rest.length > MAX_RESPONSE_BYTES) throw new Error("A line in the agent response exceeds the size limit");
       for (const line of lines) await onValue(JSON.parse(line) as T);
     }
   });
 }
 
-async function during<T>(args: Arguments, path: string, read: (answer: IncomingMessage) => Promise<T>): Promise<T> {
+async function withResponse<T>(
+  args: Arguments,
+  path: string,
+  read: (response: IncomingMessage) => Promise<T>,
+): Promise<T> {
   const socketPath = args.get("socket") ?? DEFAULT_SOCKET;
-  let answer: IncomingMessage;
+  let response: IncomingMessage;
   try {
-    answer = await open(socketPath, path);
-    if (answer.statusCode !== 200) throw new Error(await refusalOf(answer));
+    response = await sendRequest(socketPath, path);
+    if (response.statusCode !== 200) throw new Error(await readErrorBody(response));
   } catch (error) {
-    throw inputError(`Ask the agent at ${socketPath}: ${messageOf(error)}${hintOf(error)}`, error);
+    throw inputError(`Failed to query the agent at ${socketPath}: ${messageOf(error)}${hintOf(error)}`, error);
   }
-  return read(answer);
+  return read(response);
 }
 
-/** What is behind the two errors that everybody meets. */
+/** Returns a remedy to append to a missing-socket or permission error, or "" for other errors. */
 function hintOf(error: unknown): string {
   const code = error instanceof Error && "code" in error ? error.code : undefined;
   if (code === "ENOENT" || code === "ECONNREFUSED")
-    return ". No agent listens there: run this on a host of an agent, in its pod (kubectl exec) or with --socket";
-  return code === "EACCES" ? ". Only root may ask" : "";
+    return ". No agent is listening on this socket. Run this command on a node or in an agent pod (kubectl exec), or set --socket";
+  return code === "EACCES" ? ". Run this command as root" : "";
 }
 
-function open(socketPath: string, path: string): Promise<IncomingMessage> {
+function sendRequest(socketPath: string, path: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const call = request({ socketPath, path, agent: false });
-    const timer = setTimeout(() => call.destroy(new Error(`no answer in ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
-    call.on("response", (answer) => {
+    const timer = setTimeout(() => call.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
+    call.on("response", (response) => {
       clearTimeout(timer);
-      resolve(answer);
+      resolve(response);
     });
     call.on("error", (error) => {
       clearTimeout(timer);
@@ -79,8 +90,8 @@ function open(socketPath: string, path: string): Promise<IncomingMessage> {
   });
 }
 
-async function refusalOf(answer: IncomingMessage): Promise<string> {
+async function readErrorBody(response: IncomingMessage): Promise<string> {
   let text = "";
-  for await (const piece of answer.setEncoding("utf8") as AsyncIterable<string>) text = (text + piece).slice(0, 500);
+  for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>) text = (text + chunk).slice(0, 500);
   return text.trim();
 }

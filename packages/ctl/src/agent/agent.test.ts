@@ -9,11 +9,11 @@ const directory = tempDirectory();
 const SOCKET = join(directory, "agent.sock");
 let server: Server | undefined;
 
-/** An agent that answers these paths. */
-async function agent(answers: Readonly<Record<string, string>>): Promise<void> {
+/** Starts a fake agent admin socket that serves the given response body for each URL path. */
+async function startFakeAgent(responses: Readonly<Record<string, string>>): Promise<void> {
   const next = createServer((request, response) => {
-    const text = answers[request.url ?? ""];
-    response.writeHead(text === undefined ? 404 : 200).end(text ?? "The flow log is off\n");
+    const text = responses[request.url ?? ""];
+    response.writeHead(text === undefined ? 404 : 200).end(text ?? "Flow logging is disabled\n");
   });
   server = next;
   await new Promise<void>((resolve) => void next.listen(SOCKET, resolve));
@@ -26,15 +26,15 @@ afterEach(async () => {
 const REPORT = {
   ready: true,
   pending: false,
-  differences: [{ kind: "route", name: "10.65.0.2/32", what: "missing", detail: "dev calia" }],
-  more: 2,
+  differences: [{ kind: "route", name: "10.65.0.2/32", state: "missing", detail: "dev calia" }],
+  omitted: 2,
   problems: ["nf_tables: Read failed"],
   repairs: [
     {
       atMs: Date.UTC(2030, 0, 2, 3, 4, 5),
       by: "nft (12)\u001b[2J",
-      items: [{ kind: "table", name: "ip calico", what: "missing", detail: "14 chains, 1 set" }],
-      more: 1,
+      items: [{ kind: "table", name: "ip calico", state: "missing", detail: "14 chains, 1 set" }],
+      omitted: 1,
     },
   ],
 };
@@ -68,11 +68,11 @@ const PING = {
 };
 
 describe("drift", () => {
-  it("prints differences, what could not be read, and the last repairs", async () => {
-    await agent({ "/api/v1/drift": JSON.stringify(REPORT) });
+  it("prints differences, read errors and recent repairs", async () => {
+    await startFakeAgent({ "/api/v1/drift": JSON.stringify(REPORT) });
     const { code, out } = await runCli(["drift", "--socket", SOCKET]);
     assert.equal(code, 0);
-    assert.match(out, /^Not read: nf_tables: Read failed$/m);
+    assert.match(out, /^Failed to read kernel state: nf_tables: Read failed$/m);
     assert.match(out, /^route +10\.65\.0\.2\/32 +missing +dev calia$/m);
     assert.match(out, /^\.\.\. and 2 more$/m);
     assert.match(out, /^2030-01-02T03:04:05\.000Z +nft \(12\)\S* +table +ip calico +missing +14 chains, 1 set$/m);
@@ -80,33 +80,35 @@ describe("drift", () => {
     assert.ok(!out.includes("\u001b"));
   });
 
-  it("says that all is well", async () => {
-    await agent({ "/api/v1/drift": JSON.stringify({ ...REPORT, differences: [], problems: [], repairs: [] }) });
+  it("reports that there is no drift", async () => {
+    await startFakeAgent({
+      "/api/v1/drift": JSON.stringify({ ...REPORT, differences: [], problems: [], repairs: [] }),
+    });
     const { out } = await runCli(["drift", "--socket", SOCKET]);
-    assert.equal(out, "The kernel has what is meant.\nNothing was repaired lately.\n");
+    assert.equal(out, "No drift: the kernel matches the desired state.\nNo recent repairs.\n");
   });
 
-  it("gives the report as it is", async () => {
-    await agent({ "/api/v1/drift": JSON.stringify(REPORT) });
+  it("prints the agent's report unchanged with -o json", async () => {
+    await startFakeAgent({ "/api/v1/drift": JSON.stringify(REPORT) });
     const { out } = await runCli(["drift", "--socket", SOCKET, "-o", "json"]);
     assert.deepEqual(JSON.parse(out), REPORT);
   });
 
-  it("names the socket when nobody is there", async () => {
+  it("names the socket when no agent is listening", async () => {
     const { code, err } = await runCli(["drift", "--socket", join(directory, "none.sock")]);
     assert.equal(code, 1);
-    assert.match(err, /Ask the agent at .*none\.sock: .*ENOENT.*No agent listens there/);
+    assert.match(err, /Failed to query the agent at .*none\.sock: .*ENOENT.*No agent is listening/);
   });
 });
 
 describe("endpoints", () => {
-  const tier = (name: string, more: object): object => ({
+  const tier = (name: string, overrides: object): object => ({
     name,
     stage: "normal",
     ingress: [],
     egress: [],
     end: "Deny",
-    ...more,
+    ...overrides,
   });
   const pod = {
     kind: "workload",
@@ -131,16 +133,16 @@ describe("endpoints", () => {
   };
   const report = { phase: "in-sync", reason: "all is written", problems: [], endpoints: [host, pod] };
 
-  it("prints what judges each endpoint, and whether it is in the kernel", async () => {
-    await agent({ "/api/v1/endpoints": JSON.stringify(report) });
+  it("prints the policies and status of each endpoint", async () => {
+    await startFakeAgent({ "/api/v1/endpoints": JSON.stringify(report) });
     const { code, out } = await runCli(["endpoints", "--socket", SOCKET]);
     assert.equal(code, 0);
     assert.deepEqual(out.split("\n"), [
       "in-sync: all is written",
       "",
       "host endpoint eth0  by address  192.0.2.1  not reported yet",
-      "  ingress: pre-dnat tier default (GlobalNetworkPolicy/p); no profile: the rest is denied",
-      "  egress: no policy; no profile: the rest is denied",
+      "  ingress: pre-dnat tier default (GlobalNetworkPolicy/p); no profile: unmatched traffic is denied",
+      "  egress: no policy; no profile: unmatched traffic is denied",
       "",
       "shop/db  cali1  10.65.0.2/32  up",
       "  ingress: tier platform (GlobalNetworkPolicy/guard, then passes); tier default (NetworkPolicy/shop/a, KubernetesNetworkPolicy/shop/b, then denies)",
@@ -149,13 +151,13 @@ describe("endpoints", () => {
     ]);
   });
 
-  it("shows the named ones, and says what the agent waits for where it has not got one", async () => {
-    await agent({ "/api/v1/endpoints": JSON.stringify(report) });
-    const one = await runCli(["endpoints", "shop/db", "--socket", SOCKET, "-o", "json"]);
-    assert.deepEqual(JSON.parse(one.out), { ...report, endpoints: [pod] });
+  it("filters by name and reports the agent's sync state for an unknown endpoint", async () => {
+    await startFakeAgent({ "/api/v1/endpoints": JSON.stringify(report) });
+    const named = await runCli(["endpoints", "shop/db", "--socket", SOCKET, "-o", "json"]);
+    assert.deepEqual(JSON.parse(named.out), { ...report, endpoints: [pod] });
     const none = await runCli(["endpoints", "shop/web", "--socket", SOCKET]);
     assert.deepEqual([none.code, none.out], [1, ""]);
-    assert.match(none.err, /no endpoint "shop\/web" \(it is in-sync: all is written\)/);
+    assert.match(none.err, /no endpoint "shop\/web" \(agent is in-sync: all is written\)/);
   });
 });
 
@@ -168,24 +170,26 @@ describe("explain --agent", () => {
     why: "it denies",
     steps: [],
   };
-  const verdict = { verdict: "deny", ipVersion: 4, ingress, notes: ["This may not be in the kernel yet"] };
+  const verdict = { verdict: "deny", ipVersion: 4, ingress, notes: ["The kernel may not enforce this policy yet"] };
   const flow = ["--from", "10.0.0.1", "--to", "shop/db", "--port", "80"];
 
-  it("prints what the agent says of a flow", async () => {
-    await agent({ "/api/v1/explain?from=10.0.0.1&to=shop%2Fdb&protocol=tcp&port=80": JSON.stringify(verdict) });
+  it("prints the agent's verdict for a flow", async () => {
+    await startFakeAgent({
+      "/api/v1/explain?from=10.0.0.1&to=shop%2Fdb&protocol=tcp&port=80": JSON.stringify(verdict),
+    });
     const { code, out } = await runCli(["explain", "--agent", "--socket", SOCKET, ...flow]);
     assert.equal(code, 0);
     assert.match(out, /^deny {2}10\.0\.0\.1 -> shop\/db {2}TCP 80$/m);
     assert.match(out, /^ingress: deny by NetworkPolicy\/shop\/p, rule 2 \(tier default\)$/m);
-    assert.match(out, /^note: This may not be in the kernel yet$/m);
+    assert.match(out, /^note: The kernel may not enforce this policy yet$/m);
     const json = await runCli(["explain", "--agent", "--socket", SOCKET, ...flow, "-o", "json"]);
     assert.deepEqual(JSON.parse(json.out), { verdict: "deny", ingress, notes: verdict.notes });
   });
 
-  it("takes one source only", async () => {
+  it("rejects --agent together with --live", async () => {
     const { code, err } = await runCli(["explain", "--agent", "--live", "--socket", SOCKET, ...flow]);
     assert.equal(code, 2);
-    assert.match(err, /--agent does not go with --live/);
+    assert.match(err, /--agent cannot be used with --live/);
   });
 });
 
@@ -200,12 +204,12 @@ describe("staged", () => {
     staged: "deny",
     by: "p, rule 1",
   };
-  const report = { judged: 7, left: 3, changes: [change, { ...change, protocol: 250, port: undefined }] };
+  const report = { evaluated: 7, skipped: 3, changes: [change, { ...change, protocol: 250, port: undefined }] };
 
-  it("prints what would change, by pod where it is one, and what was not looked at", async () => {
-    await agent({ "/api/v1/staged": JSON.stringify(report) });
+  it("prints changed connections with pod names, and the number of skipped connections", async () => {
+    await startFakeAgent({ "/api/v1/staged": JSON.stringify(report) });
     const { code, out, err } = await runCli(["staged", "--socket", SOCKET]);
-    assert.deepEqual([code, err], [0, "3 connections more were not looked at\n"]);
+    assert.deepEqual([code, err], [0, "3 more connections were not evaluated\n"]);
     const rows = out
       .trimEnd()
       .split("\n")
@@ -217,31 +221,31 @@ describe("staged", () => {
     ]);
   });
 
-  it("gives the report as it is, and says that nothing changes", async () => {
-    await agent({ "/api/v1/staged": JSON.stringify({ judged: 7, left: 0, changes: [] }) });
+  it("reports no changes in text and JSON", async () => {
+    await startFakeAgent({ "/api/v1/staged": JSON.stringify({ evaluated: 7, skipped: 0, changes: [] }) });
     assert.equal((await runCli(["staged", "--socket", SOCKET])).out, "0 of 7 connections would change\n");
     const { out } = await runCli(["staged", "--socket", SOCKET, "-o", "json"]);
-    assert.deepEqual(JSON.parse(out), { judged: 7, left: 0, changes: [] });
+    assert.deepEqual(JSON.parse(out), { evaluated: 7, skipped: 0, changes: [] });
   });
 });
 
 describe("flows", () => {
   const lines = [FLOW, PING, { lost: 7 }].map((line) => `${JSON.stringify(line)}\n`).join("");
 
-  it("prints one line a flow, with tier, policy and rule", async () => {
-    await agent({ "/api/v1/flows?follow=1": lines });
+  it("prints one line per flow, with tier, policy and rule", async () => {
+    await startFakeAgent({ "/api/v1/flows?follow=1": lines });
     const { code, out } = await runCli(["flows", "--follow", "--socket", SOCKET]);
     assert.equal(code, 0);
     assert.deepEqual(out.split("\n"), [
       "2030-01-02T03:04:05.000Z denied ingress shop/web-0 10.65.0.2:40000 -> 10.65.0.3:80 tcp by tier default np/shop/web rule 0 (3 packets)",
       "2030-01-02T03:04:05.000Z logged ingress shop/web-0 fd00::2 -> 10.65.0.3 icmpv6 type 128 code 0 by profile kns.shop rule 0",
-      "(7 packets were not looked at)",
+      "(7 packets were skipped)",
       "",
     ]);
   });
 
-  it("gives JSON, a line each", async () => {
-    await agent({ "/api/v1/flows": lines });
+  it("prints one JSON object per line with -o json", async () => {
+    await startFakeAgent({ "/api/v1/flows": lines });
     const { out } = await runCli(["flows", "--socket", SOCKET, "-o", "json"]);
     assert.deepEqual(
       out
@@ -252,10 +256,10 @@ describe("flows", () => {
     );
   });
 
-  it("passes on what the agent says when the log is off", async () => {
-    await agent({});
+  it("shows the agent's error when flow logging is disabled", async () => {
+    await startFakeAgent({});
     const { code, err } = await runCli(["flows", "--socket", SOCKET]);
     assert.equal(code, 1);
-    assert.match(err, /The flow log is off/);
+    assert.match(err, /Flow logging is disabled/);
   });
 });

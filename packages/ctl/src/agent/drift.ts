@@ -4,56 +4,55 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
-import { askAgent, SOCKET_OPTION } from "./agent-client.ts";
+import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 
 const FORMATS = ["text", "json", "yaml"] as const;
 
-/** bulrushctl drift */
 export const drift: Command = {
   usage: ["drift [--socket PATH] [-o FORMAT]"],
   description: [
-    "Asks the agent of this host to read back its nf_tables, routes and neighbours and to compare them with what policy asks for. Nothing is repaired by asking: the agent does that by itself, as soon as the kernel tells of a change, and at its refresh intervals.",
-    "Then the last repairs: when, who had changed nf_tables (where the kernel says so), and what.",
+    "Compare the nftables rules, routes and neighbors in this node's kernel with the agent's desired state. This command does not repair drift. The agent repairs drift automatically when the kernel reports a change and at its refresh intervals.",
+    "Recent repairs are also listed, with the time, the affected objects and, if known, the process that changed nftables.",
   ],
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
   examples: [
-    { what: "is somebody else at work on our rules?", line: "bulrushctl drift" },
-    { what: "as data", line: "bulrushctl drift -o json" },
+    { description: "Check whether another process is changing the agent's rules", command: "bulrushctl drift" },
+    { description: "Print the report as JSON", command: "bulrushctl drift -o json" },
   ],
   run: runDrift,
 };
 
 async function runDrift(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const report = await askAgent<DriftReport>(args, "/api/v1/drift");
+  const report = await queryAgent<DriftReport>(args, "/api/v1/drift");
   if (format === "text") await printReport(report, io);
   else await printValue(io.out, format, report);
   return 0;
 }
 
 async function printReport(report: DriftReport, { out }: CommandIo): Promise<void> {
-  for (const problem of report.problems) await out.write(`Not read: ${printable(problem)}\n`);
-  if (!report.ready) await out.write("The agent has not written its first state yet.\n");
+  for (const problem of report.problems) await out.write(`Failed to read kernel state: ${printable(problem)}\n`);
+  if (!report.ready) await out.write("The agent has not programmed its initial state yet.\n");
   else if (report.differences.length === 0 && report.problems.length === 0)
-    await out.write("The kernel has what is meant.\n");
+    await out.write("No drift: the kernel matches the desired state.\n");
   else if (report.differences.length > 0) {
-    await out.write(report.pending ? "Differences (changes are on their way):\n" : "Differences:\n");
-    await printRows(out, ["KIND", "NAME", "WHAT", "DETAIL"], report.differences.map(rowOf));
-    if (report.more > 0) await out.write(`... and ${report.more} more\n`);
+    await out.write(report.pending ? "Differences (updates are pending):\n" : "Differences:\n");
+    await printRows(out, ["KIND", "NAME", "DRIFT", "DETAIL"], report.differences.map(rowOf));
+    if (report.omitted > 0) await out.write(`... and ${report.omitted} more\n`);
   }
   if (report.repairs.length === 0) {
-    await out.write("Nothing was repaired lately.\n");
+    await out.write("No recent repairs.\n");
     return;
   }
-  await out.write("Repaired lately:\n");
-  const rows = report.repairs.flatMap(({ atMs, by, items, more }) => {
+  await out.write("Recent repairs:\n");
+  const rows = report.repairs.flatMap(({ atMs, by, items, omitted }) => {
     const start = [new Date(atMs).toISOString(), by === "" ? "-" : by];
-    const rest = more === 0 ? [] : [[...start, "", `... and ${more} more`, "", ""]];
+    const rest = omitted === 0 ? [] : [[...start, "", `... and ${omitted} more`, "", ""]];
     return [...items.map((item) => [...start, ...rowOf(item)]), ...rest];
   });
-  await printRows(out, ["WHEN", "CHANGED BY", "KIND", "NAME", "WHAT", "DETAIL"], rows);
+  await printRows(out, ["TIME", "CHANGED BY", "KIND", "NAME", "DRIFT", "DETAIL"], rows);
 }
 
-function rowOf({ detail, kind, name, what }: DriftItem): readonly string[] {
-  return [kind, name, what, detail];
+function rowOf({ detail, kind, name, state }: DriftItem): readonly string[] {
+  return [kind, name, state, detail];
 }

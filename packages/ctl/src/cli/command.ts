@@ -3,7 +3,7 @@ import type { CommandIo } from "./io.ts";
 /** An entry in the list of subcommands. A command is loaded on demand, so that it pays only for its own imports. */
 export interface CommandEntry {
   readonly name: string;
-  /** One imperative line for the list of commands. */
+  /** One-line imperative summary shown in the list of commands. */
   readonly summary: string;
   load(): Promise<Command>;
 }
@@ -12,12 +12,12 @@ export interface CommandEntry {
 export interface Command {
   /** Synopses without the program name: "validate -f PATH [-o FORMAT]". */
   readonly usage: readonly string[];
-  /** One string per paragraph. */
+  /** Help text of the command, one string per paragraph. */
   readonly description: readonly string[];
   /** Lines of a sample input file, printed verbatim. */
   readonly sample?: readonly string[];
   readonly options: readonly OptionSpec[];
-  readonly examples: readonly { readonly what: string; readonly line: string }[];
+  readonly examples: readonly { readonly description: string; readonly command: string }[];
   /** Exit code for invalid input. Defaults to 1; commands that use 1 as a result, such as `diff`, set 2. */
   readonly failureCode?: number;
   /** Returns the exit code. Throws a CtlError for invalid usage or input. */
@@ -26,9 +26,9 @@ export interface Command {
 
 /** A command-line option. Any option may be repeated. */
 export interface OptionSpec {
-  /** Long name without dashes. */
+  /** Long name of the option, without the leading dashes. */
   readonly name: string;
-  /** Single-letter alias. */
+  /** Single-letter alias of the option. */
   readonly short?: string;
   /** Placeholder for the value in the help, such as "PATH". An option without one is a Boolean flag. */
   readonly value?: string;
@@ -44,5 +44,5 @@ export interface Arguments {
   /** Returns every value of the option, in order. */
   all(name: string): readonly string[];
   /** Returns the last value of the option. Throws CTL_USAGE if the option is missing. */
-  need(name: string): string;
+  required(name: string): string;
 }

@@ -1,28 +1,29 @@
 import type { styleText } from "node:util";
 
-/** A style, or several, of node:util's `styleText`: "red", ["bold", "dim"]. */
+/** A terminal text style as accepted by `styleText` in node:util, such as "red" or ["bold", "dim"]. */
 export type Style = Parameters<typeof styleText>[0];
 
-/** One way out: standard output or standard error. */
+/** A buffered writer for standard output or standard error. */
 export interface Output {
   /**
-   * Writes text as it is. Resolves when more may be written: await it. Throws CTL_OUTPUT_CLOSED when the reader went
-   * away, CTL_OUTPUT_FAILED for another reason.
+   * Writes text verbatim. Await the result to respect backpressure.
+   *
+   * @throws CtlError CTL_OUTPUT_CLOSED if the reader closed the pipe, or CTL_OUTPUT_FAILED for other write errors.
    */
   write(text: string): Promise<void>;
-  /** Writes what is still held back. */
+  /** Writes any buffered text to the stream. */
   flush(): Promise<void>;
-  /** True on a terminal. */
+  /** Whether the stream is a terminal. */
   readonly terminal: boolean;
-  /** `text` in a style where colours are wanted, else as it is. */
+  /** Applies a style to `text` if color is enabled; otherwise returns `text` unchanged. */
   style(style: Style, text: string): string;
 }
 
-/** Everything that a command has of the world. */
+/** The standard streams and environment variables of a command. Tests inject their own. */
 export interface CommandIo {
   readonly out: Output;
   readonly err: Output;
-  /** Read by a command that is given "-"; once. */
+  /** Standard input, used when a path is "-". Can be read only once. */
   readonly stdin: AsyncIterable<Uint8Array>;
   readonly env: Readonly<Record<string, string | undefined>>;
 }

@@ -24,7 +24,7 @@ const rows: readonly [
   stream: boolean,
   rest: string[],
 ][] = [
-  ["nothing", [], undefined, [], false, []],
+  ["no arguments", [], undefined, [], false, []],
   ["long options", ["--file", "x", "--stream"], "x", [], true, []],
   ["an equals sign", ["--file=a=b"], "a=b", [], false, []],
   ["short options", ["-f", "x"], "x", [], false, []],
@@ -40,8 +40,8 @@ const rows: readonly [
     false,
     ["match", "expr"],
   ],
-  ["the last of two", ["-f", "a", "-f", "b"], "b", [], false, []],
-  ["what follows --", ["--", "--file", "-f"], undefined, [], false, ["--file", "-f"]],
+  ["a repeated option, using the last value", ["-f", "a", "-f", "b"], "b", [], false, []],
+  ["arguments after -- as positionals", ["--", "--file", "-f"], undefined, [], false, ["--file", "-f"]],
   ["a value that looks like an option", ["--file", "--stream"], "--stream", [], false, []],
   ["an empty value", ["--file="], "", [], false, []],
 ];
@@ -67,5 +67,5 @@ for (const [argv, message] of invalid) {
 
 test("names a missing required option", async () => {
   const args = await parse([]);
-  assert.throws(() => args.need("file"), { code: "CTL_USAGE", message: /'-f, --file <PATH>' not specified/ });
+  assert.throws(() => args.required("file"), { code: "CTL_USAGE", message: /'-f, --file <PATH>' not specified/ });
 });

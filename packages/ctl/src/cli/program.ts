@@ -56,7 +56,7 @@ function describe(parser: Parser, command: Command): Parser {
     parser.addOption(option);
   }
   if (command.sample !== undefined) parser.addHelpText("after", `\nSample file:\n  ${command.sample.join("\n  ")}`);
-  const examples = command.examples.map(({ what, line }) => `  # ${what}\n  ${line}`);
+  const examples = command.examples.map(({ description, command: line }) => `  # ${description}\n  ${line}`);
   return parser
     .allowExcessArguments()
     .description(command.description.join("\n\n"))
@@ -73,7 +73,7 @@ function parsedArguments(parser: Parser): Arguments {
     has: (name) => parser.getOptionValueSource(key(name)) === "cli",
     get: (name) => all(name).at(-1),
     all,
-    need(name) {
+    required(name) {
       const value = all(name).at(-1);
       if (value === undefined) throw usageError(`required option '${option(name)?.flags}' not specified`);
       return value;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Writable } from "node:stream";
 import { test } from "node:test";
-import { streamOutput, wantsColours } from "./stream-output.ts";
+import { streamOutput, shouldUseColor } from "./stream-output.ts";
 
 function sink(code?: string): { readonly stream: Writable; readonly written: string[] } {
   const written: string[] = [];
@@ -18,16 +18,16 @@ function sink(code?: string): { readonly stream: Writable; readonly written: str
   return { stream, written };
 }
 
-test("streamOutput() holds text back until it is flushed, but not on a terminal", async () => {
+test("streamOutput() buffers text until flushed, except on a terminal", async () => {
   const file = sink();
-  const output = streamOutput(file.stream, { terminal: false, colours: false });
+  const output = streamOutput(file.stream, { terminal: false, colors: false });
   await output.write("a");
   await output.write("b");
   assert.deepEqual(file.written, []);
   await output.flush();
   assert.deepEqual(file.written, ["ab"]);
   const screen = sink();
-  await streamOutput(screen.stream, { terminal: true, colours: false }).write("a");
+  await streamOutput(screen.stream, { terminal: true, colors: false }).write("a");
   assert.deepEqual(screen.written, ["a"]);
 });
 
@@ -35,14 +35,14 @@ for (const [error, code] of [
   ["EPIPE", "CTL_OUTPUT_CLOSED"],
   ["ENOSPC", "CTL_OUTPUT_FAILED"],
 ] as const) {
-  test(`streamOutput() throws ${code} after ${error}, at this write and at each later one`, async () => {
-    const output = streamOutput(sink(error).stream, { terminal: true, colours: false });
+  test(`streamOutput() throws ${code} after ${error} on the failed write and all later writes`, async () => {
+    const output = streamOutput(sink(error).stream, { terminal: true, colors: false });
     await assert.rejects(output.write("a"), { code });
     await assert.rejects(output.write("b"), { code });
   });
 }
 
-test("wantsColours() follows the terminal, NO_COLOR, FORCE_COLOR and TERM", () => {
+test("shouldUseColor() honors the terminal, NO_COLOR, FORCE_COLOR and TERM", () => {
   const rows: readonly [terminal: boolean, env: Record<string, string>, want: boolean][] = [
     [true, {}, true],
     [false, {}, false],
@@ -53,5 +53,5 @@ test("wantsColours() follows the terminal, NO_COLOR, FORCE_COLOR and TERM", () =
     [false, { FORCE_COLOR: "1", NO_COLOR: "1" }, false],
     [true, { TERM: "dumb" }, false],
   ];
-  for (const [terminal, env, want] of rows) assert.equal(wantsColours(terminal, env), want, JSON.stringify(env));
+  for (const [terminal, env, want] of rows) assert.equal(shouldUseColor(terminal, env), want, JSON.stringify(env));
 });

@@ -5,34 +5,33 @@ import { hasCode } from "@bulrush/base";
 import { CtlError } from "../errors.ts";
 import type { Output } from "./io.ts";
 
-/** Text is held back until there is this much of it: many short lines cost one write. */
+/** Output is buffered up to this many characters, so that many short lines need only one write. */
 const CHUNK_CHARS = 64 * 1024;
 
 export interface StreamOutputOptions {
   readonly terminal: boolean;
-  readonly colours: boolean;
+  readonly colors: boolean;
 }
 
 /**
- * An output on a stream, with back-pressure.
- *
- * Invariant: `held` is what was written and not yet handed to the stream; after `failure` is set nothing more is.
+ * Wraps a stream in a buffered {@link Output} with backpressure. Terminal output is not buffered. After a stream error,
+ * every flush throws and no more text is written.
  */
 export function streamOutput(stream: Writable, options: StreamOutputOptions): Output {
-  let held = "";
+  let buffered = "";
   let failure: CtlError | undefined;
   stream.on("error", (error) => {
     const isClosed = hasCode(error, "EPIPE") || hasCode(error, "ERR_STREAM_DESTROYED");
     failure = isClosed
-      ? new CtlError("The reader of the output went away", { code: "CTL_OUTPUT_CLOSED", cause: error })
+      ? new CtlError("The output pipe was closed by its reader", { code: "CTL_OUTPUT_CLOSED", cause: error })
       : new CtlError(`Cannot write the output: ${error.message}`, { code: "CTL_OUTPUT_FAILED", cause: error });
   });
   const flush = async (): Promise<void> => {
     if (failure !== undefined) throw failure;
-    if (held === "") return;
-    const text = held;
-    held = "";
-    // The callback comes when the text is out, or with the error that the listener above has seen.
+    if (buffered === "") return;
+    const text = buffered;
+    buffered = "";
+    // The write callback also runs on failure. The stream's error listener records the error in `failure`.
     const written = new Promise<void>((resolve) => void stream.write(text, () => resolve()));
     if (stream.writableNeedDrain) await Promise.race([once(stream, "drain").catch(() => {}), written]);
     await written;
@@ -40,17 +39,17 @@ export function streamOutput(stream: Writable, options: StreamOutputOptions): Ou
   };
   return {
     async write(text) {
-      held += text;
-      if (held.length >= CHUNK_CHARS || options.terminal) await flush();
+      buffered += text;
+      if (buffered.length >= CHUNK_CHARS || options.terminal) await flush();
     },
     flush,
     terminal: options.terminal,
-    style: (style, text) => (options.colours ? styleText(style, text, { validateStream: false }) : text),
+    style: (style, text) => (options.colors ? styleText(style, text, { validateStream: false }) : text),
   };
 }
 
-/** Colours on a terminal, unless NO_COLOR says no; FORCE_COLOR says yes anywhere. */
-export function wantsColours(terminal: boolean, env: Readonly<Record<string, string | undefined>>): boolean {
+/** Returns whether to color output: by default only on a terminal. NO_COLOR takes precedence over FORCE_COLOR. */
+export function shouldUseColor(terminal: boolean, env: Readonly<Record<string, string | undefined>>): boolean {
   if ((env["NO_COLOR"] ?? "") !== "") return false;
   const force = env["FORCE_COLOR"];
   if (force !== undefined) return force !== "0";

@@ -11,13 +11,13 @@ const parse = (out: string): Message[] =>
     .filter((line) => line !== "")
     .map((line) => JSON.parse(line) as Message);
 
-test("calc prints the host's messages, what is referred to before what refers to it", async () => {
+test("calc prints a host's messages in dependency order", async () => {
   const { code, out, err } = await runCli(["calc", "-f", SHOP, "--hostname", "node-2"]);
   assert.deepEqual([code, err], [0, ""]);
   const messages = parse(out);
-  const at = (msg: string): number => messages.findIndex((message) => message.msg === msg);
-  assert.ok(at("IPSetUpdate") >= 0 && at("IPSetUpdate") < at("ActivePolicyUpdate"));
-  assert.ok(at("ActivePolicyUpdate") < at("WorkloadEndpointUpdate"));
+  const indexOf = (msg: string): number => messages.findIndex((message) => message.msg === msg);
+  assert.ok(indexOf("IPSetUpdate") >= 0 && indexOf("IPSetUpdate") < indexOf("ActivePolicyUpdate"));
+  assert.ok(indexOf("ActivePolicyUpdate") < indexOf("WorkloadEndpointUpdate"));
   const workloads = messages
     .filter(({ msg }) => msg === "WorkloadEndpointUpdate")
     .map(({ id }) => (id as { workload: string }).workload);
@@ -25,7 +25,7 @@ test("calc prints the host's messages, what is referred to before what refers to
   assert.deepEqual(messages.find(({ msg }) => msg === "IPSetUpdate")?.["members"], ["10.0.1.1/32"]);
 });
 
-test("calc --stream of what convert prints gives the same messages", async () => {
+test("calc --stream on the output of convert prints the same messages as calc -f", async () => {
   const { out: kvs } = await runCli(["convert", "-f", SHOP]);
   const direct = await runCli(["calc", "-f", SHOP, "--hostname", "node-2"]);
   assert.deepEqual(await runCli(["calc", "--stream", "--hostname", "node-2"], kvs), direct);
@@ -34,7 +34,7 @@ test("calc --stream of what convert prints gives the same messages", async () =>
   assert.deepEqual(out.split("\n").toSorted(), direct.out.split("\n").toSorted());
 });
 
-test("calc --stream after in-sync prints what each line changes", async () => {
+test("calc --stream prints the changes caused by each line after in-sync", async () => {
   const { out: kvs } = await runCli(["convert", "-f", SHOP]);
   const web = kvs.split("\n").find((line) => line.includes("shop%2fweb")) ?? "";
   const { key, value } = JSON.parse(web) as { key: string; value: { ipv4_nets: string[] } };
@@ -59,7 +59,7 @@ test("calc --stream after in-sync prints what each line changes", async () => {
   );
 });
 
-test("calc --stream takes batches and a status, and names what it cannot read", async () => {
+test("calc --stream accepts batches and status lines, and reports invalid lines", async () => {
   const lines = [
     '[{"key":"/calico/v1/Ready","value":true},{"key":"/calico/v1/future/thing","value":1}]',
     "not json",
@@ -69,15 +69,12 @@ test("calc --stream takes batches and a status, and names what it cannot read", 
   const { code, out, err } = await runCli(["calc", "--stream", "--hostname", "h"], lines.join("\n"));
   assert.equal(code, 1);
   assert.ok(parse(out).some(({ msg }) => msg === "InSync"));
-  assert.match(
-    err,
-    /^line 1 of standard input: "\/calico\/v1\/future\/thing" is no key that the graph knows; skipped$/m,
-  );
+  assert.match(err, /^line 1 of standard input: "\/calico\/v1\/future\/thing" is not a known key; skipped$/m);
   assert.match(err, /^line 2 of standard input: not JSON/m);
   assert.match(err, /^line 3 of standard input: \/calico\/v1\/policy\/GlobalNetworkPolicy\/\/p: selector: /m);
 });
 
-test("a streamed policy without types means both directions", async () => {
+test("a streamed policy without types applies to both directions", async () => {
   const { out: kvs } = await runCli(["convert", "-f", SHOP]);
   const policy = {
     key: "/calico/v1/policy/GlobalNetworkPolicy//p",
@@ -98,8 +95,8 @@ test("a streamed policy without types means both directions", async () => {
   assert.equal(tier?.egress_policies[0]?.name, "p");
 });
 
-test("calc wants one use of standard input", async () => {
+test("calc rejects -f - together with --stream", async () => {
   const { code, err } = await runCli(["calc", "-f", "-", "--stream", "--hostname", "h"]);
   assert.equal(code, 2);
-  assert.match(err, /both want standard input/);
+  assert.match(err, /cannot both read standard input/);
 });

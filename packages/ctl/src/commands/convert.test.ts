@@ -7,7 +7,7 @@ interface Kv {
   readonly value: unknown;
 }
 
-test("convert prints one KV a line, sorted by key", async () => {
+test("convert prints one key-value pair per line, sorted by key", async () => {
   const { code, out } = await runCli(["convert", "-f", `${TESTDATA}/shop`]);
   assert.equal(code, 0);
   const kvs = out
@@ -23,11 +23,11 @@ test("convert prints one KV a line, sorted by key", async () => {
   const endpoint = db?.value as { ipv4_nets: string[]; labels: Record<string, string> } | undefined;
   assert.deepEqual([endpoint?.ipv4_nets, endpoint?.labels["app"]], [["10.0.2.1/32"], "db"]);
   assert.ok(keys.includes("/calico/v1/policy/KubernetesNetworkPolicy/shop/db-only-from-web"));
-  // Finished, and on the host's network.
+  // Completed pods and host-network pods do not become workload endpoints.
   assert.ok(!keys.some((key) => key.includes("shop%2fjob") || key.includes("other%2fagent")));
 });
 
-test("convert -o json and yaml hold the same", async () => {
+test("convert prints the same data as ndjson, json and yaml", async () => {
   const [ndjson, json, yaml] = await Promise.all(
     ["ndjson", "json", "yaml"].map((format) => runCli(["convert", "-f", `${TESTDATA}/shop`, "-o", format])),
   );
@@ -41,14 +41,14 @@ test("convert -o json and yaml hold the same", async () => {
   assert.match(yaml?.out ?? "", /^- key: \/calico\/v1\/Ready\n {2}value: true$/m);
 });
 
-test("convert reports what is bad and prints what stands in its place", async () => {
+test("convert reports an invalid policy and prints its fail-closed fallback", async () => {
   const { code, out, err } = await runCli(["convert", "-f", `${TESTDATA}/bad`]);
   assert.equal(code, 0);
   assert.match(err, /NetworkPolicy shop\/bad-selector/);
   assert.match(out, /"key":"\/calico\/v1\/policy\/NetworkPolicy\/shop\/bad-selector"/);
   const line = out.split("\n").find((text) => text.includes("shop/bad-selector")) ?? "{}";
   const { value } = JSON.parse(line) as { value: { inbound_rules: unknown[] } };
-  // Its allow rule is gone: nothing is opened by what cannot be read.
+  // The allow rule is dropped because an invalid policy must fail closed.
   assert.deepEqual(value.inbound_rules, []);
 });
 

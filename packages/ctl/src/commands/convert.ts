@@ -1,24 +1,23 @@
 import type { Update } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { FILE_OPTION, readManifestsAloud } from "../input/manifests.ts";
+import { FILE_OPTION, readManifestsAndReport } from "../input/manifests.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 
 const FORMATS = ["ndjson", "json", "yaml"] as const;
 
-/** bulrushctl convert -f PATH */
 export const convert: Command = {
   usage: ["convert -f PATH [-o FORMAT]"],
   description: [
-    "Prints the v1 key-value pairs that the felix syncer makes of the manifests, sorted by key: what Typha would send to every agent. A resource that cannot be read is reported on standard error, and what stands in its place (never something wider) is printed.",
-    "Interfaces of pods get the prefix that FELIX_INTERFACEPREFIX names in the environment, as they do at a Typha with it. Default: cali.",
+    "Convert manifests to the v1 key-value pairs that Typha sends to agents, sorted by key. An invalid resource is reported on standard error, and its fail-closed fallback is printed.",
+    "FELIX_INTERFACEPREFIX sets the prefix of pod interface names, as it does for Typha. Default: cali.",
   ],
   options: [FILE_OPTION, outputOption(FORMATS, "ndjson")],
   examples: [
-    { what: "what does this policy become?", line: "bulrushctl convert -f policy.yaml -o yaml" },
+    { description: "Show the internal form of a policy", command: "bulrushctl convert -f policy.yaml -o yaml" },
     {
-      what: "feed the graph with it",
-      line: "bulrushctl convert -f cluster/ | bulrushctl calc --stream --hostname node-1",
+      description: "Pipe the result into the calculation graph",
+      command: "bulrushctl convert -f cluster/ | bulrushctl calc --stream --hostname node-1",
     },
   ],
   run: runConvert,
@@ -26,7 +25,7 @@ export const convert: Command = {
 
 async function runConvert(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "ndjson");
-  const { updates } = await readManifestsAloud(args.need("file"), io);
+  const { updates } = await readManifestsAndReport(args.required("file"), io);
   await printItems(io.out, format, keyValues(updates));
   return 0;
 }

@@ -4,30 +4,29 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { printRows } from "../store/print-table.ts";
 
-/** bulrushctl counters */
 export const counters: Command = {
   usage: ["counters [--all] [--json]"],
   description: [
-    "Reads the rules of policies and profiles, and the ends of tiers and endpoints, out of this host's kernel and prints what they have counted since their chain was written last. It needs no agent and no datastore, but the right to read nf_tables (CAP_NET_ADMIN in the host's network namespace).",
-    "A rule that has seen nothing is left out unless --all is given.",
+    "Read the packet and byte counters of policy rules, profile rules and default actions from this node's kernel. Counters reset when their chain is rewritten. Requires CAP_NET_ADMIN in the host network namespace, but no agent or datastore.",
+    "Rules that have matched no packets are hidden unless --all is set.",
   ],
   options: [
-    { name: "all", doc: "Rules that have seen no packet too." },
-    { name: "json", doc: "One JSON object a line." },
+    { name: "all", doc: "Include rules that have matched no packets." },
+    { name: "json", doc: "Print one JSON object per line." },
   ],
-  examples: [{ what: "which rules see packets on this host?", line: "bulrushctl counters" }],
+  examples: [{ description: "List the rules that have matched packets on this node", command: "bulrushctl counters" }],
   run: runCounters,
 };
 
 async function runCounters(args: Arguments, io: CommandIo): Promise<number> {
   const nft = openNftConnection();
-  let found: RuleCounter[];
+  let ruleCounters: RuleCounter[];
   try {
-    found = readRuleCounters(nft);
+    ruleCounters = readRuleCounters(nft);
   } finally {
     nft.close();
   }
-  const shown = args.has("all") ? found : found.filter(({ packets }) => packets > 0n);
+  const shown = args.has("all") ? ruleCounters : ruleCounters.filter(({ packets }) => packets > 0n);
   if (args.has("json")) {
     for (const { bytes, packets, ...names } of shown)
       await io.out.write(`${JSON.stringify({ ...names, packets: Number(packets), bytes: Number(bytes) })}\n`);
@@ -43,6 +42,6 @@ async function runCounters(args: Arguments, io: CommandIo): Promise<number> {
     String(bytes),
   ]);
   await printRows(io.out, titles, rows);
-  if (found.length === 0) await io.err.write("There are no rules of ours in this host's kernel\n");
+  if (ruleCounters.length === 0) await io.err.write("No Bulrush rules found in this node's kernel\n");
   return 0;
 }

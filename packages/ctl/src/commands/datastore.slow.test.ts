@@ -41,26 +41,26 @@ class Store {
   }
 }
 
-test("delete says no more of a file that it cannot edit than is so", async () => {
+test("delete reports why it cannot edit a manifest file", async () => {
   const store = new Store({ "a.yaml": `${policy("x", "default")}\n...\n---\n${policy("y", "default")}\n` });
   assert.deepEqual(await store.run(["delete", "np", "x"]), {
     code: 1,
     out: "",
-    err: 'error: networkpolicies/default/x: "a.yaml" has YAML directives or end markers (... or %): edit it by hand\n',
+    err: 'error: networkpolicies/default/x: Cannot edit "a.yaml" because it has YAML directives or end markers (% or ...); edit it manually\n',
   });
 });
 
-test("get shows each resource on one line that does nothing to the terminal", async () => {
+test("get escapes control characters and prints each resource on one line", async () => {
   const manifest = JSON.parse(policy("x", "default")) as { readonly spec: object };
-  const odd = { ...manifest, spec: { ...manifest.spec, selector: "app == '\u001b[31m\nw'" } };
-  const store = new Store({ "b.json": JSON.stringify(odd) });
+  const withControlCharacters = { ...manifest, spec: { ...manifest.spec, selector: "app == '\u001b[31m\nw'" } };
+  const store = new Store({ "b.json": JSON.stringify(withControlCharacters) });
   assert.equal(
     (await store.run(["get", "np"])).out.split("\n")[1],
     String.raw`x      default   5       Ingress   app == '\u001b[31m\u000aw'`,
   );
 });
 
-test("get shows a table of one namespace or of all", async () => {
+test("get prints a table for one namespace or all namespaces", async () => {
   const store = new Store({ "a.json": policy("web", "shop"), "b.json": policy("x", "default") });
   assert.deepEqual(await store.run(["get", "np"]), {
     code: 0,
@@ -78,7 +78,7 @@ test("get shows a table of one namespace or of all", async () => {
   );
 });
 
-test("get shows what is there without a file, and each kind of several with its name", async () => {
+test("get includes built-in resources and prints a heading for each kind", async () => {
   const { out } = await new Store({ "a.json": tier("t") }).run(["get", "tiers,clusterinformations"]);
   assert.equal(
     out,
@@ -98,7 +98,7 @@ test("get shows what is there without a file, and each kind of several with its 
   );
 });
 
-test("get prints what can be read, names what cannot, and ends with 1: a backup of it would not be whole", async () => {
+test("get prints the valid resources, reports malformed files and exits with 1", async () => {
   const store = new Store({
     "a.json": policy("a", "s"),
     "b.yaml": "apiVersion: projectcalico.org/v3\nkind: {",
@@ -107,7 +107,7 @@ test("get prints what can be read, names what cannot, and ends with 1: a backup 
   const { code, out, err } = await store.run(["get", "np", "-A", "-o", "name"]);
   assert.deepEqual([code, out], [1, "networkpolicies/s/a\n"]);
   assert.match(err, /^error: b\.yaml:\d+: .*\nerror: c\.json.*\n$/);
-  // What is wrong with one kind does not concern another; a file that is no manifest may be of any.
+  // A malformed NetworkPolicy does not affect listing tiers, but an unparsable file could contain any kind.
   const tiers = await store.run(["get", "tiers"]);
   assert.equal(tiers.code, 1);
   assert.match(tiers.err, /^error: b\.yaml:\d+: .*\n$/);
@@ -121,17 +121,17 @@ test("get selects by labels and prints names", async () => {
   assert.equal(await names("has(x) && x != '1'"), "networkpolicies/s/b\n");
 });
 
-test("get prints one named resource by itself and several as a list, which apply takes back", async () => {
+test("get prints a single resource as an object and several as a List that apply accepts", async () => {
   const store = new Store({ "a.json": policy("a", "s"), "b.json": policy("b", "s") });
-  const one = JSON.parse((await store.run(["get", "np", "a", "-n", "s", "-o", "json"])).out) as { kind: string };
-  assert.equal(one.kind, "NetworkPolicy");
+  const single = JSON.parse((await store.run(["get", "np", "a", "-n", "s", "-o", "json"])).out) as { kind: string };
+  assert.equal(single.kind, "NetworkPolicy");
   const yaml = (await store.run(["get", "np", "a", "b", "-n", "s", "-o", "yaml"])).out;
   assert.match(yaml, /^apiVersion: v1\nkind: List\n/);
   const { code, out } = await store.run(["apply", "-f", "-"], yaml);
   assert.deepEqual([code, out], [0, "networkpolicies/s/a configured\nnetworkpolicies/s/b configured\n"]);
 });
 
-test("get --export leaves out what the store counts", async () => {
+test("get --export omits server-managed metadata", async () => {
   const store = new Store({
     "a.json": JSON.stringify({ ...JSON.parse(tier("t")), metadata: { name: "t", uid: "u" } }),
   });
@@ -140,39 +140,39 @@ test("get --export leaves out what the store counts", async () => {
 });
 
 const failures: readonly [title: string, argv: string[], code: number, err: RegExp][] = [
+  ["get of a missing resource", ["get", "np", "x", "-n", "s"], 1, /^error: NetworkPolicy x not found in namespace s\n/],
+  ["get of a missing cluster-scoped resource", ["get", "tier", "x"], 1, /^error: Tier x not found\n/],
+  ["get of a kind with no resources", ["get", "pods"], 0, /^No resources found\n$/],
   [
-    "get of what is not there",
-    ["get", "np", "x", "-n", "s"],
-    1,
-    /^error: There is no NetworkPolicy x in namespace s\n/,
+    "get of an empty kind whose plural also exists in another API group",
+    ["get", "nodes"],
+    0,
+    /^No resources found; see also the kind nodes\.v1\n$/,
   ],
-  ["get of a cluster-wide thing that is not there", ["get", "tier", "x"], 1, /^error: There is no Tier x\n/],
-  ["get of nothing", ["get", "pods"], 0, /^Nothing found\n$/],
-  ["get of what may be of another kind", ["get", "nodes"], 0, /^Nothing found; there is also the kind nodes\.v1\n$/],
-  ["get without a kind", ["get"], 2, /^error: Say a kind/],
+  ["get without a kind", ["get"], 2, /^error: Specify a kind/],
   ["get of an unknown kind", ["get", "teirs"], 2, /did you mean tiers\?/],
-  ["get of names of several kinds", ["get", "tiers,gnp", "x"], 2, /one kind/],
-  ["get of a name in all namespaces", ["get", "np", "x", "-A"], 2, /-A does not go with names/],
-  ["delete of what is not there", ["delete", "tier", "x"], 1, /^error: tiers\/x: Tier x is not there\n$/],
+  ["get with names and several kinds", ["get", "tiers,gnp", "x"], 2, /one kind/],
+  ["get of a name in all namespaces", ["get", "np", "x", "-A"], 2, /-A cannot be used with names/],
+  ["delete of a missing resource", ["delete", "tier", "x"], 1, /^error: tiers\/x: Tier x does not exist\n$/],
   ["delete without names", ["delete", "tier"], 2, /names/],
-  ["delete of a built-in tier", ["delete", "tier", "default"], 1, /in every cluster; --force/],
-  ["delete of ClusterInformation", ["delete", "clusterinfo", "default"], 1, /No agent starts/],
+  ["delete of a built-in tier", ["delete", "tier", "default"], 1, /is built in; --force/],
+  ["delete of ClusterInformation", ["delete", "clusterinfo", "default"], 1, /Agents cannot start/],
   ["apply without a path", ["apply"], 2, /'-f, --file <PATH>' not specified/],
 ];
 for (const [title, argv, code, err] of failures) {
-  test(`exit code and reason: ${title}`, async () => {
+  test(`reports the exit code and reason for ${title}`, async () => {
     const result = await new Store().run(argv);
     assert.equal(result.code, code, result.err);
     assert.match(result.err, err);
   });
 }
 
-test("commands say which setting is missing when no datastore can be chosen", async () => {
+test("reports the missing setting when the datastore configuration is incomplete", async () => {
   const { code, err } = await runCli(["get", "tiers"], "", { DATASTORE_TYPE: "file" });
   assert.deepEqual([code, err], [1, 'error: DATASTORE_TYPE is "file" but BULRUSH_DATASTORE_DIR is not set\n']);
 });
 
-test("apply creates, leaves alone and changes, and says which", async () => {
+test("apply reports each resource as created, unchanged or configured", async () => {
   const store = new Store();
   const manifest = (order: number): string => `${tier("t", order)}\n---\n${policy("web", "shop")}`;
   const apply = async (order: number): Promise<string> => (await store.run(["apply", "-f", "-"], manifest(order))).out;
@@ -183,34 +183,37 @@ test("apply creates, leaves alone and changes, and says which", async () => {
   assert.match(store.read("networkpolicies/shop.web.yaml"), /selector: app == 'web'/);
 });
 
-test("apply --dry-run says what it would do, and does nothing", async () => {
+test("apply --dry-run prints the planned changes without writing", async () => {
   const store = new Store({ "a.json": tier("a") });
   const { code, out } = await store.run(["apply", "-f", "-", "--dry-run"], `${tier("a", 9)}\n---\n${tier("b")}`);
   assert.deepEqual([code, out], [0, "tiers/a configured (dry run)\ntiers/b created (dry run)\n"]);
   assert.deepEqual([store.read("a.json"), readdirSync(store.directory)], [tier("a"), ["a.json"]]);
 });
 
-test("apply writes nothing when anything is bad, and names the field", async () => {
+test("apply writes nothing and names the field when a resource is invalid", async () => {
   const store = new Store();
   const bad = policy("bad", "shop").replace("app == 'web'", "app = = 1");
   const { code, out, err } = await store.run(["apply", "-f", "-"], `${tier("t")}\n---\n${bad}`);
   assert.deepEqual([code, out, readdirSync(store.directory)], [1, "", []]);
   assert.match(err, /^error: -:3 \(document 2\): NetworkPolicy shop\/bad: spec\.selector: /);
-  assert.match(err, /error: 1 of 2 resources are bad: nothing was written\n$/);
+  assert.match(err, /error: 1 of 2 resources are invalid: nothing was written\n$/);
 });
 
-test("apply does not overwrite what somebody changed since it was read", async () => {
+test("apply does not overwrite a resource that was modified after it was read", async () => {
   const store = new Store({ "a.json": tier("a", 1), "b.json": tier("b", 1) });
   const read = (await store.run(["get", "tiers", "-l", "!x", "-o", "yaml"])).out;
   writeFileSync(join(store.directory, "a.json"), tier("a", 99));
   const { code, out, err } = await store.run(["apply", "-f", "-"], read.replaceAll("order: 1\n", "order: 2\n"));
   assert.equal(code, 1);
   assert.match(out, /tiers\/b configured/);
-  assert.match(err, /^error: tiers\/a: Tier a has revision \S+, not \S+: somebody changed it \(.*resourceVersion/m);
+  assert.match(
+    err,
+    /^error: tiers\/a: Tier a has revision \S+, not \S+: it was modified since it was read \(.*resourceVersion/m,
+  );
   assert.equal(store.read("a.json"), tier("a", 99));
 });
 
-test("apply -o json has one entry a resource, with code and message where it failed", async () => {
+test("apply -o json prints one entry per resource, with an error code for failures", async () => {
   const store = new Store({ "a.json": tier("a", 1) });
   const stale = JSON.stringify({ ...JSON.parse(tier("a", 2)), metadata: { name: "a", resourceVersion: "old" } });
   const { code, out } = await store.run(["apply", "-f", "-", "-o", "json"], `${stale}\n---\n${tier("b")}`);
@@ -226,9 +229,9 @@ test("delete removes by name and by manifest, policies before their tier", async
   const inTier = JSON.parse(policy("web", "shop")) as { spec: object };
   const policyText = JSON.stringify({ ...inTier, spec: { ...inTier.spec, tier: "t" } });
   const store = new Store({ "all.yaml": `${tier("t")}\n---\n${policyText}\n---\n${tier("other")}\n` });
-  const refused = await store.run(["delete", "tier", "t"]);
-  assert.deepEqual([refused.code, refused.out], [1, ""]);
-  assert.match(refused.err, /tiers\/t: The tier still has 1 policy; --force/);
+  const rejected = await store.run(["delete", "tier", "t"]);
+  assert.deepEqual([rejected.code, rejected.out], [1, ""]);
+  assert.match(rejected.err, /tiers\/t: The tier still has 1 policy; --force/);
   const { code, out } = await store.run(["delete", "-f", "-"], `${tier("t")}\n---\n${policyText}`);
   assert.deepEqual([code, out], [0, "networkpolicies/shop/web deleted\ntiers/t deleted\n"]);
   assert.equal(store.read("all.yaml"), `---\n${tier("other")}\n`);
@@ -237,16 +240,16 @@ test("delete removes by name and by manifest, policies before their tier", async
   assert.deepEqual(readdirSync(store.directory), []);
 });
 
-test("initialise writes ClusterInformation into a directory, once", async () => {
+test("initialize creates ClusterInformation in a file datastore and is idempotent", async () => {
   const store = new Store();
-  const { code, out } = await store.run(["initialise", "--cluster-type", "bare"]);
+  const { code, out } = await store.run(["initialize", "--cluster-type", "bare"]);
   assert.equal(code, 0);
-  assert.match(out, /^The datastore is initialised, cluster [0-9a-f]{32}, ready\n$/);
-  assert.equal((await store.run(["initialise"])).out, out);
+  assert.match(out, /^The datastore is initialized, cluster [0-9a-f]{32}, ready\n$/);
+  assert.equal((await store.run(["initialize"])).out, out);
   assert.match(store.read("clusterinformations/default.yaml"), /clusterType: bare/);
 });
 
-test("the program applies and gets as a user runs it", async () => {
+test("the bulrushctl executable applies and gets a resource", async () => {
   const store = new Store();
   const env = { BULRUSH_DATASTORE_DIR: store.directory };
   const applied = await spawnCli(["apply", "-f", "-"], tier("t"), env);

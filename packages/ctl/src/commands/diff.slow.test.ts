@@ -11,14 +11,14 @@ const POLICY = join(SHOP, "policy.yaml");
 const V3 = "projectcalico.org/v3";
 const root = tempDirectory();
 
-/** A file of manifests. */
+/** Writes the resources to a temporary manifest file and returns its path. */
 function manifest(name: string, ...items: readonly object[]): string {
   const path = join(root, `${name}.json`);
   writeFileSync(path, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
   return path;
 }
 
-/** What stands before the database of the shop, with another rule. */
+/** Returns a variant of the shop fixture's database policy that allows the given ports and external SSH. */
 function dbPolicy(...ports: readonly number[]): object {
   return {
     apiVersion: "networking.k8s.io/v1",
@@ -34,42 +34,42 @@ function dbPolicy(...ports: readonly number[]): object {
   };
 }
 
-test("diff says which flows change, and through which rule; exit code 1", async () => {
+test("diff prints the changed flows with their deciding rules and exits with 1", async () => {
   const path = manifest("opened", dbPolicy(5432, 9187, 9188));
   const { code, out, err } = await spawnCli(["diff", "--against", SHOP, "-f", path]);
   assert.deepEqual([code, err], [1, ""]);
   const rule = (number: number): string =>
     `KubernetesNetworkPolicy/shop/db-only-from-web, rule ${number} (tier default)`;
   assert.equal(
-    out.replace(/ \(\d+ flows stand.*\n/, "\n"),
+    out.replace(/ \(\d+ flows evaluated.*\n/, "\n"),
     `+ deny -> allow  shop/web -> shop/db  TCP 9187-9188
-    ingress: was deny by the end of tier default; then allow by ${rule(0)}
+    ingress: was deny by the end of tier default; now allow by ${rule(0)}
 
 + deny -> allow  203.0.113.0 (in 203.0.113.0/24) -> shop/db  TCP 22
-    ingress: was deny by the end of tier default; then allow by ${rule(1)}
+    ingress: was deny by the end of tier default; now allow by ${rule(1)}
 
 2 opened, 0 closed
 `,
   );
 });
 
-test("diff --delete and --whole say what goes", async () => {
+test("diff --delete and --prune show the effect of removing policies", async () => {
   const removed = await runCli(["diff", "--against", SHOP, "--delete", POLICY]);
   assert.equal(removed.code, 1);
   assert.match(removed.out, /^\+ deny -> allow {2}other\/guest -> shop\/db {2}all traffic$/m);
   assert.match(
     removed.out,
-    /^\+ deny -> allow {2}elsewhere \([0-9.]+\), 169\.254\.169\.254 -> shop\/db {2}all traffic$/m,
+    /^\+ deny -> allow {2}other addresses \([0-9.]+\), 169\.254\.169\.254 -> shop\/db {2}all traffic$/m,
   );
-  assert.match(removed.out, /was deny by the end of tier default; then allow by profile\/kns\.shop, rule 0$/m);
-  const whole = await runCli(["diff", "--against", SHOP, "--whole", "-f", join(SHOP, "cluster.yaml")]);
-  assert.deepEqual([whole.code, whole.out], [1, removed.out], "a state without the policies is the same");
-  const back = await runCli(["diff", "--against", join(SHOP, "cluster.yaml"), "-f", POLICY]);
-  assert.equal(back.code, 1);
-  assert.match(back.out, /^- allow -> deny {2}other\/guest -> shop\/db {2}all traffic$/m);
+  assert.match(removed.out, /was deny by the end of tier default; now allow by profile\/kns\.shop, rule 0$/m);
+  const pruned = await runCli(["diff", "--against", SHOP, "--prune", "-f", join(SHOP, "cluster.yaml")]);
+  assert.deepEqual([pruned.code, pruned.out], [1, removed.out], "pruning the policies must equal deleting them");
+  const restored = await runCli(["diff", "--against", join(SHOP, "cluster.yaml"), "-f", POLICY]);
+  assert.equal(restored.code, 1);
+  assert.match(restored.out, /^- allow -> deny {2}other\/guest -> shop\/db {2}all traffic$/m);
 });
 
-test("diff says nothing of what changes no flow; exit code 0", async () => {
+test("diff exits with 0 when no flow changes", async () => {
   for (const argv of [
     ["-f", SHOP],
     ["-f", manifest("staged", { ...dbPolicy(1), apiVersion: V3, kind: "StagedKubernetesNetworkPolicy" })],
@@ -81,13 +81,19 @@ test("diff says nothing of what changes no flow; exit code 0", async () => {
   }
 });
 
-test("diff -o json has the classes that were looked at", async () => {
+test("diff -o json lists the endpoints and traffic of each change", async () => {
   const path = manifest("json", dbPolicy(5432, 9187));
   const { code, out } = await runCli(["diff", "--against", SHOP, "-f", path, "-o", "json"]);
   assert.equal(code, 1);
   const comparison = JSON.parse(out) as Comparison;
   assert.deepEqual(
-    comparison.changes.map(({ from, to, before, after: then, traffic }) => [from, to, before, then, traffic]),
+    comparison.changes.map(({ from, to, before, after: verdictAfter, traffic }) => [
+      from,
+      to,
+      before,
+      verdictAfter,
+      traffic,
+    ]),
     [
       [
         "shop/web",
@@ -105,10 +111,10 @@ test("diff -o json has the classes that were looked at", async () => {
       ],
     ],
   );
-  assert.ok(comparison.looked > 0 && comparison.bounded.length === 0);
+  assert.ok(comparison.evaluatedFlows > 0 && comparison.incomplete.length === 0);
 });
 
-test("diff puts pods that nothing tells apart into one kind, and compares them with one another", async () => {
+test("diff groups equivalent pods into one class and compares flows within the class", async () => {
   const pod = (name: string, ip: string, app: string): object => ({
     apiVersion: "v1",
     kind: "Pod",
@@ -129,13 +135,16 @@ test("diff puts pods that nothing tells apart into one kind, and compares them w
     spec: { podSelector: { matchLabels: { app: "w" } }, policyTypes: ["Ingress"] },
   });
   const { out } = await runCli(["diff", "--against", pods, "-f", closed]);
-  assert.match(out, /^- allow -> deny {2}n\/db, elsewhere \([0-9.]+\) -> n\/w1 \(and 3 like it\) {2}all traffic$/m);
+  assert.match(
+    out,
+    /^- allow -> deny {2}n\/db, other addresses \([0-9.]+\) -> n\/w1 \(and 3 like it\) {2}all traffic$/m,
+  );
   assert.match(out, /^- allow -> deny {2}n\/w1 \(and 3 like it\) -> n\/w2 \(and 3 like it\) {2}all traffic$/m);
-  const fresh = await runCli(["diff", "--against", pods, "-f", manifest("more", pod("new", "10.0.0.5", "w"))]);
-  assert.match(fresh.out, /not compared, for they are new: one\/k8s\/n\/new\/eth0/);
+  const withNewPod = await runCli(["diff", "--against", pods, "-f", manifest("more", pod("new", "10.0.0.5", "w"))]);
+  assert.match(withNewPod.out, /added endpoints, not compared: one\/k8s\/n\/new\/eth0/);
 });
 
-test("diff sees host endpoints, and what passes through them", async () => {
+test("diff detects changes at host endpoints", async () => {
   const host = {
     apiVersion: V3,
     kind: "HostEndpoint",
@@ -167,44 +176,49 @@ test("diff sees host endpoints, and what passes through them", async () => {
   assert.match(out, /-> hostendpoint:node-1\/all {2}TCP 23$/m);
   assert.match(
     out,
-    /ingress \(normal\) at host endpoint node-1\/all: was allow by .*rule 0 .*; then deny by GlobalNetworkPolicy\/no-ssh, rule 0/,
+    /ingress \(normal\) at host endpoint node-1\/all: was allow by .*rule 0 .*; now deny by GlobalNetworkPolicy\/no-ssh, rule 0/,
   );
 });
 
-test("diff says where it was bounded, and does not call that no change", async () => {
+test("diff reports an incomplete comparison and exits with 2 when --max-flows is reached", async () => {
   const argv = ["diff", "--against", SHOP, "-f", manifest("bounded", dbPolicy(5432, 9187))];
-  const all = /\((\d+) flows stand for all/.exec((await runCli(argv)).out)?.[1];
+  const all = /\((\d+) flows evaluated/.exec((await runCli(argv)).out)?.[1];
   const { code, out } = await runCli([...argv, "--max-flows", "1"]);
   assert.equal(code, 2);
-  assert.match(out, new RegExp(`^bounded: 1 of ${all} flows were looked at: raise --max-flows$`, "m"));
-  const just = await runCli([...argv, "--max-flows", String(all)]);
-  assert.deepEqual([just.code, just.out.includes("bounded")], [1, false]);
+  assert.match(out, new RegExp(`^incomplete: 1 of ${all} flows were evaluated: raise --max-flows$`, "m"));
+  const atLimit = await runCli([...argv, "--max-flows", String(all)]);
+  assert.deepEqual([atLimit.code, atLimit.out.includes("incomplete")], [1, false]);
 });
 
-test("diff does not call it no change where a manifest cannot be read", async () => {
+test("diff exits with 2 when no flow changes but a manifest is invalid", async () => {
   const broken = join(root, "broken.yaml");
   writeFileSync(broken, 'kind: "open\n');
-  const police = { apiVersion: V3, kind: "NetworkPolice", metadata: { name: "p", namespace: "shop" }, spec: {} };
-  const unknown = manifest("unknown", police);
-  const rows: readonly (readonly [argv: readonly string[], unread: string])[] = [
+  const misspelledKind = {
+    apiVersion: V3,
+    kind: "NetworkPolice",
+    metadata: { name: "p", namespace: "shop" },
+    spec: {},
+  };
+  const unknown = manifest("unknown", misspelledKind);
+  const rows: readonly (readonly [argv: readonly string[], invalidCount: string])[] = [
     [["--against", SHOP, "-f", unknown], "1 resource"],
     [["--against", SHOP, "-f", broken], "1 resource"],
     [["--against", SHOP, "--delete", broken], "1 resource"],
     [["--against", SHOP, "--against", broken, "-f", SHOP], "1 resource"],
-    [["--against", SHOP, "--whole", "-f", SHOP, "-f", broken, "-f", unknown], "2 resources"],
+    [["--against", SHOP, "--prune", "-f", SHOP, "-f", broken, "-f", unknown], "2 resources"],
   ];
-  for (const [argv, unread] of rows) {
+  for (const [argv, invalidCount] of rows) {
     const { code, out } = await runCli(["diff", ...argv]);
     assert.equal(code, 2, argv.join(" "));
     assert.match(out, /^no flow changes/);
-    assert.match(out, new RegExp(`^bounded: ${unread} cannot be read: `, "m"));
+    assert.match(out, new RegExp(`^incomplete: ${invalidCount} failed validation: `, "m"));
   }
   const changed = await runCli(["diff", "--against", SHOP, "-f", broken, "--delete", POLICY, "-o", "json"]);
-  assert.equal(changed.code, 1, "flows change all the same");
-  assert.match((JSON.parse(changed.out) as Comparison).bounded.join(), /^1 resource cannot be read/);
+  assert.equal(changed.code, 1, "changed flows must take precedence over the invalid manifest");
+  assert.match((JSON.parse(changed.out) as Comparison).incomplete.join(), /^1 resource failed validation/);
 });
 
-test("diff --live takes the datastore of the environment for how things stand", async () => {
+test("diff --live uses the configured datastore as the baseline", async () => {
   const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: SHOP };
   const { code, out } = await runCli(["diff", "--live", "--delete", POLICY], "", env);
   assert.equal(code, 1);
@@ -212,13 +226,13 @@ test("diff --live takes the datastore of the environment for how things stand", 
   assert.equal((await runCli(["diff", "--live", "-f", SHOP], "", env)).code, 0);
 });
 
-test("diff refuses a command line that says too little or too much, and input that is not there", async () => {
+test("diff rejects missing options, conflicting options and missing files", async () => {
   const rows: readonly (readonly [argv: readonly string[], err: RegExp])[] = [
-    [["-f", SHOP], /Say how things stand/],
-    [["--live", "--against", SHOP, "-f", SHOP], /Say how things stand/],
-    [["--against", SHOP], /Nothing would change/],
-    [["--against", SHOP, "--whole", "-f", SHOP, "--delete", POLICY], /--whole already deletes/],
-    [["--against", SHOP, "-f", SHOP, "--max-flows", "many"], /Bad --max-flows "many"/],
+    [["-f", SHOP], /Specify the baseline/],
+    [["--live", "--against", SHOP, "-f", SHOP], /Specify the baseline/],
+    [["--against", SHOP], /No change specified/],
+    [["--against", SHOP, "--prune", "-f", SHOP, "--delete", POLICY], /--prune already deletes/],
+    [["--against", SHOP, "-f", SHOP, "--max-flows", "many"], /Invalid --max-flows "many"/],
     [["--against", join(root, "none"), "-f", SHOP], /none/],
   ];
   for (const [argv, err] of rows) {
@@ -234,14 +248,18 @@ const STAGED_DB = {
   kind: "StagedKubernetesNetworkPolicy",
 };
 
-test("diff --enforce-staged says what staged policies would change, in manifests and in a datastore", async () => {
+test("diff --enforce-staged shows the effect of staged policies from manifests and from a datastore", async () => {
   const path = manifest("staged-db", STAGED_DB);
   const applied = await runCli(["diff", "--against", SHOP, "-f", path, "--enforce-staged"]);
   assert.equal(applied.code, 1, applied.err);
   assert.match(applied.out, /^\+ deny -> allow {2}shop\/web -> shop\/db {2}TCP 9187$/m);
   assert.match(applied.out, /^- allow -> deny {2}shop\/web -> shop\/db {2}TCP 5432$/m);
-  const there = await runCli(["diff", "--against", SHOP, "--against", path, "--enforce-staged"]);
-  assert.deepEqual([there.code, there.out], [1, applied.out], "staged before as well as now");
+  const inBaseline = await runCli(["diff", "--against", SHOP, "--against", path, "--enforce-staged"]);
+  assert.deepEqual(
+    [inBaseline.code, inBaseline.out],
+    [1, applied.out],
+    "a staged policy in the baseline must have the same effect",
+  );
   const directory = mkdtempSync(join(root, "live-"));
   for (const name of ["cluster.yaml", "policy.yaml"]) copyFileSync(join(SHOP, name), join(directory, name));
   writeFileSync(join(directory, "staged.json"), JSON.stringify(STAGED_DB));
@@ -250,18 +268,30 @@ test("diff --enforce-staged says what staged policies would change, in manifests
   assert.deepEqual([live.code, live.out], [1, applied.out], live.err);
 });
 
-test("diff --enforce-staged takes away what a staged policy with stagedAction Delete stands for", async () => {
+test("diff --enforce-staged removes the policy targeted by stagedAction: Delete", async () => {
   const metadata = { name: "db-only-from-web", namespace: "shop" };
-  const gone = { apiVersion: V3, kind: "StagedKubernetesNetworkPolicy", metadata, spec: { stagedAction: "Delete" } };
-  const { code, out } = await runCli(["diff", "--against", SHOP, "-f", manifest("gone", gone), "--enforce-staged"]);
+  const stagedDeletion = {
+    apiVersion: V3,
+    kind: "StagedKubernetesNetworkPolicy",
+    metadata,
+    spec: { stagedAction: "Delete" },
+  };
+  const { code, out } = await runCli([
+    "diff",
+    "--against",
+    SHOP,
+    "-f",
+    manifest("staged-deletion", stagedDeletion),
+    "--enforce-staged",
+  ]);
   const deletion = manifest("deletion", { ...dbPolicy(1) });
   assert.deepEqual([code, out], [1, (await runCli(["diff", "--against", SHOP, "--delete", deletion])).out]);
 });
 
-test("diff --enforce-staged counts the later of two staged policies of one name, and changes nothing without any", async () => {
+test("diff --enforce-staged uses the last staged policy of a name, and reports no change without staged policies", async () => {
   const same = { ...STAGED_DB, spec: (dbPolicy(5432) as { spec: object }).spec };
-  const [old, mended] = [manifest("old", STAGED_DB), manifest("mended", same)];
-  const argv = ["diff", "--against", SHOP, "--against", old, "-f", mended, "--enforce-staged"];
+  const [old, fixed] = [manifest("old", STAGED_DB), manifest("fixed", same)];
+  const argv = ["diff", "--against", SHOP, "--against", old, "-f", fixed, "--enforce-staged"];
   assert.doesNotMatch((await runCli(argv)).out, /TCP 9187|TCP 5432/);
   const none = await runCli(["diff", "--against", SHOP, "--enforce-staged"]);
   assert.equal(none.code, 0, none.out);

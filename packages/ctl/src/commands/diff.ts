@@ -2,50 +2,49 @@ import { loadManifests } from "@bulrush/datastore/manifests";
 import type { ManifestResource } from "@bulrush/convert";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import { type Comparison, compareWorlds } from "../diff/compare.ts";
+import { type Comparison, compareStates } from "../diff/compare.ts";
 import { comparisonText } from "../diff/print.ts";
 import { enforceStaged } from "../diff/enforce-staged.ts";
-import { changedUpdates } from "../diff/world-change.ts";
+import { applyChange } from "../diff/state-change.ts";
 import { usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { readManifestsOf, reportProblems, unreadText } from "../input/manifests.ts";
-import { readLiveWorld, type World } from "../input/world.ts";
+import { readManifestPaths, reportProblems, summarizeInvalid } from "../input/manifests.ts";
+import { readLiveState, type ClusterState } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
-import { storedPolicies } from "../store/stored-policies.ts";
+import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml"] as const;
 const DEFAULT_MAX_FLOWS = 1_000_000;
-const NOTHING: World = { updates: [], resources: [], problems: [] };
+const EMPTY_STATE: ClusterState = { updates: [], resources: [], problems: [] };
 
-/** bulrushctl diff --against PATH | --live, -f PATH, --delete PATH */
 export const diff: Command = {
   usage: [
     "diff --against PATH | --live  [-f PATH]... [--delete PATH]... [-o FORMAT]",
-    "diff --against PATH | --live  --whole -f PATH... [-o FORMAT]",
+    "diff --against PATH | --live  --prune -f PATH... [-o FORMAT]",
     "diff --against PATH | --live  --enforce-staged [-f PATH]... [-o FORMAT]",
   ],
   description: [
-    "Judges connections on two states with the graph that the agents program the kernel from: as things stand (--against manifests, or --live: the datastore of the environment), and with the manifests of -f applied over them and those of --delete removed. With --whole, what -f names is all that there is afterwards.",
-    "The connections are not guessed. Pods, host endpoints, addresses, protocols and ports are put into kinds that no rule of either state can tell apart, and one connection is judged for every pair of ends of which something changes and every kind of traffic. What is printed stands for all of its kind: `shop/web (and 3 like it)`. Only what is in both states is compared; pods that come or go are named. Where a bound cuts that short, the output says so. A Service is no end of its own: what changes at its backends is what changes for it.",
-    "With --enforce-staged, staged policies are enforced in the second state, those of -f too: each takes the place of the policy of its name, or removes it where its stagedAction is Delete. So a policy can be staged first, and be looked at before anything depends on it.",
-    "Exit code as of diff: 0 if no connection changes, 1 if some do, 2 for trouble; also 2 when nothing was found but not all was looked at, or a manifest cannot be read.",
+    "Compare connection verdicts before and after a change, using the agents' calculation graph. The baseline is the --against manifests or, with --live, the configured datastore. The proposed state is the baseline with -f applied and --delete removed. With --prune, the proposed state contains only the -f manifests.",
+    "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. One connection is evaluated for each affected pair of endpoint classes and each traffic class, so a result such as `shop/web (and 3 like it)` covers the whole class. Added and removed pods are listed but not compared. Services are compared through their backends. The output reports any limit that made the comparison incomplete.",
+    "With --enforce-staged, the proposed state enforces all staged policies, including those from -f. Each staged policy replaces the policy of the same name, or deletes it if stagedAction is Delete.",
+    "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete or a manifest was invalid.",
   ],
   options: [
-    { name: "against", value: "PATH", doc: "Manifests of how things stand." },
-    { name: "live", doc: "How things stand is what the datastore of the environment holds." },
-    { name: "file", short: "f", value: "PATH", doc: "Manifests to be applied." },
-    { name: "delete", value: "PATH", doc: "Manifests of what is to be deleted." },
-    { name: "whole", doc: "What -f does not name is deleted." },
-    { name: "enforce-staged", doc: "Staged policies are enforced, or take away what they stand for." },
-    { name: "max-flows", value: "N", doc: `Judge at most so many flows. Default: ${DEFAULT_MAX_FLOWS}.` },
+    { name: "against", value: "PATH", doc: "Manifests of the baseline." },
+    { name: "live", doc: "Use the configured datastore as the baseline." },
+    { name: "file", short: "f", value: "PATH", doc: "Manifests to apply." },
+    { name: "delete", value: "PATH", doc: "Manifests of the resources to delete." },
+    { name: "prune", doc: "Treat every resource that is not in -f as deleted." },
+    { name: "enforce-staged", doc: "Enforce staged policies in the proposed state." },
+    { name: "max-flows", value: "N", doc: `Maximum number of flows to evaluate. Default: ${DEFAULT_MAX_FLOWS}.` },
     outputOption(FORMATS, "text"),
   ],
   examples: [
-    { what: "before a rollout", line: "bulrushctl diff --live -f new-policies.yaml" },
-    { what: "what does this policy do? delete it and see", line: "bulrushctl diff --live --delete old-policy.yaml" },
-    { what: "what would the staged policies change?", line: "bulrushctl diff --live --enforce-staged" },
-    { what: "between two branches, in CI", line: "bulrushctl diff --against main/cluster --whole -f cluster" },
+    { description: "Preview a rollout", command: "bulrushctl diff --live -f new-policies.yaml" },
+    { description: "Preview the deletion of a policy", command: "bulrushctl diff --live --delete old-policy.yaml" },
+    { description: "Preview enforcing the staged policies", command: "bulrushctl diff --live --enforce-staged" },
+    { description: "Compare two branches in CI", command: "bulrushctl diff --against main/cluster --prune -f cluster" },
   ],
   failureCode: 2,
   run: runDiff,
@@ -53,42 +52,44 @@ export const diff: Command = {
 
 async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const maxFlows = maxFlowsOf(args);
-  const before = await worldBefore(args, io);
-  const applied = await worldAfter(before, args, io);
-  const after = args.has("enforce-staged") ? await worldEnforced(applied, args, io) : applied;
-  const found = compareWorlds(await explainerFor(before), await explainerFor(after), maxFlows);
-  const unread = unreadText([...before.problems, ...after.problems]);
-  const bounded = [
-    ...(unread === undefined ? [] : [`${unread}: only what stands in their place, if anything, was looked at`]),
-    ...found.bounded,
+  const maxFlows = parseMaxFlows(args);
+  const before = await readBaseline(args, io);
+  const applied = await readProposedState(before, args, io);
+  const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
+  const result = compareStates(await explainerFor(before), await explainerFor(after), maxFlows);
+  const invalidSummary = summarizeInvalid([...before.problems, ...after.problems]);
+  const incomplete = [
+    ...(invalidSummary === undefined ? [] : [`${invalidSummary}: fail-closed fallbacks were compared where available`]),
+    ...result.incomplete,
   ];
-  const comparison: Comparison = { ...found, bounded };
+  const comparison: Comparison = { ...result, incomplete };
   if (format === "text") await io.out.write(comparisonText(comparison, io.out));
   else await printValue(io.out, format, comparison);
   if (comparison.changes.length > 0) return 1;
-  return comparison.bounded.length > 0 ? 2 : 0;
+  return comparison.incomplete.length > 0 ? 2 : 0;
 }
 
-function worldBefore(args: Arguments, io: CommandIo): Promise<World> {
+function readBaseline(args: Arguments, io: CommandIo): Promise<ClusterState> {
   if (args.has("live") === args.has("against"))
-    throw usageError("Say how things stand: --against PATH, or --live for the datastore");
-  return args.has("live") ? readLiveWorld(io) : readManifestsOf(args.all("against"), io);
+    throw usageError("Specify the baseline with exactly one of --against PATH and --live");
+  return args.has("live") ? readLiveState(io) : readManifestPaths(args.all("against"), io);
 }
 
-async function worldAfter(before: World, args: Arguments, io: CommandIo): Promise<World> {
+async function readProposedState(before: ClusterState, args: Arguments, io: CommandIo): Promise<ClusterState> {
   if (args.has("enforce-staged") && args.has("delete"))
-    throw usageError("--enforce-staged does not go with --delete: leave out of -f what is to go");
+    throw usageError(
+      "--enforce-staged cannot be used with --delete; omit the resources from -f and use --prune instead",
+    );
   if (!args.has("file") && !args.has("delete")) {
-    if (args.has("enforce-staged") && !args.has("whole")) return { ...before, problems: [] };
-    throw usageError("Nothing would change: give -f PATH or --delete PATH, or --enforce-staged");
+    if (args.has("enforce-staged") && !args.has("prune")) return { ...before, problems: [] };
+    throw usageError("No change specified: use -f PATH, --delete PATH or --enforce-staged");
   }
-  if (args.has("whole")) {
-    if (args.has("delete")) throw usageError("--whole already deletes what -f does not name");
-    return readManifestsOf(args.all("file"), io);
+  if (args.has("prune")) {
+    if (args.has("delete")) throw usageError("--prune already deletes resources that are not in -f; remove --delete");
+    return readManifestPaths(args.all("file"), io);
   }
-  // Problems of the conversion are said by readManifestsOf.
-  const applied = args.has("file") ? await readManifestsOf(args.all("file"), io) : NOTHING;
+  // readManifestPaths prints conversion problems itself, so they are not reported again here.
+  const applied = args.has("file") ? await readManifestPaths(args.all("file"), io) : EMPTY_STATE;
   const problems = [...applied.problems];
   const removed: ManifestResource[] = [];
   for (const path of args.all("delete")) {
@@ -97,26 +98,32 @@ async function worldAfter(before: World, args: Arguments, io: CommandIo): Promis
     removed.push(...loaded.resources);
     problems.push(...loaded.problems);
   }
-  const updates = changedUpdates(before.updates, { apply: applied.resources, remove: removed });
+  const updates = applyChange(before.updates, { apply: applied.resources, remove: removed });
   return { updates, resources: [...before.resources, ...applied.resources], problems };
 }
 
-/** The resources of a datastore are not among those of its world: its staged policies are read by themselves. */
-async function worldEnforced(world: World, args: Arguments, io: CommandIo): Promise<World> {
-  const isLive = args.has("live") && !args.has("whole");
+/**
+ * Returns the cluster state with staged policies enforced. With --live, the staged policies are listed from the
+ * datastore separately, because a live state has no source resources.
+ */
+async function withStagedEnforced(cluster: ClusterState, args: Arguments, io: CommandIo): Promise<ClusterState> {
+  const isLive = args.has("live") && !args.has("prune");
   const stored = isLive
-    ? await withWriter(io, (writer, signal) => storedPolicies(writer, signal, (kind) => kind.startsWith("Staged")))
+    ? await withWriter(io, (writer, signal) => listStoredPolicies(writer, signal, (kind) => kind.startsWith("Staged")))
     : [];
-  const nowhere = { file: "", document: 0, line: 0 };
-  const staged = [...stored.map(({ resource, source = nowhere }) => ({ resource, source })), ...world.resources];
+  const unknownSource = { file: "", document: 0, line: 0 };
+  const staged = [
+    ...stored.map(({ resource, source = unknownSource }) => ({ resource, source })),
+    ...cluster.resources,
+  ];
   const change = enforceStaged(staged);
-  return { ...world, updates: changedUpdates(world.updates, change) };
+  return { ...cluster, updates: applyChange(cluster.updates, change) };
 }
 
-function maxFlowsOf(args: Arguments): number {
+function parseMaxFlows(args: Arguments): number {
   const text = args.get("max-flows") ?? String(DEFAULT_MAX_FLOWS);
   const number = Number(text);
   if (!/^\d+$/.test(text) || number < 1 || !Number.isSafeInteger(number))
-    throw usageError(`Bad --max-flows "${text}"; expected a number from 1`);
+    throw usageError(`Invalid --max-flows "${text}": expected a positive integer`);
   return number;
 }

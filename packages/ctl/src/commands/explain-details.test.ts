@@ -10,8 +10,8 @@ const root = tempDirectory();
 const SHOP = join(TESTDATA, "shop");
 const CLUSTER = join(SHOP, "cluster.yaml");
 
-/** Manifests over those of the shop's cluster, in a directory of their own. */
-function shopWith(name: string, ...manifests: readonly object[]): string {
+/** Writes the manifests to a new temporary directory and returns its path. */
+function writeManifests(name: string, ...manifests: readonly object[]): string {
   const directory = join(root, name);
   mkdirSync(directory);
   writeFileSync(join(directory, "more.json"), JSON.stringify({ apiVersion: "v1", kind: "List", items: manifests }));
@@ -36,7 +36,7 @@ const ONLY_WEB = {
   },
 };
 
-interface Answer {
+interface ExplainResult {
   readonly verdict: string;
   readonly staged?: string;
   readonly notes?: readonly string[];
@@ -48,22 +48,22 @@ interface Answer {
   };
 }
 
-async function answer(...argv: readonly string[]): Promise<Answer> {
+async function explainAsJson(...argv: readonly string[]): Promise<ExplainResult> {
   const { code, out, err } = await runCli(["explain", ...argv, "-o", "json"]);
   assert.deepEqual([code, err], [0, ""]);
-  return JSON.parse(out) as Answer;
+  return JSON.parse(out) as ExplainResult;
 }
 
-test("explain judges host endpoints, by address and by name, behind the failsafe ports of the settings", async () => {
+test("explain evaluates host endpoints by address and by name, honoring the configured failsafe ports", async () => {
   const settings = {
     apiVersion: V3,
     kind: "FelixConfiguration",
     metadata: { name: "default" },
     spec: { failsafeInboundHostPorts: [{ protocol: "tcp", port: 2222 }] },
   };
-  const path = shopWith("hosts", HOST, ONLY_WEB, settings);
-  const to = (end: string, port: number): Promise<Answer> =>
-    answer("-f", path, "--from", "198.51.100.1", "--to", end, "--port", `${port}`);
+  const path = writeManifests("hosts", HOST, ONLY_WEB, settings);
+  const to = (end: string, port: number): Promise<ExplainResult> =>
+    explainAsJson("-f", path, "--from", "198.51.100.1", "--to", end, "--port", `${port}`);
   assert.deepEqual(
     (await to("192.0.2.1", 443)).hosts?.map(({ endpoint, stage }) => [endpoint, stage]),
     [["gw/eth0", "normal"]],
@@ -71,33 +71,33 @@ test("explain judges host endpoints, by address and by name, behind the failsafe
   assert.equal((await to("node:gw", 443)).verdict, "allow");
   assert.equal((await to("hostendpoint:gw/eth0", 80)).verdict, "deny");
   assert.equal((await to("192.0.2.1", 2222)).verdict, "allow");
-  assert.equal((await to("192.0.2.1", 22)).verdict, "deny", "the default ports are set aside");
+  assert.equal((await to("192.0.2.1", 22)).verdict, "deny", "the configured failsafe ports must replace the defaults");
   const { out } = await runCli(["explain", "-f", path, "--from=198.51.100.1", "--to=node:gw", "--port=80"]);
   assert.match(out, /^ingress at host endpoint gw\/eth0, normal policy: deny by the end of tier default$/m);
-  assert.doesNotMatch(out, /ingress: not judged/);
+  assert.doesNotMatch(out, /ingress: not evaluated/);
 });
 
-test("explain says what is next, what staged policies change, and which do not apply", async () => {
+test("explain shows the next deciding rule, the staged verdict and the policies that do not apply", async () => {
   const staged = {
     apiVersion: V3,
     kind: "StagedNetworkPolicy",
     metadata: { name: "closed", namespace: "shop" },
     spec: { selector: "app == 'db'", order: 1, types: ["Ingress"], ingress: [{ action: "Deny" }] },
   };
-  const elsewhere = {
+  const webPolicy = {
     apiVersion: V3,
     kind: "NetworkPolicy",
     metadata: { name: "for-web", namespace: "shop" },
     spec: { selector: "app == 'web'", ingress: [{ action: "Allow" }] },
   };
-  const directory = shopWith("staged", staged, elsewhere);
+  const directory = writeManifests("staged", staged, webPolicy);
   copyFileSync(CLUSTER, join(directory, "cluster.yaml"));
   copyFileSync(join(TESTDATA, "shop/policy.yaml"), join(directory, "policy.yaml"));
   const flow = ["-f", directory, "--from", "shop/web", "--to", "shop/db", "--port", "5432"];
-  const said = await answer(...flow);
-  assert.deepEqual([said.verdict, said.staged], ["allow", "deny"]);
+  const result = await explainAsJson(...flow);
+  assert.deepEqual([result.verdict, result.staged], ["allow", "deny"]);
   assert.deepEqual(
-    said.ingress?.unselected?.map(({ policy }) => policy),
+    result.ingress?.unselected?.map(({ policy }) => policy),
     ["NetworkPolicy/shop/for-web"],
   );
   const { out } = await runCli(["explain", ...flow]);
@@ -106,7 +106,7 @@ test("explain says what is next, what staged policies change, and which do not a
     out,
     /^ {2}with staged policies enforced: deny by StagedNetworkPolicy\/shop\/closed, rule 0 \(tier default\)$/m,
   );
-  assert.match(out, /^with staged policies enforced: then deny$/m);
+  assert.match(out, /^with staged policies enforced: changes to deny$/m);
   const steps = await runCli(["explain", ...flow, "--steps"]);
   assert.match(
     steps.out,
@@ -114,7 +114,7 @@ test("explain says what is next, what staged policies change, and which do not a
   );
 });
 
-test("explain takes a service as its backends", async () => {
+test("explain evaluates each backend of a Service", async () => {
   const service = {
     apiVersion: "v1",
     kind: "Service",
@@ -129,10 +129,19 @@ test("explain takes a service as its backends", async () => {
     endpoints: [{ addresses: ["10.0.7.1"] }, { addresses: ["192.0.2.1"] }],
     ports: [{ name: "http", port: 8080, protocol: "TCP" }],
   };
-  const path = shopWith("service", HOST, ONLY_WEB, service, slice);
-  const said = await answer("-f", path, "--from", "198.51.100.1", "--to", "service:shop/front", "--port", "80");
+  const path = writeManifests("service", HOST, ONLY_WEB, service, slice);
+  const result = await explainAsJson(
+    "-f",
+    path,
+    "--from",
+    "198.51.100.1",
+    "--to",
+    "service:shop/front",
+    "--port",
+    "80",
+  );
   assert.deepEqual(
-    said.backends?.map(({ to, port, verdict }) => [to, port, verdict]),
+    result.backends?.map(({ to, port, verdict }) => [to, port, verdict]),
     [
       ["10.0.7.1", 8080, "allow"],
       ["192.0.2.1", 8080, "deny"],
@@ -140,8 +149,8 @@ test("explain takes a service as its backends", async () => {
   );
   const flow = { from: "198.51.100.1", to: "service:shop/front", protocol: "TCP", port: 80 };
   const lines = [flow, { ...flow, port: 81 }].map((line) => JSON.stringify(line)).join("\n");
-  const many = await runCli(["explain", "-f", path, "--flows", "-"], lines);
-  const [first, second] = many.out
+  const batch = await runCli(["explain", "-f", path, "--flows", "-"], lines);
+  const [first, second] = batch.out
     .trimEnd()
     .split("\n")
     .map(
@@ -156,7 +165,7 @@ test("explain takes a service as its backends", async () => {
     ],
   );
   assert.match(second?.error ?? "", /has no port TCP 81/);
-  const byAddress = await answer("-f", path, "--from", "198.51.100.1", "--to", "10.96.0.9", "--port", "80");
+  const byAddress = await explainAsJson("-f", path, "--from", "198.51.100.1", "--to", "10.96.0.9", "--port", "80");
   assert.match(byAddress.notes?.[0] ?? "", /address of service shop\/front/);
   const rows: readonly (readonly [to: string, port: string, err: RegExp])[] = [
     ["service:shop/none", "80", /Unknown service "shop\/none"/],
@@ -164,13 +173,13 @@ test("explain takes a service as its backends", async () => {
     ["service:shop/font", "80", /Unknown service "shop\/font"; did you mean "shop\/front"\?/],
   ];
   for (const [to, port, err] of rows) {
-    const refused = await runCli(["explain", "-f", path, "--from", "1.1.1.1", "--to", to, "--port", port]);
-    assert.equal(refused.code, 1);
-    assert.match(refused.err, err);
+    const rejected = await runCli(["explain", "-f", path, "--from", "1.1.1.1", "--to", to, "--port", port]);
+    assert.equal(rejected.code, 1);
+    assert.match(rejected.err, err);
   }
 });
 
-test("explain takes the pods that a service selects for its backends, where the manifests have no slices, and says so", async () => {
+test("explain derives a Service's backends from its selector when there are no EndpointSlices", async () => {
   const pod = (name: string, ip: string, port: number, phase = "Running"): object => ({
     apiVersion: "v1",
     kind: "Pod",
@@ -191,24 +200,24 @@ test("explain takes the pods that a service selects for its backends, where the 
     },
   };
   const pods = [pod("a", "10.0.7.1", 8080), pod("b", "10.0.7.2", 8081), pod("c", "10.0.7.3", 8082, "Succeeded")];
-  const path = shopWith(
+  const path = writeManifests(
     "selected",
     { apiVersion: "v1", kind: "Namespace", metadata: { name: "shop" } },
     service,
     ...pods,
   );
-  const ask = (port: string): Promise<Answer> =>
-    answer("-f", path, "--from", "198.51.100.1", "--to", "service:shop/front", "--port", port);
-  const said = await ask("80");
+  const explainPort = (port: string): Promise<ExplainResult> =>
+    explainAsJson("-f", path, "--from", "198.51.100.1", "--to", "service:shop/front", "--port", port);
+  const result = await explainPort("80");
   assert.deepEqual(
-    said.backends?.map(({ to, port }) => [to, port]),
+    result.backends?.map(({ to, port }) => [to, port]),
     [
       ["10.0.7.1", 8080],
       ["10.0.7.2", 8081],
     ],
   );
   assert.deepEqual(
-    (await ask("81")).backends?.map(({ port }) => port),
+    (await explainPort("81")).backends?.map(({ port }) => port),
     [81, 81],
   );
   const { out } = await runCli([
@@ -222,26 +231,26 @@ test("explain takes the pods that a service selects for its backends, where the 
     "--port",
     "80",
   ]);
-  assert.match(out, /^note: No EndpointSlice of service shop\/front is here: the pods that it selects/m);
+  assert.match(out, /^note: Service shop\/front has no EndpointSlice in the manifests; the pods that it selects/m);
 });
 
-test("explain --live reads the datastore of the environment", async () => {
+test("explain --live reads the configured datastore", async () => {
   const directory = join(TESTDATA, "shop");
   const argv = ["explain", "--live", "--from", "shop/web", "--to", "shop/db", "--port", "5432", "-o", "json"];
   const { code, out } = await runCli(argv, "", { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: directory });
   assert.equal(code, 0);
-  assert.equal((JSON.parse(out) as Answer).verdict, "allow");
+  assert.equal((JSON.parse(out) as ExplainResult).verdict, "allow");
   const both = await runCli([...argv, "-f", directory]);
   assert.equal(both.code, 2);
-  assert.match(both.err, /-f and --live are two sources/);
+  assert.match(both.err, /-f and --live are mutually exclusive/);
 });
 
-test("explain says where the deciding rule was written: of manifests by file, of a datastore by field", async () => {
+test("explain shows where the deciding rule is defined, for manifests and for a datastore", async () => {
   const policy = `${SHOP}/policy.yaml`;
   const flow = ["--from", "shop/web", "--to", "shop/db", "--port", "5432"];
   const { out } = await runCli(["explain", "-f", SHOP, ...flow]);
-  assert.match(out, /^ {2}written at policy\.yaml:12, spec\.egress\[1\]$/m);
-  assert.match(out, /^ {2}written at policy\.yaml:2, spec\.ingress\[0\]\.from\[0\]$/m);
+  assert.match(out, /^ {2}defined at policy\.yaml:12, spec\.egress\[1\]$/m);
+  assert.match(out, /^ {2}defined at policy\.yaml:2, spec\.ingress\[0\]\.from\[0\]$/m);
   const json = await runCli(["explain", "-f", policy, "-f", `${SHOP}/cluster.yaml`, ...flow, "-o", "json"]);
   const { ingress } = JSON.parse(json.out) as { ingress: { source: object } };
   assert.deepEqual(ingress.source, { file: "policy.yaml", line: 2, field: "spec.ingress[0].from[0]" });
@@ -249,10 +258,10 @@ test("explain says where the deciding rule was written: of manifests by file, of
     DATASTORE_TYPE: "file",
     BULRUSH_DATASTORE_DIR: SHOP,
   });
-  assert.match(live.out, /^ {2}written at .*spec\.ingress\[0\]\.from\[0\]$/m);
+  assert.match(live.out, /^ {2}defined at .*spec\.ingress\[0\]\.from\[0\]$/m);
 });
 
-test("explain names the policies that make a tier deny the rest, those without rules too", async () => {
+test("explain names the policies that trigger a tier's default deny, including policies without rules", async () => {
   const deny = {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -262,6 +271,9 @@ test("explain names the policies that make a tier deny the rest, those without r
     ["explain", "-f", SHOP, "-f", "-", "--from", "other/guest", "--to", "shop/db", "--port", "5432"],
     JSON.stringify({ ...deny, spec: { podSelector: {} } }),
   );
-  assert.match(out, /apply to the endpoint \(.*KubernetesNetworkPolicy\/shop\/closed.*\): the tier denies the rest$/m);
+  assert.match(
+    out,
+    /apply to the endpoint \(.*KubernetesNetworkPolicy\/shop\/closed.*\): the tier denies by default$/m,
+  );
   assert.match(out, /KubernetesNetworkPolicy\/shop\/db-only-from-web/);
 });

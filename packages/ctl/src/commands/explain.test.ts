@@ -16,7 +16,7 @@ interface Side {
   readonly steps?: readonly unknown[];
 }
 
-interface Answer {
+interface ExplainResult {
   readonly verdict?: string;
   readonly egress?: Side;
   readonly ingress?: Side;
@@ -33,7 +33,7 @@ const flow = (from: string, to: string, port: number, protocol = "TCP"): string[
 test("explain -o json names verdict, tier, policy and rule of both sides, with steps", async () => {
   const { code, out, err } = await runCli(["explain", "-f", SHOP, ...flow("shop/web", "shop/db", 5432), "-o", "json"]);
   assert.deepEqual([code, err], [0, ""]);
-  const { verdict, egress, ingress } = JSON.parse(out) as Answer;
+  const { verdict, egress, ingress } = JSON.parse(out) as ExplainResult;
   assert.equal(verdict, "allow");
   assert.deepEqual(
     [egress?.verdict, egress?.tier, egress?.policy, egress?.rule],
@@ -59,13 +59,13 @@ const verdicts: readonly [from: string, to: string, protocol: string, port: numb
     ["10.0.1.1", "10.0.2.1", "TCP", 5432, "allow", "egress ingress"],
   ];
 for (const [from, to, protocol, port, verdict, sides] of verdicts) {
-  test(`explain says ${verdict} of ${from} to ${to} ${protocol} ${port}`, async () => {
+  test(`explain returns ${verdict} for ${from} to ${to} ${protocol} ${port}`, async () => {
     const { out } = await runCli(["explain", "-f", SHOP, ...flow(from, to, port, protocol), "-o", "json"]);
-    const answer = JSON.parse(out) as Answer;
+    const result = JSON.parse(out) as ExplainResult;
     assert.deepEqual(
       [
-        answer.verdict,
-        Object.keys(answer)
+        result.verdict,
+        Object.keys(result)
           .filter((name) => name.endsWith("gress"))
           .join(" "),
       ],
@@ -74,27 +74,27 @@ for (const [from, to, protocol, port, verdict, sides] of verdicts) {
   });
 }
 
-test("explain says that something cannot be read, and answers", async () => {
+test("explain warns about an invalid resource and still prints a verdict", async () => {
   const dir = tempDirectory();
   const file = join(dir, "unknown.yaml");
   writeFileSync(
     file,
     "apiVersion: projectcalico.org/v3\nkind: NetworkPolice\nmetadata: { name: p, namespace: shop }\n",
   );
-  const world = ["explain", "-f", SHOP, "-f", file];
-  const one = await runCli([...world, ...flow("shop/web", "shop/db", 5432)]);
-  const many = await runCli(
-    [...world, "--flows", "-"],
+  const baseArgs = ["explain", "-f", SHOP, "-f", file];
+  const single = await runCli([...baseArgs, ...flow("shop/web", "shop/db", 5432)]);
+  const batch = await runCli(
+    [...baseArgs, "--flows", "-"],
     '{"from":"shop/web","to":"shop/db","protocol":"tcp","port":5432}\n',
   );
-  for (const { code, out, err } of [one, many]) {
+  for (const { code, out, err } of [single, batch]) {
     assert.equal(code, 0);
-    assert.match(err, /^warning: 1 resource cannot be read: verdicts may be other than with all$/m);
+    assert.match(err, /^warning: 1 resource failed validation: verdicts may change once the errors are fixed$/m);
     assert.match(out, /allow/);
   }
 });
 
-test("explain for people says who decided, and with --steps how", async () => {
+test("explain prints the deciding rule as text, and each evaluation step with --steps", async () => {
   const argv = ["explain", "-f", SHOP, ...flow("other/guest", "shop/db", 5432)];
   const { code, out } = await runCli(argv);
   assert.equal(code, 0);
@@ -105,11 +105,11 @@ test("explain for people says who decided, and with --steps how", async () => {
   assert.match(steps, /^ {4}KubernetesNetworkPolicy\/shop\/db-only-from-web, rule 0: not-matched: /m);
 });
 
-test("explain names the pod that it does not know, and why a known one is none", async () => {
+test("explain reports why a source is not a known workload endpoint", async () => {
   const rows: readonly [from: string, err: RegExp][] = [
     ["shop/wbe", /^error: Unknown pod "shop\/wbe"; did you mean "shop\/web"\?$/m],
     ["nowhere/x", /^error: Unknown pod "nowhere\/x"$/m],
-    ["other/agent", /^error: Pod "other\/agent" is on the host's network/m],
+    ["other/agent", /^error: Pod "other\/agent" uses the host network/m],
     ["shop/job", /^error: Pod "shop\/job" has finished \(Succeeded\)$/m],
     ["web", /^error: "web" \(from\) is neither namespace\/pod nor an address$/m],
   ];
@@ -120,7 +120,7 @@ test("explain names the pod that it does not know, and why a known one is none",
   }
 });
 
-test("explain --flows answers line by line in order, an error in its place", async () => {
+test("explain --flows prints one result or error per input line, in order", async () => {
   const flows = [
     { from: "shop/web", to: "shop/db", protocol: "TCP", port: 5432 },
     { from: "shop/nobody", to: "shop/db", protocol: "TCP", port: 5432 },
@@ -130,16 +130,16 @@ test("explain --flows answers line by line in order, an error in its place", asy
   const input = flows.map((line) => (typeof line === "string" ? line : JSON.stringify(line))).join("\n\n");
   const { code, out } = await runCli(["explain", "-f", SHOP, "--flows", "-", "-o", "ndjson"], input);
   assert.equal(code, 0);
-  const answers = out
+  const results = out
     .trimEnd()
     .split("\n")
-    .map((line) => JSON.parse(line) as Answer);
+    .map((line) => JSON.parse(line) as ExplainResult);
   assert.deepEqual(
-    answers.map(({ verdict, error }) => verdict ?? error?.slice(0, 16)),
+    results.map(({ verdict, error }) => verdict ?? error?.slice(0, 16)),
     ["allow", 'Unknown pod "sho', "Line 5: not JSON", "deny"],
   );
-  assert.equal(answers[0]?.egress?.steps, undefined);
-  assert.equal(answers[0]?.ingress?.policy, "KubernetesNetworkPolicy/shop/db-only-from-web");
+  assert.equal(results[0]?.egress?.steps, undefined);
+  assert.equal(results[0]?.ingress?.policy, "KubernetesNetworkPolicy/shop/db-only-from-web");
 });
 
 test("explain --flows streams a large file through the real program", async () => {
@@ -157,14 +157,14 @@ test("explain --flows streams a large file through the real program", async () =
   const verdicts = out
     .trimEnd()
     .split("\n")
-    .map((line) => (JSON.parse(line) as Answer).verdict);
+    .map((line) => (JSON.parse(line) as ExplainResult).verdict);
   assert.equal(verdicts.length, count);
   assert.ok(verdicts.every((verdict, index) => verdict === (index % 2 === 0 ? "allow" : "deny")));
 });
 
-test("explain refuses a command line that asks for two things", async () => {
+test("explain rejects conflicting or missing options", async () => {
   const rows: readonly [argv: string[], err: RegExp][] = [
-    [["--flows", "x", "--port", "80"], /--port does not go with --flows/],
+    [["--flows", "x", "--port", "80"], /--port cannot be used with --flows/],
     [["--flows", "x", "-o", "text"], /--flows prints json, ndjson or yaml/],
     [["--to", "shop/db", "--port", "1"], /'--from <POD\|IP>' not specified/],
   ];

@@ -9,13 +9,12 @@ import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { manifestReader, storeReader, withSources } from "../flow/find-source.ts";
 import { type FlowTitle, verdictRecord, verdictText } from "../flow/print-verdict.ts";
 import { readLines } from "../input/lines.ts";
-import { unreadText } from "../input/manifests.ts";
-import { readWorld, type World, WORLD_OPTIONS } from "../input/world.ts";
+import { summarizeInvalid } from "../input/manifests.ts";
+import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems, printValue } from "../output/format.ts";
 
 const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
-/** bulrushctl explain -f PATH --from A --to B ..., or --flows FILE */
 export const explain: Command = {
   usage: [
     "explain -f PATH | --live  --from POD|IP --to POD|IP --protocol PROTO --port PORT [-o FORMAT]",
@@ -23,61 +22,65 @@ export const explain: Command = {
     "explain --agent [--socket PATH]  --from POD|IP --to POD|IP --protocol PROTO --port PORT [-o FORMAT]",
   ],
   description: [
-    "Judges the first packet of a connection with the same graph that the agents program the kernel from, and names the tier, policy and rule that decide: once for the sender's side (egress), once for the receiver's (ingress). A connection is allowed when every side that is a known pod or host allows it. Rules count from 0.",
-    "Where the deciding rule was written is said by file, line of the object and field: one rule of Kubernetes becomes several of an agent, in whose numbers `rules` translates too. It says as well what would decide if the deciding rule were not there, and what would change if staged policies were enforced. Host endpoints on the way are judged in the order of the kernel: doNotTrack, preDNAT, then normal policy for what starts or ends at the host, or applyOnForward for what passes through it. Failsafe ports come first.",
-    'A pod is written namespace/name. With --flows, each line of a file (or - for standard input) is a flow, {"from","to","protocol","port"}, and each line out is its answer, in order; a flow that cannot be judged gets {"error"}. One to a service has its "backends", and the verdict of all of them: allow, deny or mixed.',
-    "With --steps, and with -o json, the answer has every step that was looked at, with the terms of selectors that fail, and the policies that do not apply to the endpoint, with why.",
-    "With --agent the agent of this host judges, by the very messages that its kernel was programmed from, and says if they may not be in the kernel yet: what --live says and this does not has not come to the host. It knows the pods of its own host; the other end is an address. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
-    "A resource that cannot be read is named on standard error, and flows are judged on what stands in its place: nothing, or something that denies. The exit code stays 0; `validate` and `test` give another.",
+    "Evaluate the first packet of a connection with the agents' calculation graph, and show the deciding tier, policy and rule for the source (egress) and the destination (ingress). A connection is allowed if every side that is a known pod or host allows it. Rules are numbered from 0.",
+    "The output shows the file, line and field that define the deciding rule (see also `rules`), the verdict without that rule, and the verdict with staged policies enforced. Host endpoints on the path are evaluated in kernel order: doNotTrack, preDNAT, then normal policy for the host's own traffic or applyOnForward for forwarded traffic. Failsafe ports take precedence.",
+    'Specify a pod as namespace/name. With --flows, each line of the file (or - for standard input) is a flow, {"from","to","protocol","port"}, and results are printed in the same order. A flow that cannot be evaluated yields {"error"}. A flow to a Service yields its "backends" and a combined verdict: allow, deny or mixed.',
+    "With --steps or -o json, the output includes every evaluation step, the selector terms that did not match, and the policies that do not apply to the endpoint.",
+    "With --agent, the local agent evaluates the flow against the policy that it has received, and notes if that policy may not be in the kernel yet. Compare with --live to find updates that have not reached the node. Only local pods can be named; specify a remote peer by address. Protection problems that affect the flow are shown with their remedies. If the node cannot enforce policy on the flow, the verdict is unprotected.",
+    "Invalid resources are reported on standard error and are either ignored or replaced by a fail-closed fallback. The exit code is still 0; use `validate` or `test` to fail on invalid resources.",
   ],
   options: [
-    ...WORLD_OPTIONS,
-    { name: "agent", doc: "Instead: what the agent of this host was told; at its own pods." },
+    ...STATE_OPTIONS,
+    { name: "agent", doc: "Query the local agent instead of manifests or the datastore." },
     SOCKET_OPTION,
     {
       name: "from",
       value: "POD|IP",
-      doc: "Who connects: namespace/pod, an address, node:NAME or hostendpoint:NODE/NAME.",
+      doc: "Source: namespace/pod, an address, node:NAME or hostendpoint:NODE/NAME.",
     },
-    { name: "to", value: "POD|IP", doc: "To whom: the same, or service:NAMESPACE/NAME for all of its backends." },
+    {
+      name: "to",
+      value: "POD|IP",
+      doc: "Destination: any form accepted by --from, or service:NAMESPACE/NAME for all of its backends.",
+    },
     {
       name: "protocol",
       value: "PROTO",
-      doc: "tcp, udp, sctp, icmp, icmpv6, udplite in any case, or a number. Default: tcp.",
+      doc: "tcp, udp, sctp, icmp, icmpv6, udplite (case-insensitive), or a protocol number. Default: tcp.",
     },
     { name: "port", short: "p", value: "PORT", doc: "Destination port." },
-    { name: "source-port", value: "PORT", doc: "Source port: only rules that ask for one look at it." },
+    { name: "source-port", value: "PORT", doc: "Source port, for rules that match on it." },
     { name: "icmp-type", value: "TYPE", doc: "ICMP type, for icmp and icmpv6." },
     { name: "icmp-code", value: "CODE", doc: "ICMP code, for icmp and icmpv6." },
     {
       name: "ip-version",
       value: "4|6",
-      doc: "Which addresses two dual-stack pods use. Default: 4 where both have one.",
+      doc: "IP version to use between dual-stack pods. Default: 4 if both have an IPv4 address.",
     },
-    { name: "flows", value: "FILE", doc: "Judge many flows, one JSON object a line." },
-    { name: "steps", doc: "Show every step. -o json does so for a single flow anyway." },
+    { name: "flows", value: "FILE", doc: "Evaluate the flows in FILE, one JSON object per line." },
+    { name: "steps", doc: "Show every evaluation step. Implied by -o json." },
     outputOption(FORMATS, "text, ndjson with --flows"),
   ],
   examples: [
     {
-      what: "may the shop reach its database by its service, as things stand now?",
-      line: "bulrushctl explain --live --from shop/web --to service:shop/db --port 5432",
+      description: "Check a connection to a Service in the live cluster",
+      command: "bulrushctl explain --live --from shop/web --to service:shop/db --port 5432",
     },
     {
-      what: "may the shop reach its database?",
-      line: "bulrushctl explain -f cluster/ --from shop/web --to shop/db --protocol TCP --port 5432",
+      description: "Check a connection between two pods in manifests",
+      command: "bulrushctl explain -f cluster/ --from shop/web --to shop/db --protocol TCP --port 5432",
     },
     {
-      what: "and somebody outside the shop? show what was looked at",
-      line: "bulrushctl explain -f cluster/ --from 203.0.113.7 --to shop/web --port 80 --steps",
+      description: "Show every evaluation step for an external client",
+      command: "bulrushctl explain -f cluster/ --from 203.0.113.7 --to shop/web --port 80 --steps",
     },
     {
-      what: "does this host do the same? (on the host, as root)",
-      line: "bulrushctl explain --agent --from 10.65.1.10 --to shop/db --port 5432",
+      description: "Check the policy that this node has received (run as root on the node)",
+      command: "bulrushctl explain --agent --from 10.65.1.10 --to shop/db --port 5432",
     },
     {
-      what: "a whole list",
-      line: `echo '{"from":"shop/web","to":"shop/db","protocol":"TCP","port":5432}' | bulrushctl explain -f cluster/ --flows -`,
+      description: "Check a list of flows",
+      command: `echo '{"from":"shop/web","to":"shop/db","protocol":"TCP","port":5432}' | bulrushctl explain -f cluster/ --flows -`,
     },
   ],
   run: runExplain,
@@ -87,23 +90,23 @@ const SINGLE_FLOW_OPTIONS = ["from", "to", "protocol", "port", "source-port", "i
 
 async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
   const flows = args.get("flows");
-  if (flows === undefined) return explainOne(args, io);
+  if (flows === undefined) return explainSingleFlow(args, io);
   const extra = SINGLE_FLOW_OPTIONS.find((name) => args.has(name));
-  if (extra !== undefined) throw usageError(`--${extra} does not go with --flows: it stands in each line`);
-  if (args.get("file") === "-" && flows === "-") throw usageError("-f - and --flows - both want standard input");
+  if (extra !== undefined) throw usageError(`--${extra} cannot be used with --flows: set it in each input line`);
+  if (args.get("file") === "-" && flows === "-") throw usageError("-f - and --flows - cannot both read standard input");
   const format = outputFormat(args, FORMATS, "ndjson");
   if (format === "text") throw usageError("--flows prints json, ndjson or yaml");
-  const explainer = await explainerFor(await readExplained(args, io));
+  const explainer = await explainerFor(await readStateAndWarn(args, io));
   const withSteps = args.has("steps") || format === "json";
-  await printItems(io.out, format, answers(flows, args.get("ip-version"), explainer, withSteps, io));
+  await printItems(io.out, format, explainFlowFile(flows, args.get("ip-version"), explainer, withSteps, io));
   return 0;
 }
 
-async function explainOne(args: Arguments, io: CommandIo): Promise<number> {
+async function explainSingleFlow(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const text: FlowText = {
-    from: args.need("from"),
-    to: args.need("to"),
+    from: args.required("from"),
+    to: args.required("to"),
     protocol: args.get("protocol") ?? "tcp",
     port: args.get("port"),
     sourcePort: args.get("source-port"),
@@ -118,8 +121,8 @@ async function explainOne(args: Arguments, io: CommandIo): Promise<number> {
     else await io.out.write(verdictText(titleOf(text, String(text.to)), verdict, io.out, withSteps));
     return 0;
   }
-  const world = await readExplained(args, io);
-  const explainer = await explainerFor(world);
+  const cluster = await readStateAndWarn(args, io);
+  const explainer = await explainerFor(cluster);
   const targets = explainer.targets(text);
   if ("problem" in targets) throw inputError(targets.problem);
   const { service } = targets;
@@ -131,11 +134,11 @@ async function explainOne(args: Arguments, io: CommandIo): Promise<number> {
   });
   const verdicts = await withSources(
     flows.map(({ flow }) => withNote(explainer.explain(flow, true), targets.note)),
-    args.has("live") ? storeReader(io) : manifestReader(world),
+    args.has("live") ? storeReader(io) : manifestReader(cluster),
   );
-  const answers = verdicts.flatMap((verdict, i) => (flows[i] === undefined ? [] : [{ ...flows[i], verdict }]));
+  const results = verdicts.flatMap((verdict, i) => (flows[i] === undefined ? [] : [{ ...flows[i], verdict }]));
   if (format !== "text") {
-    const records = answers.map(({ to, flow, verdict }) =>
+    const records = results.map(({ to, flow, verdict }) =>
       service === undefined
         ? verdictRecord(verdict, withSteps)
         : { to, port: flow.port, ...verdictRecord(verdict, withSteps) },
@@ -143,30 +146,32 @@ async function explainOne(args: Arguments, io: CommandIo): Promise<number> {
     await printValue(io.out, format, service === undefined ? records[0] : { service, backends: records });
     return 0;
   }
-  for (const [i, { to, flow, verdict }] of answers.entries()) {
+  for (const [i, { to, flow, verdict }] of results.entries()) {
     if (i > 0) await io.out.write("\n");
     await io.out.write(verdictText(titleOf({ ...text, ...flow }, to), verdict, io.out, withSteps));
   }
   return 0;
 }
 
-/** The flow as it was asked for, to one of its ends. */
+/** Builds the heading for a flow's verdict. `to` is the destination or a Service backend. */
 function titleOf({ from, port, protocol }: Pick<FlowText, "from" | "port" | "protocol">, to: string): FlowTitle {
   const number = port === undefined ? "" : ` ${String(port as string | number)}`;
-  return { from: String(from), to, what: `${String(protocol).toUpperCase()}${number}` };
+  return { from: String(from), to, traffic: `${String(protocol).toUpperCase()}${number}` };
 }
 
-/** Says with what is bad that the answers may be other than they would be. */
-async function readExplained(args: Arguments, io: CommandIo): Promise<World> {
-  const world = await readWorld(args, io);
-  const unread = unreadText(world.problems);
-  if (unread !== undefined)
-    await io.err.write(`${io.err.style("yellow", "warning:")} ${unread}: verdicts may be other than with all\n`);
-  return world;
+/** Reads the cluster state and warns if invalid resources could affect verdicts. */
+async function readStateAndWarn(args: Arguments, io: CommandIo): Promise<ClusterState> {
+  const cluster = await readClusterState(args, io);
+  const invalidSummary = summarizeInvalid(cluster.problems);
+  if (invalidSummary !== undefined)
+    await io.err.write(
+      `${io.err.style("yellow", "warning:")} ${invalidSummary}: verdicts may change once the errors are fixed\n`,
+    );
+  return cluster;
 }
 
-/** One answer a line, in the order of the lines. Nothing but the line at hand is held. */
-async function* answers(
+/** Yields one result per line of a flows file, in order, holding only the current line in memory. */
+async function* explainFlowFile(
   path: string,
   ipVersion: string | undefined,
   explainer: Explainer,
@@ -179,11 +184,11 @@ async function* answers(
       yield { error: `Line ${number}: ${line}` };
       continue;
     }
-    yield { ...line, ...answerOf({ ...(ipVersion !== undefined && { ipVersion }), ...line }, explainer, withSteps) };
+    yield { ...line, ...explainFlow({ ...(ipVersion !== undefined && { ipVersion }), ...line }, explainer, withSteps) };
   }
 }
 
-function answerOf(text: FlowText, explainer: Explainer, withSteps: boolean): Record<string, unknown> {
+function explainFlow(text: FlowText, explainer: Explainer, withSteps: boolean): Record<string, unknown> {
   const targets = explainer.targets(text);
   if ("problem" in targets) return { error: targets.problem };
   const backends: Record<string, unknown>[] = [];
@@ -203,7 +208,7 @@ function withNote(verdict: FlowVerdict, note: string | undefined): FlowVerdict {
   return note === undefined ? verdict : { ...verdict, notes: [...(verdict.notes ?? []), note] };
 }
 
-/** Only the fields of a flow are kept: they come back with the answer. */
+/** Parses a JSON flow or returns an error message. Unknown fields are dropped because the result echoes the flow. */
 function parseFlowLine(text: string): FlowText | string {
   let value: unknown;
   try {

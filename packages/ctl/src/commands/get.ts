@@ -1,44 +1,43 @@
 import type { DatastoreWriter } from "@bulrush/datastore";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
-import { type KindFacts, KINDS, type Resource } from "@bulrush/model";
+import { type KindInfo, KINDS, type Resource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
-import { exportable } from "../store/exportable.ts";
+import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
 import { isMissingKind } from "../store/missing-kind.ts";
 import { printResourceTable } from "../store/print-table.ts";
 import { parseTypes, typeName } from "../store/resource-types.ts";
-import { STORE_NOTE } from "../store/store-note.ts";
+import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["table", "json", "yaml", "name"] as const;
 
-/** bulrushctl get KIND [NAME...] */
 export const get: Command = {
   usage: ["get KIND[,KIND] [NAME...] [-n NAMESPACE | -A] [-l SELECTOR] [-o FORMAT]"],
   description: [
-    "Prints resources from the datastore: all of a kind, or the named ones. KIND is a plural, a singular, or a short name (np, gnp, hep, pool, ...); `networkpolicies` are Calico's, `networkpolicies.networking.k8s.io` those of Kubernetes; `all` is every kind.",
-    "Several resources come as one List in JSON and YAML, which apply takes back. Exit code 1 if a named one is not there, or if something cannot be read: standard error names it, and what can be read is printed.",
-    STORE_NOTE,
+    "Print all resources of a kind, or the named resources, from the datastore. KIND is a plural, singular or short name (np, gnp, hep, pool, ...), or `all`. `networkpolicies` refers to Calico policies and `networkpolicies.networking.k8s.io` to Kubernetes policies.",
+    "In JSON and YAML, multiple resources are printed as a List that apply accepts. Exits with 1 if a named resource does not exist or if stored data is malformed. Malformed data is reported on standard error, and the other resources are still printed.",
+    DATASTORE_HELP,
   ],
   options: [
-    { name: "namespace", short: "n", value: "NAMESPACE", doc: "Of namespaced kinds only this one. Default: default." },
-    { name: "all-namespaces", short: "A", doc: "All namespaces." },
+    { name: "namespace", short: "n", value: "NAMESPACE", doc: "Namespace of the resources. Default: default." },
+    { name: "all-namespaces", short: "A", doc: "List resources in all namespaces." },
     {
       name: "selector",
       short: "l",
       value: "SELECTOR",
-      doc: "Only what has these labels: a=b,c!=d,!e, or a selector as policies have it.",
+      doc: "Filter by labels, in kubectl syntax (a=b,c!=d,!e) or Calico selector syntax.",
     },
-    { name: "export", doc: "Leave out what the store counts (revision, uid, times), to apply it elsewhere." },
+    { name: "export", doc: "Omit status and server-managed metadata, so the output can be applied elsewhere." },
     outputOption(FORMATS, "table"),
   ],
   examples: [
-    { what: "the policies of all namespaces", line: "bulrushctl get networkpolicies -A" },
-    { what: "one of them as it is stored", line: "bulrushctl get np web -n shop -o yaml" },
-    { what: "a backup", line: "bulrushctl get all -A --export -o yaml > backup.yaml" },
+    { description: "List the policies in all namespaces", command: "bulrushctl get networkpolicies -A" },
+    { description: "Print a policy as YAML", command: "bulrushctl get np web -n shop -o yaml" },
+    { description: "Back up all resources", command: "bulrushctl get all -A --export -o yaml > backup.yaml" },
   ],
   run: runGet,
 };
@@ -46,36 +45,36 @@ export const get: Command = {
 async function runGet(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "table");
   const [kinds, ...names] = args.positionals;
-  if (kinds === undefined) throw usageError("Say a kind: bulrushctl get networkpolicies");
+  if (kinds === undefined) throw usageError("Specify a kind: bulrushctl get networkpolicies");
   const types = parseTypes(kinds);
-  if (names.length > 0 && types.length > 1) throw usageError("Names go with one kind");
+  if (names.length > 0 && types.length > 1) throw usageError("Resource names can be used with only one kind");
   if (args.has("all-namespaces") && (names.length > 0 || args.has("namespace")))
-    throw usageError(`-A does not go with ${names.length > 0 ? "names" : "-n"}`);
+    throw usageError(`-A cannot be used with ${names.length > 0 ? "names" : "-n"}`);
   const filter = parseLabelFilter(args.get("selector") ?? "all()");
-  const unreadable = new Set<string>();
+  const readErrors = new Set<string>();
   const all = await withWriter(io, (writer, signal) => {
     const namespace = args.has("all-namespaces") ? undefined : (args.get("namespace") ?? "default");
     return names.length > 0 && types[0] !== undefined
       ? getNamed(writer, types[0], names, namespace ?? "", signal)
-      : getAll(writer, types, namespace, signal, types === KINDS, unreadable);
+      : getAll(writer, types, namespace, signal, types === KINDS, readErrors);
   });
   const resources = all
     .filter(({ metadata }) => filter(metadata.labels ?? {}))
-    .map((resource) => (args.has("export") ? exportable(resource) : resource));
+    .map((resource) => (args.has("export") ? toExportable(resource) : resource));
   if (format === "table" || format === "name") {
     await print(resources, format, args.has("all-namespaces"), io);
-    if (resources.length === 0 && unreadable.size === 0) await io.err.write(nothingFound(types));
+    if (resources.length === 0 && readErrors.size === 0) await io.err.write(formatEmptyResult(types));
   } else {
-    const isOne = names.length === 1 && resources.length === 1;
-    await printValue(io.out, format, isOne ? resources[0] : { apiVersion: "v1", kind: "List", items: resources });
+    const isSingle = names.length === 1 && resources.length === 1;
+    await printValue(io.out, format, isSingle ? resources[0] : { apiVersion: "v1", kind: "List", items: resources });
   }
-  for (const what of unreadable) await io.err.write(`error: ${what}\n`);
-  return unreadable.size > 0 ? 1 : 0;
+  for (const message of readErrors) await io.err.write(`error: ${message}\n`);
+  return readErrors.size > 0 ? 1 : 0;
 }
 
 async function getNamed(
   writer: DatastoreWriter,
-  { apiVersion, kind, namespaced }: KindFacts,
+  { apiVersion, kind, namespaced }: KindInfo,
   names: readonly string[],
   namespace: string,
   signal: AbortSignal,
@@ -85,37 +84,40 @@ async function getNamed(
     const id: ResourceId = { apiVersion, kind, name, namespace: namespaced ? namespace : "" };
     const stored = await writer.get(id, signal);
     if (stored === undefined) {
-      const where = namespaced ? ` in namespace ${namespace}` : "";
-      throw inputError(`There is no ${kind} ${name}${where}`);
+      const scope = namespaced ? ` in namespace ${namespace}` : "";
+      throw inputError(`${kind} ${name} not found${scope}`);
     }
     found.push(stored.resource);
   }
   return found;
 }
 
-/** `isTolerant`: a kind that this datastore does not have has nothing. Adds to `unreadable` what is left out, and why. */
+/**
+ * Lists all resources of the given kinds and adds a message to `readErrors` for each malformed object. With
+ * `ignoreMissingKinds`, a kind that the datastore does not support is treated as empty.
+ */
 async function getAll(
   writer: DatastoreWriter,
-  types: readonly KindFacts[],
+  types: readonly KindInfo[],
   namespace: string | undefined,
   signal: AbortSignal,
-  isTolerant: boolean,
-  unreadable: Set<string>,
+  ignoreMissingKinds: boolean,
+  readErrors: Set<string>,
 ): Promise<readonly Resource[]> {
-  // By id: a store may give the same under two names of its kind.
+  // Deduplicate by ID, because a datastore may list a resource under two names of its kind.
   const found = new Map<string, Resource>();
   for (const { apiVersion, kind, namespaced } of types) {
     const request = {
       apiVersion,
       kind,
       ...(namespaced && namespace !== undefined && { namespace }),
-      onUnreadable: (what: string) => void unreadable.add(what),
+      onMalformed: (message: string) => void readErrors.add(message),
     };
     try {
       for await (const page of writer.list(request, signal))
         for (const { resource } of page) found.set(JSON.stringify(resourceIdOf(resource)), resource);
     } catch (error) {
-      if (!isTolerant || !isMissingKind(error)) throw error;
+      if (!ignoreMissingKinds || !isMissingKind(error)) throw error;
     }
   }
   return [...found.values()];
@@ -124,30 +126,32 @@ async function getAll(
 async function print(
   resources: readonly Resource[],
   format: "table" | "name",
-  isEverywhere: boolean,
+  allNamespaces: boolean,
   io: CommandIo,
 ): Promise<void> {
   const byType = Map.groupBy(resources, ({ apiVersion, kind }) => typeName({ apiVersion, kind }));
   let isFirst = true;
   for (const [name, ofType] of byType) {
     if (format === "name") {
-      for (const { metadata } of ofType) await io.out.write(`${name}/${qualified(metadata, isEverywhere)}\n`);
+      for (const { metadata } of ofType) await io.out.write(`${name}/${qualifiedName(metadata, allNamespaces)}\n`);
       continue;
     }
     if (!isFirst) await io.out.write("\n");
     if (byType.size > 1) await io.out.write(`${io.out.style("dim", `# ${name}`)}\n`);
-    await printResourceTable(io.out, ofType, isEverywhere && ofType[0]?.metadata.namespace !== undefined);
+    await printResourceTable(io.out, ofType, allNamespaces && ofType[0]?.metadata.namespace !== undefined);
     isFirst = false;
   }
 }
 
-function qualified({ namespace, name }: Resource["metadata"], isEverywhere: boolean): string {
-  return isEverywhere && namespace !== undefined ? `${namespace}/${name}` : name;
+function qualifiedName({ namespace, name }: Resource["metadata"], allNamespaces: boolean): string {
+  return allNamespaces && namespace !== undefined ? `${namespace}/${name}` : name;
 }
 
-/** Kinds of other groups have the same plural: whoever misses his resources may mean those. */
-function nothingFound(types: readonly KindFacts[]): string {
+/** Formats the empty-result message, suggesting kinds with the same plural in other API groups. */
+function formatEmptyResult(types: readonly KindInfo[]): string {
   const [type] = types;
-  const others = KINDS.filter((one) => types.length === 1 && one.plural === type?.plural && one !== type).map(typeName);
-  return `Nothing found${others.length > 0 ? `; there is also the kind ${others.join(", ")}` : ""}\n`;
+  const others = KINDS.filter(
+    (candidate) => types.length === 1 && candidate.plural === type?.plural && candidate !== type,
+  ).map(typeName);
+  return `No resources found${others.length > 0 ? `; see also the kind ${others.join(", ")}` : ""}\n`;
 }

@@ -30,11 +30,11 @@ spec: {tier: t, selector: all(), types: [Ingress]}
 const SET = `apiVersion: ${V3}\nkind: GlobalNetworkSet\nmetadata: {name: s}\nspec: {nets: [10.0.0.0/8]}\n`;
 const ALL = [tier("t"), POLICY, SET].join("---\n");
 
-function run(from: string, to: string, ...more: string[]): Promise<CliResult> {
-  return runCli(["migrate", "--from", `file:${from}`, "--to", `file:${to}`, ...more]);
+function run(from: string, to: string, ...extraArgs: string[]): Promise<CliResult> {
+  return runCli(["migrate", "--from", `file:${from}`, "--to", `file:${to}`, ...extraArgs]);
 }
 
-/** "Tier t 7" of everything but what is there without a file. */
+/** Returns a summary such as "Tier t 7" for each resource in a directory, except ClusterInformation. */
 async function contents(path: string): Promise<string[]> {
   const { resources, problems } = await loadManifests(path);
   assert.deepEqual(problems, []);
@@ -52,7 +52,7 @@ async function isReady(path: string): Promise<boolean | undefined> {
   return (information?.spec as { datastoreReady?: boolean } | undefined)?.datastoreReady;
 }
 
-test("migrate refuses a directory with a file that cannot be read: its policies would be lost", async () => {
+test("migrate rejects a source with a malformed file, whose policies would be lost", async () => {
   const [from, to] = [directory(ALL), directory()];
   writeFileSync(join(from, "twice.yaml"), `${SET}spec: {}\n`);
   const { code, out, err } = await run(from, to);
@@ -64,10 +64,10 @@ test("migrate refuses a directory with a file that cannot be read: its policies 
   assert.equal((await run(from, to)).code, 0);
 });
 
-test("migrate copies everything, opens the target, and leaves the source locked", async () => {
+test("migrate copies all resources, unlocks the target and leaves the source locked", async () => {
   const [from, to] = [directory(ALL), directory()];
   const { code, out, err } = await run(from, to);
-  assert.deepEqual([code, out], [0, "3 resources copied, 3 were there already\n"]);
+  assert.deepEqual([code, out], [0, "3 resources copied, 3 already up to date\n"]);
   assert.match(err, /are locked\n/);
   assert.match(err, /^tiers: 4 of 4 done, 1 written$/m);
   assert.match(err, /stays locked/);
@@ -78,7 +78,7 @@ test("migrate copies everything, opens the target, and leaves the source locked"
   assert.doesNotMatch(policy, /resourceVersion|uid/);
 });
 
-test("migrate --unlock-source opens both, and -o json has the report", async () => {
+test("migrate --unlock-source unlocks both datastores, and -o json prints the report", async () => {
   const [from, to] = [directory(ALL), directory()];
   const { code, out } = await run(from, to, "--unlock-source", "-o", "json");
   assert.equal(code, 0);
@@ -88,7 +88,7 @@ test("migrate --unlock-source opens both, and -o json has the report", async () 
   assert.deepEqual([await isReady(from), await isReady(to)], [true, true]);
 });
 
-test("migrate keeps what ClusterInformation says", async () => {
+test("migrate preserves the ClusterInformation fields", async () => {
   const information = `apiVersion: ${V3}\nkind: ClusterInformation\nmetadata: {name: default}\nspec: {clusterGUID: g, calicoVersion: v3.30.0, datastoreReady: true}\n`;
   const [from, to] = [directory(information), directory()];
   assert.equal((await run(from, to)).code, 0);
@@ -98,17 +98,17 @@ test("migrate keeps what ClusterInformation says", async () => {
   assert.doesNotMatch(text, /bulrush\.io/);
 });
 
-test("migrate refuses a target that holds something, unless --merge: then the source's word counts", async () => {
+test("migrate rejects a non-empty target, and with --merge overwrites conflicts from the source", async () => {
   const [from, to] = [directory(ALL), directory([tier("t", 1), tier("theirs")].join("---\n"))];
-  const refused = await run(from, to);
-  assert.equal(refused.code, 1);
-  assert.match(refused.err, /^error: file:\S+ is not empty: it has 2 tiers; --merge/);
+  const rejected = await run(from, to);
+  assert.equal(rejected.code, 1);
+  assert.match(rejected.err, /^error: file:\S+ is not empty: it has 2 tiers; --merge/);
   assert.deepEqual([await isReady(from), await isReady(to)], [undefined, undefined]);
   assert.equal((await run(from, to, "--merge")).code, 0);
   assert.deepEqual(await contents(to), ["GlobalNetworkSet s", "NetworkPolicy t.web", "Tier t 7", "Tier theirs 7"]);
 });
 
-test("migrate writes nothing when the source holds what is not valid", async () => {
+test("migrate writes nothing when the source contains an invalid resource", async () => {
   const [from, to] = [directory(ALL.replace("all()", "a = b")), directory()];
   const { code, err } = await run(from, to);
   assert.equal(code, 1);
@@ -116,10 +116,10 @@ test("migrate writes nothing when the source holds what is not valid", async () 
   assert.deepEqual([await isReady(from), await isReady(to)], [undefined, undefined]);
 });
 
-/** The first run fails at the second set, of which the target has a version that cannot be read. */
 const FIRST_SET = SET.replace("{name: s}", "{name: r}");
 
-async function failed(): Promise<{ readonly from: string; readonly to: string }> {
+/** Runs a migration that fails at the second network set, because the target has a malformed copy of that set. */
+async function runFailingMigration(): Promise<{ readonly from: string; readonly to: string }> {
   const bad = SET.replace("{name: s}", "{name: s, labels: {a: 1}}");
   const [from, to] = [directory(`${ALL}---\n${FIRST_SET}`), directory(bad)];
   const { code, err } = await run(from, to, "--merge");
@@ -132,53 +132,50 @@ async function failed(): Promise<{ readonly from: string; readonly to: string }>
   return { from, to };
 }
 
-test("migrate goes on after a failure, with the same pair only", async () => {
-  const { from, to } = await failed();
+test("migrate resumes after a failure only with the same source and target", async () => {
+  const { from, to } = await runFailingMigration();
   const other = await run(directory(ALL), to);
   assert.equal(other.code, 1);
   assert.match(other.err, /The target is part of another migration since \d{4}-.*, with file:/);
   writeFileSync(join(to, "all.yaml"), SET);
   const { code, out, err } = await run(from, to);
-  assert.deepEqual([code, out], [0, "1 resources copied, 6 were there already\n"]);
-  assert.match(err, /^Going on: /);
+  assert.deepEqual([code, out], [0, "1 resources copied, 6 already up to date\n"]);
+  assert.match(err, /^Resuming migration: /);
   assert.deepEqual(await contents(to), ["GlobalNetworkSet r", "GlobalNetworkSet s", "NetworkPolicy t.web", "Tier t 7"]);
   assert.deepEqual([await isReady(from), await isReady(to)], [false, true]);
 });
 
-test("migrate --abort opens the source after a failure, and only then", async () => {
-  const { from, to } = await failed();
+test("migrate --abort unlocks the source after a failure, and fails if no migration is in progress", async () => {
+  const { from, to } = await runFailingMigration();
   const { code, out } = await run(from, to, "--abort");
   assert.equal(code, 0);
-  assert.match(out, /is open for use again; what was copied stays in/);
+  assert.match(out, /is unlocked; copied resources remain in/);
   assert.deepEqual([await isReady(from), await isReady(to)], [true, false]);
   const again = await run(from, to, "--abort");
-  assert.deepEqual(
-    [again.code, again.err],
-    [1, "error: The source says nothing of a migration: there is nothing to give up\n"],
-  );
+  assert.deepEqual([again.code, again.err], [1, "error: Cannot abort: no migration is in progress on the source\n"]);
 });
 
-const lines: readonly [title: string, argv: string[], code: number, err: RegExp][] = [
-  ["without a target", ["--from", "file:/x"], 2, /'--to <STORE>' not specified/],
-  ["of a datastore into itself", ["--from", "file:/x", "--to", "file:/x"], 2, /are the same datastore/],
-  ["of an unknown type", ["--from", "redis", "--to", "file:/x"], 1, /DATASTORE_TYPE is "redis"/],
+const invalidCases: readonly [title: string, argv: string[], code: number, err: RegExp][] = [
+  ["a missing --to", ["--from", "file:/x"], 2, /'--to <STORE>' not specified/],
+  ["identical source and target", ["--from", "file:/x", "--to", "file:/x"], 2, /are the same datastore/],
+  ["an unknown datastore type", ["--from", "redis", "--to", "file:/x"], 1, /DATASTORE_TYPE is "redis"/],
+  ["a missing settings file", ["--from", "file:/x", "--to", "etcdv3", "--to-env", "/nowhere"], 1, /"\/nowhere"/],
   [
-    "with settings that are not there",
-    ["--from", "file:/x", "--to", "etcdv3", "--to-env", "/nowhere"],
+    "a missing source directory",
+    ["--from", "file:/nowhere", "--to", "file:/x"],
     1,
-    /"\/nowhere"/,
+    /No such file or directory: "\/nowhere"/,
   ],
-  ["from a directory that is not there", ["--from", "file:/nowhere", "--to", "file:/x"], 1, /Nothing at "\/nowhere"/],
 ];
-for (const [title, argv, code, err] of lines) {
-  test(`migrate ${title}`, async () => {
+for (const [title, argv, code, err] of invalidCases) {
+  test(`migrate rejects ${title}`, async () => {
     const result = await runCli(["migrate", ...argv]);
     assert.equal(result.code, code, result.err);
     assert.match(result.err, err);
   });
 }
 
-test("migrate --from-v1 says plainly that it does not convert, and what does", async () => {
+test("migrate --from-v1 explains that v1 data is not converted and names the tools that can convert it", async () => {
   const { code, out, err } = await runCli(["migrate", "--from-v1"], "", { BULRUSH_DATASTORE_DIR: directory() });
   assert.deepEqual([code, out], [1, ""]);
   assert.match(err, /^The file datastore holds no v1 data/);
@@ -186,7 +183,7 @@ test("migrate --from-v1 says plainly that it does not convert, and what does", a
   assert.match(err, /calicoctl convert/);
 });
 
-/** A directory that takes no Kubernetes kinds, as etcd does. */
+/** Opens a file datastore that rejects Kubernetes kinds, as the etcd datastore does. */
 async function withoutKubernetes(path: string): Promise<DatastoreWriter> {
   const inner = await openDatastoreWriter(
     { type: "file", directory: path },
@@ -212,7 +209,7 @@ async function withoutKubernetes(path: string): Promise<DatastoreWriter> {
   };
 }
 
-test("migrate does not lose policies that the target cannot store, unless told to", async () => {
+test("migrate requires --skip-unsupported to omit policies that the target cannot store", async () => {
   const native = (apiVersion: string, kind: string): string =>
     `apiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: {name: k}\nspec: {}\n`;
   const from = directory(
@@ -229,7 +226,7 @@ test("migrate does not lose policies that the target cannot store, unless told t
     unlockSource: false,
     newId: () => "id",
     nowMs: 0,
-    say: () => Promise.resolve(),
+    onProgress: () => Promise.resolve(),
   });
   await assert.rejects(migrate(await options(false)), {
     code: "CTL_INPUT",

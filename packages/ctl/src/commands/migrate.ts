@@ -10,10 +10,9 @@ import { withWriterOf } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml"] as const;
 
-/** A day: the addresses of a big cluster are many. */
-const LIMIT_MS = 86_400_000;
+/** Migration timeout of one day, because a large cluster has many IPAM resources to copy. */
+const TIMEOUT_MS = 86_400_000;
 
-/** bulrushctl migrate --from STORE --to STORE */
 export const migrate: Command = {
   usage: [
     "migrate --from STORE --to STORE [--merge] [--unlock-source] [-o FORMAT]",
@@ -21,29 +20,32 @@ export const migrate: Command = {
     "migrate --from-v1",
   ],
   description: [
-    "Copies all Calico resources, addresses too, from one datastore into another, kind by kind, and compares them at the end. While it runs both are locked (datastoreReady: false in ClusterInformation): agents keep what they enforce and wait. At the end the target is open; the source stays locked, so that nobody goes on writing to it, unless --unlock-source.",
-    "STORE is kubernetes, etcdv3, or file:DIRECTORY; the other settings come from the environment, or from a file of NAME=VALUE lines.",
-    "Before anything is written it refuses a target that is not empty (the built-in tiers aside; --merge replaces what is in both and keeps the rest), a source with resources that are not valid or files that cannot be read, and policies that the target cannot store. After a failure both stay locked: the same command goes on where it was, --abort opens the source again.",
-    "Where the target is Kubernetes, what is made from pods, namespaces and Kubernetes' policies is left out, and nodes go by their names in Kubernetes.",
+    "Copy all Calico resources, including IPAM data, from one datastore to another and verify the copy. Both datastores are locked during the migration (datastoreReady: false in ClusterInformation), and agents keep enforcing their current policy. Afterward the target is unlocked. The source stays locked to prevent further writes, unless --unlock-source is set.",
+    "STORE is kubernetes, etcdv3 or file:DIRECTORY. Connection settings come from the environment or from a file of NAME=VALUE lines.",
+    "The migration does not start if the target has resources other than the built-in tiers (see --merge), the source has invalid resources or malformed files, or the target cannot store some policies. After a failure, both datastores stay locked. Rerun the command to resume, or use --abort to unlock the source.",
+    "If the target is Kubernetes, resources derived from pods, namespaces and Kubernetes policies are skipped, and nodes are renamed to their Kubernetes names.",
   ],
   options: [
-    { name: "from", value: "STORE", doc: "The source." },
-    { name: "to", value: "STORE", doc: "The target." },
-    { name: "from-env", value: "FILE", doc: "Settings of the source over those of the environment." },
-    { name: "to-env", value: "FILE", doc: "Settings of the target over those of the environment." },
-    { name: "merge", doc: "Also into a target that is not empty." },
-    { name: "skip-unsupported", doc: "Leave out policies that the target cannot store." },
-    { name: "unlock-source", doc: "Open the source again at the end." },
-    { name: "abort", doc: "Give up a migration that failed: open the source." },
-    { name: "from-v1", doc: "Say what is to be done about data of Calico before version 3." },
+    { name: "from", value: "STORE", doc: "Source datastore." },
+    { name: "to", value: "STORE", doc: "Target datastore." },
+    { name: "from-env", value: "FILE", doc: "Environment overrides for the source datastore." },
+    { name: "to-env", value: "FILE", doc: "Environment overrides for the target datastore." },
+    { name: "merge", doc: "Allow a non-empty target, replacing resources that exist in both datastores." },
+    { name: "skip-unsupported", doc: "Skip policies that the target cannot store." },
+    { name: "unlock-source", doc: "Unlock the source after the migration." },
+    { name: "abort", doc: "Abort a failed migration and unlock the source." },
+    { name: "from-v1", doc: "Check for v1 data (Calico before version 3) and print upgrade instructions." },
     outputOption(FORMATS, "text"),
   ],
   examples: [
     {
-      what: "from etcd into Kubernetes",
-      line: "ETCD_ENDPOINTS=http://etcd:2379 bulrushctl migrate --from etcdv3 --to kubernetes",
+      description: "Migrate from etcd to Kubernetes",
+      command: "ETCD_ENDPOINTS=http://etcd:2379 bulrushctl migrate --from etcdv3 --to kubernetes",
     },
-    { what: "into a directory", line: "bulrushctl migrate --from etcdv3 --to file:/etc/bulrush/policies" },
+    {
+      description: "Migrate from etcd to a directory",
+      command: "bulrushctl migrate --from etcdv3 --to file:/etc/bulrush/policies",
+    },
   ],
   run: runMigrate,
 };
@@ -60,7 +62,7 @@ async function runMigrate(args: Arguments, io: CommandIo): Promise<number> {
     async (source, signal) => {
       if (args.has("abort")) {
         await abortMigration({ source, signal });
-        await io.out.write(`${storeName(from)} is open for use again; what was copied stays in ${storeName(to)}\n`);
+        await io.out.write(`${storeName(from)} is unlocked; copied resources remain in ${storeName(to)}\n`);
         return 0;
       }
       return withWriterOf(
@@ -81,7 +83,7 @@ async function runMigrate(args: Arguments, io: CommandIo): Promise<number> {
             unlockSource: args.has("unlock-source"),
             newId: randomUUID,
             nowMs: Date.now(),
-            say: async (line) => {
+            onProgress: async (line) => {
               await io.err.write(`${line}\n`);
               await io.err.flush();
             },
@@ -90,16 +92,16 @@ async function runMigrate(args: Arguments, io: CommandIo): Promise<number> {
           else await printValue(io.out, format, report);
           return 0;
         },
-        LIMIT_MS,
+        TIMEOUT_MS,
       );
     },
-    LIMIT_MS,
+    TIMEOUT_MS,
   );
 }
 
 async function printReport({ copied, unchanged, skipped, different }: MigrationReport, io: CommandIo): Promise<void> {
   const total = Object.values(copied).reduce((sum, count) => sum + count, 0);
-  for (const { kind, count, reason } of skipped) await io.out.write(`left out: ${count} ${kind} (${reason})\n`);
-  for (const name of different) await io.out.write(`reads back otherwise: ${name}\n`);
-  await io.out.write(`${total} resources copied, ${unchanged} were there already\n`);
+  for (const { kind, count, reason } of skipped) await io.out.write(`skipped: ${count} ${kind} (${reason})\n`);
+  for (const name of different) await io.out.write(`differs after copying: ${name}\n`);
+  await io.out.write(`${total} resources copied, ${unchanged} already up to date\n`);
 }

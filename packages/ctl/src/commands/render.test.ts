@@ -9,7 +9,7 @@ test("render prints both tables with the host's own pods, policies and sets", as
   assert.deepEqual([code, err], [0, ""]);
   assert.match(out, /^table ip calico \{$/m);
   assert.match(out, /^table ip6 calico \{$/m);
-  // The web pod, as the member of the only selector.
+  // The only IP set contains the web pod's address.
   assert.match(out, /elements = \{ 10\.0\.1\.1 \}/);
   assert.match(out, /db-only-from-web/);
   assert.match(out, /dport 5432/);
@@ -18,7 +18,7 @@ test("render prints both tables with the host's own pods, policies and sets", as
   assert.doesNotMatch(other.out, /db-only-from-web/);
 });
 
-test("render takes agent settings", async () => {
+test("render applies agent settings from --set", async () => {
   const argv = ["render", "-f", SHOP, "--hostname", "node-2"];
   assert.doesNotMatch((await runCli(argv)).out, /\breject\b/);
   assert.match((await runCli([...argv, "--set", "NftablesFilterDenyAction=REJECT"])).out, /\breject\b/);

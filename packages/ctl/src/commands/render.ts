@@ -5,40 +5,39 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
-import { graphInSync } from "../input/graph.ts";
+import { createSyncedGraph } from "../input/graph.ts";
 import { agentConfigFor } from "../input/graph-config.ts";
-import { FILE_OPTION, readManifestsAloud } from "../input/manifests.ts";
+import { FILE_OPTION, readManifestsAndReport } from "../input/manifests.ts";
 
-/** bulrushctl render -f PATH --hostname H */
 export const render: Command = {
   usage: ["render -f PATH --hostname HOST [--set NAME=VALUE]..."],
   description: [
-    "Prints the whole ruleset that the agent of a host would put into the kernel for these manifests, in the syntax of nft: it can be read by people, compared between two versions of the manifests, and checked with `nft --check -f`. It is made by the agent's own graph and dataplane code.",
+    "Print, in nft syntax, the ruleset that a host's agent would program for the manifests. The output comes from the agent's own calculation graph and dataplane code, and can be checked with `nft --check -f`.",
   ],
   options: [
     FILE_OPTION,
-    { name: "hostname", value: "HOST", doc: "The host: a Node's name." },
+    { name: "hostname", value: "HOST", doc: "Name of the Node to render the ruleset for." },
     {
       name: "set",
       value: "NAME=VALUE",
-      doc: "An agent setting by its FelixConfiguration name, as the agent's environment would have it. May be given several times.",
+      doc: "Override an agent setting by its FelixConfiguration name, as an environment variable would. Can be repeated.",
     },
   ],
   examples: [
-    { what: "what would node-1 enforce?", line: "bulrushctl render -f cluster/ --hostname node-1" },
+    { description: "Show the ruleset of node-1", command: "bulrushctl render -f cluster/ --hostname node-1" },
     {
-      what: "what does a change do to it?",
-      line: "diff <(bulrushctl render -f old/ --hostname node-1) <(bulrushctl render -f new/ --hostname node-1)",
+      description: "Show how a change affects the ruleset",
+      command: "diff <(bulrushctl render -f old/ --hostname node-1) <(bulrushctl render -f new/ --hostname node-1)",
     },
   ],
   run: runRender,
 };
 
 async function runRender(args: Arguments, io: CommandIo): Promise<number> {
-  const path = args.need("file");
-  const hostname = args.need("hostname");
+  const path = args.required("file");
+  const hostname = args.required("hostname");
   const settings = parseSettings(args.all("set"));
-  const { updates } = await readManifestsAloud(path, io);
+  const { updates } = await readManifestsAndReport(path, io);
   const { values, graph, errors, warnings } = agentConfigFor(updates, hostname, settings);
   if (errors.length > 0)
     throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);
@@ -47,7 +46,7 @@ async function runRender(args: Arguments, io: CommandIo): Promise<number> {
   const sink = (message: CalcMessage): void => {
     if (isForDataplane(message)) messages.push(message);
   };
-  graphInSync(updates, hostname, sink, graph);
+  createSyncedGraph(updates, hostname, sink, graph);
   for (const table of renderRuleset(messages, dataplaneConfig(values))) await io.out.write(formatRuleset(table));
   return 0;
 }
@@ -59,9 +58,9 @@ function isForDataplane(message: CalcMessage): message is ToDataplane {
 function parseSettings(texts: readonly string[]): ReadonlyMap<string, string> {
   return new Map(
     texts.map((text) => {
-      const at = text.indexOf("=");
-      if (at <= 0) throw usageError(`"${text}" in --set is not NAME=VALUE`);
-      return [text.slice(0, at), text.slice(at + 1)];
+      const separatorIndex = text.indexOf("=");
+      if (separatorIndex <= 0) throw usageError(`"${text}" in --set is not NAME=VALUE`);
+      return [text.slice(0, separatorIndex), text.slice(separatorIndex + 1)];
     }),
   );
 }

@@ -20,14 +20,14 @@ spec:
   egress: [{action: Pass}]
 `;
 
-test("rules says for each number where it was written", async () => {
+test("rules prints the source location of each rule number", async () => {
   const { code, out, err } = await runCli(["rules", "-f", "-"], POLICY);
   assert.deepEqual([code, err], [0, ""]);
   const rows = out
     .trimEnd()
     .split("\n")
     .map((line) => line.split(/ {2,}/));
-  assert.deepEqual(rows[0], ["POLICY", "DIRECTION", "RULE", "ACTION", "PROTOCOL", "WRITTEN"]);
+  assert.deepEqual(rows[0], ["POLICY", "DIRECTION", "RULE", "ACTION", "PROTOCOL", "SOURCE"]);
   const db = "KubernetesNetworkPolicy/shop/db";
   assert.deepEqual(
     rows.slice(1).sort((a, b) => `${a[0]} ${a[2]}`.localeCompare(`${b[0]} ${b[2]}`)),
@@ -42,7 +42,7 @@ test("rules says for each number where it was written", async () => {
   );
 });
 
-test("rules takes a policy by the last parts of its name, and says where there is none", async () => {
+test("rules matches a policy by name suffix and reports an unknown policy", async () => {
   for (const name of ["shop/db", "KubernetesNetworkPolicy/shop/db", "db"]) {
     const { code, out } = await runCli(["rules", "-f", "-", "-o", "ndjson", name], POLICY);
     assert.equal(code, 0);
@@ -60,6 +60,6 @@ test("rules takes a policy by the last parts of its name, and says where there i
   }
   const none = await runCli(["rules", "-f", "-", "other/db"], POLICY);
   assert.deepEqual([none.code, none.out], [1, ""]);
-  assert.match(none.err, /There is no policy "other\/db"/);
+  assert.match(none.err, /Policy "other\/db" not found/);
   assert.equal((await runCli(["rules"])).code, 2);
 });

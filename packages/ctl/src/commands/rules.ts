@@ -3,36 +3,35 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
-import { type SourcedRule, sourcedRules, type WrittenPolicy } from "../flow/rule-source.ts";
-import { readManifestsOf } from "../input/manifests.ts";
+import { type SourcedRule, sourcedRules, type PolicyManifest } from "../flow/rule-source.ts";
+import { readManifestPaths } from "../input/manifests.ts";
 import { policyKeyOf } from "../input/policy-kinds.ts";
-import { WORLD_OPTIONS } from "../input/world.ts";
+import { STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
-import { storedPolicies } from "../store/stored-policies.ts";
+import { listStoredPolicies } from "../store/stored-policies.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 const FORMATS = ["table", "json", "ndjson", "yaml"] as const;
 
-/** bulrushctl rules -f PATH | --live [POLICY...] */
 export const rules: Command = {
   usage: ["rules -f PATH | --live  [POLICY...] [-o FORMAT]"],
   description: [
-    "Explanations, counters, flow logs, metrics and the comments in the kernel number the rules of a policy as agents have them, from 0 in each direction. One rule of Kubernetes becomes one for each of its protocols and peers, so that their rule 3 may be in the second one of the manifest. This prints for each number the field that it comes from.",
-    "POLICY is a policy as explain names it, or the last parts of its name. Default: all. A rule of a policy that is not enforced as it is written, since it cannot be read, has no source.",
+    "Map rule numbers to the manifest fields that define them. Explanations, counters, flow logs, metrics and nftables comments number a policy's converted rules from 0 in each direction. A Kubernetes rule expands to one rule per protocol and peer, so these numbers can differ from positions in the manifest.",
+    "POLICY is a policy name as explain prints it, or its trailing segments. Default: all policies. The rules of an invalid policy's fail-closed fallback may have no source.",
   ],
-  options: [...WORLD_OPTIONS, outputOption(FORMATS, "table")],
+  options: [...STATE_OPTIONS, outputOption(FORMATS, "table")],
   examples: [
     {
-      what: "a counter names rule 3 of this policy: which is that?",
-      line: "bulrushctl rules --live KubernetesNetworkPolicy/shop/db",
+      description: "Find the source of a rule number shown by counters",
+      command: "bulrushctl rules --live KubernetesNetworkPolicy/shop/db",
     },
-    { what: "of all policies in a directory", line: "bulrushctl rules -f policies/" },
+    { description: "List the rules of all policies in a directory", command: "bulrushctl rules -f policies/" },
   ],
   run: runRules,
 };
 
-/** A line of the output. */
+/** One row of `bulrushctl rules` output. */
 interface RuleRow extends Omit<SourcedRule, "source"> {
   readonly policy: string;
   readonly file?: string;
@@ -42,40 +41,40 @@ interface RuleRow extends Omit<SourcedRule, "source"> {
 
 async function runRules(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "table");
-  const all = new Map((await readPolicies(args, io)).map((written) => [nameOf(written), written]));
-  for (const wanted of args.positionals)
-    if (![...all.keys()].some((name) => isNamed(name, wanted))) throw inputError(`There is no policy "${wanted}"`);
+  const all = new Map((await readPolicies(args, io)).map((manifest) => [nameOf(manifest), manifest]));
+  for (const query of args.positionals)
+    if (![...all.keys()].some((name) => matchesName(name, query))) throw inputError(`Policy "${query}" not found`);
   const { positionals } = args;
   const shown = [...all].filter(
-    ([name]) => positionals.length === 0 || positionals.some((wanted) => isNamed(name, wanted)),
+    ([name]) => positionals.length === 0 || positionals.some((query) => matchesName(name, query)),
   );
-  const rows = shown.flatMap(([policy, written]) =>
-    sourcedRules(written).map(({ source, ...rule }): RuleRow => ({ policy, ...rule, ...source })),
+  const rows = shown.flatMap(([policy, manifest]) =>
+    sourcedRules(manifest).map(({ source, ...rule }): RuleRow => ({ policy, ...rule, ...source })),
   );
   if (format !== "table") await printItems(io.out, format, rows);
-  else await printRows(io.out, ["POLICY", "DIRECTION", "RULE", "ACTION", "PROTOCOL", "WRITTEN"], rows.map(cellsOf));
+  else await printRows(io.out, ["POLICY", "DIRECTION", "RULE", "ACTION", "PROTOCOL", "SOURCE"], rows.map(cellsOf));
   return 0;
 }
 
 function cellsOf({ policy, direction, rule, action, protocol, field, ...position }: RuleRow): readonly string[] {
-  const written = field === undefined ? "-" : sourceText({ ...position, field });
-  return [policy, direction, String(rule), action, protocol === "" ? "any" : protocol, written];
+  const location = field === undefined ? "-" : sourceText({ ...position, field });
+  return [policy, direction, String(rule), action, protocol === "" ? "any" : protocol, location];
 }
 
-function nameOf({ resource }: WrittenPolicy): string {
+function nameOf({ resource }: PolicyManifest): string {
   const key = policyKeyOf(resource);
   return key === undefined ? "" : policyIdText(key);
 }
 
-/** "shop/db" of "KubernetesNetworkPolicy/shop/db". */
-function isNamed(name: string, wanted: string): boolean {
-  return name === wanted || name.endsWith(`/${wanted}`);
+/** Matches a full policy name or its trailing segments: "shop/db" matches "KubernetesNetworkPolicy/shop/db". */
+function matchesName(name: string, query: string): boolean {
+  return name === query || name.endsWith(`/${query}`);
 }
 
-async function readPolicies(args: Arguments, io: CommandIo): Promise<readonly WrittenPolicy[]> {
-  if (args.has("live") === args.has("file")) throw usageError("Give -f PATH, or --live for what the datastore holds");
-  if (args.has("live")) return withWriter(io, (writer, signal) => storedPolicies(writer, signal));
-  const { resources } = await readManifestsOf(args.all("file"), io);
-  // Of two of one name the first counts.
+async function readPolicies(args: Arguments, io: CommandIo): Promise<readonly PolicyManifest[]> {
+  if (args.has("live") === args.has("file")) throw usageError("Specify exactly one of -f PATH and --live");
+  if (args.has("live")) return withWriter(io, (writer, signal) => listStoredPolicies(writer, signal));
+  const { resources } = await readManifestPaths(args.all("file"), io);
+  // Reversed so that the first definition of a duplicate policy wins when the caller builds its map.
   return resources.filter(({ resource }) => policyKeyOf(resource) !== undefined).toReversed();
 }

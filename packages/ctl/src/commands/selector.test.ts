@@ -15,7 +15,7 @@ test("selector match prints true or false", async () => {
   }
 });
 
-test("selector match exits 1 on false only when asked, and says why in JSON", async () => {
+test("selector match exits with 1 on a mismatch with --exit-code, and explains the mismatch in JSON", async () => {
   const argv = ["selector", "match", "app == 'web'", "--labels", "app=db"];
   assert.equal((await runCli([...argv, "--exit-code"])).code, 1);
   const { out } = await runCli([...argv, "-o", "json"]);
@@ -33,15 +33,15 @@ test("selector format and id print one line", async () => {
   assert.equal((await runCli(["selector", "id", ' app == "web" '])).out, out);
 });
 
-test("selector names the place, when the text is no selector", async () => {
+test("selector reports the position of a syntax error", async () => {
   const { code, out, err } = await runCli(["selector", "format", "app == 'web' &"]);
   assert.deepEqual([code, out], [1, ""]);
   assert.match(err, /^error: Cannot parse selector at position 13/);
 });
 
-test("selector says how it is called, when it is called wrongly", async () => {
+test("selector reports usage errors", async () => {
   for (const [argv, err] of [
-    [["selector"], /Say match, format or id/],
+    [["selector"], /Specify match, format or id/],
     [["selector", "mtach", "a"], /"mtach" is not match, format or id/],
     [["selector", "id", "app", "==", "x"], /put it in quotes/],
     [["selector", "match", "all()", "--labels", "app"], /"app" in --labels is not name=value/],

@@ -1,25 +1,25 @@
 import type { CommandEntry } from "../cli/command.ts";
 
-/** All subcommands, in the order of the help. */
+/** All subcommands, in the order that the help lists them. */
 export const COMMANDS: readonly CommandEntry[] = [
   {
     name: "validate",
-    summary: "Check manifests and say what is wrong, by file and field",
+    summary: "Validate manifests and report errors by file and field",
     load: async () => (await import("./validate.ts")).validate,
   },
   {
     name: "convert",
-    summary: "Show the internal key-value pairs that manifests become",
+    summary: "Convert manifests to internal key-value pairs",
     load: async () => (await import("./convert.ts")).convert,
   },
   {
     name: "selector",
-    summary: "Try a label selector: match, canonical form, id",
+    summary: "Match, format or identify a label selector",
     load: async () => (await import("./selector.ts")).selector,
   },
   {
     name: "calc",
-    summary: "Show what the calculation graph sends to one host's dataplane",
+    summary: "Show the calculation graph's dataplane messages for one host",
     load: async () => (await import("./calc.ts")).calc,
   },
   {
@@ -29,27 +29,27 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "explain",
-    summary: "Say whether a connection is allowed, and which rule decides",
+    summary: "Show whether a connection is allowed and which rule decides",
     load: async () => (await import("./explain.ts")).explain,
   },
   {
     name: "rules",
-    summary: "Say where each rule that agents count was written",
+    summary: "Map rule numbers to their source in manifests",
     load: async () => (await import("./rules.ts")).rules,
   },
   {
     name: "test",
-    summary: "Check that policy does what a file of expectations says",
+    summary: "Test policy against a file of expected verdicts",
     load: async () => (await import("./test.ts")).testCommand,
   },
   {
     name: "diff",
-    summary: "Say which connections change if manifests are applied, and through which rule",
+    summary: "Show which connections a policy change would allow or deny",
     load: async () => (await import("./diff.ts")).diff,
   },
   {
     name: "get",
-    summary: "Show what the datastore holds",
+    summary: "List resources in the datastore",
     load: async () => (await import("./get.ts")).get,
   },
   {
@@ -59,13 +59,13 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "delete",
-    summary: "Remove resources from the datastore",
+    summary: "Delete resources from the datastore",
     load: async () => (await import("./delete.ts")).deleteCommand,
   },
   {
-    name: "initialise",
-    summary: "Create what every datastore needs: ClusterInformation and the tiers",
-    load: async () => (await import("./initialise.ts")).initialise,
+    name: "initialize",
+    summary: "Create the ClusterInformation and built-in tiers in a datastore",
+    load: async () => (await import("./initialize.ts")).initialize,
   },
   {
     name: "check-install",
@@ -79,52 +79,52 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "migrate",
-    summary: "Copy everything from one datastore into another, with both locked",
+    summary: "Copy all resources from one datastore to another",
     load: async () => (await import("./migrate.ts")).migrate,
   },
   {
     name: "tunnel-addresses",
-    summary: "Give a node the addresses of its tunnel devices, out of the pools",
+    summary: "Assign a node's tunnel addresses from the IP pools",
     load: async () => (await import("../tunnel-addresses/tunnel-addresses.ts")).tunnelAddresses,
   },
   {
     name: "counters",
-    summary: "Show how many packets each rule of this host has seen",
+    summary: "Show per-rule packet counters on this node",
     load: async () => (await import("./counters.ts")).counters,
   },
   {
     name: "endpoints",
-    summary: "Show what the agent of this host guards, and by which policies",
+    summary: "List this node's endpoints and their policies",
     load: async () => (await import("../agent/endpoints.ts")).endpoints,
   },
   {
     name: "drift",
-    summary: "Show what this host's kernel has other than meant, and what was repaired lately",
+    summary: "Show drift between the desired and actual kernel state",
     load: async () => (await import("../agent/drift.ts")).drift,
   },
   {
     name: "flows",
-    summary: "Show connections that rules of this host have denied or logged",
+    summary: "Show connections denied or logged on this node",
     load: async () => (await import("../agent/flows.ts")).flows,
   },
   {
     name: "staged",
-    summary: "Show which connections of this host's pods staged policies would end",
+    summary: "Show connections on this node that staged policies would affect",
     load: async () => (await import("../agent/staged.ts")).staged,
   },
   {
     name: "limits",
-    summary: "Work out Typha's connection limit for a cluster that is not there yet",
+    summary: "Calculate Typha's connection limit for a cluster size",
     load: async () => (await import("../limits/limits.ts")).limits,
   },
   {
     name: "clients",
-    summary: "Show who is connected to Typha, and where each client stands",
+    summary: "List Typha's clients and their sync status",
     load: async () => (await import("../fleet/clients.ts")).clients,
   },
   {
     name: "lag",
-    summary: "Show how long changes take to be in force, and who is behind",
+    summary: "Show propagation latency and lagging clients",
     load: async () => (await import("../fleet/lag.ts")).lag,
   },
   {
@@ -134,12 +134,12 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "watch",
-    summary: "Follow one of Typha's streams",
+    summary: "Stream updates from Typha",
     load: async () => (await import("../stream/watch.ts")).watch,
   },
   {
     name: "tls-check",
-    summary: "Say what is wrong with the certificates between agents and Typha",
+    summary: "Check the TLS certificates of agents and Typha",
     load: async () => (await import("../tls/tls-check.ts")).tlsCheck,
   },
 ];

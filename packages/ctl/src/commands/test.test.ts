@@ -9,26 +9,26 @@ const TESTS = join(TESTDATA, "policy-tests");
 const SHOP = join(TESTDATA, "shop");
 const root = tempDirectory();
 
-/** Runs tests on the shop that are written here. */
+/** Runs `bulrushctl test` with the given test file contents against the shop fixture. */
 function run(tests: string, ...argv: readonly string[]): Promise<CliResult> {
   const file = join(mkdtempSync(join(root, "t")), "tests.yaml");
   writeFileSync(file, tests);
   return runCli(["test", file, ...(argv.includes("--live") ? [] : ["-f", SHOP]), ...argv]);
 }
 
-/** One test of the web reaching the database. */
+/** Returns a test file with one flow, from the web pod to the database, and the given expectation. */
 const webToDb = (expectation: string): string =>
   `tests: [{ name: t, from: shop/web, to: shop/db, port: 5432, ${expectation} }]`;
 
-test("test passes what is as expected, with the manifests that the file names", async () => {
+test("test passes using the manifests listed in the test file", async () => {
   const { code, out, err } = await spawnCli(["test", join(TESTS, "shop.yaml")]);
   assert.deepEqual([code, err], [0, ""]);
-  assert.match(out, /^pass {2}nobody else does, and on no other port \(4 flows\)$/m);
-  assert.match(out, /^pass {2}shop\/web -> shop\/db TCP 22: deny$/m, "a test without a name is called by its flow");
+  assert.match(out, /^pass {2}other clients cannot reach the database \(4 flows\)$/m);
+  assert.match(out, /^pass {2}shop\/web -> shop\/db TCP 22: deny$/m, "an unnamed test must be named after its flow");
   assert.match(out, /^4 tests, 8 flows: 4 passed, 0 failed$/m);
 });
 
-test("test says what was expected, what is, and who decided", async () => {
+test("test prints the expected verdict, actual verdict and deciding rule of a failure", async () => {
   const { code, out } = await runCli(["test", join(TESTS, "failing.yaml")]);
   assert.equal(code, 1);
   assert.equal(
@@ -43,9 +43,9 @@ test("test says what was expected, what is, and who decided", async () => {
         + actual   ingress by: the end of tier default
         egress: allow by GlobalNetworkPolicy/no-metadata, rule 1 (tier default)
         ingress: deny by the end of tier default
-FAIL  a pod that is not there
+FAIL  an unknown pod
       shop/wbe -> shop/db  TCP 5432
-        cannot be judged: Unknown pod "shop/wbe"; did you mean "shop/web"?
+        cannot be evaluated: Unknown pod "shop/wbe"; did you mean "shop/web"?
 pass  the web reaches its database
 
 3 tests, 3 flows: 1 passed, 2 failed
@@ -76,17 +76,17 @@ test("test -o json has each flow with its verdict and differences", async () => 
     report.tests.map(({ name, line, passed }) => [name, line, passed]),
     [
       ["guests reach the database", 3, false],
-      ["a pod that is not there", 10, false],
+      ["an unknown pod", 10, false],
       ["the web reaches its database", 15, true],
     ],
   );
   assert.equal(report.tests[0]?.flows[0]?.verdict, "deny");
   const [first] = report.tests[0]?.flows[0]?.differences ?? [];
-  assert.deepEqual(first, { what: "verdict", expected: "allow", actual: "deny" });
+  assert.deepEqual(first, { field: "verdict", expected: "allow", actual: "deny" });
   assert.match(report.tests[1]?.flows[0]?.error ?? "", /Unknown pod/);
 });
 
-test("test -o junit is XML that says what failed, whatever the names have in them", async () => {
+test("test -o junit reports failures and escapes test names", async () => {
   const name = JSON.stringify('a <b> & "c" \u0001');
   const tests = `tests:
 - { name: ${name}, from: shop/web, to: shop/db, port: 5432, expect: deny }
@@ -100,7 +100,7 @@ test("test -o junit is XML that says what failed, whatever the names have in the
   assert.match(out, /<testcase name="fine" [^>]*\/>/);
 });
 
-const BY: readonly (readonly [expectation: string, passes: boolean])[] = [
+const EXPECTATION_CASES: readonly (readonly [expectation: string, passes: boolean])[] = [
   ["by: KubernetesNetworkPolicy/shop/db-only-from-web", true],
   ["by: shop/db-only-from-web", true],
   ["by: db-only-from-web", true],
@@ -121,40 +121,40 @@ const BY: readonly (readonly [expectation: string, passes: boolean])[] = [
   ["staged: allow", true],
   ["staged: deny", false],
 ];
-for (const [expectation, passes] of BY)
+for (const [expectation, passes] of EXPECTATION_CASES)
   test(`test ${passes ? "passes" : "fails"} ${expectation}`, async () => {
     assert.equal((await run(webToDb(expectation))).code, passes ? 0 : 1);
   });
 
-const BAD: readonly (readonly [what: string, tests: string, err: RegExp])[] = [
+const INVALID_TEST_FILES: readonly (readonly [title: string, tests: string, err: RegExp])[] = [
   ["an unknown field", webToDb("expct: allow"), /tests\.yaml:1: unknown field "expct"; did you mean "expect"\?/],
-  ["nothing expected", webToDb("protocol: tcp"), /the test expects nothing/],
-  ["another word", webToDb("expect: maybe"), /"maybe" is neither allow nor deny/],
-  ["no end", "tests: [{ from: a/b, expect: deny }]", /no "to"/],
-  ["two forms of ports", webToDb("ports: [1], expect: allow"), /"port" and "ports"/],
-  ["no tests", "manifests: [x]", /no tests/],
-  ["no YAML", "tests: [", /tests\.yaml:1: /],
+  ["a test without expectations", webToDb("protocol: tcp"), /the test expects nothing/],
+  ["an invalid verdict", webToDb("expect: maybe"), /"maybe" is neither allow nor deny/],
+  ["a missing destination", "tests: [{ from: a/b, expect: deny }]", /missing required field "to"/],
+  ["both port and ports", webToDb("ports: [1], expect: allow"), /"port" and "ports"/],
+  ["a file without tests", "manifests: [x]", /no tests/],
+  ["malformed YAML", "tests: [", /tests\.yaml:1: /],
   [
     "too many flows",
     `tests: [{ from: a/b, to: a/b, ports: [${Array.from({ length: 10_001 }, (_, i) => i + 1).join()}], expect: deny }]`,
     /10001 flows; at most 10000/,
   ],
 ];
-for (const [what, tests, err] of BAD)
-  test(`test refuses ${what}, with exit code 2`, async () => {
+for (const [title, tests, err] of INVALID_TEST_FILES)
+  test(`test rejects ${title}, with exit code 2`, async () => {
     const result = await run(tests);
     assert.deepEqual([result.code, result.out], [2, ""]);
     assert.match(result.err, err);
   });
 
-test("test says what is wrong with its command line and files, with exit code 2", async () => {
-  const noWorld = join(root, "no-world.yaml");
-  writeFileSync(noWorld, webToDb("expect: allow"));
+test("test exits with 2 for usage errors and missing files", async () => {
+  const noManifests = join(root, "no-manifests.yaml");
+  writeFileSync(noManifests, webToDb("expect: allow"));
   const rows: readonly (readonly [argv: readonly string[], err: RegExp])[] = [
-    [["test"], /Name one file of tests/],
+    [["test"], /Specify exactly one test file/],
     [["test", join(root, "none.yaml")], /Cannot read/],
-    [["test", noWorld], /Nothing to test/],
-    [["test", noWorld, "-f", join(root, "nowhere")], /nowhere/],
+    [["test", noManifests], /Nothing to test/],
+    [["test", noManifests, "-f", join(root, "nowhere")], /nowhere/],
   ];
   for (const [argv, err] of rows) {
     const result = await runCli(argv);
@@ -169,14 +169,18 @@ kind: NetworkPolice
 metadata: { name: closed, namespace: shop }
 spec: { selector: all() }
 `;
-const UNREAD: readonly (readonly [what: string, manifest: string, err: RegExp])[] = [
-  ["an unknown kind", UNKNOWN_KIND, /cannot be judged: 1 resource cannot be read$/m],
-  ["a document that is no YAML", BROKEN, /cannot be judged: 1 resource cannot be read$/m],
-  ["both", `${UNKNOWN_KIND}---\n${BROKEN}`, /cannot be judged: 2 resources cannot be read$/m],
+const INVALID_MANIFESTS: readonly (readonly [title: string, manifest: string, err: RegExp])[] = [
+  ["an unknown kind", UNKNOWN_KIND, /Cannot run the tests: 1 resource failed validation$/m],
+  ["malformed YAML", BROKEN, /Cannot run the tests: 1 resource failed validation$/m],
+  [
+    "an unknown kind and malformed YAML",
+    `${UNKNOWN_KIND}---\n${BROKEN}`,
+    /Cannot run the tests: 2 resources failed validation$/m,
+  ],
 ];
-for (const [what, manifest, err] of UNREAD)
-  test(`test judges nothing where a manifest has ${what}: exit code 2`, async () => {
-    const dir = mkdtempSync(join(root, "unread"));
+for (const [title, manifest, err] of INVALID_MANIFESTS)
+  test(`test exits with 2 without running tests when a manifest has ${title}`, async () => {
+    const dir = mkdtempSync(join(root, "invalid"));
     writeFileSync(join(dir, "policy.yaml"), manifest);
     const named = join(dir, "tests.yaml");
     writeFileSync(named, `manifests: [${JSON.stringify(SHOP)}, policy.yaml]\n${webToDb("expect: allow")}`);
@@ -190,17 +194,17 @@ for (const [what, manifest, err] of UNREAD)
     }
   });
 
-test("test --live judges what agents have in the place of what cannot be read", async () => {
+test("test --live runs despite an invalid resource in the datastore", async () => {
   const dir = mkdtempSync(join(root, "live"));
   cpSync(SHOP, dir, { recursive: true });
   writeFileSync(join(dir, "unknown.yaml"), UNKNOWN_KIND);
-  const file = join(root, "live-unread.yaml");
+  const file = join(root, "live-invalid.yaml");
   writeFileSync(file, webToDb("expect: allow"));
   const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: dir };
   assert.equal((await runCli(["test", file, "--live"], "", env)).code, 0);
 });
 
-test("test takes a service as each of its backends", async () => {
+test("test evaluates each backend of a Service", async () => {
   const path = join(root, "service.json");
   const service = {
     apiVersion: "v1",
@@ -225,12 +229,16 @@ test("test takes a service as each of its backends", async () => {
   const { code, out } = await run(tests, "-f", path);
   assert.equal(code, 1);
   assert.match(out, /^pass {2}shop\/web -> service:shop\/db TCP 5432: allow \(2 flows\)$/m);
-  assert.match(out, /^FAIL {2}other\/guest -> service:shop\/db/m, "one of the backends is no pod of the shop");
+  assert.match(
+    out,
+    /^FAIL {2}other\/guest -> service:shop\/db/m,
+    "the backend that is not a known pod must be allowed",
+  );
   assert.match(out, /other\/guest -> 10\.0\.2\.9 {2}TCP 5432\n {8}- expected verdict: deny/);
-  assert.match(out, /cannot be judged: Unknown service "shop\/none"/);
+  assert.match(out, /cannot be evaluated: Unknown service "shop\/none"/);
 });
 
-test("test --live asks the datastore of the environment", async () => {
+test("test --live reads the configured datastore", async () => {
   const file = join(root, "live.yaml");
   writeFileSync(file, webToDb("expect: allow, by: shop/db-only-from-web"));
   const env = { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: SHOP };

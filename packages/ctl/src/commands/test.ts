@@ -5,8 +5,8 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
-import { readManifestsOf, unreadText } from "../input/manifests.ts";
-import { readWorld, type World, WORLD_OPTIONS } from "../input/world.ts";
+import { readManifestPaths, summarizeInvalid } from "../input/manifests.ts";
+import { readClusterState, type ClusterState, STATE_OPTIONS } from "../input/cluster-state.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { junitXml, summaryText, testRecord, testText } from "../policy-test/report.ts";
 import { runTest } from "../policy-test/run-tests.ts";
@@ -14,13 +14,12 @@ import { readTestFile, type TestFile } from "../policy-test/test-file.ts";
 
 const FORMATS = ["text", "json", "yaml", "junit"] as const;
 
-/** bulrushctl test FILE [-f PATH | --live] */
 export const testCommand: Command = {
   usage: ["test FILE [-f PATH | --live] [-o FORMAT]"],
   description: [
-    "Judges the connections of a file of tests with the graph that the agents program the kernel from, and compares the verdicts with what the file expects: unit tests for policy, made for CI. FILE is YAML or JSON; its manifests are named beside it, or by -f, or they are those of the datastore (--live).",
-    "from and to are what explain takes; protocol is tcp where it is left out; sourcePort, icmpType, icmpCode and ipVersion may stand there too. Lists mean each of these to each of those. by names what decides: a policy as explain does (its last parts are enough), with `, rule 0` for one rule, ` (tier NAME)` for its tier; profile/NAME; or `tier NAME` for the end of a tier. egress and ingress say it of one side; staged is the verdict once staged policies are enforced.",
-    "A flow that cannot be judged (there is no such pod) fails its test. Exit code 0: all passed. 1: some failed. 2: the tests cannot be run, or a manifest cannot be read (--live: what the agents have in its place is judged).",
+    "Run policy unit tests. Each connection in FILE (YAML or JSON) is evaluated with the agents' calculation graph and compared with its expected verdict. Resources come from -f, from the datastore (--live), or from the file's `manifests` paths, which are relative to FILE.",
+    "`from` and `to` accept the same values as in explain, and lists expand to every combination. `protocol` defaults to tcp; `sourcePort`, `icmpType`, `icmpCode` and `ipVersion` are optional. `by` is the expected deciding policy, named as in explain or by its trailing segments, optionally followed by `, rule 0` and ` (tier NAME)`. It can also be profile/NAME, or `tier NAME` for a tier's default action. `egress` and `ingress` set expectations for one side. `staged` is the expected verdict with staged policies enforced.",
+    "A flow that cannot be evaluated, for example from an unknown pod, fails its test. Exits with 0 if all tests pass, 1 if any fails, and 2 if the tests cannot run or a manifest is invalid. With --live, invalid resources are evaluated as the agents enforce them.",
   ],
   sample: [
     "manifests: [cluster/, policies.yaml]",
@@ -37,11 +36,11 @@ export const testCommand: Command = {
     "  expect: deny",
     "  ingress: { expect: deny, by: tier default }",
   ],
-  options: [...WORLD_OPTIONS, outputOption(FORMATS, "text")],
+  options: [...STATE_OPTIONS, outputOption(FORMATS, "text")],
   examples: [
-    { what: "in CI, with a report that it shows", line: "bulrushctl test policy-tests.yaml -o junit > report.xml" },
-    { what: "does the cluster do it as things stand now?", line: "bulrushctl test policy-tests.yaml --live" },
-    { what: "would it with these policies?", line: "bulrushctl test policy-tests.yaml -f cluster/" },
+    { description: "Write a JUnit report for CI", command: "bulrushctl test policy-tests.yaml -o junit > report.xml" },
+    { description: "Test the live cluster", command: "bulrushctl test policy-tests.yaml --live" },
+    { description: "Test a directory of manifests", command: "bulrushctl test policy-tests.yaml -f cluster/" },
   ],
   failureCode: 2,
   run: runTestCommand,
@@ -49,14 +48,15 @@ export const testCommand: Command = {
 
 async function runTestCommand(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const [path, ...more] = args.positionals;
-  if (path === undefined || more.length > 0) throw usageError("Name one file of tests: bulrushctl test FILE");
+  const [path, ...extraArgs] = args.positionals;
+  if (path === undefined || extraArgs.length > 0)
+    throw usageError("Specify exactly one test file: bulrushctl test FILE");
   const file = readTestFile(await readText(path), path);
-  const world = await worldOf(file, path, args, io);
-  // A policy that is missing opens what it was to deny, and no test may have asked for that.
-  const unread = unreadText(world.problems);
-  if (unread !== undefined) throw inputError(`The tests cannot be judged: ${unread}`);
-  const explainer = await explainerFor(world);
+  const cluster = await readStateUnderTest(file, path, args, io);
+  // Skipping an invalid policy could allow traffic that no test covers, so invalid manifests fail the run.
+  const invalidSummary = summarizeInvalid(cluster.problems);
+  if (invalidSummary !== undefined) throw inputError(`Cannot run the tests: ${invalidSummary}`);
+  const explainer = await explainerFor(cluster);
   const results = file.tests.map((test) => runTest(test, explainer));
   switch (format) {
     case "text":
@@ -75,13 +75,13 @@ async function runTestCommand(args: Arguments, io: CommandIo): Promise<number> {
   return results.every(({ passed }) => passed) ? 0 : 1;
 }
 
-/** What the command line names, else what the file does. */
-function worldOf(file: TestFile, path: string, args: Arguments, io: CommandIo): Promise<World> {
-  if (args.has("file") || args.has("live")) return readWorld(args, io);
+/** Reads the cluster state from -f or --live, falling back to the manifests listed in the test file. */
+function readStateUnderTest(file: TestFile, path: string, args: Arguments, io: CommandIo): Promise<ClusterState> {
+  if (args.has("file") || args.has("live")) return readClusterState(args, io);
   if (file.manifests.length === 0)
-    throw usageError(`Nothing to test: give -f PATH or --live, or "manifests" in ${path}`);
+    throw usageError(`Nothing to test: specify -f PATH or --live, or "manifests" in ${path}`);
   const paths = file.manifests.map((manifest) => resolve(dirname(path), manifest));
-  return readManifestsOf(paths, io);
+  return readManifestPaths(paths, io);
 }
 
 async function readText(path: string): Promise<string> {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Judgement } from "../input/judge.ts";
+import type { ValidationResult } from "../input/validation.ts";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
 const BAD = `${TESTDATA}/bad`;
 
-test("validate is quiet and exits 0, when all is well", async () => {
+test("validate prints only a summary and exits with 0 for valid manifests", async () => {
   assert.deepEqual(await runCli(["validate", "-f", `${TESTDATA}/shop`]), {
     code: 0,
     out: "9 resources, all valid\n",
@@ -16,7 +16,7 @@ test("validate is quiet and exits 0, when all is well", async () => {
 test("validate exits 1 and names file, line, resource and field", async () => {
   const { code, out, err } = await runCli(["validate", "-f", BAD]);
   assert.equal(code, 1);
-  assert.equal(out, "5 resources, 4 bad\n");
+  assert.equal(out, "5 resources, 4 invalid\n");
   const lines = err.trimEnd().split("\n");
   assert.equal(lines.length, 4);
   assert.match(
@@ -31,12 +31,12 @@ test("validate exits 1 and names file, line, resource and field", async () => {
   assert.match(err, /^error: twice\.yaml:1: NetworkPolicy shop\/good: Already defined in broken\.yaml:13/m);
 });
 
-test("validate -o json has each resource once, with all that is wrong with it", async () => {
+test("validate -o json lists each resource once with all its errors", async () => {
   const { code, out, err } = await runCli(["validate", "-f", BAD, "-o", "json"]);
   assert.deepEqual([code, err], [1, ""]);
-  const judgements = JSON.parse(out) as Judgement[];
+  const results = JSON.parse(out) as ValidationResult[];
   assert.deepEqual(
-    judgements.map(({ kind, namespace, name, valid, errors }) => [
+    results.map(({ kind, namespace, name, valid, errors }) => [
       kind,
       namespace,
       name,
@@ -51,7 +51,7 @@ test("validate -o json has each resource once, with all that is wrong with it", 
       ["NetworkPolicy", "shop", "good", false, [""]],
     ],
   );
-  for (const { errors } of judgements) for (const { message } of errors) assert.notEqual(message, "");
+  for (const { errors } of results) for (const { message } of errors) assert.notEqual(message, "");
 });
 
 test("validate reads standard input", async () => {
@@ -63,28 +63,28 @@ test("validate reads standard input", async () => {
   });
   const { code, out } = await runCli(["validate", "-f", "-", "-o", "ndjson"], manifest);
   assert.equal(code, 1);
-  const judgement = JSON.parse(out) as Judgement;
-  assert.deepEqual([judgement.name, judgement.file, judgement.errors[0]?.path], ["t", "-", "spec.order"]);
+  const result = JSON.parse(out) as ValidationResult;
+  assert.deepEqual([result.name, result.file, result.errors[0]?.path], ["t", "-", "spec.order"]);
 });
 
-test("validate says so, when there is nothing at the path", async () => {
+test("validate reports a missing path", async () => {
   const { code, err } = await runCli(["validate", "-f", `${TESTDATA}/nothing-here`]);
   assert.equal(code, 1);
-  assert.match(err, /^error: Nothing at ".*nothing-here"/);
+  assert.match(err, /^error: No such file or directory: ".*nothing-here"/);
 });
 
-test("validate says once that a policy has a bad label, at the label's line", async () => {
+test("validate reports an invalid label once, at the label's line", async () => {
   const manifest =
     "apiVersion: projectcalico.org/v3\nkind: NetworkPolicy\nmetadata:\n  name: p\n  labels:\n    prod: true\n";
   const { code, out, err } = await runCli(["validate", "-f", "-"], manifest);
-  assert.deepEqual([code, out], [1, "1 resource, 1 bad\n"]);
+  assert.deepEqual([code, out], [1, "1 resource, 1 invalid\n"]);
   assert.match(
     err,
     /^error: -:6: NetworkPolicy default\/p: metadata\.labels\.prod: Expected a quoted string, found true$/m,
   );
 });
 
-test("validate warns of what is legal and surely not meant, with a code, and exits 0", async () => {
+test("validate warns about a likely mistake with a warning code and exits with 0", async () => {
   const manifest = JSON.stringify({
     apiVersion: "projectcalico.org/v3",
     kind: "NetworkPolicy",
@@ -98,13 +98,13 @@ test("validate warns of what is legal and surely not meant, with a code, and exi
     /^warning: -:1: NetworkPolicy shop\/p: spec\.ingress: All rules only log: .* \[only-log-rules\]\n$/,
   );
   const { code, out } = await runCli(["validate", "-f", "-", "-o", "json"], manifest);
-  const [judgement] = JSON.parse(out) as Judgement[];
-  assert.deepEqual([code, judgement?.valid, judgement?.errors], [0, true, []]);
-  const [warning] = judgement?.warnings ?? [];
+  const [result] = JSON.parse(out) as ValidationResult[];
+  assert.deepEqual([code, result?.valid, result?.errors], [0, true, []]);
+  const [warning] = result?.warnings ?? [];
   assert.deepEqual([warning?.path, warning?.code], ["spec.ingress", "only-log-rules"]);
 });
 
-test("validate says nothing more of a resource that is bad", async () => {
+test("validate does not lint an invalid resource", async () => {
   const manifest = JSON.stringify({
     apiVersion: "projectcalico.org/v3",
     kind: "NetworkPolicy",
@@ -112,25 +112,29 @@ test("validate says nothing more of a resource that is bad", async () => {
     spec: { selector: "a = b", ingress: [{ action: "Log" }] },
   });
   const { code, out } = await runCli(["validate", "-f", "-"], manifest);
-  assert.deepEqual([code, out], [1, "1 resource, 1 bad\n"]);
+  assert.deepEqual([code, out], [1, "1 resource, 1 invalid\n"]);
 });
 
-test("validate warns of an action in lower case as of what it counts as, and exits 0", async () => {
+test("validate warns about a lowercase action and exits with 0", async () => {
   const policy = (action: string): string =>
     `apiVersion: projectcalico.org/v3\nkind: NetworkPolicy\nmetadata: {name: p, namespace: shop}\nspec:\n  ingress:\n  - action: ${action}\n`;
   const { code, out, err } = await runCli(["validate", "-f", "-"], policy("allow"));
   assert.deepEqual([code, out], [0, "1 resource, all valid, 1 warning\n"]);
   assert.match(
     err,
-    /^warning: -:1: NetworkPolicy shop\/p: spec\.ingress\[0\]\.action: Treated as "Allow"; .*"allow" \[word-in-other-case\]\n$/,
+    /^warning: -:1: NetworkPolicy shop\/p: spec\.ingress\[0\]\.action: Treated as "Allow"; .*"allow" \[incorrect-case\]\n$/,
   );
-  const written = await runCli(["convert", "-f", "-"], policy("allow"));
-  assert.equal(written.out, (await runCli(["convert", "-f", "-"], policy("Allow"))).out, "as it is enforced");
+  const converted = await runCli(["convert", "-f", "-"], policy("allow"));
+  assert.equal(
+    converted.out,
+    (await runCli(["convert", "-f", "-"], policy("Allow"))).out,
+    "both spellings must convert alike",
+  );
   const bad = await runCli(["validate", "-f", "-"], policy("permit"));
-  assert.equal(bad.code, 1, "what is no word is an error");
+  assert.equal(bad.code, 1, "an unknown action must be an error");
 });
 
-test("validate says which field is meant by a misspelt one", async () => {
+test("validate suggests the correct name for a misspelled field", async () => {
   const manifest =
     "apiVersion: projectcalico.org/v3\nkind: NetworkPolicy\nmetadata: {name: p, namespace: shop}\nspec: {selctor: a == 'b', somethingElse: 1}\n";
   const { code, err } = await runCli(["validate", "-f", "-"], manifest);

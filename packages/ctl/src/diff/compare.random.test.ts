@@ -5,9 +5,9 @@ import { convertResources } from "@bulrush/convert";
 import type { Flow, FlowEnd } from "@bulrush/explain";
 import type { Resource } from "@bulrush/model";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
-import { compareWorlds, type FlowChange, sideChanges } from "./compare.ts";
+import { compareStates, type FlowChange, sideChanges } from "./compare.ts";
 
-const WORLDS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 20;
+const ITERATIONS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 500 : 20;
 const FLOWS = 400;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
@@ -17,8 +17,8 @@ const NETS = ["10.1.0.0/16", "10.1.2.0/24", "10.1.2.3/32", "203.0.113.0/24", "0.
 const NAMESPACE = { apiVersion: "v1", kind: "Namespace", metadata: { name: "n" } } as Resource;
 const PORTS = [1, 22, 79, 80, 81, 443, 8080, 65535];
 
-/** Values out of a few, so that what two rules say meets. */
-class Maker {
+/** Generates random resources and flows from small value pools, so that rules often overlap. */
+class FixtureGenerator {
   readonly #random: Random;
 
   constructor(random: Random) {
@@ -33,8 +33,8 @@ class Maker {
     return list[Math.floor(this.#random() * list.length)] as T;
   }
 
-  some<T>(list: readonly T[], most: number): T[] {
-    return Array.from({ length: 1 + Math.floor(this.#random() * most) }, () => this.pick(list));
+  some<T>(list: readonly T[], maxCount: number): T[] {
+    return Array.from({ length: 1 + Math.floor(this.#random() * maxCount) }, () => this.pick(list));
   }
 
   selector(): string {
@@ -127,42 +127,47 @@ class Maker {
   }
 }
 
-test("compareWorlds() tells of every flow that changes, and of none that does not", async (t) => {
-  const seen = { changed: 0, same: 0, changes: 0 };
-  for (let seed = SEED; seed < SEED + WORLDS; seed++) {
-    const make = new Maker(seededRandom(seed));
-    const pods = [NAMESPACE, ...PODS.map((name, i) => make.pod(name, i))];
-    const policies = ["p", "q", "r"].map((name) => make.policy(name));
-    const later = policies.flatMap((policy) =>
-      make.chance(0.5) ? [policy] : make.chance(0.3) ? [] : [make.policy(policy.metadata.name)],
+test("compareStates() reports every flow whose verdict changes, and only verdict changes", async (t) => {
+  const counts = { changed: 0, same: 0, changes: 0 };
+  for (let seed = SEED; seed < SEED + ITERATIONS; seed++) {
+    const generate = new FixtureGenerator(seededRandom(seed));
+    const pods = [NAMESPACE, ...PODS.map((name, i) => generate.pod(name, i))];
+    const policies = ["p", "q", "r"].map((name) => generate.policy(name));
+    const updatedPolicies = policies.flatMap((policy) =>
+      generate.chance(0.5) ? [policy] : generate.chance(0.3) ? [] : [generate.policy(policy.metadata.name)],
     );
-    const [before, after] = [await explainerOf([...pods, ...policies]), await explainerOf([...pods, ...later])];
-    const comparison = compareWorlds(before, after, 1_000_000);
-    assert.deepEqual(comparison.bounded, [], `seed ${seed}`);
-    seen.changes += comparison.changes.length;
+    const [before, after] = [
+      await explainerOf([...pods, ...policies]),
+      await explainerOf([...pods, ...updatedPolicies]),
+    ];
+    const comparison = compareStates(before, after, 1_000_000);
+    assert.deepEqual(comparison.incomplete, [], `seed ${seed}`);
+    counts.changes += comparison.changes.length;
     for (let i = 0; i < FLOWS; i++) {
-      const flow = make.flow();
+      const flow = generate.flow();
       if (JSON.stringify(flow.source) === JSON.stringify(flow.destination)) continue;
       const [a, b] = [before.explain(flow), after.explain(flow)];
       const sides = sideChanges(a, b);
-      const told = comparison.changes.some(
+      const isReported = comparison.changes.some(
         (change) => JSON.stringify(change.sides) === JSON.stringify(sides) && hasTraffic(change, flow),
       );
       if (a.verdict === b.verdict) {
-        seen.same++;
+        counts.same++;
         continue;
       }
-      seen.changed++;
+      counts.changed++;
       assert.ok(
-        told,
+        isReported,
         `seed ${seed}: ${JSON.stringify({ flow, sides })} is not among ${JSON.stringify(comparison.changes)}`,
       );
     }
-    for (const { before: was, after: is, sides } of comparison.changes)
-      assert.ok(was !== is && sides.length > 0, `seed ${seed}`);
+    for (const { before: oldVerdict, after: newVerdict, sides } of comparison.changes)
+      assert.ok(oldVerdict !== newVerdict && sides.length > 0, `seed ${seed}`);
   }
-  t.diagnostic(`${WORLDS} worlds: ${seen.changed} flows changed, ${seen.same} did not, ${seen.changes} changes told`);
-  assert.ok(seen.changed > 100 && seen.same > 100 && seen.changes > 20, JSON.stringify(seen));
+  t.diagnostic(
+    `${ITERATIONS} clusters: ${counts.changed} flows changed, ${counts.same} did not, ${counts.changes} changes reported`,
+  );
+  assert.ok(counts.changed > 100 && counts.same > 100 && counts.changes > 20, JSON.stringify(counts));
 });
 
 function explainerOf(resources: readonly Resource[]): Promise<Explainer> {

@@ -2,30 +2,30 @@ import type { FlowVerdict, Outcome } from "@bulrush/explain";
 import type { PortRange } from "@bulrush/proto";
 import type { Explainer } from "../flow/explain-input.ts";
 import { decidedBy } from "../flow/print-verdict.ts";
-import { type EndClass, findEnds } from "./ends.ts";
+import { type EndpointClass, classifyEndpoints } from "./endpoint-classes.ts";
 import { type CandidateFlow, countFlows, flowsOf } from "./flows.ts";
-import { findTouched, rulesNamed } from "./touched.ts";
-import { type Traffic, trafficOf } from "./traffic.ts";
-import { Traits } from "./traits.ts";
+import { analyzeImpact, rulesNamed } from "./change-impact.ts";
+import { type Traffic, classifyTraffic } from "./traffic.ts";
+import { AddressTraits } from "./address-traits.ts";
 
-/** One side that says something else than before. */
+/** A change in the verdict or deciding rule on one side of a flow. */
 export interface SideChange {
-  /** "egress", "ingress", or those "at host endpoint node/name". */
+  /** The side of the flow: "egress", "ingress", or a label such as "ingress (normal) at host endpoint node/name". */
   readonly side: string;
-  readonly before: SideWord;
-  readonly after: SideWord;
+  readonly before: SideDecision;
+  readonly after: SideDecision;
 }
 
-/** What a side says; "absent" where it does not judge. */
-interface SideWord {
+/** The decision on one side of a flow. The verdict is "absent" if that side is not evaluated. */
+interface SideDecision {
   readonly verdict: Outcome["verdict"] | "absent";
-  /** As explain names it. */
+  /** The deciding policy and rule, formatted as in `bulrushctl explain`. */
   readonly by: string;
 }
 
-/** Traffic of one kind. */
+/** A protocol, with ports or an ICMP type, whose verdict changed. */
 export interface ChangedTraffic {
-  /** A name or number; 253 stands for every protocol that no rule names. */
+  /** Protocol name or number. 253 represents every protocol that no rule mentions. */
   readonly protocol: string | number;
   /** Destination ports, merged; absent for protocols without ports. */
   readonly ports?: readonly PortRange[];
@@ -34,104 +34,105 @@ export interface ChangedTraffic {
   readonly ipVersions: readonly (4 | 6)[];
 }
 
-/** Flows between two kinds of ends that are judged otherwise than before, for one reason. */
+/** Flows between two endpoint classes whose verdict changed for the same reason. */
 export interface FlowChange {
   readonly from: string;
   readonly to: string;
-  /** How many ends are like these, themselves included. */
+  /** Number of endpoints in the source class. `toCount` is the size of the destination class. */
   readonly fromCount: number;
   readonly toCount: number;
   readonly before: FlowVerdict["verdict"];
   readonly after: FlowVerdict["verdict"];
   readonly sides: readonly SideChange[];
   readonly traffic: readonly ChangedTraffic[];
-  /** True when it is all traffic that there can be. */
+  /** Whether the change covers every protocol, port and IP version between the two classes. */
   readonly isAllTraffic: boolean;
 }
 
+/** The result of comparing two cluster states, as printed by `bulrushctl diff -o json`. */
 export interface Comparison {
   readonly changes: readonly FlowChange[];
-  /** Flows judged, before and after. */
-  readonly looked: number;
-  /** What was left out for the bounds; empty where all was looked at. */
-  readonly bounded: readonly string[];
-  readonly endClasses: number;
+  /** Number of flows that were evaluated in both states. */
+  readonly evaluatedFlows: number;
+  /** Reasons that the comparison is incomplete, such as a limit being reached. Empty if it is complete. */
+  readonly incomplete: readonly string[];
+  readonly endpointClasses: number;
   readonly trafficClasses: number;
-  /** Endpoints that are there only after, or only before. */
-  readonly fresh: readonly string[];
-  readonly gone: readonly string[];
+  /** IDs of endpoints that exist only in the new state. `removed` lists the endpoints only in the old state. */
+  readonly added: readonly string[];
+  readonly removed: readonly string[];
 }
 
 /**
- * Finds the flows that are judged otherwise after than before. Ends, addresses and traffic are put into classes that no
- * rule of the policies concerned can tell apart, and one flow is judged for each pair of ends and class of traffic: so
- * what is found holds for all, and nothing is missed but for the bounds, which are named. Ends that are there only before
- * or only after are not compared.
+ * Finds the flows whose verdict differs between two cluster states. Endpoints, addresses and traffic are grouped into
+ * classes that no rule can distinguish, and one representative flow is evaluated for each pair of endpoint classes and
+ * each traffic class. The result is exhaustive unless `incomplete` reports a limit. Endpoints that exist in only one
+ * state are not compared.
  */
-export function compareWorlds(before: Explainer, after: Explainer, maxFlows: number): Comparison {
+export function compareStates(before: Explainer, after: Explainer, maxFlows: number): Comparison {
   const pair = { before: before.state, after: after.state };
-  const touched = findTouched(pair);
-  const lists = [...pair.before.policies.keys(), ...pair.after.policies.keys()];
+  const affected = analyzeImpact(pair);
+  const policyNames = [...pair.before.policies.keys(), ...pair.after.policies.keys()];
   const profiles = [...pair.before.profiles.keys(), ...pair.after.profiles.keys()].map((name) => `profile/${name}`);
   const states = [pair.before, pair.after];
   const rulesOf = (names: Iterable<string>) =>
     [...new Set(names)].flatMap((name) => states.flatMap((state) => rulesNamed(state, name)));
-  const nets = rulesOf([...lists, ...profiles]).flatMap((rule) => [
+  const nets = rulesOf([...policyNames, ...profiles]).flatMap((rule) => [
     ...(rule.src_net ?? []),
     ...(rule.dst_net ?? []),
     ...(rule.not_src_net ?? []),
     ...(rule.not_dst_net ?? []),
   ]);
-  const ends = findEnds(pair, new Traits(pair, nets), touched);
-  // What an untouched end says of its ports decides as well over flows to it.
-  const concerned = ends.classes.flatMap((end) => end.lists);
-  const { classes: traffic, bounded } = trafficOf(rulesOf(concerned), states);
-  const found = new Map<string, Found>();
-  const total = countFlows(ends.classes, traffic.length);
-  let looked = 0;
-  for (const [source, target, flow] of flowsOf(ends.classes, traffic)) {
-    if (looked >= maxFlows) break;
-    looked++;
+  const endpoints = classifyEndpoints(pair, new AddressTraits(pair, nets), affected);
+  // Include the policies of unaffected endpoints, because their port rules also decide flows from affected endpoints.
+  const relevantNames = endpoints.classes.flatMap((endpoint) => endpoint.policyNames);
+  const { classes: traffic, incomplete } = classifyTraffic(rulesOf(relevantNames), states);
+  const pending = new Map<string, PendingChange>();
+  const total = countFlows(endpoints.classes, traffic.length);
+  let evaluatedFlows = 0;
+  for (const [source, target, flow] of flowsOf(endpoints.classes, traffic)) {
+    if (evaluatedFlows >= maxFlows) break;
+    evaluatedFlows++;
     const [a, b] = [before.explain(flow.flow), after.explain(flow.flow)];
-    if (a.verdict !== b.verdict) merge(found, source, target, flow, a, b);
+    if (a.verdict !== b.verdict) merge(pending, source, target, flow, a, b);
   }
-  const all = [
-    ...bounded,
-    ...(looked === total ? [] : [`${looked} of ${total} flows were looked at: raise --max-flows`]),
+  const reasons = [
+    ...incomplete,
+    ...(evaluatedFlows === total ? [] : [`${evaluatedFlows} of ${total} flows were evaluated: raise --max-flows`]),
   ];
   return {
-    changes: [...found.values()].map((one) => changeOf(one, traffic.length)),
-    looked,
-    bounded: all,
-    endClasses: ends.classes.length,
+    changes: [...pending.values()].map((change) => changeOf(change, traffic.length)),
+    evaluatedFlows,
+    incomplete: reasons,
+    endpointClasses: endpoints.classes.length,
     trafficClasses: traffic.length,
-    fresh: ends.fresh,
-    gone: ends.gone,
+    added: endpoints.added,
+    removed: endpoints.removed,
   };
 }
 
-/** A change while it is gathered: one entry for each class of traffic and IP version. */
-interface Found extends Omit<FlowChange, "traffic" | "isAllTraffic"> {
+/** A flow change being accumulated, with one hit per changed traffic class and IP version. */
+interface PendingChange extends Omit<FlowChange, "traffic" | "isAllTraffic"> {
   readonly families: number;
   readonly hits: { readonly traffic: Traffic; readonly ipVersion: 4 | 6 }[];
 }
 
 function merge(
-  found: Map<string, Found>,
-  source: EndClass,
-  target: EndClass,
+  pending: Map<string, PendingChange>,
+  source: EndpointClass,
+  target: EndpointClass,
   { traffic, ipVersion, toName }: CandidateFlow,
   before: FlowVerdict,
   after: FlowVerdict,
 ): void {
   const sides = sideChanges(before, after);
   const key = JSON.stringify([source.name, target.name, sides]);
-  const known = found.get(key);
-  if (known !== undefined) {
-    known.hits.push({ traffic, ipVersion });
+  const existing = pending.get(key);
+  if (existing !== undefined) {
+    existing.hits.push({ traffic, ipVersion });
     return;
   }
-  found.set(key, {
+  pending.set(key, {
     from: source.name,
     to: toName,
     fromCount: source.count,
@@ -144,15 +145,15 @@ function merge(
   });
 }
 
-/** Traffic that differs in its ports or IP version only is told once. */
-function changeOf({ hits, families, ...change }: Found, trafficClasses: number): FlowChange {
+/** Builds a {@link FlowChange}, merging traffic that differs only in destination port or IP version. */
+function changeOf({ hits, families, ...change }: PendingChange, trafficClasses: number): FlowChange {
   const merged = new Map<string, { traffic: Traffic; ports: PortRange[]; versions: Set<4 | 6> }>();
   for (const { traffic, ipVersion } of hits) {
     const key = JSON.stringify([traffic.protocol, traffic.sourcePort, traffic.icmp]);
-    const known = merged.get(key) ?? { traffic, ports: [], versions: new Set() };
-    merged.set(key, known);
-    if (traffic.ports !== undefined) known.ports.push(traffic.ports);
-    known.versions.add(ipVersion);
+    const existing = merged.get(key) ?? { traffic, ports: [], versions: new Set() };
+    merged.set(key, existing);
+    if (traffic.ports !== undefined) existing.ports.push(traffic.ports);
+    existing.versions.add(ipVersion);
   }
   return {
     ...change,
@@ -167,21 +168,22 @@ function changeOf({ hits, families, ...change }: Found, trafficClasses: number):
   };
 }
 
-/** The sides that say something else, or for another reason. */
+/** Returns the sides of a flow whose verdict or deciding rule changed. */
 export function sideChanges(before: FlowVerdict, after: FlowVerdict): SideChange[] {
   const [a, b] = [sidesOf(before), sidesOf(after)];
   const out: SideChange[] = [];
   for (const side of new Set([...a.keys(), ...b.keys()])) {
-    const [was, is] = [a.get(side) ?? ABSENT, b.get(side) ?? ABSENT];
-    if (was.verdict !== is.verdict || was.by !== is.by) out.push({ side, before: was, after: is });
+    const [previous, current] = [a.get(side) ?? ABSENT, b.get(side) ?? ABSENT];
+    if (previous.verdict !== current.verdict || previous.by !== current.by)
+      out.push({ side, before: previous, after: current });
   }
   return out;
 }
 
-const ABSENT: SideWord = { verdict: "absent", by: "" };
+const ABSENT: SideDecision = { verdict: "absent", by: "" };
 
-function sidesOf({ egress, ingress, hosts = [] }: FlowVerdict): ReadonlyMap<string, SideWord> {
-  const out = new Map<string, SideWord>();
+function sidesOf({ egress, ingress, hosts = [] }: FlowVerdict): ReadonlyMap<string, SideDecision> {
+  const out = new Map<string, SideDecision>();
   const add = (side: string, outcome: Outcome | undefined): void => {
     if (outcome === undefined) return;
     const decider = decidedBy(outcome);
@@ -196,8 +198,8 @@ function sidesOf({ egress, ingress, hosts = [] }: FlowVerdict): ReadonlyMap<stri
 function mergedPorts(ports: readonly PortRange[]): readonly PortRange[] {
   const merged: { first: number; last: number }[] = [];
   for (const { first, last } of ports.toSorted((a, b) => a.first - b.first)) {
-    const end = merged.at(-1);
-    if (end !== undefined && first <= end.last + 1) end.last = Math.max(end.last, last);
+    const lastRange = merged.at(-1);
+    if (lastRange !== undefined && first <= lastRange.last + 1) lastRange.last = Math.max(lastRange.last, last);
     else merged.push({ first, last });
   }
   return merged;

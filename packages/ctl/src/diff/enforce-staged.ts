@@ -1,8 +1,8 @@
 import { type ManifestResource, resourceIdOf } from "@bulrush/convert";
 import { CALICO_V3, isObject, type JsonObject, type Resource } from "@bulrush/model";
-import type { WorldChange } from "./world-change.ts";
+import type { StateChange } from "./state-change.ts";
 
-/** What each staged kind becomes. */
+/** Maps each staged policy kind to its enforced kind. */
 const ENFORCED: Readonly<Record<string, Pick<Resource, "apiVersion" | "kind">>> = {
   StagedNetworkPolicy: { apiVersion: CALICO_V3, kind: "NetworkPolicy" },
   StagedGlobalNetworkPolicy: { apiVersion: CALICO_V3, kind: "GlobalNetworkPolicy" },
@@ -10,10 +10,10 @@ const ENFORCED: Readonly<Record<string, Pick<Resource, "apiVersion" | "kind">>> 
 };
 
 /**
- * The change that enforces the staged policies among the resources: each takes the place of the policy of its name, or
- * takes it away where its `stagedAction` is Delete. Of two of one name the later counts.
+ * Returns the change that enforces the staged policies in `resources`. Each staged policy replaces the policy of the
+ * same name, or deletes it if `stagedAction` is Delete. The last definition of a duplicate staged policy wins.
  */
-export function enforceStaged(resources: readonly ManifestResource[]): WorldChange {
+export function enforceStaged(resources: readonly ManifestResource[]): StateChange {
   const staged = new Map<string, ManifestResource>();
   for (const entry of resources) {
     const { apiVersion, kind } = entry.resource;

@@ -1,47 +1,47 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { EndClass } from "./ends.ts";
+import type { EndpointClass } from "./endpoint-classes.ts";
 import { countFlows, flowsOf } from "./flows.ts";
 import type { Traffic } from "./traffic.ts";
 
 const OTHER = { name: "other", end: { address: "10.0.0.2" } };
 
-const endClass: fc.Arbitrary<EndClass> = fc
+const endpointClass: fc.Arbitrary<EndpointClass> = fc
   .record({
     families: fc.subarray([4, 6] as const),
-    touched: fc.subarray(["ingress", "egress"] as const),
+    affectedDirections: fc.subarray(["ingress", "egress"] as const),
     hasOther: fc.boolean(),
   })
-  .map(({ families, touched, hasOther }) => ({
+  .map(({ families, affectedDirections, hasOther }) => ({
     name: "one",
     end: { address: "10.0.0.1" },
     ...(hasOther && { other: OTHER }),
     count: hasOther ? 2 : 1,
     families,
-    touched,
-    lists: [],
+    affectedDirections,
+    policyNames: [],
   }));
 
-test("countFlows() is how many flowsOf() yields", () => {
+test("countFlows() equals the number of flows that flowsOf() yields", () => {
   fc.assert(
-    fc.property(fc.array(endClass, { maxLength: 12 }), fc.nat({ max: 4 }), (ends, kinds) => {
+    fc.property(fc.array(endpointClass, { maxLength: 12 }), fc.nat({ max: 4 }), (endpoints, kinds) => {
       const traffic = Array.from({ length: kinds }, (_, i): Traffic => ({ protocol: i }));
-      assert.equal(countFlows(ends, kinds), [...flowsOf(ends, traffic)].length);
+      assert.equal(countFlows(endpoints, kinds), [...flowsOf(endpoints, traffic)].length);
     }),
   );
 });
 
-test("countFlows() counts what nobody could walk", () => {
-  const end: EndClass = {
+test("countFlows() handles more flows than could be enumerated", () => {
+  const end: EndpointClass = {
     name: "one",
     end: { address: "10.0.0.1" },
     count: 1,
     families: [4, 6],
-    touched: ["egress"],
-    lists: [],
+    affectedDirections: ["egress"],
+    policyNames: [],
   };
-  // Each of 20,000 to each other one, in two families, with 1,500 kinds of traffic.
+  // Every ordered pair of 20,000 endpoint classes, in two IP versions, with 1,500 traffic classes.
   assert.equal(
     countFlows(
       Array.from({ length: 20_000 }, () => end),

@@ -1,8 +1,8 @@
 import type { Flow } from "@bulrush/explain";
-import type { EndClass } from "./ends.ts";
+import type { EndpointClass } from "./endpoint-classes.ts";
 import type { Traffic } from "./traffic.ts";
 
-/** A flow to be judged for all of its kind. */
+/** A representative flow for one pair of endpoint classes and one traffic class. */
 export interface CandidateFlow {
   readonly flow: Flow;
   readonly traffic: Traffic;
@@ -10,43 +10,45 @@ export interface CandidateFlow {
   readonly toName: string;
 }
 
-/** Each pair of ends of which one may say something else, with each class of traffic, in each family that both have. */
+/** Yields a flow for each affected pair of endpoint classes, each traffic class and each shared IP version. */
 export function* flowsOf(
-  ends: readonly EndClass[],
+  endpoints: readonly EndpointClass[],
   traffic: readonly Traffic[],
-): Iterable<readonly [source: EndClass, target: EndClass, candidate: CandidateFlow]> {
-  for (const source of ends)
-    for (const target of ends) {
-      if (!source.touched.includes("egress") && !target.touched.includes("ingress")) continue;
+): Iterable<readonly [source: EndpointClass, target: EndpointClass, candidate: CandidateFlow]> {
+  for (const source of endpoints)
+    for (const target of endpoints) {
+      if (!source.affectedDirections.includes("egress") && !target.affectedDirections.includes("ingress")) continue;
       const to = source === target ? target.other : target;
       if (to === undefined) continue;
-      for (const one of traffic)
+      for (const trafficClass of traffic)
         for (const ipVersion of source.families) {
           if (!target.families.includes(ipVersion)) continue;
           const flow: Flow = {
             source: source.end,
             destination: to.end,
-            protocol: one.protocol,
+            protocol: trafficClass.protocol,
             ipVersion,
-            ...(one.ports !== undefined && { port: one.ports.first }),
-            ...(one.sourcePort !== undefined && { sourcePort: one.sourcePort }),
-            ...(one.icmp !== undefined && { icmp: one.icmp }),
+            ...(trafficClass.ports !== undefined && { port: trafficClass.ports.first }),
+            ...(trafficClass.sourcePort !== undefined && { sourcePort: trafficClass.sourcePort }),
+            ...(trafficClass.icmp !== undefined && { icmp: trafficClass.icmp }),
           };
-          yield [source, target, { flow, traffic: one, ipVersion, toName: to.name }];
+          yield [source, target, { flow, traffic: trafficClass, ipVersion, toName: to.name }];
         }
     }
 }
 
-/** How many {@link flowsOf} yields, without walking them: there may be 10^10. Takes a time linear in the ends. */
-export function countFlows(ends: readonly EndClass[], trafficClasses: number): number {
+/** Counts the flows that {@link flowsOf} would yield (possibly 10^10) in time linear in the endpoint classes. */
+export function countFlows(endpoints: readonly EndpointClass[], trafficClasses: number): number {
   let pairs = 0;
   for (const family of [4, 6] as const) {
-    const own = ends.filter((end) => end.families.includes(family));
-    const sources = own.filter((end) => end.touched.includes("egress")).length;
-    const targets = own.filter((end) => end.touched.includes("ingress")).length;
-    // An end without another of its class has no flow to itself.
-    const alone = own.filter((end) => end.touched.length > 0 && end.other === undefined).length;
-    pairs += sources * own.length + (own.length - sources) * targets - alone;
+    const inFamily = endpoints.filter((endpoint) => endpoint.families.includes(family));
+    const sources = inFamily.filter((endpoint) => endpoint.affectedDirections.includes("egress")).length;
+    const targets = inFamily.filter((endpoint) => endpoint.affectedDirections.includes("ingress")).length;
+    // A class with a single endpoint has no flow to itself.
+    const singletons = inFamily.filter(
+      (endpoint) => endpoint.affectedDirections.length > 0 && endpoint.other === undefined,
+    ).length;
+    pairs += sources * inFamily.length + (inFamily.length - sources) * targets - singletons;
   }
   return pairs * trafficClasses;
 }

@@ -1,11 +1,11 @@
 import type { DataplaneState } from "@bulrush/calc";
 import type { DataplaneRule, PortRange } from "@bulrush/proto";
-import { setIdsOf } from "./touched.ts";
+import { setIdsOf } from "./change-impact.ts";
 
-/** A kind of traffic that rules can tell from others, with one packet that stands for it. */
+/** A class of packets that all rules treat identically, defined by protocol, ports and ICMP type. */
 export interface Traffic {
   readonly protocol: string | number;
-  /** First and last destination port of the class; the first stands for it. */
+  /** Destination port range of the class. The first port is the representative. */
   readonly ports?: PortRange;
   readonly sourcePort?: number;
   readonly icmp?: { readonly type: number; readonly code?: number };
@@ -13,31 +13,31 @@ export interface Traffic {
 
 export interface TrafficClasses {
   readonly classes: readonly Traffic[];
-  /** What was left out for the bounds. */
-  readonly bounded: readonly string[];
+  /** One message for each limit that caused traffic classes to be omitted. */
+  readonly incomplete: readonly string[];
 }
 
-/** Of one protocol. */
+/** Maximum number of destination port classes per protocol. */
 const MAX_PORT_CLASSES = 500;
 const MAX_SOURCE_PORT_CLASSES = 8;
 
-const WITH_PORTS = ["tcp", "udp", "sctp"] as const;
-const NUMBERS: ReadonlyMap<number, string> = new Map([
+const PORT_PROTOCOLS = ["tcp", "udp", "sctp"] as const;
+const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map([
   [1, "icmp"],
   [6, "tcp"],
   [17, "udp"],
   [58, "icmp"],
   [132, "sctp"],
 ]);
-/** For experiments (RFC 3692): stands for every protocol that no rule names. */
+/** An experimental protocol number (RFC 3692) that represents every protocol that no rule mentions. */
 export const OTHER_PROTOCOL = 253;
 
 /**
- * One packet for each kind of traffic that the rules tell apart: protocols, destination ports between the edges that
- * rules, named ports and services have, source ports likewise, ICMP types and codes.
+ * Partitions traffic into classes that the rules can distinguish: by protocol, ICMP type and code, and source and
+ * destination port range. Ranges are split at the ports used by rules, named ports and Services.
  */
-export function trafficOf(rules: readonly DataplaneRule[], states: readonly DataplaneState[]): TrafficClasses {
-  const bounded: string[] = [];
+export function classifyTraffic(rules: readonly DataplaneRule[], states: readonly DataplaneState[]): TrafficClasses {
+  const incomplete: string[] = [];
   const protocols = new Set<string | number>(["tcp", "udp", "icmp", OTHER_PROTOCOL]);
   const icmps = new Map<string, NonNullable<Traffic["icmp"]>>();
   for (const rule of rules) {
@@ -49,52 +49,56 @@ export function trafficOf(rules: readonly DataplaneRule[], states: readonly Data
       if (icmp.code !== undefined) icmps.set(`${icmp.type} ${icmp.code}`, { type: icmp.type, code: icmp.code });
     }
   }
-  for (const protocol of WITH_PORTS)
+  for (const protocol of PORT_PROTOCOLS)
     if (rules.some((rule) => hasMember(rule, protocol, states))) protocols.add(protocol);
   const classes: Traffic[] = [];
   for (const protocol of protocols) {
-    const ported = WITH_PORTS.find((name) => name === protocol);
-    if (ported === undefined) {
+    const portProtocol = PORT_PROTOCOLS.find((name) => name === protocol);
+    if (portProtocol === undefined) {
       classes.push({ protocol });
       if (protocol === "icmp") for (const icmp of icmps.values()) classes.push({ protocol, icmp });
       continue;
     }
-    const own = rules.filter((rule) => isOf(rule, ported));
+    const protocolRules = rules.filter((rule) => matchesProtocol(rule, portProtocol));
     const ports = intervals([
-      ...own.flatMap((rule) => [...(rule.dst_ports ?? []), ...(rule.not_dst_ports ?? [])]),
-      ...memberPorts(own, ported, states, "destination"),
+      ...protocolRules.flatMap((rule) => [...(rule.dst_ports ?? []), ...(rule.not_dst_ports ?? [])]),
+      ...memberPorts(protocolRules, portProtocol, states, "destination"),
     ]);
     if (ports.length > MAX_PORT_CLASSES)
-      bounded.push(`${ported}: ${MAX_PORT_CLASSES} of ${ports.length} kinds of ports were looked at`);
+      incomplete.push(
+        `${portProtocol}: ${MAX_PORT_CLASSES} of ${ports.length} destination port classes were evaluated`,
+      );
     const sources = intervals([
-      ...own.flatMap((rule) => [...(rule.src_ports ?? []), ...(rule.not_src_ports ?? [])]),
-      ...memberPorts(own, ported, states, "source"),
+      ...protocolRules.flatMap((rule) => [...(rule.src_ports ?? []), ...(rule.not_src_ports ?? [])]),
+      ...memberPorts(protocolRules, portProtocol, states, "source"),
     ]);
     if (sources.length > MAX_SOURCE_PORT_CLASSES)
-      bounded.push(`${ported}: ${MAX_SOURCE_PORT_CLASSES} of ${sources.length} kinds of source ports were looked at`);
+      incomplete.push(
+        `${portProtocol}: ${MAX_SOURCE_PORT_CLASSES} of ${sources.length} source port classes were evaluated`,
+      );
     for (const range of ports.slice(0, MAX_PORT_CLASSES))
       if (sources.length === 1) classes.push({ protocol, ports: range });
       else
         for (const { first } of sources.slice(0, MAX_SOURCE_PORT_CLASSES))
           classes.push({ protocol, ports: range, sourcePort: first });
   }
-  return { classes, bounded };
+  return { classes, incomplete };
 }
 
 function nameOf(protocol: string | number): string | number {
-  if (typeof protocol === "number") return NUMBERS.get(protocol) ?? protocol;
+  if (typeof protocol === "number") return PROTOCOL_NAMES.get(protocol) ?? protocol;
   const name = protocol.toLowerCase();
   return name === "icmpv6" ? "icmp" : name;
 }
 
-function isOf(rule: DataplaneRule, protocol: string): boolean {
+function matchesProtocol(rule: DataplaneRule, protocol: string): boolean {
   return (
     rule.protocol === undefined ||
     nameOf("number" in rule.protocol ? rule.protocol.number : rule.protocol.name) === protocol
   );
 }
 
-/** All ports, cut at every edge of the ranges: each piece lies in each range, or outside of it. */
+/** Splits ports 1-65535 into intervals that are each entirely inside or outside every given range. */
 function intervals(ranges: readonly PortRange[]): readonly PortRange[] {
   const starts = new Set([1]);
   for (const { first, last } of ranges)
@@ -105,7 +109,7 @@ function intervals(ranges: readonly PortRange[]): readonly PortRange[] {
 
 const SOURCE_SETS: ReadonlySet<string> = new Set(["src_named_port_ip_set_ids", "not_src_named_port_ip_set_ids"]);
 
-/** The ports in the sets of a rule whose members have ports. */
+/** Returns the ports of a protocol in the address-and-port IP sets that the rules reference. */
 function memberPorts(
   rules: readonly DataplaneRule[],
   protocol: string,

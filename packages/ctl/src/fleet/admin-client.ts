@@ -7,27 +7,28 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
 
-/** Where the admin APIs are, and how they are reached. */
+/** Command-line options for connecting to Typha's admin API. */
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   {
     name: "admin",
     value: "URL",
-    doc: "Admin API of a Typha; several times for several Typhas. Default: http://localhost:9097. https needs the TLS options.",
+    doc: "URL of a Typha admin API. Repeat for each replica. https requires the TLS options. Default: http://localhost:9097.",
   },
   ...TLS_OPTIONS,
 ];
 
 const DEFAULT_URL = "http://localhost:9097";
 const TIMEOUT_MS = 10_000;
-const MAX_ANSWER_BYTES = 256 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 256 * 1024 * 1024;
 
-/** The admin API of one Typha. Everything throws CTL_INPUT, naming the URL, where there is no good answer. */
+/** A JSON client for one Typha's admin API. Failed requests throw CTL_INPUT with the URL in the message. */
 export interface AdminClient {
   readonly url: string;
   get<T>(path: string): Promise<T>;
   post<T>(path: string, body: unknown): Promise<T>;
 }
 
+/** Creates a client for each --admin URL. Throws CTL_USAGE for an invalid URL or for https without TLS settings. */
 export async function adminClients(args: Arguments, io: CommandIo): Promise<readonly AdminClient[]> {
   const urls = args.all("admin").length === 0 ? [DEFAULT_URL] : args.all("admin");
   const tls = urls.some((url) => url.startsWith("https:"))
@@ -45,9 +46,9 @@ function adminClient(text: string, tls: TLSMaterial | undefined): AdminClient {
     try {
       return JSON.parse(await send(`${url}${path}`, method, body, tls)) as unknown;
     } catch (error) {
-      const isNobody = error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
-      const hint = isNobody
-        ? ". No Typha listens there: name one with --admin, or run kubectl -n kube-system port-forward deployment/calico-typha 9097"
+      const isRefused = error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
+      const hint = isRefused
+        ? ". Typha is not listening at this address. Set --admin, or run kubectl -n kube-system port-forward deployment/calico-typha 9097"
         : "";
       throw inputError(`${method} ${url}${path}: ${messageOf(error)}${hint}`, error);
     }
@@ -68,21 +69,21 @@ async function send(url: string, method: string, body: unknown, tls: TLSMaterial
     headers:
       payload === undefined ? {} : { "content-type": "application/json", "content-length": Buffer.byteLength(payload) },
   };
-  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request =
       tls === undefined ? httpRequest(url, options) : httpsRequest(url, { ...options, ...tlsOptions(tls) });
-    request.on("timeout", () => request.destroy(new Error(`no answer in ${TIMEOUT_MS / 1000} s`)));
+    request.on("timeout", () => request.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)));
     request.on("response", resolve);
     request.on("error", reject);
     request.end(payload);
   });
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const piece of answer as AsyncIterable<Buffer>) {
-    pieces.push(piece);
-    if ((bytes += piece.length) > MAX_ANSWER_BYTES) throw new Error("the answer is too long");
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    if ((bytes += chunk.length) > MAX_RESPONSE_BYTES) throw new Error("the response exceeds the size limit");
   }
-  const text = Buffer.concat(pieces).toString("utf8");
-  if (answer.statusCode !== 200) throw new Error(`HTTP ${answer.statusCode ?? 0}: ${text.slice(0, 500)}`);
+  const text = Buffer.concat(chunks).toString("utf8");
+  if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode ?? 0}: ${text.slice(0, 500)}`);
   return text;
 }

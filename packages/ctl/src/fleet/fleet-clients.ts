@@ -1,15 +1,15 @@
 import type { CachesView, ClientsView, ClientView, StatusView } from "@bulrush/proto/admin";
 import type { AdminClient } from "./admin-client.ts";
 
-/** A stream, and the Typha that it belongs to. */
+/** A client connection and the name of the Typha that serves it. */
 export interface FleetClient extends ClientView {
   readonly typha: string;
-  /** Sequences that are published and not yet in force there; null before its first report. */
+  /** Number of published sequences that the client has not applied; null before its first report. */
   readonly behind: number | null;
 }
 
-/** All streams of these Typhas, of one syncer type if that is given. */
-export async function fleetClients(
+/** Fetches the clients of all given Typhas, optionally filtered by syncer type. */
+export async function fetchClients(
   admins: readonly AdminClient[],
   syncer: string | undefined,
 ): Promise<readonly FleetClient[]> {
@@ -29,13 +29,13 @@ export async function fleetClients(
   return lists.flat().filter((client) => syncer === undefined || client.syncer === syncer);
 }
 
-/** A cache, and the Typha that it belongs to. */
+/** A snapshot cache's status and the name of its Typha. */
 export interface FleetCache {
   readonly typha: string;
   readonly cache: CachesView["caches"][number];
 }
 
-export async function fleetCaches(admins: readonly AdminClient[]): Promise<readonly FleetCache[]> {
+export async function fetchCaches(admins: readonly AdminClient[]): Promise<readonly FleetCache[]> {
   const lists = await Promise.all(
     admins.map(async (admin) => {
       const [{ name }, { caches }] = await Promise.all([

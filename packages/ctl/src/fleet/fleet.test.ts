@@ -4,20 +4,20 @@ import { waitFor } from "@bulrush/testkit";
 import { policyManifest, runTypha } from "../testing/running-typha.ts";
 import { type CliResult, runCli } from "../testing/run-cli.ts";
 
-/** Repeats the command until `isGood` accepts its result, because clients connect and report asynchronously. */
-function untilGood(argv: readonly string[], isGood: (result: CliResult) => boolean): Promise<CliResult> {
+/** Repeats the command until `isExpected` accepts its result, because clients connect and report asynchronously. */
+function runUntil(argv: readonly string[], isExpected: (result: CliResult) => boolean): Promise<CliResult> {
   return waitFor(argv.join(" "), async () => {
     const result = await runCli(argv);
-    assert.ok(isGood(result), `${result.code}: ${result.out}${result.err}`);
+    assert.ok(isExpected(result), `${result.code}: ${result.out}${result.err}`);
     return result;
   });
 }
 
-test("clients and lag show who is connected and where each one stands", async (t) => {
+test("clients and lag list the connected clients and their sync status", async (t) => {
   const typha = await runTypha(t, { "a.json": policyManifest("first", 1) });
-  typha.join("node-b");
-  typha.join("node-a", true);
-  const { out } = await untilGood(["clients", "--admin", typha.admin, "-o", "json"], (result) => {
+  typha.connectAgent("node-b");
+  typha.connectAgent("node-a", true);
+  const { out } = await runUntil(["clients", "--admin", typha.admin, "-o", "json"], (result) => {
     const list = JSON.parse(result.out) as { hostname: string; behind: number | null; sentSequence: number }[];
     const [a, b] = list;
     return list.length === 2 && b?.behind === 0 && b.sentSequence > 0 && a?.sentSequence === b.sentSequence;
@@ -30,61 +30,65 @@ test("clients and lag show who is connected and where each one stands", async (t
   assert.deepEqual([b?.["hostname"], b?.["info"], b?.["syncer"]], ["node-b", "agent/1", "felix"]);
   const table = await runCli(["clients", "--admin", typha.admin, "--syncer", "felix"]);
   const [title = "", first = "", second = ""] = table.out.split("\n");
-  assert.match(title, /^NODE +SYNCER +TYPHA +PROGRAM +SINCE +BEGUN WITH +SENT +IN FORCE +LAG +SENT BYTES$/);
+  assert.match(title, /^NODE +SYNCER +TYPHA +PROGRAM +CONNECTED +INITIAL SYNC +SENT +APPLIED +LAG +SENT BYTES$/);
   assert.match(first, /^node-a +felix +typha-1 +agent\/1 +20\S+Z +snapshot +\d+ +- +0 ms +\d+$/);
   assert.match(second, /^node-b .* \d+ +\d+ +0 ms/);
   assert.equal((await runCli(["clients", "--admin", typha.admin, "--syncer", "bgp"])).out.split("\n").length, 2);
 
-  const lag = await runCli(["lag", "--admin", typha.admin, "--syncer", "felix", "--over", "60000"]);
+  const lag = await runCli(["lag", "--admin", typha.admin, "--syncer", "felix", "--max-lag", "60000"]);
   assert.equal(lag.code, 0);
-  assert.match(lag.out, /^TYPHA +SYNCER +P50 +P90 +P99 +LONGEST +OF\ntypha-1 +felix /);
-  await untilGood(["lag", "--admin", typha.admin], (result) => result.out.includes("0 of 2 clients are behind"));
+  assert.match(lag.out, /^TYPHA +SYNCER +P50 +P90 +P99 +MAX +SAMPLES\ntypha-1 +felix /);
+  await runUntil(["lag", "--admin", typha.admin], (result) => result.out.includes("0 of 2 clients are behind"));
   const data = JSON.parse((await runCli(["lag", "--admin", typha.admin, "-o", "json"])).out) as Record<string, unknown>;
   assert.equal(data["clients"], 2);
 });
 
-test("wait returns when the agents have it in force, and not before", async (t) => {
+test("wait returns only after the agents have applied the manifests", async (t) => {
   const typha = await runTypha(t);
-  typha.join("node-a");
+  typha.connectAgent("node-a");
   const manifest = policyManifest("first", 1);
   const waiting = runCli(
     ["wait", "-f", "-", "--admin", typha.admin, "--nodes", "node-a", "--timeout", "600"],
     manifest,
   );
   typha.write("other.json", policyManifest("other", 2));
-  await untilGood(["clients", "--admin", typha.admin, "-o", "json"], ({ out }) => out.includes("node-a"));
+  await runUntil(["clients", "--admin", typha.admin, "-o", "json"], ({ out }) => out.includes("node-a"));
   const isDone = await Promise.race([
     waiting.then(() => true),
     runCli(["lag", "--admin", typha.admin]).then(() => false),
   ]);
-  assert.equal(isDone, false, "the policy is not there yet");
+  assert.equal(isDone, false, "wait must not return before the policy exists");
   typha.write("a.json", manifest);
   const { code, out, err } = await waiting;
   assert.equal(code, 0, err);
   assert.match(out, /^\d+ keys are applied on 1 node; 0 pods protected\n$/);
 });
 
-test("wait says what and who is missing when the time is over", async (t) => {
+test("wait reports missing keys, missing agents and lagging nodes on timeout", async (t) => {
   const typha = await runTypha(t);
-  const wait = (...more: readonly string[]): Promise<CliResult> =>
-    runCli(["wait", "-f", "-", "--admin", typha.admin, "--timeout", "0", ...more], policyManifest("first", 1));
-  const nothing = await wait("--nodes", "node-x,node-y");
-  assert.equal(nothing.code, 1);
-  assert.match(nothing.err, /does not have .*\/calico\/v1\/policy\/GlobalNetworkPolicy\/\/first/);
-  assert.match(nothing.err, /No agent is connected from node-x, node-y/);
+  const wait = (...extra: readonly string[]): Promise<CliResult> =>
+    runCli(["wait", "-f", "-", "--admin", typha.admin, "--timeout", "0", ...extra], policyManifest("first", 1));
+  const missing = await wait("--nodes", "node-x,node-y");
+  assert.equal(missing.code, 1);
+  assert.match(missing.err, /does not have .*\/calico\/v1\/policy\/GlobalNetworkPolicy\/\/first/);
+  assert.match(missing.err, /No agent is connected from node-x, node-y/);
   typha.write("a.json", policyManifest("first", 1));
-  typha.join("node-deaf", true);
+  typha.connectAgent("node-stalled", true);
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin, "--timeout", "0"];
-  const deaf = await untilGood(argv, ({ err }) => err.includes("node-deaf"));
-  assert.equal(deaf.code, 1);
-  assert.match(deaf.err, /Timed out after 0 s:\n {2}Not yet applied on node-deaf\n$/);
+  const stalled = await runUntil(argv, ({ err }) => err.includes("node-stalled"));
+  assert.equal(stalled.code, 1);
+  assert.match(stalled.err, /Timed out after 0 s:\n {2}Not yet applied on node-stalled\n$/);
 });
 
-test("wait counts resources that agents get as they are stored, by what the manifest says of them", async (t) => {
-  const node = (labels: Readonly<Record<string, string>>, more: object = {}): string =>
-    JSON.stringify({ apiVersion: "projectcalico.org/v3", kind: "Node", metadata: { name: "node-a", labels, ...more } });
+test("wait compares unconverted resources only on the fields in the manifest", async (t) => {
+  const node = (labels: Readonly<Record<string, string>>, extra: object = {}): string =>
+    JSON.stringify({
+      apiVersion: "projectcalico.org/v3",
+      kind: "Node",
+      metadata: { name: "node-a", labels, ...extra },
+    });
   const typha = await runTypha(t, { "node.json": node({ rack: "1", zone: "b" }, { uid: "u-1" }) });
-  typha.join("node-a");
+  typha.connectAgent("node-a");
   const argv = ["wait", "-f", "-", "--admin", typha.admin, "--timeout"];
   const other = await runCli([...argv, "0"], node({ rack: "2" }));
   assert.equal(other.code, 1);
@@ -103,12 +107,12 @@ const CLUSTER = {
   ),
 };
 
-test("wait needs an agent for every Node but Windows nodes, on any Typha", { timeout: 180_000 }, async (t) => {
-  const [one, two] = [await runTypha(t, CLUSTER), await runTypha(t, CLUSTER)];
-  one.join("node-a");
-  two.join("node-b");
-  const argv = ["wait", "-f", one.directory, "--admin", one.admin];
-  assert.match((await runCli([...argv, "--admin", two.admin])).out, /applied on 2 nodes/);
+test("wait requires every non-Windows Node to have an agent on some Typha", { timeout: 180_000 }, async (t) => {
+  const [typhaA, typhaB] = [await runTypha(t, CLUSTER), await runTypha(t, CLUSTER)];
+  typhaA.connectAgent("node-a");
+  typhaB.connectAgent("node-b");
+  const argv = ["wait", "-f", typhaA.directory, "--admin", typhaA.admin];
+  assert.match((await runCli([...argv, "--admin", typhaB.admin])).out, /applied on 2 nodes/);
   const { code, err } = await runCli([...argv, "--timeout", "0"]);
   assert.equal(code, 1);
   assert.match(err, /No agent is connected from node-b\. /);
@@ -117,11 +121,11 @@ test("wait needs an agent for every Node but Windows nodes, on any Typha", { tim
 
 test("wait follows AgentNodeSelector, and fails while an agent reports a problem", { timeout: 180_000 }, async (t) => {
   const typha = await runTypha(t, CLUSTER, { TYPHA_AGENTNODESELECTOR: "pool == 'main'" });
-  const agent = typha.join("node-a");
+  const agent = typha.connectAgent("node-a");
   const problem = { kind: "UnprotectedPod", subject: "shop/db", message: "Pod shop/db is open\x1b", remedy: "Fix it" };
   agent.reportProtection({ workloads: 3, problems: [problem], omitted: 2 });
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin];
-  const { code, err } = await untilGood(
+  const { code, err } = await runUntil(
     [...argv, "--timeout", "0"],
     (result) => result.code === 0 || result.err.includes("shop/db"),
   );
@@ -131,7 +135,7 @@ test("wait follows AgentNodeSelector, and fails while an agent reports a problem
   assert.match((await runCli(argv)).out, /on 1 node; 3 pods protected/);
 });
 
-const bad: readonly [argv: readonly string[], code: number, message: RegExp][] = [
+const invalidCases: readonly [argv: readonly string[], code: number, message: RegExp][] = [
   [["clients", "--admin", "localhost:9097"], 2, /--admin localhost:9097 is not an http\(s\) URL/],
   [["clients", "--admin", "https://x"], 2, /https:\/\/x needs --ca-file/],
   [
@@ -140,11 +144,11 @@ const bad: readonly [argv: readonly string[], code: number, message: RegExp][] =
     /GET http:\/\/127\.0\.0\.1:1\/api\/v1\/(status|clients): .*ECONNREFUSED.*port-forward/,
   ],
   [["clients", "--syncer", "x"], 2, /--syncer x is not one of felix, bgp/],
-  [["lag", "--over", "-1"], 2, /--over -1 is not a number/],
+  [["lag", "--max-lag", "-1"], 2, /--max-lag -1 is not a number/],
   [["wait", "--timeout", "x"], 2, /--timeout x is not a number of seconds/],
 ];
-for (const [argv, code, message] of bad) {
-  test(`${argv.join(" ")} fails and says why`, async () => {
+for (const [argv, code, message] of invalidCases) {
+  test(`${argv.join(" ")} fails with a descriptive error`, async () => {
     const result = await runCli(argv);
     assert.equal(result.code, code);
     assert.match(result.err, message);

@@ -5,28 +5,27 @@ import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
 import { ADMIN_OPTIONS, adminClients } from "./admin-client.ts";
 import { SYNCER_OPTION, syncerOf } from "./clients.ts";
-import { fleetCaches, type FleetClient, fleetClients } from "./fleet-clients.ts";
+import { fetchCaches, type FleetClient, fetchClients } from "./fleet-clients.ts";
 
 const FORMATS = ["text", "json", "yaml"] as const;
 
-/** bulrushctl lag */
 export const lag: Command = {
-  usage: ["lag [--admin URL]... [--syncer TYPE] [--over MS] [-o FORMAT]"],
+  usage: ["lag [--admin URL]... [--syncer TYPE] [--max-lag MS] [-o FORMAT]"],
   description: [
-    "Shows for each Typha and stream how long the newest changes took from the datastore to being in force at the clients (median, 90th, 99th percentile, longest), and then the clients that are behind, the furthest first: by how many sequences that are not in force there, and how old the oldest change is that the client's socket does not have.",
-    "With --over: exit 1 if a client lags by more.",
+    "Show the recent propagation latency from the datastore to clients (median, 90th and 99th percentile, maximum) for each Typha and syncer type. Then list the lagging clients, worst first, with the number of unapplied sequences and the age of the oldest update not yet written to the client's socket.",
+    "With --max-lag, exit with 1 if any client exceeds the threshold.",
   ],
   options: [
     ...ADMIN_OPTIONS,
     SYNCER_OPTION,
-    { name: "over", value: "MS", doc: "Exit 1 if a client lags by more than so many milliseconds." },
+    { name: "max-lag", value: "MS", doc: "Exit 1 if a client lags by more than MS milliseconds." },
     outputOption(FORMATS, "text"),
   ],
   examples: [
-    { what: "who is behind?", line: "bulrushctl lag" },
+    { description: "List lagging clients", command: "bulrushctl lag" },
     {
-      what: "in a probe: is anybody more than ten seconds behind?",
-      line: "bulrushctl lag --syncer felix --over 10000",
+      description: "Fail a probe if any agent lags by more than ten seconds",
+      command: "bulrushctl lag --syncer felix --max-lag 10000",
     },
   ],
   run: runLag,
@@ -34,15 +33,15 @@ export const lag: Command = {
 
 async function runLag(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const over = overOf(args);
+  const maxLagMs = parseMaxLag(args);
   const syncer = syncerOf(args);
   const admins = await adminClients(args, io);
-  const [found, caches] = await Promise.all([fleetClients(admins, syncer), fleetCaches(admins)]);
+  const [connected, caches] = await Promise.all([fetchClients(admins, syncer), fetchCaches(admins)]);
   const propagation = caches
     .filter(({ cache }) => syncer === undefined || cache.syncer === syncer)
     .map(({ typha, cache }) => ({ typha, syncer: cache.syncer, ...cache.propagation }));
-  const behind = found.filter(isBehind).toSorted((a, b) => b.lagMs - a.lagMs || (b.behind ?? 0) - (a.behind ?? 0));
-  if (format !== "text") await printValue(io.out, format, { propagation, clients: found.length, behind });
+  const behind = connected.filter(isBehind).toSorted((a, b) => b.lagMs - a.lagMs || (b.behind ?? 0) - (a.behind ?? 0));
+  if (format !== "text") await printValue(io.out, format, { propagation, clients: connected.length, behind });
   else {
     const ms = (value: number | null): string => (value === null ? "-" : `${value} ms`);
     const rows = propagation.map((row) => [
@@ -51,11 +50,11 @@ async function runLag(args: Arguments, io: CommandIo): Promise<number> {
       ...[row.p50Ms, row.p90Ms, row.p99Ms, row.maxMs].map(ms),
       String(row.samples),
     ]);
-    await printRows(io.out, ["TYPHA", "SYNCER", "P50", "P90", "P99", "LONGEST", "OF"], rows);
-    await io.out.write(`\n${behind.length} of ${found.length} clients are behind\n`);
+    await printRows(io.out, ["TYPHA", "SYNCER", "P50", "P90", "P99", "MAX", "SAMPLES"], rows);
+    await io.out.write(`\n${behind.length} of ${connected.length} clients are behind\n`);
     if (behind.length > 0) await printRows(io.out, ["NODE", "SYNCER", "TYPHA", "BEHIND BY", "LAG"], behind.map(rowOf));
   }
-  return over !== undefined && found.some(({ lagMs }) => lagMs > over) ? 1 : 0;
+  return maxLagMs !== undefined && connected.some(({ lagMs }) => lagMs > maxLagMs) ? 1 : 0;
 }
 
 function isBehind({ behind, lagMs }: FleetClient): boolean {
@@ -66,9 +65,9 @@ function rowOf({ hostname, syncer, typha, behind, lagMs }: FleetClient): readonl
   return [hostname, syncer, typha, behind === null ? "?" : String(behind), `${lagMs} ms`];
 }
 
-function overOf(args: Arguments): number | undefined {
-  const text = args.get("over");
+function parseMaxLag(args: Arguments): number | undefined {
+  const text = args.get("max-lag");
   if (text === undefined) return undefined;
-  if (!/^\d{1,9}$/.test(text)) throw usageError(`--over ${text} is not a number of milliseconds`);
+  if (!/^\d{1,9}$/.test(text)) throw usageError(`--max-lag ${text} is not a number of milliseconds`);
   return Number(text);
 }

@@ -10,7 +10,7 @@ function staged(kind: string, name: string, stagedAction: string, namespace?: st
   return { apiVersion: CALICO_V3, kind, metadata, spec: { stagedAction } };
 }
 
-test("deletedByStaged() names what staged policies delete, as explanations name it", () => {
+test("deletedByStaged() returns the IDs of the policies that staged policies would delete", () => {
   const ids = deletedByStaged([
     staged("StagedNetworkPolicy", "a", "Delete", "shop"),
     staged("StagedGlobalNetworkPolicy", "b", "Delete"),
@@ -25,7 +25,7 @@ test("deletedByStaged() names what staged policies delete, as explanations name 
   ]);
 });
 
-test("an explanation of manifests knows what a staged policy would delete", async () => {
+test("the staged verdict accounts for a policy that a staged policy would delete", async () => {
   const closed = {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
@@ -45,6 +45,6 @@ test("an explanation of manifests knows what a staged policy would delete", asyn
   );
   const explainer = await explainerFor({ updates: convertResources(resources).updates, resources });
   const flow = { source: { address: "192.0.2.1" }, destination: { workload: "shop/web" }, protocol: "tcp", port: 80 };
-  const { verdict, staged: then } = explainer.explain(flow, true);
-  assert.deepEqual([verdict, then], ["deny", "allow"]);
+  const { verdict, staged: stagedVerdict } = explainer.explain(flow, true);
+  assert.deepEqual([verdict, stagedVerdict], ["deny", "allow"]);
 });

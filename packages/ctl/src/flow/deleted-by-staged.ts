@@ -2,12 +2,12 @@ import { policyIdText } from "@bulrush/calc";
 import { isObject, type Resource } from "@bulrush/model";
 import { policyKeyOf } from "../input/policy-kinds.ts";
 
-/** What begins the kinds of policies that would take the place of the kind behind it. */
+/** Prefix of staged policy kinds. Removing the prefix yields the enforced kind. */
 const STAGED = "Staged";
 
 /**
- * Ids, as explanations name them, of the policies that staged ones with `stagedAction: Delete` take away once they are
- * enforced. They are no part of what the syncer sends.
+ * Returns the IDs of the policies that staged policies with `stagedAction: Delete` would remove. The IDs must come from
+ * manifests because the syncer does not send staged deletions.
  */
 export function deletedByStaged(resources: readonly Resource[]): ReadonlySet<string> {
   const out = new Set<string>();

@@ -15,11 +15,11 @@ const PORTS = [
 ];
 
 function pod(status: object, metadata: object = {}, spec: object = { containers: [{ ports: PORTS }] }): Resource {
-  const own = { name: "a", namespace: "shop", labels: { app: "front" }, ...metadata };
-  return { apiVersion: "v1", kind: "Pod", metadata: own, spec, status } as Resource;
+  const podMetadata = { name: "a", namespace: "shop", labels: { app: "front" }, ...metadata };
+  return { apiVersion: "v1", kind: "Pod", metadata: podMetadata, spec, status } as Resource;
 }
 
-/** Addresses and ports of each slice. */
+/** Returns the addresses and ports of each EndpointSlice derived from the resources. */
 function slicesOf(...resources: readonly object[]): unknown {
   return derivedBackends(resources as readonly Resource[]).updates.map(({ value }) => {
     const { endpoints, ports } = value as EndpointSliceResource;
@@ -27,23 +27,23 @@ function slicesOf(...resources: readonly object[]): unknown {
   });
 }
 
-test("derivedBackends() takes the pods that a service selects, with the port of the name and protocol", () => {
+test("derivedBackends() uses the selected pods and resolves target ports by name and protocol", () => {
   assert.deepEqual(slicesOf(SERVICE, pod({ podIP: "10.0.0.1" })), [[["10.0.0.1"], [1053]]]);
-  const both = { podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] };
-  assert.deepEqual(slicesOf(SERVICE, pod(both)), [[["10.0.0.1", "fd00::1"], [1053]]]);
+  const dualStack = { podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] };
+  assert.deepEqual(slicesOf(SERVICE, pod(dualStack)), [[["10.0.0.1", "fd00::1"], [1053]]]);
 });
 
-test("derivedBackends() leaves out who is not there, is not selected, or has slices", () => {
-  const there = { podIP: "10.0.0.1" };
+test("derivedBackends() skips inactive pods, unselected pods and Services that have EndpointSlices", () => {
+  const running = { podIP: "10.0.0.1" };
   const rows: readonly (readonly object[])[] = [
     [SERVICE, pod({})],
-    [SERVICE, pod({ ...there, phase: "Succeeded" })],
-    [SERVICE, pod(there, { namespace: "other" })],
-    [SERVICE, pod(there, { labels: { app: "back" } })],
-    [{ ...SERVICE, spec: { ...SERVICE.spec, selector: {} } }, pod(there)],
+    [SERVICE, pod({ ...running, phase: "Succeeded" })],
+    [SERVICE, pod(running, { namespace: "other" })],
+    [SERVICE, pod(running, { labels: { app: "back" } })],
+    [{ ...SERVICE, spec: { ...SERVICE.spec, selector: {} } }, pod(running)],
     [
       SERVICE,
-      pod(there),
+      pod(running),
       {
         kind: "EndpointSlice",
         metadata: { namespace: "shop", name: "s", labels: { "kubernetes.io/service-name": "front" } },
@@ -53,9 +53,9 @@ test("derivedBackends() leaves out who is not there, is not selected, or has sli
   for (const resources of rows) assert.deepEqual(slicesOf(...resources), [], JSON.stringify(resources));
 });
 
-test("derivedBackends() does not stumble over what is no service and no pod", () => {
+test("derivedBackends() does not throw on malformed Services and pods", () => {
   for (const bad of [null, 7, "x", [null], { a: 1 }]) {
-    const odd = [
+    const malformed = [
       { ...SERVICE, spec: bad },
       { ...SERVICE, spec: { selector: bad, ports: bad } },
       { ...SERVICE, spec: { ...SERVICE.spec, ports: bad } },
@@ -65,6 +65,6 @@ test("derivedBackends() does not stumble over what is no service and no pod", ()
       pod({ podIP: "10.0.0.1" }, {}, { containers: [{ ports: bad }] }),
       pod({ podIP: "10.0.0.1" }, { labels: bad }),
     ];
-    assert.doesNotThrow(() => slicesOf(...odd), JSON.stringify(bad));
+    assert.doesNotThrow(() => slicesOf(...malformed), JSON.stringify(bad));
   }
 });

@@ -11,20 +11,20 @@ import {
 
 const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
-/** Endpoint slices that a cluster would make, and of which services. */
+/** EndpointSlices synthesized from Service selectors. */
 export interface DerivedBackends {
   readonly updates: readonly Update[];
-  /** `namespace/name`. */
+  /** The Services whose EndpointSlices were synthesized, as `namespace/name`. */
   readonly services: ReadonlySet<string>;
 }
 
 /**
- * The backends of services whose manifests have no EndpointSlice, since a cluster makes those by itself: the pods with
- * the labels that the service selects. For finding where a flow to a service goes; policy never sees them.
+ * Synthesizes EndpointSlices from the selected pods for Services that have none in the manifests, as Kubernetes would.
+ * The slices only resolve flow destinations; they are not used for policy calculation.
  */
 export function derivedBackends(resources: readonly Resource[]): DerivedBackends {
   const pods = resources.filter(({ apiVersion, kind }) => apiVersion === "v1" && kind === "Pod") as PodResource[];
-  const known = new Set(
+  const servicesWithSlices = new Set(
     resources.flatMap(({ kind, metadata }) =>
       kind === "EndpointSlice" ? [`${namespaceOf(metadata)}/${metadata.labels?.[SERVICE_NAME_LABEL] ?? ""}`] : [],
     ),
@@ -34,13 +34,13 @@ export function derivedBackends(resources: readonly Resource[]): DerivedBackends
   for (const service of resources.filter(({ kind }) => kind === "Service") as ServiceResource[]) {
     const name = `${namespaceOf(service.metadata)}/${service.metadata.name}`;
     const selector = Object.entries(service.spec?.selector ?? {});
-    if (known.has(name) || selector.length === 0) continue;
-    const own = pods.filter(
+    if (servicesWithSlices.has(name) || selector.length === 0) continue;
+    const selectedPods = pods.filter(
       ({ metadata }) =>
         namespaceOf(metadata) === namespaceOf(service.metadata) &&
         selector.every(([label, value]) => metadata.labels?.[label] === value),
     );
-    const slices = own.map((pod) => sliceOf(service, pod)).filter((slice) => slice !== undefined);
+    const slices = selectedPods.map((pod) => sliceOf(service, pod)).filter((slice) => slice !== undefined);
     if (slices.length === 0) continue;
     services.add(name);
     updates.push(...slices.map(updateOf));
@@ -48,11 +48,11 @@ export function derivedBackends(resources: readonly Resource[]): DerivedBackends
   return { updates, services };
 }
 
-/** One for each pod: a port by name may be another number on the next one. */
+/** Builds an EndpointSlice for a single pod, because a named port can have a different number on each pod. */
 function sliceOf({ metadata, spec }: ServiceResource, pod: PodResource): EndpointSliceResource | undefined {
   const { phase, podIP, podIPs } = pod.status ?? {};
-  const several = listOf(podIPs).flatMap(({ ip }) => ip ?? []);
-  const addresses = several.length > 0 || podIP === undefined ? several : [podIP];
+  const podAddresses = listOf(podIPs).flatMap(({ ip }) => ip ?? []);
+  const addresses = podAddresses.length > 0 || podIP === undefined ? podAddresses : [podIP];
   if (addresses.length === 0 || phase === "Succeeded" || phase === "Failed") return undefined;
   const ports = listOf(spec?.ports).flatMap(({ name = "", port, protocol = "TCP", targetPort }) => {
     const number = typeof targetPort === "string" ? portNamed(pod, targetPort, protocol) : (targetPort ?? port);
@@ -72,12 +72,12 @@ function sliceOf({ metadata, spec }: ServiceResource, pod: PodResource): Endpoin
   };
 }
 
-function portNamed({ spec }: PodResource, wanted: string, protocol: string): number | undefined {
+function portNamed({ spec }: PodResource, portName: string, protocol: string): number | undefined {
   const ports = listOf(spec?.containers).flatMap((container) => listOf(container.ports));
-  return ports.find((port) => port.name === wanted && (port.protocol ?? "TCP") === protocol)?.containerPort;
+  return ports.find((port) => port.name === portName && (port.protocol ?? "TCP") === protocol)?.containerPort;
 }
 
-/** What is no list, or no object in one, is not there: manifests may hold anything. */
+/** Returns the objects in an array and ignores all other values, because manifests may be malformed. */
 function listOf<T>(value: readonly T[] | undefined): readonly T[] {
   return Array.isArray(value) ? (value as readonly T[]).filter(isObject) : [];
 }

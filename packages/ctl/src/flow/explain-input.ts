@@ -12,28 +12,28 @@ import {
   targetsOf,
 } from "@bulrush/explain";
 import type { PodResource, Update } from "@bulrush/model";
-import type { World } from "../input/world.ts";
+import type { ClusterState } from "../input/cluster-state.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";
 import { derivedBackends } from "./derived-backends.ts";
 
-/** Answers for flows on one set of manifests, or one datastore. */
+/** Evaluates flows against one cluster state, loaded from manifests or a datastore. */
 export interface Explainer {
-  /** What they become. */
+  /** The cluster state as v1 key-value pairs. */
   readonly updates: readonly Update[];
   readonly ends: KnownEnds;
-  /** The flows that a flow stands for: itself, or those to the backends of a service; or why there are none. */
+  /** Expands a flow to a Service into one flow per backend, or reports a problem. Other flows are unchanged. */
   targets(text: FlowText): FlowTargets;
-  /** What the agents of all hosts would be told. */
+  /** The combined dataplane state of all hosts. */
   readonly state: DataplaneState;
-  /** `full`: see Explainer.explain in calc. */
+  /** Evaluates a flow. `full` adds the next deciding rule, the staged verdict and the policies that do not apply. */
   explain(flow: Flow, full?: boolean): FlowVerdict;
 }
 
-/** `note`: what was assumed of the backends. */
+/** The resolved destinations of a flow. `note` is set if a Service's backends were derived from its selector. */
 type FlowTargets = ReturnType<typeof targetsOf> & { readonly note?: string };
 
-/** The graph with every host's endpoints in it, and what it has sent: the same that an agent would program. */
-export async function explainerFor({ updates, resources }: Omit<World, "problems">): Promise<Explainer> {
+/** Creates an explainer by running the agents' calculation graph with every endpoint treated as local. */
+export async function explainerFor({ updates, resources }: Omit<ClusterState, "problems">): Promise<Explainer> {
   const options: ExplainerOptions = {
     failsafe: failsafePortsOf(updates),
     deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)),
@@ -48,7 +48,7 @@ export async function explainerFor({ updates, resources }: Omit<World, "problems
     targets(text) {
       const targets = targetsOf(known, text);
       if (!("service" in targets) || !derived.services.has(targets.service)) return targets;
-      const note = `No EndpointSlice of service ${targets.service} is here: the pods that it selects are taken for its backends`;
+      const note = `Service ${targets.service} has no EndpointSlice in the manifests; the pods that it selects are assumed to be its backends`;
       return { ...targets, note };
     },
     ends: knownEnds(explainer.state, updates, pods),

@@ -4,26 +4,26 @@ import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
 import type { CommandIo } from "../cli/io.ts";
 import { policyIdOf } from "../input/policy-kinds.ts";
-import type { World } from "../input/world.ts";
+import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
-import { type RuleSource, type SourcedRule, sourcedRules, type WrittenPolicy } from "./rule-source.ts";
+import { type RuleSource, type SourcedRule, sourcedRules, type PolicyManifest } from "./rule-source.ts";
 
-/** A side of a verdict, with where its rule was written. */
+/** One side of a verdict, with the manifest location of its deciding rule. */
 export type Sourced<S> = S & { readonly source?: RuleSource };
 
 export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" | "hosts"> {
-  /** From an agent only: protection problems that can make the flow behave differently. */
+  /** Protection problems that can affect the flow. Set only when the verdict comes from an agent. */
   readonly problems?: readonly ProtectionProblem[];
   readonly egress?: Sourced<SideVerdict>;
   readonly ingress?: Sourced<SideVerdict>;
   readonly hosts?: readonly Sourced<HostVerdict>[];
 }
 
-/** The policy of an id as its author wrote it; undefined where it is not there, or cannot be read. */
-export type PolicyReader = (id: ResourceId) => Promise<WrittenPolicy | undefined>;
+/** Looks up a policy's source resource by ID. Returns undefined if the policy is missing or cannot be read. */
+export type PolicyReader = (id: ResourceId) => Promise<PolicyManifest | undefined>;
 
-/** Out of manifests. Of two of one name the first counts, as everywhere. */
-export function manifestReader({ resources }: Pick<World, "resources">): PolicyReader {
+/** Returns a policy reader backed by manifests. The first definition of a duplicate policy wins. */
+export function manifestReader({ resources }: Pick<ClusterState, "resources">): PolicyReader {
   return (id) => {
     const found = resources.find(
       ({ resource: { apiVersion, kind, metadata } }) =>
@@ -36,7 +36,7 @@ export function manifestReader({ resources }: Pick<World, "resources">): PolicyR
   };
 }
 
-/** Out of the datastore of the environment. What it does not give away has no source, and no verdict depends on it. */
+/** Returns a policy reader backed by the datastore. Datastore errors are ignored because locations are optional. */
 export function storeReader(io: CommandIo): PolicyReader {
   return async (id) => {
     try {
@@ -48,35 +48,35 @@ export function storeReader(io: CommandIo): PolicyReader {
   };
 }
 
-/** Each verdict with the sources of the rules that decide it. A policy is read once. */
+/** Adds the location of each deciding rule to the verdicts, reading each policy at most once. */
 export async function withSources(
   verdicts: readonly FlowVerdict[],
   read: PolicyReader,
 ): Promise<readonly SourcedVerdict[]> {
-  const known = new Map<string, readonly SourcedRule[]>();
-  const sourced = async <S extends SideVerdict | HostVerdict>(
+  const rulesByPolicy = new Map<string, readonly SourcedRule[]>();
+  const addSource = async <S extends SideVerdict | HostVerdict>(
     side: S,
     direction: "ingress" | "egress",
   ): Promise<Sourced<S>> => {
     const id = side.rule === null ? undefined : policyIdOf(side.policy);
     if (id === undefined) return side;
-    let rules = known.get(side.policy);
+    let rules = rulesByPolicy.get(side.policy);
     if (rules === undefined) {
-      const written = await read(id);
-      known.set(side.policy, (rules = written === undefined ? [] : sourcedRules(written)));
+      const manifest = await read(id);
+      rulesByPolicy.set(side.policy, (rules = manifest === undefined ? [] : sourcedRules(manifest)));
     }
-    const source = rules.find((one) => one.direction === direction && one.rule === side.rule)?.source;
+    const source = rules.find((candidate) => candidate.direction === direction && candidate.rule === side.rule)?.source;
     return source === undefined ? side : { ...side, source };
   };
   const out: SourcedVerdict[] = [];
   for (const { egress, ingress, hosts, ...rest } of verdicts) {
-    const judged: Sourced<HostVerdict>[] = [];
-    for (const host of hosts ?? []) judged.push(await sourced(host, host.direction));
+    const hostVerdicts: Sourced<HostVerdict>[] = [];
+    for (const host of hosts ?? []) hostVerdicts.push(await addSource(host, host.direction));
     out.push({
       ...rest,
-      ...(egress !== undefined && { egress: await sourced(egress, "egress") }),
-      ...(ingress !== undefined && { ingress: await sourced(ingress, "ingress") }),
-      ...(hosts !== undefined && { hosts: judged }),
+      ...(egress !== undefined && { egress: await addSource(egress, "egress") }),
+      ...(ingress !== undefined && { ingress: await addSource(ingress, "ingress") }),
+      ...(hosts !== undefined && { hosts: hostVerdicts }),
     });
   }
   return out;

@@ -4,9 +4,10 @@ import type { Output } from "../cli/io.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";
 import type { RuleSource } from "./rule-source.ts";
 
-/** A verdict as JSON data: the shape of the command's answers. Steps and what-ifs only when asked. */
+/** Converts a verdict to its JSON output form. Steps and alternative verdicts per side require `withSteps`. */
 export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Record<string, unknown> {
-  const side = <S extends SideVerdict | HostVerdict>(all: S): object => (withSteps ? all : withoutDetails(all));
+  const side = <S extends SideVerdict | HostVerdict>(sideVerdict: S): object =>
+    withSteps ? sideVerdict : withoutDetails(sideVerdict);
   return {
     ...(isUnprotected(verdict)
       ? { verdict: "unprotected", policyVerdict: verdict.verdict }
@@ -33,13 +34,13 @@ function withoutDetails<S extends SideVerdict | HostVerdict>(side: S): object {
 export interface FlowTitle {
   readonly from: string;
   readonly to: string;
-  /** "TCP 80". */
-  readonly what: string;
+  /** Protocol and port of the flow, such as "TCP 80". */
+  readonly traffic: string;
 }
 
-/** A verdict for people: what decided, on each side, and with `withSteps` the way there. */
+/** Formats a verdict as text, with the deciding rule on each side. `withSteps` adds every evaluation step. */
 export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
-  const [policy, flow] = [word(verdict.verdict, out), `${title.from} -> ${title.to}  ${title.what}`];
+  const [policy, flow] = [styleVerdict(verdict.verdict, out), `${title.from} -> ${title.to}  ${title.traffic}`];
   const lines = [
     isUnprotected(verdict)
       ? `${out.style("red", "unprotected")}  ${flow}  (policy would ${policy})`
@@ -57,16 +58,16 @@ export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Outp
       lines.push("", ...sideLines(direction, side, out, withSteps));
       if (withSteps) lines.push(...unselectedLines(side, out));
     } else if (!hosts.some((host) => host.direction === direction))
-      lines.push("", `${direction}: not judged, for ${end} is not a known endpoint`);
-    for (const host of hosts.filter((one) => one.direction === direction))
+      lines.push("", `${direction}: not evaluated because ${end} is not a known endpoint`);
+    for (const host of hosts.filter((candidate) => candidate.direction === direction))
       lines.push(
         "",
         ...sideLines(`${direction} at host endpoint ${host.endpoint}, ${STAGES[host.stage]}`, host, out, withSteps),
       );
   }
   if (verdict.staged !== undefined) {
-    const change = verdict.staged === verdict.verdict ? "still" : "then";
-    lines.push("", `with staged policies enforced: ${change} ${word(verdict.staged, out)}`);
+    const change = verdict.staged === verdict.verdict ? "still" : "changes to";
+    lines.push("", `with staged policies enforced: ${change} ${styleVerdict(verdict.staged, out)}`);
   }
   for (const note of verdict.notes ?? []) lines.push("", `note: ${note}`);
   return `${lines.join("\n")}\n`;
@@ -79,20 +80,20 @@ const STAGES = {
   forward: "applyOnForward",
 } as const satisfies Record<HostVerdict["stage"], string>;
 
-function sideLines(what: string, side: Sourced<SideVerdict | HostVerdict>, out: Output, withSteps: boolean): string[] {
+function sideLines(label: string, side: Sourced<SideVerdict | HostVerdict>, out: Output, withSteps: boolean): string[] {
   const decider = decidedBy(side);
   const lines = [
-    `${what}: ${word(side.verdict, out)}${decider === "" ? "" : ` by ${out.style("bold", decider)}`}`,
+    `${label}: ${styleVerdict(side.verdict, out)}${decider === "" ? "" : ` by ${out.style("bold", decider)}`}`,
     `  ${side.why}`,
   ];
-  if (side.source !== undefined) lines.push(`  written at ${sourceText(side.source)}`);
+  if (side.source !== undefined) lines.push(`  defined at ${sourceText(side.source)}`);
   if (withSteps) lines.push(...side.steps.map((step) => `    ${stepText(step, out)}`));
   if (side.next !== undefined) lines.push(`  without it: ${outcomeText(side.next, out)}`);
   if (side.staged !== undefined) lines.push(`  with staged policies enforced: ${outcomeText(side.staged, out)}`);
   return lines;
 }
 
-/** "policies/web.yaml:12, spec.ingress[1].from[0]", or the field alone. */
+/** Formats a rule's location, such as "policies/web.yaml:12, spec.ingress[1].from[0]". The file is optional. */
 export function sourceText({ file, line, field }: RuleSource): string {
   return file === undefined ? field : `${file}${line === undefined ? "" : `:${line}`}, ${field}`;
 }
@@ -107,10 +108,12 @@ function unselectedLines({ unselected = [] }: SideVerdict, out: Output): string[
 
 function outcomeText(outcome: Outcome, out: Output): string {
   const decider = decidedBy(outcome);
-  return `${word(outcome.verdict, out)}${decider === "" ? `, for ${outcome.why}` : ` by ${decider}`}`;
+  return `${styleVerdict(outcome.verdict, out)}${decider === "" ? `: ${outcome.why}` : ` by ${decider}`}`;
 }
 
-/** "policy, rule 0 (tier t)", "the end of tier t", or "" for the end of all. */
+/**
+ * Formats the cause of a verdict: "policy, rule 0 (tier t)", "the end of tier t", or "" if no policy or tier decided.
+ */
 export function decidedBy(side: Pick<Outcome, "tier" | "policy" | "rule">): string {
   const rule = side.rule === null ? "" : `, rule ${side.rule}`;
   const tier = side.tier === "" ? "" : ` (tier ${side.tier})`;
@@ -120,13 +123,13 @@ export function decidedBy(side: Pick<Outcome, "tier" | "policy" | "rule">): stri
 
 function stepText(step: ExplainStep, out: Output): string {
   const stage = step.tier === "" ? "end" : `end of tier ${step.tier}`;
-  const place = `${step.policy === "" ? stage : step.policy}${step.rule === null ? "" : `, rule ${step.rule}`}`;
+  const location = `${step.policy === "" ? stage : step.policy}${step.rule === null ? "" : `, rule ${step.rule}`}`;
   const outcome = step.action === "none" ? step.outcome : `${step.outcome}, ${step.action}`;
-  return `${place}: ${outcome}: ${out.style("dim", step.why)}`;
+  return `${location}: ${outcome}: ${out.style("dim", step.why)}`;
 }
 
-/** The verdict in its colour. */
-export function word(verdict: Outcome["verdict"], out: Pick<Output, "style">): string {
+/** Formats a verdict as a green "allow", a red "deny" or "undecided". */
+export function styleVerdict(verdict: Outcome["verdict"], out: Pick<Output, "style">): string {
   if (verdict === "none") return "undecided";
   return verdict === "allow" ? out.style("green", "allow") : out.style("red", "deny");
 }

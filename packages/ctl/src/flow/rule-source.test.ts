@@ -11,8 +11,8 @@ function kubernetes(spec: JsonObject): Resource {
 
 function cluster(spec: JsonObject): Resource {
   const apiVersion = "policy.networking.k8s.io/v1alpha2";
-  const whole = { tier: "Admin", priority: 5, subject: { namespaces: {} }, ...spec };
-  return { apiVersion, kind: "ClusterNetworkPolicy", metadata: { name: "p" }, spec: whole };
+  const fullSpec = { tier: "Admin", priority: 5, subject: { namespaces: {} }, ...spec };
+  return { apiVersion, kind: "ClusterNetworkPolicy", metadata: { name: "p" }, spec: fullSpec };
 }
 
 function calico(kind: string, spec: JsonObject): Resource {
@@ -23,30 +23,30 @@ const block = (cidr: string): JsonObject => ({ ipBlock: { cidr } });
 const TCP = { protocol: "TCP", port: 80 };
 const UDP = { protocol: "UDP", port: 53 };
 
-/** A policy, and the fields that its rules come from: those of ingress, then those of egress. */
+/** Test cases: a policy and the expected source field of each converted rule, ingress first. */
 const ROWS: readonly (readonly [title: string, policy: Resource, fields: readonly (string | undefined)[]])[] = [
   [
-    "a rule of Calico is a rule",
+    "Calico rules map one to one",
     calico("NetworkPolicy", { ingress: [{ action: "Log" }, { action: "Allow" }], egress: [{ action: "Deny" }] }),
     ["spec.ingress[0]", "spec.ingress[1]", "spec.egress[0]"],
   ],
   [
-    "each peer is one",
+    "each Kubernetes peer becomes a rule",
     kubernetes({ ingress: [{ from: [block("10.0.0.0/8")] }, { from: [block("10.1.0.0/16"), block("10.2.0.0/16")] }] }),
     ["spec.ingress[0].from[0]", "spec.ingress[1].from[0]", "spec.ingress[1].from[1]"],
   ],
   [
-    "each protocol has all peers",
+    "peers repeat for each protocol",
     kubernetes({ egress: [{ to: [block("10.1.0.0/16"), block("10.2.0.0/16")], ports: [UDP, TCP] }] }),
     ["spec.egress[0].to[0]", "spec.egress[0].to[1]", "spec.egress[0].to[0]", "spec.egress[0].to[1]"],
   ],
   [
-    "a rule without peers is one for each protocol",
+    "a rule without peers expands per protocol",
     kubernetes({ ingress: [{ ports: [TCP, { ...TCP, port: 81 }] }, { ports: [TCP, UDP] }, {}] }),
     ["spec.ingress[0]", "spec.ingress[1]", "spec.ingress[1]", "spec.ingress[2]"],
   ],
   [
-    "a cluster policy likewise",
+    "a ClusterNetworkPolicy expands per peer",
     cluster({
       ingress: [
         { action: "Pass", from: [{ namespaces: {} }, { pods: { podSelector: {} } }] },
@@ -56,21 +56,21 @@ const ROWS: readonly (readonly [title: string, policy: Resource, fields: readonl
     ["spec.ingress[0].from[0]", "spec.ingress[0].from[1]", "spec.ingress[1].from[0]"],
   ],
   [
-    "a staged policy of Kubernetes too",
+    "a staged Kubernetes policy expands per peer",
     calico("StagedKubernetesNetworkPolicy", { podSelector: {}, ingress: [{ from: [block("10.0.0.0/8")] }] }),
     ["spec.ingress[0].from[0]"],
   ],
   [
-    "a rule that cannot be read is left out",
+    "an invalid rule is omitted",
     kubernetes({ ingress: [{ from: [block("10.0.0.0/80")] }, { from: [block("10.0.0.0/8")] }] }),
     ["spec.ingress[1].from[0]"],
   ],
-  ["one that lets nothing in has none", kubernetes({ ingress: [] }), []],
-  ["what is no policy has none", calico("NetworkSet", { nets: [] }), []],
+  ["a default-deny policy has no rules", kubernetes({ ingress: [] }), []],
+  ["a non-policy resource has no rules", calico("NetworkSet", { nets: [] }), []],
 ];
 
 for (const [title, policy, fields] of ROWS) {
-  test(`sourcedRules() says where rules come from: ${title}`, () => {
+  test(`sourcedRules() locates rules: ${title}`, () => {
     const source = { file: "p.yaml", document: 1, line: 7 };
     const found = sourcedRules({ resource: policy, source });
     assert.deepEqual(
@@ -81,7 +81,7 @@ for (const [title, policy, fields] of ROWS) {
   });
 }
 
-test("sourcedRules() gives every rule that an agent gets its number, in either direction", () => {
+test("sourcedRules() numbers every converted rule in both directions", () => {
   for (const [title, policy] of ROWS) {
     const update = convertResources([policy]).updates.find(({ key }) => key.type === "Policy");
     const { inbound_rules: inbound = [], outbound_rules: outbound = [] } = (update?.value ?? {}) as Partial<Policy>;
@@ -93,7 +93,7 @@ test("sourcedRules() gives every rule that an agent gets its number, in either d
   }
 });
 
-test("sourcedRules() knows the rules that are left of a policy that is closed", () => {
+test("sourcedRules() locates the remaining rules of a policy that fails closed", () => {
   const accept = { action: "Accept", from: [{ namespaces: {} }] };
   const closed = sourcedRules({
     resource: cluster({ priority: -1, ingress: [accept, { action: "Deny", from: [{ namespaces: {} }] }] }),
@@ -104,7 +104,7 @@ test("sourcedRules() knows the rules that are left of a policy that is closed", 
   );
 });
 
-test("sourcedRules() has action and protocol as agents have them", () => {
+test("sourcedRules() returns the normalized action and protocol", () => {
   const resource = calico("NetworkPolicy", { ingress: [{ action: "Pass", protocol: "TCP" }] });
   assert.deepEqual(sourcedRules({ resource }), [
     { direction: "ingress", rule: 0, action: "pass", protocol: "tcp", source: { field: "spec.ingress[0]" } },

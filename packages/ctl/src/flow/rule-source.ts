@@ -1,39 +1,39 @@
 import { convertResources, type SourcePosition } from "@bulrush/convert";
 import { formatKey, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
-import { ruleProbe } from "../input/rule-probe.ts";
+import { singleRulePolicy } from "../input/single-rule-policy.ts";
 
 type Direction = "ingress" | "egress";
 
-/** A policy as it was written, and where. */
-export interface WrittenPolicy {
+/** A policy resource before conversion, with its position in a manifest file if known. */
+export interface PolicyManifest {
   readonly resource: Resource;
   readonly source?: SourcePosition;
 }
 
-/** Where a rule was written. */
+/** The location in a manifest that defines a rule. */
 export interface RuleSource {
-  /** Absent for what does not come from a file. */
+  /** Path of the manifest file. Absent if the policy did not come from a file. */
   readonly file?: string;
-  /** Of the object, from 1; absent where it is not known. */
+  /** One-based line at which the policy starts. Absent if unknown. */
   readonly line?: number;
-  /** `spec.ingress[1].from[0]`. */
+  /** Field path of the rule, such as `spec.ingress[1].from[0]`. */
   readonly field: string;
 }
 
-/** A rule as agents count it, and where it was written. */
+/** A converted rule with its zero-based number and manifest location. */
 export interface SourcedRule {
   readonly direction: Direction;
   readonly rule: number;
   readonly action: string;
-  /** "" for any. */
+  /** The rule's protocol, or "" for any protocol. */
   readonly protocol: string;
-  /** Undefined where it cannot be told: the policy cannot be read as it is written, and is closed. */
+  /** The rule's location. Undefined if an invalid policy's fail-closed rules cannot be mapped to the manifest. */
   readonly source: RuleSource | undefined;
 }
 
-/** The rules of a policy in the numbers that explanations, counters, logs and the kernel's comments have. */
-export function sourcedRules({ resource, source }: WrittenPolicy): readonly SourcedRule[] {
+/** Returns a policy's converted rules, numbered as in explanations, counters, flow logs and nftables comments. */
+export function sourcedRules({ resource, source }: PolicyManifest): readonly SourcedRule[] {
   const key = policyKeyOf(resource);
   const path = key && formatKey(key);
   const value = convertResources([resource]).updates.find((update) => update.path === path)?.value;
@@ -57,7 +57,7 @@ export function sourcedRules({ resource, source }: WrittenPolicy): readonly Sour
   });
 }
 
-/** Of each rule of an agent the field that it comes from. */
+/** Returns the source field path of each converted rule in one direction. */
 function fieldsOf(resource: Resource, direction: Direction, isOneToOne: boolean): readonly string[] {
   const list = isObject(resource.spec) ? resource.spec[direction] : undefined;
   if (!Array.isArray(list)) return [];
@@ -67,18 +67,18 @@ function fieldsOf(resource: Resource, direction: Direction, isOneToOne: boolean)
 }
 
 /**
- * A rule of Kubernetes becomes one for each protocol and peer: the protocols in their order, and of each the peers in
- * theirs. How many there are is asked of the conversion.
+ * Returns the source field path of each rule that a Kubernetes rule expands to, ordered by protocol and then by peer.
+ * The rule is converted in isolation to find the number of resulting rules.
  */
 function fieldsOfRule(resource: Resource, direction: Direction, rule: JsonObject, i: number): readonly string[] {
   const field = `spec.${direction}[${i}]`;
-  const probe = ruleProbe(resource, resource.metadata.name, direction, rule);
+  const probe = singleRulePolicy(resource, resource.metadata.name, direction, rule);
   const key = policyKeyOf(probe);
   const path = key && formatKey(key);
   const value = convertResources([probe]).updates.find((update) => update.path === path)?.value as Policy | undefined;
-  const made = (direction === "ingress" ? value?.inbound_rules : value?.outbound_rules) ?? [];
+  const converted = (direction === "ingress" ? value?.inbound_rules : value?.outbound_rules) ?? [];
   const peersField = direction === "ingress" ? "from" : "to";
   const peers = Array.isArray(rule[peersField]) ? (rule[peersField] as unknown[]).length : 0;
-  const isByPeer = peers > 0 && made.length % peers === 0;
-  return made.map((_, k) => (isByPeer ? `${field}.${peersField}[${k % peers}]` : field));
+  const isByPeer = peers > 0 && converted.length % peers === 0;
+  return converted.map((_, k) => (isByPeer ? `${field}.${peersField}[${k % peers}]` : field));
 }

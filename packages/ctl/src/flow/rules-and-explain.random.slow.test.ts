@@ -1,4 +1,4 @@
-/** What explain says of a flow is what the ruleset of the host does with its first packet, host endpoints included. */
+/** Checks that explain agrees with the rendered ruleset on a flow's first packet, including at host endpoints. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
@@ -10,32 +10,38 @@ import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { type FirstPacket, PacketEvaluator } from "@bulrush/dataplane/testing";
 import { Explainer, type FlowEnd } from "@bulrush/explain";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
-import { graphInSync } from "../input/graph.ts";
-import { ADDRESSES, type End, type Guard, guardedHost, GUARDS } from "../testing/guarded-host.ts";
+import { createSyncedGraph } from "../input/graph.ts";
+import {
+  ADDRESSES,
+  type PeerName,
+  type HostEndpointLayout,
+  randomHost,
+  HOST_ENDPOINT_LAYOUTS,
+} from "../testing/random-host.ts";
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
-const WORLDS = IS_LONG ? 400 : 40;
+const ITERATIONS = IS_LONG ? 400 : 40;
 const FLOWS = 40;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
 const SETTINGS = new Map([
   ["FailsafeInboundHostPorts", "none"],
   ["FailsafeOutboundHostPorts", "none"],
-  // Explain leaves it to a note what becomes of packets from a workload to its host behind policy.
+  // Explain mentions DefaultEndpointToHostAction only in a note, so the setting must not drop packets here.
   ["DefaultEndpointToHostAction", "ACCEPT"],
 ]);
 
-const OF_HOST: ReadonlySet<End> = new Set(["host", "x/a", "x/b"]);
+const LOCAL_PEERS: ReadonlySet<PeerName> = new Set(["host", "x/a", "x/b"]);
 
-interface World {
+interface Fixture {
   readonly explainer: Explainer;
-  readonly judge: PacketEvaluator;
-  /** Of pods, by `namespace/name`. */
+  readonly evaluator: PacketEvaluator;
+  /** Interface name of each pod, keyed by `namespace/name`. */
   readonly interfaces: ReadonlyMap<string, string>;
 }
 
-function worldOf(random: () => number, guard: Guard): World {
-  const resources = guardedHost(random, guard).map((resource) => ({
+function createFixture(random: () => number, layout: HostEndpointLayout): Fixture {
+  const resources = randomHost(random, layout).map((resource) => ({
     resource,
     source: { file: "", document: 1, line: 1 },
   }));
@@ -44,7 +50,7 @@ function worldOf(random: () => number, guard: Guard): World {
   const explainer = new Explainer();
   explainer.update(updates);
   const messages: CalcMessage[] = [];
-  graphInSync(updates, "host", (message) => messages.push(message));
+  createSyncedGraph(updates, "host", (message) => messages.push(message));
   const sent = messages.filter((message) => message.msg !== "DatastoreNotReady");
   const interfaces = new Map<string, string>();
   for (const message of sent)
@@ -54,25 +60,28 @@ function worldOf(random: () => number, guard: Guard): World {
     dataplaneConfig(loadFelixConfig({ layers: [{ name: "test", values: SETTINGS }] }).values),
   ).find(({ family }) => family === "ip");
   assert.ok(table !== undefined);
-  return { explainer, judge: new PacketEvaluator(table), interfaces };
+  return { explainer, evaluator: new PacketEvaluator(table), interfaces };
 }
 
-interface TriedFlow {
-  readonly from: End;
-  readonly to: End;
+interface TestFlow {
+  readonly from: PeerName;
+  readonly to: PeerName;
   readonly protocol: string;
   readonly port: number;
   readonly sourcePort: number;
 }
 
-function endOf(end: End): FlowEnd {
+function endOf(end: PeerName): FlowEnd {
   if (end === "host" || end === "other") return { host: end };
   return end === "outside" ? { address: ADDRESSES.outside } : { workload: end };
 }
 
-/** What the chains make of the first packet, in the order in which the kernel asks them. */
-function ruled({ judge, interfaces }: World, { from, to, protocol, port, sourcePort }: TriedFlow): string {
-  const interfaceOf = (end: End): string => (end === "host" ? "" : (interfaces.get(end) ?? "eth0"));
+/** Returns the ruleset's verdict for a flow's first packet, traversing the chains in kernel hook order. */
+function evaluateRuleset(
+  { evaluator, interfaces }: Fixture,
+  { from, to, protocol, port, sourcePort }: TestFlow,
+): string {
+  const interfaceOf = (end: PeerName): string => (end === "host" ? "" : (interfaces.get(end) ?? "eth0"));
   const packet: FirstPacket = {
     family: 4,
     inInterface: interfaceOf(from),
@@ -84,24 +93,24 @@ function ruled({ judge, interfaces }: World, { from, to, protocol, port, sourceP
     destinationPort: port,
     status: 0,
   };
-  if (from === "host") return judge.evaluate(packet, [["raw-OUTPUT"], ["filter-OUTPUT"], ["mangle-POSTROUTING"]]);
-  const comes = { ...packet, outInterface: "" };
-  // In raw a workload's packet is asked for its route alone, of which nothing is known here.
-  const raw = OF_HOST.has(from) ? [] : ([["raw-PREROUTING", comes]] as const);
+  if (from === "host") return evaluator.evaluate(packet, [["raw-OUTPUT"], ["filter-OUTPUT"], ["mangle-POSTROUTING"]]);
+  const incoming = { ...packet, outInterface: "" };
+  // Skip the raw chain for workload packets: it only does a reverse-path check, and this test has no routes.
+  const raw = LOCAL_PEERS.has(from) ? [] : ([["raw-PREROUTING", incoming]] as const);
   const rest = to === "host" ? ([["filter-INPUT"]] as const) : ([["filter-FORWARD"], ["mangle-POSTROUTING"]] as const);
-  return judge.evaluate(packet, [...raw, ["mangle-PREROUTING", comes], ...rest]);
+  return evaluator.evaluate(packet, [...raw, ["mangle-PREROUTING", incoming], ...rest]);
 }
 
-for (const guard of GUARDS)
-  test(`explain says what the rules of a host do: host endpoints ${guard}`, (t) => {
+for (const layout of HOST_ENDPOINT_LAYOUTS)
+  test(`explain agrees with the rendered ruleset (host endpoints: ${layout})`, (t) => {
     const counts = { allow: 0, deny: 0 };
-    for (let seed = SEED; seed < SEED + WORLDS; seed++) {
+    for (let seed = SEED; seed < SEED + ITERATIONS; seed++) {
       const random = seededRandom(seed);
       const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)] as T;
-      const world = worldOf(random, guard);
+      const fixture = createFixture(random, layout);
       for (let i = 0; i < FLOWS; i++) {
-        const ends = Object.keys(ADDRESSES) as End[];
-        const flow: TriedFlow = {
+        const ends = Object.keys(ADDRESSES) as PeerName[];
+        const flow: TestFlow = {
           from: pick(ends),
           to: pick(ends),
           protocol: pick(["tcp", "udp", "sctp"]),
@@ -109,23 +118,23 @@ for (const guard of GUARDS)
           sourcePort: pick([80, 443, 5000]),
         };
         const { from, to, protocol, port, sourcePort } = flow;
-        // The host reaches its own workloads whatever their policy says: explain leaves that to a note.
-        const isOpen = from === "host" && OF_HOST.has(to);
-        if (from === to || isOpen || !(OF_HOST.has(from) || OF_HOST.has(to))) continue;
-        const said = world.explainer.explain({
+        // A host can always reach its own workloads. Explain reports this only in a note, so skip these flows.
+        const isOpen = from === "host" && LOCAL_PEERS.has(to);
+        if (from === to || isOpen || !(LOCAL_PEERS.has(from) || LOCAL_PEERS.has(to))) continue;
+        const explanation = fixture.explainer.explain({
           source: endOf(from),
           destination: endOf(to),
           protocol,
           port,
           sourcePort,
         });
-        const done = ruled(world, flow);
-        const shown = (): string =>
-          `seed ${seed} (BULRUSH_SEED=${seed} begins with it): ${inspect({ flow, said }, { depth: 4 })}`;
-        assert.equal(done, said.verdict === "allow" ? "accept" : "drop", shown());
-        counts[said.verdict]++;
+        const actual = evaluateRuleset(fixture, flow);
+        const describeFailure = (): string =>
+          `seed ${seed} (replay with BULRUSH_SEED=${seed}): ${inspect({ flow, explanation }, { depth: 4 })}`;
+        assert.equal(actual, explanation.verdict === "allow" ? "accept" : "drop", describeFailure());
+        counts[explanation.verdict]++;
       }
     }
     t.diagnostic(`allowed ${counts.allow}, denied ${counts.deny}`);
-    assert.ok(counts.allow > 50 && counts.deny > 50, "hardly anything was allowed, or denied");
+    assert.ok(counts.allow > 50 && counts.deny > 50, "expected more than 50 allowed and 50 denied flows");
   });

@@ -13,7 +13,7 @@ const v3 = (kind: string, name: string, spec: unknown): Resource => ({
 const pool = (fields: object): Resource => v3("IPPool", "p", { cidr: "10.0.0.0/16", ...fields });
 
 const rows: readonly [title: string, resources: Resource[], overrides: [string, string][], on: string[]][] = [
-  ["nothing", [], [], []],
+  ["no resources", [], [], []],
   ["a VXLAN pool", [pool({ vxlanMode: "Always" })], [], ["vxlanEnabled"]],
   ["an IPIP pool", [pool({ ipipMode: "CrossSubnet" })], [], ["ipipEnabled"]],
   [
@@ -32,8 +32,8 @@ const rows: readonly [title: string, resources: Resource[], overrides: [string, 
     ["wireguardEnabled"],
   ],
 ];
-for (const [title, resources, overrides, on] of rows) {
-  test(`agentConfigFor() starts the graph as an agent would, with ${title}`, () => {
+for (const [title, resources, overrides, enabled] of rows) {
+  test(`agentConfigFor() derives the graph configuration for ${title}`, () => {
     const { updates, problems } = convertResources(resources);
     assert.deepEqual(problems, []);
     const config = agentConfigFor(updates, "h", new Map(overrides)).graph;
@@ -47,7 +47,7 @@ for (const [title, resources, overrides, on] of rows) {
     ] as const;
     assert.deepEqual(
       names.filter((name) => config[name] === true),
-      on,
+      enabled,
     );
   });
 }

@@ -1,8 +1,8 @@
 import { CalcGraph, type CalcGraphConfig, type CalcMessage } from "@bulrush/calc";
 import type { Update } from "@bulrush/model";
 
-/** A graph that is in sync with `updates`, after its flush. `sink` gets all messages in the order sent. */
-export function graphInSync(
+/** Creates a calculation graph, syncs it with `updates` and flushes it. `sink` receives all messages in order. */
+export function createSyncedGraph(
   updates: readonly Update[],
   hostname: string,
   sink: (message: CalcMessage) => void,

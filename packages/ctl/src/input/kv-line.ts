@@ -1,35 +1,35 @@
 import { messageOf } from "@bulrush/base";
 import { isObject, readKV, type SyncStatus, type Update, valueFromPlain } from "@bulrush/model";
 
-/** What a line of a KV stream asks for. */
+/** A parsed line of `calc --stream` input. */
 export type StreamItem =
   | { readonly type: "updates"; readonly updates: readonly Update[]; readonly unknownKeys: readonly string[] }
   | { readonly type: "status"; readonly status: SyncStatus }
-  | { readonly type: "bad"; readonly message: string };
+  | { readonly type: "invalid"; readonly message: string };
 
 const STATUSES: ReadonlySet<string> = new Set<SyncStatus>(["wait-for-ready", "resync", "in-sync"]);
 
 /**
- * Reads one line: `{"key","value"}` (a null or missing value deletes), an array of them, or `{"status"}`. Keys that the
- * graph does not know are only named, for older and newer writers have more kinds. The value's shape is not checked
- * here: the wire validator does that.
+ * Parses one line: `{"key","value"}` (a null or missing value deletes the key), an array of such pairs, or
+ * `{"status"}`. Unknown keys are reported but are not errors, because other Calico versions have other kinds. Values
+ * are checked later by the wire validator.
  */
 export function parseStreamLine(text: string): StreamItem {
   let line: unknown;
   try {
     line = JSON.parse(text);
   } catch (error) {
-    return bad(`not JSON: ${messageOf(error)}`);
+    return invalidLine(`not JSON: ${messageOf(error)}`);
   }
   if (isObject(line) && "status" in line) {
     const { status } = line;
     if (typeof status === "string" && STATUSES.has(status)) return { type: "status", status: status as SyncStatus };
-    return bad(`status is ${JSON.stringify(status)}, expected "wait-for-ready", "resync" or "in-sync"`);
+    return invalidLine(`status is ${JSON.stringify(status)}, expected "wait-for-ready", "resync" or "in-sync"`);
   }
   const updates: Update[] = [];
   const unknownKeys: string[] = [];
   for (const item of Array.isArray(line) ? (line as unknown[]) : [line]) {
-    if (!isObject(item) || typeof item["key"] !== "string") return bad('no "key" with text in it');
+    if (!isObject(item) || typeof item["key"] !== "string") return invalidLine('missing string field "key"');
     const update = toUpdate(item["key"], item["value"] ?? undefined, item["revision"]);
     if (update === undefined) unknownKeys.push(item["key"]);
     else updates.push(update);
@@ -46,6 +46,6 @@ function toUpdate(text: string, plain: unknown, revision: unknown): Update | und
   return { ...common, value: valueFromPlain(key, value), type: "unknown" };
 }
 
-function bad(message: string): StreamItem {
-  return { type: "bad", message };
+function invalidLine(message: string): StreamItem {
+  return { type: "invalid", message };
 }

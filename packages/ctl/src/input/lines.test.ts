@@ -14,14 +14,14 @@ async function read(parts: readonly (string | Uint8Array)[]): Promise<string[]> 
   return lines;
 }
 
-test("readLines() gives lines whatever the chunks, without blanks", async () => {
+test("readLines() joins lines across chunks and skips blank lines", async () => {
   assert.deepEqual(await read(["a\nb", "c\r\n", "\n  \nd", "", "e"]), ["1:a", "2:bc", "5:de"]);
   assert.deepEqual(await read([]), []);
   const bytes = new TextEncoder().encode("é\nz\n");
   assert.deepEqual(await read([bytes.subarray(0, 1), bytes.subarray(1)]), ["1:é", "2:z"]);
 });
 
-test("readLines() refuses a line without end", async () => {
+test("readLines() rejects a line that exceeds the size limit", async () => {
   const part = new Uint8Array(MAX_LINE_BYTES / 4).fill(97);
   await assert.rejects(read([part, part, part, part, part]), { code: "CTL_INPUT", message: /longer than/ });
 });

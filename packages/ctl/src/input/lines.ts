@@ -3,16 +3,16 @@ import { messageOf } from "@bulrush/base";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 
-/** Longer lines are refused: nothing that we read needs them, and a file without line ends must not fill the memory. */
+/** Maximum length of an input line, so that a file without newlines cannot exhaust memory. */
 export const MAX_LINE_BYTES: number = 16 * 1024 * 1024;
 
 export interface InputLine {
-  /** From 1. */
+  /** One-based line number. */
   readonly number: number;
   readonly text: string;
 }
 
-/** The lines of a file, or of standard input for "-", one by one; blank lines are left out. Throws CTL_INPUT. */
+/** Yields the non-blank lines of a file, or of standard input for "-". Throws CTL_INPUT if reading fails. */
 export async function* readLines(path: string, io: CommandIo): AsyncGenerator<InputLine> {
   const source: AsyncIterable<Uint8Array> = path === "-" ? io.stdin : createReadStream(path);
   let number = 0;

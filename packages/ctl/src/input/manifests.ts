@@ -8,62 +8,62 @@ export const FILE_OPTION: OptionSpec = {
   name: "file",
   short: "f",
   value: "PATH",
-  doc: "A manifest, a directory of manifests (.yaml, .yml, .json, subdirectories too), or - for standard input. Calico and Kubernetes kinds may stand side by side.",
+  doc: "A manifest file, a directory (searched recursively for .yaml, .yml and .json), or - for standard input. Calico and Kubernetes kinds can be mixed.",
 };
 
-/** What a path of manifests comes to. */
+/** The result of loading and converting manifests. */
 export interface ManifestInput {
   readonly resources: readonly ManifestResource[];
-  /** What the felix syncer makes of them, by path. */
+  /** The v1 key-value pairs that the Felix syncer would produce, sorted by key. */
   readonly updates: readonly Update[];
   readonly problems: readonly Problem[];
 }
 
-/** As Typha does with the same environment. */
-function conversionOf({ env }: CommandIo): { readonly interfacePrefix?: string } {
+/** Returns the conversion options that Typha would use with the same environment variables. */
+function conversionOptions({ env }: CommandIo): { readonly interfacePrefix?: string } {
   const interfacePrefix = env["FELIX_INTERFACEPREFIX"] ?? "";
   return interfacePrefix === "" ? {} : { interfacePrefix };
 }
 
-/** Loads and converts. Throws DATASTORE_NOT_FOUND and the like when there is nothing to read. */
+/** Loads and converts manifests. Throws a datastore error such as DATASTORE_NOT_FOUND if the path cannot be read. */
 export async function readManifests(path: string, io: CommandIo): Promise<ManifestInput> {
   const loaded = await loadManifests(path, { stdin: io.stdin });
-  const { updates, problems } = convertResources(loaded.resources, conversionOf(io));
+  const { updates, problems } = convertResources(loaded.resources, conversionOptions(io));
   return { resources: loaded.resources, updates, problems: [...loaded.problems, ...problems] };
 }
 
-/** Of several paths together, with the problems said on standard error. */
-export async function readManifestsOf(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
+/** Loads and converts several manifest paths together, printing problems that affect enforcement to standard error. */
+export async function readManifestPaths(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
   const loaded = [];
   for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin }));
-  const resources = loaded.flatMap((one) => one.resources);
-  const { updates, problems } = convertResources(resources, conversionOf(io));
-  const input = { resources, updates, problems: [...loaded.flatMap((one) => one.problems), ...problems] };
+  const resources = loaded.flatMap((result) => result.resources);
+  const { updates, problems } = convertResources(resources, conversionOptions(io));
+  const input = { resources, updates, problems: [...loaded.flatMap((result) => result.problems), ...problems] };
   await reportProblems(input.problems.filter(affectsEnforcement), io);
   return input;
 }
 
 /**
- * How many resources (or documents that hold none that can be read) have an error, for people: "2 resources cannot be
- * read". Undefined where all can.
+ * Summarizes the resources and documents that cannot be enforced as written, for example "2 resources failed
+ * validation". Returns undefined if there are none.
  */
-export function unreadText(problems: readonly Problem[]): string | undefined {
-  const bad = new Set<string>();
+export function summarizeInvalid(problems: readonly Problem[]): string | undefined {
+  const invalid = new Set<string>();
   for (const { severity, enforceable, source, kind, namespace, name } of problems)
     if (severity === "error" && !enforceable)
-      bad.add(JSON.stringify([source?.file, source?.document, kind, namespace, name]));
-  if (bad.size === 0) return undefined;
-  return `${bad.size} resource${bad.size === 1 ? "" : "s"} cannot be read`;
+      invalid.add(JSON.stringify([source?.file, source?.document, kind, namespace, name]));
+  if (invalid.size === 0) return undefined;
+  return `${invalid.size} resource${invalid.size === 1 ? "" : "s"} failed validation`;
 }
 
-/** {@link readManifests}, with the problems said on standard error. */
-export async function readManifestsAloud(path: string, io: CommandIo): Promise<ManifestInput> {
+/** Calls {@link readManifests} and prints problems that affect enforcement to standard error. */
+export async function readManifestsAndReport(path: string, io: CommandIo): Promise<ManifestInput> {
   const input = await readManifests(path, io);
   await reportProblems(input.problems.filter(affectsEnforcement), io);
   return input;
 }
 
-/** One line a problem on standard error, with the code of a warning that has one. */
+/** Prints one line per problem to standard error, including the warning code if there is one. */
 export async function reportProblems(problems: readonly Problem[], io: CommandIo): Promise<void> {
   for (const problem of problems) {
     const label = problem.severity === "error" ? io.err.style("red", "error:") : io.err.style("yellow", "warning:");
@@ -72,7 +72,7 @@ export async function reportProblems(problems: readonly Problem[], io: CommandIo
   }
 }
 
-/** False if the resource is enforced as written despite the problem. Only `validate` and `apply` print those. */
+/** Returns false if the resource is enforced as written. Only `validate` and `apply` print such harmless problems. */
 export function affectsEnforcement({ enforceable, code }: Problem): boolean {
-  return !enforceable && code !== "word-in-other-case";
+  return !enforceable && code !== "incorrect-case";
 }

@@ -3,14 +3,14 @@ import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import { agentConfigFor } from "./graph-config.ts";
 
 /**
- * One host's graph on a stream, as its agent has it: what comes before in-sync is gathered, for it also decides how the
- * graph is started; after that each change goes into the graph.
+ * Runs one host's calculation graph on a stream of updates, as an agent does. Updates before in-sync are buffered
+ * because they determine the graph's configuration. Later updates go directly to the graph.
  *
- * Invariant: before the graph is there, `#gathered` has the newest value of each key; after it, nothing.
+ * Invariant: `#buffered` has the latest value of each key until the graph is created, and is empty afterward.
  */
 export class StreamedHost implements SyncerCallbacks {
   readonly #hostname: string;
-  readonly #gathered = new Map<string, Update>();
+  readonly #buffered = new Map<string, Update>();
   #graph: CalcGraph | undefined;
   #sent: CalcMessage[] = [];
 
@@ -24,8 +24,8 @@ export class StreamedHost implements SyncerCallbacks {
       return;
     }
     for (const update of updates) {
-      if (update.value === undefined) this.#gathered.delete(update.path);
-      else this.#gathered.set(update.path, update);
+      if (update.value === undefined) this.#buffered.delete(update.path);
+      else this.#buffered.set(update.path, update);
     }
   }
 
@@ -33,11 +33,11 @@ export class StreamedHost implements SyncerCallbacks {
     this.#graph?.onStatusUpdated(status);
   }
 
-  /** In sync, and flushed: at the first time with all that was gathered, later as a status. */
+  /** Marks the graph in sync and returns the flushed messages. The first call creates it from the buffered updates. */
   setInSync(): readonly CalcMessage[] {
     if (this.#graph === undefined) {
-      const updates = [...this.#gathered.values()];
-      this.#gathered.clear();
+      const updates = [...this.#buffered.values()];
+      this.#buffered.clear();
       this.#graph = new CalcGraph({
         hostname: this.#hostname,
         config: agentConfigFor(updates, this.#hostname).graph,
@@ -50,7 +50,7 @@ export class StreamedHost implements SyncerCallbacks {
     return this.flush();
   }
 
-  /** What has changed since the last flush; nothing before in-sync. */
+  /** Returns the dataplane messages produced since the last flush. Returns none before the stream is in sync. */
   flush(): readonly CalcMessage[] {
     this.#graph?.flush();
     const sent = this.#sent;

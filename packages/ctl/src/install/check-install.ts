@@ -7,17 +7,16 @@ import { connect, kubernetesSettings, request, timeoutMsOf, waitFor } from "./ku
 
 const DEFAULT_TIMEOUT_SECONDS = 120;
 
-/** bulrushctl check-install */
 export const checkInstall: Command = {
   usage: ["check-install [-n NAMESPACE] [--timeout SECS]"],
   description: [
-    "Waits until a Typha replica is ready and every selected node has an up-to-date, ready agent. An agent is ready only while it protects all pods on its node. On timeout, names the other nodes and exits with 1. `helm test` runs this command.",
+    "Wait until a Typha replica is ready and every selected node has an up-to-date, ready agent. An agent is ready only while it protects all pods on its node. On timeout, names the unready nodes and exits with 1. `helm test` runs this command.",
   ],
   options: [
     { name: "namespace", short: "n", value: "NAMESPACE", doc: "Namespace of the release. Default: kube-system." },
-    { name: "timeout", value: "SECS", doc: `Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
+    { name: "timeout", value: "SECS", doc: `Seconds to wait. Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
   ],
-  examples: [{ what: "check once, without waiting", line: "bulrushctl check-install --timeout 0" }],
+  examples: [{ description: "Check once, without waiting", command: "bulrushctl check-install --timeout 0" }],
   run,
 };
 

@@ -25,7 +25,6 @@ import {
 
 const DEFAULT_TIMEOUT_SECONDS = 180;
 
-/** bulrushctl cleanup-nodes */
 export const cleanupNodes: Command = {
   usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--timeout SECS]"],
   description: [
@@ -38,15 +37,17 @@ export const cleanupNodes: Command = {
       value: "NAME",
       doc: "Job that owns the DaemonSet, so that it is garbage collected if this command is killed.",
     },
-    { name: "timeout", value: "SECS", doc: `Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
+    { name: "timeout", value: "SECS", doc: `Seconds to wait. Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
   ],
-  examples: [{ what: "wait up to ten minutes", line: "bulrushctl cleanup-nodes -f daemonset.yaml --timeout 600" }],
+  examples: [
+    { description: "Wait up to ten minutes", command: "bulrushctl cleanup-nodes -f daemonset.yaml --timeout 600" },
+  ],
   run,
 };
 
 async function run(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
-  const body = await readManifest(args.need("file"));
+  const body = await readManifest(args.required("file"));
   const { metadata = {} } = body;
   const { name = "", namespace = "default" } = metadata;
   const kube = await connect(kubernetesSettings(io));
@@ -56,7 +57,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
 
   const job = args.get("owner-job");
   if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
-  // Ready pods of an interrupted run say nothing about the nodes' present state.
+  // Delete any DaemonSet from an interrupted run, because its ready pods do not prove that the nodes are still clean.
   await deleteDaemonSet();
   await request(`create DaemonSet ${namespace}/${name}`, apps.createNamespacedDaemonSet({ namespace, body }));
   try {
@@ -64,7 +65,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
     if (uncleaned.length === 0) return 0;
     await io.err.write(
       `error: Some nodes were not cleaned:\n  ${uncleaned.join("\n  ")}\n` +
-        'They keep the last policy and drop the traffic of new pods. See "Clean up nodes later" in deploy/README.md.\n',
+        "They keep the last policy and drop the traffic of new pods. See docs/how-to/uninstall.md#clean-up-nodes-later.\n",
     );
     return 1;
   } finally {
@@ -101,13 +102,13 @@ async function observeCleanup(kube: KubeClient, namespace: string, name: string)
   return { summary, pending: unready.map(({ node }) => `node ${node}: unreachable`), final: true };
 }
 
-/** Ready=False still counts: a node without a CNI plugin runs host-network pods. */
+/** Returns whether a node's kubelet reports status. A NotReady node without CNI can still run host-network pods. */
 async function isReachable(kube: KubeClient, name: string): Promise<boolean> {
   const node = await request(`get Node ${name}`, kube.makeApiClient(CoreV1Api).readNode({ name }));
   return node.status?.conditions?.find(({ type }) => type === "Ready")?.status !== "Unknown";
 }
 
-/** Helm leaves the pod of `helm test` and the Job of a failed install behind. */
+/** Deletes the `helm test` pod and the Job of a failed install, which Helm leaves behind. */
 async function deleteOtherHooks(kube: KubeClient, namespace: string): Promise<void> {
   const pod = { namespace, name: "bulrush-test" };
   await requestIfFound(`delete Pod ${pod.name}`, kube.makeApiClient(CoreV1Api).deleteNamespacedPod(pod));

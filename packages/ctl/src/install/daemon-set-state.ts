@@ -36,7 +36,7 @@ function isReady(pod: V1Pod): boolean {
   return pod.status?.conditions?.some(({ type, status }) => type === "Ready" && status === "True") ?? false;
 }
 
-/** Until it is scheduled, a DaemonSet's pod names its node only in its affinity. */
+/** Returns a DaemonSet pod's node name, which is only in the node affinity until the pod is scheduled. */
 function nodeOf({ spec }: V1Pod): string {
   const [term] = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
   return spec?.nodeName ?? term?.matchFields?.[0]?.values?.[0] ?? "unknown";
@@ -45,7 +45,9 @@ function nodeOf({ spec }: V1Pod): string {
 function reasonOf({ metadata, status }: V1Pod): string {
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const { state, lastState } = containers.find(({ ready }) => !ready) ?? {};
-  const unscheduled = status?.conditions?.find((one) => one.type === "PodScheduled" && one.status === "False");
+  const unscheduled = status?.conditions?.find(
+    (condition) => condition.type === "PodScheduled" && condition.status === "False",
+  );
   const cause = unscheduled ?? state?.terminated ?? lastState?.terminated ?? state?.waiting;
   const detail = (cause?.message ?? cause?.reason)?.trim().replaceAll("\n", "; ");
   return `pod ${metadata?.name ?? ""} is not ready${detail === undefined ? "" : `: ${detail}`}`;

@@ -12,7 +12,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { connect, kubernetesSettings, request, requestIfFound, waitFor } from "./kubernetes.ts";
 
-// CRDs go through the untyped API because the typed one drops `enum`, `default` and `x-kubernetes-*` from plain JSON.
+// CRDs use the untyped API because the typed API drops `enum`, `default` and `x-kubernetes-*` from plain JSON.
 const CRDS = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" } as const;
 const FIELD_MANAGER = "bulrush";
 const DISCOVERY_TIMEOUT_MS = 120_000;
@@ -28,7 +28,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
   const kube = await connect(settings);
   const api = kube.makeApiClient(CustomObjectsApi);
   const { groups } = await request("list API groups", kube.makeApiClient(ApisApi).getAPIVersions());
-  // Typha also prefers the older group: Calico's API server presents it under the newer name.
+  // Like Typha, prefer crd.projectcalico.org: Calico's API server exposes the same data as projectcalico.org/v3.
   const hasOlderGroup = groups.some(({ name }) => name === parseApiVersion(CALICO_CRD_V1).group);
   const used = settings.apiGroup ?? (hasOlderGroup ? CALICO_CRD_V1 : CALICO_V3);
   const unused = used === CALICO_V3 ? CALICO_CRD_V1 : CALICO_V3;
@@ -44,9 +44,9 @@ export async function installCrds(io: CommandIo): Promise<void> {
     const { group, version } = parseApiVersion(definition.apiVersion);
     const name = `${definition.plural}.${group}`;
     const existing = await readCrd(api, name);
-    if (existing !== undefined && !isOurs(existing)) {
+    if (existing !== undefined && !isManagedByBulrush(existing)) {
       await io.out.write(`CRD ${name} kept (not managed by Bulrush)\n`);
-      if (!existing.spec.versions.some((one) => one.served && one.name === version))
+      if (!existing.spec.versions.some((crdVersion) => crdVersion.served && crdVersion.name === version))
         await io.err.write(`warning: CRD ${name} does not serve ${version}, so Bulrush ignores its objects\n`);
       continue;
     }
@@ -69,13 +69,15 @@ export async function installCrds(io: CommandIo): Promise<void> {
   if (missing.length > 0) throw inputError(`The API server does not serve these resources: ${missing.join(", ")}`);
 }
 
-/** Uses field ownership because a label would survive Calico applying its own CRD over ours. */
-function isOurs({ metadata }: V1CustomResourceDefinition): boolean {
+/** Returns whether only Bulrush manages a CRD's spec. Uses field ownership, as a label would survive Calico's apply. */
+function isManagedByBulrush({ metadata }: V1CustomResourceDefinition): boolean {
   const writers = metadata?.managedFields?.filter(({ fieldsV1 = {} }) => "f:spec" in fieldsV1) ?? [];
   return writers.length > 0 && writers.every(({ manager }) => manager === FIELD_MANAGER);
 }
 
-/** False for a group served by Calico's aggregated API server, which stores nothing itself. */
+/**
+ * Returns whether an API group's CRDs contain policies. False for Calico's aggregated API server, which has no CRDs.
+ */
 async function storesPolicies(api: CustomObjectsApi, apiVersion: CalicoGroupVersion): Promise<boolean> {
   const { group, version } = parseApiVersion(apiVersion);
   for (const plural of ["globalnetworkpolicies", "networkpolicies"]) {

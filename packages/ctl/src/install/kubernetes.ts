@@ -7,13 +7,14 @@ import type { CommandIo } from "../cli/io.ts";
 import { CtlError, inputError, usageError } from "../errors.ts";
 
 const POLL_INTERVAL_MS = 1000;
-/** Cleanup reads every pending Node on each poll, for which the default limit is too low. */
+/** Kubernetes API rate limit. The default is too low for cleanup, which reads every pending Node on each poll. */
 const REQUESTS_PER_SECOND = 50;
 
-/** The Kubernetes connection settings in the environment. @throws CtlError if it selects another datastore. */
+/** Reads the Kubernetes connection settings. @throws CtlError if the environment selects another datastore type. */
 export function kubernetesSettings(io: CommandIo): KubernetesDatastoreConfig {
   const config = datastoreConfigFromEnvironment({ DATASTORE_TYPE: "kubernetes", ...io.env });
-  if (config.type !== "kubernetes") throw usageError(`This needs DATASTORE_TYPE=kubernetes, not ${config.type}`);
+  if (config.type !== "kubernetes")
+    throw usageError(`This command requires DATASTORE_TYPE=kubernetes, not ${config.type}`);
   return config;
 }
 
@@ -49,19 +50,19 @@ function reasonOf(error: unknown): string {
   return typeof status === "number" ? `${status} ${error.detail}` : error.detail;
 }
 
-/** One observation of work in progress. */
+/** The result of one poll of a long-running operation. */
 export interface Progress {
   readonly summary: string;
   /** Pending conditions, one per line. Empty on success. */
   readonly pending: readonly string[];
-  /** True if waiting longer cannot help. */
+  /** Stops polling early because the pending conditions cannot resolve. */
   readonly final?: boolean;
 }
 
 /**
- * Calls `observe` until nothing is pending or the time is up, printing each new summary. Failed requests are repeated.
+ * Polls `observe` until nothing is pending or the timeout expires, printing each new summary. Retries failed requests.
  *
- * @returns What is still pending.
+ * @returns The conditions that are still pending; empty on success.
  */
 export async function waitFor(
   io: CommandIo,
@@ -86,7 +87,7 @@ export async function waitFor(
   }
 }
 
-/** The value of `--timeout SECS` in milliseconds. @throws CtlError if it is not a whole number. */
+/** Returns `--timeout SECS` in milliseconds. @throws CtlError if the value is not a whole number. */
 export function timeoutMsOf(args: Arguments, defaultSeconds: number): number {
   const text = args.get("timeout") ?? String(defaultSeconds);
   if (!/^\d+$/.test(text)) throw usageError(`--timeout ${text} is not a number of seconds`);

@@ -12,24 +12,27 @@ async function limits(...argv: readonly (string | number)[]): Promise<LimitForec
   return JSON.parse(out) as LimitForecast;
 }
 
-test("limits explains the limit of a cluster", async () => {
+test("limits prints the connection limit and its derivation", async () => {
   const { code, out } = await runCli(["limits", "--nodes", "1000", "--typhas", "7"]);
   assert.equal(code, 0);
   assert.equal(
     out,
     [
-      "limit   804 connections a Typha (fraction+20%)",
-      "in all  4000 connections on 7 Typhas",
-      "mean    571.4 a Typha",
+      "limit   804 connections per Typha (fraction+20%)",
+      "total   4000 connections on 7 Typhas",
+      "mean    571.4 per Typha",
       "slack   a Typha may have 1.41 times the mean",
       "",
     ].join("\n"),
   );
 });
 
-test("limits warns where a limit never balances, and where it drops streams in good health", async () => {
-  const two = await runCli(["limits", "--nodes", "50", "--typhas", "2"]);
-  assert.match(two.out, /^warning: One server may hold all 200 connections and is within the limit of 400$/m);
+test("limits warns when the limit never triggers rebalancing or would drop healthy connections", async () => {
+  const twoReplicas = await runCli(["limits", "--nodes", "50", "--typhas", "2"]);
+  assert.match(
+    twoReplicas.out,
+    /^warning: One replica can have all 200 connections without exceeding the limit of 400$/m,
+  );
   const low = await limits("--nodes", 2000, "--typhas", 20, "--syncer-types", 3, "--connections", 8240);
   assert.deepEqual([low.limit, low.reason], [400, "configured lower limit"]);
   assert.deepEqual(
@@ -38,9 +41,9 @@ test("limits warns where a limit never balances, and where it drops streams in g
   );
 });
 
-test("limits gives what a server works out, for 10,000 inputs", async () => {
+test("limits matches the server's calculation for 10,000 random inputs", async () => {
   const random = seededRandom(10);
-  const upTo = (most: number): number => Math.floor(random() * (most + 1));
+  const upTo = (max: number): number => Math.floor(random() * (max + 1));
   for (let i = 0; i < 10_000; i++) {
     const [typhas, nodes, syncerTypes] = [upTo(40), upTo(8000), 1 + upTo(4)];
     const [lower, upper] = [1 + upTo(1000), 1 + upTo(12_000)];
@@ -60,25 +63,25 @@ test("limits gives what a server works out, for 10,000 inputs", async () => {
   }
 });
 
-const bad: readonly [argv: readonly string[], message: RegExp][] = [
+const invalidCases: readonly [argv: readonly string[], message: RegExp][] = [
   [["--typhas", "3"], /'--nodes <N>' not specified/],
   [["--nodes", "3"], /'--typhas <T>' not specified/],
-  [["--nodes", "3", "--typhas", "-1"], /--typhas -1 is not a whole number from 0/],
+  [["--nodes", "3", "--typhas", "-1"], /--typhas -1 is not a whole number of at least 0/],
   [["--nodes", "1.5", "--typhas", "1"], /--nodes 1\.5 is not a whole number/],
-  [["--nodes", "3", "--typhas", "1", "--lower", "0"], /--lower 0 is not a whole number from 1/],
+  [["--nodes", "3", "--typhas", "1", "--lower", "0"], /--lower 0 is not a whole number of at least 1/],
   [["--nodes", "3", "--typhas", "1", "--basis", "guess"], /--basis guess is neither/],
   [["--nodes", "3", "--typhas", "1", "--basis", "observed"], /needs --connections/],
   [["3", "--nodes", "3", "--typhas", "1"], /takes no arguments: 3/],
 ];
-for (const [argv, message] of bad) {
-  test(`limits refuses ${argv.join(" ")}`, async () => {
+for (const [argv, message] of invalidCases) {
+  test(`limits rejects ${argv.join(" ")}`, async () => {
     const { code, err } = await runCli(["limits", ...argv]);
     assert.equal(code, 2);
     assert.match(err, message);
   });
 }
 
-/** An admin API that says this of its balance. */
+/** Starts a fake Typha admin API that reports the given rebalancing status, and returns its URL. */
 async function serveStatus(t: TestContext, balance: object | null): Promise<string> {
   const server = createServer((_, response) => {
     response.end(JSON.stringify({ connections: { streaming: 600 }, balance }));
@@ -88,23 +91,32 @@ async function serveStatus(t: TestContext, balance: object | null): Promise<stri
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-const SETTINGS = { lower: 400, upper: 10_000, syncerTypes: 4, basis: "formula", levelling: true };
+const SETTINGS = { lower: 400, upper: 10_000, syncerTypes: 4, basis: "formula", rebalanceBelowLimit: true };
 
-test("limits takes what is not said from a Typha that runs", async (t) => {
-  const peers = [{ address: "a:1", streams: 400, limit: 804, takesClients: true }];
+test("limits --admin reads unspecified inputs from a running Typha", async (t) => {
+  const peers = [{ address: "a:1", streams: 400, limit: 804, acceptsClients: true }];
   const url = await serveStatus(t, { typhas: 7, nodes: 1000, problem: null, settings: SETTINGS, peers });
-  const asIs = await limits("--admin", url);
-  assert.deepEqual([asIs.limit, asIs.reason, asIs.connections], [804, "fraction+20%", 1000]);
-  const whatIf = await limits("--admin", url, "--typhas", 3, "--lower", 5000);
-  // 4 * (1 + floor(1.2 * 1000 / 2)) is 2,404.
-  assert.deepEqual([whatIf.limit, whatIf.reason], [5000, "configured lower limit"]);
+  const current = await limits("--admin", url);
+  assert.deepEqual([current.limit, current.reason, current.connections], [804, "fraction+20%", 1000]);
+  const overridden = await limits("--admin", url, "--typhas", 3, "--lower", 5000);
+  // The formula yields 4 * (1 + floor(1.2 * 1000 / 2)) = 2,404, which is below the lower limit.
+  assert.deepEqual([overridden.limit, overridden.reason], [5000, "configured lower limit"]);
 });
 
-test("limits says why a Typha that runs has no numbers", async (t) => {
+test("limits --admin reports why a running Typha cannot provide the inputs", async (t) => {
   const none = await runCli(["limits", "--admin", await serveStatus(t, null)]);
   assert.equal(none.code, 1);
-  assert.match(none.err, /works no limit out: its TYPHA_CONNECTIONREBALANCINGMODE is not kubernetes/);
-  const blind = { typhas: null, nodes: 3, problem: "403: endpointslices is forbidden", settings: SETTINGS, peers: [] };
-  const forbidden = await runCli(["limits", "--admin", await serveStatus(t, blind)]);
-  assert.match(forbidden.err, /cannot count: 403: endpointslices is forbidden/);
+  assert.match(
+    none.err,
+    /does not calculate a connection limit: its TYPHA_CONNECTIONREBALANCINGMODE is not kubernetes/,
+  );
+  const withoutCounts = {
+    typhas: null,
+    nodes: 3,
+    problem: "403: endpointslices is forbidden",
+    settings: SETTINGS,
+    peers: [],
+  };
+  const forbidden = await runCli(["limits", "--admin", await serveStatus(t, withoutCounts)]);
+  assert.match(forbidden.err, /cannot count Typhas and nodes: 403: endpointslices is forbidden/);
 });

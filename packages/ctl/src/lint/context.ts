@@ -1,10 +1,10 @@
 import type { ManifestResource } from "@bulrush/convert";
 import type { PolicyView } from "./policy-view.ts";
-import type { Population } from "./population.ts";
+import type { LintInventory } from "./inventory.ts";
 
-/** What the checks look at: a whole set of resources, as written and as the graph has it. */
+/** The input to lint checks: all valid resources, in manifest and converted form. */
 export interface LintContext {
   readonly resources: readonly ManifestResource[];
   readonly policies: readonly PolicyView[];
-  readonly population: Population;
+  readonly inventory: LintInventory;
 }

@@ -6,13 +6,13 @@ import { convertResources } from "@bulrush/convert";
 import { formatPath, validateResource } from "@bulrush/model";
 import { lint } from "./lint.ts";
 import { allow, gnp, knp, np, pod, PODS, WEB } from "./testing/manifests.ts";
-import { NETWORK_ROWS } from "./testing/network-rows.ts";
-import { PLACE_ROWS } from "./testing/place-rows.ts";
-import { RULE_ROWS } from "./testing/rule-rows.ts";
-import { SELECTOR_ROWS } from "./testing/selector-rows.ts";
+import { NETWORK_CASES } from "./testing/network-cases.ts";
+import { CLUSTER_CASES } from "./testing/cluster-cases.ts";
+import { RULE_CASES } from "./testing/rule-cases.ts";
+import { SELECTOR_CASES } from "./testing/selector-cases.ts";
 import { type Warning, WARNING_CODES } from "./warning.ts";
 
-/** "code field" of each warning. */
+/** Lints the objects and returns each warning as "code field". */
 async function warningsOf(objects: readonly object[]): Promise<string[]> {
   return (await lintOf(objects)).map(({ code, path }) => `${code} ${formatPath(path)}`);
 }
@@ -35,56 +35,59 @@ async function lintOf(objects: readonly object[]): Promise<readonly Warning[]> {
   return warnings;
 }
 
-const rows = [...RULE_ROWS, ...SELECTOR_ROWS, ...NETWORK_ROWS, ...PLACE_ROWS];
+const rows = [...RULE_CASES, ...SELECTOR_CASES, ...NETWORK_CASES, ...CLUSTER_CASES];
 
 for (const [title, code, objects, field] of rows) {
-  test(`lint() ${field === undefined ? "says nothing of" : "says"} ${code}, when ${title}`, async () => {
+  test(`lint() ${field === undefined ? "does not report" : "reports"} ${code} when ${title}`, async () => {
     const found = await warningsOf(objects);
     if (field === undefined)
       assert.deepEqual(
-        found.filter((one) => one.startsWith(`${code} `)),
+        found.filter((warning) => warning.startsWith(`${code} `)),
         [],
       );
     else assert.deepEqual(found, [`${code} ${field}`]);
   });
 }
 
-test("every code has a case that it is for and one that it is not for", () => {
-  for (const wanted of WARNING_CODES) {
-    const own = rows.filter(([, code]) => code === wanted);
+test("every warning code has a positive and a negative test case", () => {
+  for (const warningCode of WARNING_CODES) {
+    const codeCases = rows.filter(([, code]) => code === warningCode);
     assert.ok(
-      own.some(([, , , field]) => field !== undefined) && own.some(([, , , field]) => field === undefined),
-      wanted,
+      codeCases.some(([, , , field]) => field !== undefined) && codeCases.some(([, , , field]) => field === undefined),
+      warningCode,
     );
   }
 });
 
-test("WARNING_CODES is the list of the README", () => {
+test("the README lists exactly the warning codes", () => {
   const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
   const table = readme.slice(readme.indexOf("## Warnings"));
   const listed = [...table.matchAll(/^\| `([a-z-]+)` \|/gm)].map((match) => match[1]);
-  // Schema validation reports the last code.
-  assert.deepEqual(new Set(listed), new Set([...WARNING_CODES, "word-in-other-case"]));
+  // The incorrect-case warning comes from schema validation, not from the linter.
+  assert.deepEqual(new Set(listed), new Set([...WARNING_CODES, "incorrect-case"]));
 });
 
-test("lint() says nothing about namespaces that are not among the resources", async () => {
+test("lint() skips namespace selectors when the Namespaces are not in the manifests", async () => {
   const selector = { namespaceSelector: "team == 'x'", ingress: [allow] };
   assert.deepEqual(await warningsOf([WEB, gnp("p", selector)].slice(1)), []);
-  const stray = { ...WEB, metadata: { name: "web", namespace: "stray", labels: { app: "web" } } };
-  assert.deepEqual(await warningsOf([stray, gnp("p", selector)]), []);
+  const otherPod = { ...WEB, metadata: { name: "web", namespace: "stray", labels: { app: "web" } } };
+  assert.deepEqual(await warningsOf([otherPod, gnp("p", selector)]), []);
 });
 
-test("lint() says where else there is what a selector looks for, and which namespace may be meant", async () => {
-  const stray = { ...pod("job", { app: "job" }), metadata: { name: "job", namespace: "jobs", labels: { app: "job" } } };
-  const objects = [...PODS, stray];
+test("lint() lists other namespaces in which a selector matches, and suggests a similar namespace name", async () => {
+  const otherPod = {
+    ...pod("job", { app: "job" }),
+    metadata: { name: "job", namespace: "jobs", labels: { app: "job" } },
+  };
+  const objects = [...PODS, otherPod];
   const from = [{ podSelector: { matchLabels: { app: "job" } } }];
   assert.deepEqual(await messagesOf([...objects, knp({ podSelector: {}, ingress: [{ from }] })]), [
-    'It selects nothing that is here: the rule matches nothing; what it looks for is in "jobs", and a peer without a namespace selector of its own means the policy\'s namespace',
+    'The selector matches nothing in the manifests, so the rule matches nothing; it would match in "jobs", but a peer without a namespace selector is limited to the policy\'s namespace',
   ]);
   assert.deepEqual(await messagesOf([...objects, np("p", { selector: "app == 'web'" }, "jobs")]), [
-    'It selects nothing that is here: the policy is for nobody; what it looks for is in "shop"',
+    'The selector matches nothing in the manifests, so the policy applies to no endpoints; it would match in "shop"',
   ]);
   assert.deepEqual(await messagesOf([...objects, np("p", {}, "shpo")]), [
-    'There is no namespace "shpo" here: the policy is for nobody; is "shop" meant?',
+    'Namespace "shpo" is not in the manifests, so the policy applies to no endpoints; did you mean "shop"?',
   ]);
 });

@@ -13,7 +13,7 @@ import { shadowWarnings } from "./checks/shadows.ts";
 import { tierWarnings } from "./checks/tiers.ts";
 import type { LintContext } from "./context.ts";
 import { policyViews } from "./policy-view.ts";
-import { populationOf } from "./population.ts";
+import { buildInventory } from "./inventory.ts";
 import type { Warning } from "./warning.ts";
 
 const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
@@ -31,18 +31,18 @@ const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
 ];
 
 /**
- * Names what is legal and surely not meant. Pure. What depends on pods that may be elsewhere (a selector that picks
- * nothing, a port that nobody has) is said only where the set has pods or endpoints.
+ * Finds likely mistakes in valid resources. Checks that depend on pods, such as unmatched selectors and named ports,
+ * run only if the manifests contain pods or endpoints.
  *
- * @param resources Valid ones: nothing is said twice.
- * @param updates What the felix syncer makes of all resources.
- * @returns In the order of the resources.
+ * @param resources Valid resources only, so that errors are not repeated as warnings.
+ * @param updates The v1 key-value pairs converted from all resources.
+ * @returns Warnings in the order of `resources`.
  */
 export function lint(resources: readonly ManifestResource[], updates: readonly Update[]): readonly Warning[] {
   const context: LintContext = {
     resources,
     policies: policyViews(resources, updates),
-    population: populationOf(resources, updates),
+    inventory: buildInventory(resources, updates),
   };
   const order = new Map(resources.map((entry, i) => [entry, i]));
   const warnings = CHECKS.flatMap((check) => [...check(context)]);

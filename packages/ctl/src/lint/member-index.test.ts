@@ -20,16 +20,16 @@ const selector = fc
   .array(fc.tuple(term, fc.constantFrom("&&", "||")), { minLength: 1, maxLength: 4 })
   .map((terms) => terms.map(([text, operator], i) => (i === 0 ? text : `${operator} ${text}`)).join(" "));
 
-test("pick() finds what evaluating the selector on each finds", () => {
+test("select() agrees with evaluating the selector on every label set", () => {
   fc.assert(
     fc.property(fc.array(labels, { maxLength: 8 }), selector, (members, text) => {
       const parsed = parseSelector(text);
-      const expected = members.flatMap((one, i) => (parsed.evaluate(one) ? [i] : []));
-      assert.deepEqual(new MemberIndex(members).pick(text), new Set(expected));
+      const expected = members.flatMap((member, i) => (parsed.evaluate(member) ? [i] : []));
+      assert.deepEqual(new MemberIndex(members).select(text), new Set(expected));
     }),
   );
 });
 
-test("pick() gives undefined for what cannot be read", () => {
-  assert.equal(new MemberIndex([]).pick("a = b"), undefined);
+test("select() returns undefined for an invalid selector", () => {
+  assert.equal(new MemberIndex([]).select("a = b"), undefined);
 });

@@ -3,36 +3,36 @@ import { type Selector, tryParseSelector } from "@bulrush/selector";
 type Labels = ReadonlyMap<string, string>;
 
 /**
- * Which of many sets of labels a selector picks. Looks only at those that have the rarest of the labels that the selector
- * requires.
+ * An inverted index for finding the label sets that match a selector. Only label sets with the selector's rarest
+ * required label are evaluated.
  *
- * Invariant: `#byLabel` has the index of every set under each of its labels and values, in order.
+ * Invariant: `#byLabel` lists the index of every label set under each of its name-value pairs, in ascending order.
  */
 export class MemberIndex {
   readonly #labels: readonly Labels[];
   readonly #byLabel = new Map<string, Map<string, number[]>>();
-  readonly #picked = new Map<string, ReadonlySet<number> | undefined>();
+  readonly #matchCache = new Map<string, ReadonlySet<number> | undefined>();
 
   constructor(labels: readonly Labels[]) {
     this.#labels = labels;
-    for (const [i, own] of labels.entries()) {
-      for (const [name, value] of own) {
+    for (const [i, memberLabels] of labels.entries()) {
+      for (const [name, value] of memberLabels) {
         let values = this.#byLabel.get(name);
         if (values === undefined) this.#byLabel.set(name, (values = new Map()));
-        const known = values.get(value);
-        if (known === undefined) values.set(value, [i]);
-        else known.push(i);
+        const indexes = values.get(value);
+        if (indexes === undefined) values.set(value, [i]);
+        else indexes.push(i);
       }
     }
   }
 
-  /** The indexes of the ones picked; undefined for text that cannot be read. Remembered. */
-  pick(text: string): ReadonlySet<number> | undefined {
-    if (!this.#picked.has(text)) {
+  /** Returns the indexes of the matching label sets, or undefined for an invalid selector. Results are cached. */
+  select(text: string): ReadonlySet<number> | undefined {
+    if (!this.#matchCache.has(text)) {
       const parsed = tryParseSelector(text);
-      this.#picked.set(text, parsed.ok ? this.#evaluate(parsed.selector) : undefined);
+      this.#matchCache.set(text, parsed.ok ? this.#evaluate(parsed.selector) : undefined);
     }
-    return this.#picked.get(text);
+    return this.#matchCache.get(text);
   }
 
   #evaluate(selector: Selector): ReadonlySet<number> {
@@ -43,15 +43,15 @@ export class MemberIndex {
     return found;
   }
 
-  /** Undefined: all of them. */
+  /** Returns the indexes of the label sets that could match, or undefined if the selector requires a full scan. */
   #candidates(selector: Selector): readonly number[] | undefined {
     let best: readonly (readonly number[])[] | undefined;
     let fewest = Infinity;
     for (const [name, { mustBePresent, mustHaveOneOfValues }] of selector.restrictions) {
       if (!mustBePresent) continue;
       const values = this.#byLabel.get(name);
-      const wanted = [...(mustHaveOneOfValues ?? values?.keys() ?? [])];
-      const lists = wanted.map((value) => values?.get(value) ?? []);
+      const allowedValues = [...(mustHaveOneOfValues ?? values?.keys() ?? [])];
+      const lists = allowedValues.map((value) => values?.get(value) ?? []);
       const count = lists.reduce((sum, list) => sum + list.length, 0);
       if (count < fewest) [best, fewest] = [lists, count];
     }

@@ -15,35 +15,35 @@ import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
 export type Direction = "ingress" | "egress";
 export const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
-/** A rule as its author wrote it, and what it becomes. */
+/** A rule in manifest form and in converted v1 form. */
 export interface RuleView {
-  /** "spec.ingress[0]". */
+  /** Field path of the rule, such as `spec.ingress[0]`. */
   readonly path: FieldPath;
-  readonly written: JsonObject;
-  /** One for a Calico rule; any number for one of Kubernetes. */
+  readonly original: JsonObject;
+  /** The converted rule for a Calico policy. Empty for Kubernetes policies, whose rules do not convert one-to-one. */
   readonly v1: readonly Rule[];
 }
 
 export interface DirectionView {
   readonly direction: Direction;
-  /** Among the policy's types. */
-  readonly isTyped: boolean;
+  /** Whether the policy's types include this direction. */
+  readonly isInTypes: boolean;
   readonly rules: readonly RuleView[];
 }
 
-/** A policy as it was written, and as the graph has it. */
+/** A policy in manifest form and in converted v1 form. */
 export interface PolicyView {
   readonly entry: ManifestResource;
   readonly key: PolicyKey;
   readonly v1: Policy;
   readonly spec: JsonObject;
-  /** Its rules are Calico's: written and v1 rules are one to one. */
+  /** Whether the policy uses Calico rules, which convert one-to-one to v1 rules. */
   readonly isCalico: boolean;
   readonly isStaged: boolean;
   readonly directions: readonly DirectionView[];
 }
 
-/** The policies among the resources that became one, in their order. */
+/** Returns a view of each successfully converted policy, in input order. */
 export function policyViews(resources: readonly ManifestResource[], updates: readonly Update[]): readonly PolicyView[] {
   const byPath = new Map(updates.map((update) => [update.path, update]));
   const views: PolicyView[] = [];
@@ -61,21 +61,21 @@ export function policyViews(resources: readonly ManifestResource[], updates: rea
 }
 
 function directionView(direction: Direction, spec: JsonObject, v1: Policy, isCalico: boolean): DirectionView {
-  const written = Array.isArray(spec[direction]) ? (spec[direction] as unknown[]) : [];
+  const originalRules = Array.isArray(spec[direction]) ? (spec[direction] as unknown[]) : [];
   const converted = direction === "ingress" ? v1.inbound_rules : v1.outbound_rules;
   const types = v1.types ?? [];
   return {
     direction,
-    isTyped: types.length === 0 || types.includes(direction),
-    rules: written.map((rule, i) => ({
+    isInTypes: types.length === 0 || types.includes(direction),
+    rules: originalRules.map((rule, i) => ({
       path: ["spec", direction, i],
-      written: isObject(rule) ? rule : {},
+      original: isObject(rule) ? rule : {},
       v1: isCalico ? converted.slice(i, i + 1) : [],
     })),
   };
 }
 
-/** True for a rule that every packet matches. */
+/** Returns whether a rule matches every packet. */
 export function isUnconditional(rule: Rule): boolean {
   return Object.entries(rule).every(
     ([name, value]) =>
@@ -88,7 +88,7 @@ export function isUnconditional(rule: Rule): boolean {
   );
 }
 
-/** "log" for a rule that only logs, else what it does with a packet. */
+/** Returns a v1 rule's normalized action. An empty action means "allow", and "next-tier" means "pass". */
 export function actionOf({ action = "" }: Rule): "allow" | "deny" | "pass" | "log" {
   return action === "" ? "allow" : action === "next-tier" ? "pass" : action;
 }

@@ -1,56 +1,55 @@
 import type { Issue } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
 
-/** Every warning about what is legal and surely not meant. A code keeps its meaning; the README has the same list. */
+/** Stable codes of the lint warnings. The README has the same list. */
 export const WARNING_CODES = [
-  /** All rules of a direction only log. */
+  /** All of a policy's rules in one direction have the Log action. */
   "only-log-rules",
-  /** Rules deny something, none allows or passes: the end of the tier denies the rest too. */
+  /** A policy denies some traffic and never allows or passes, so the tier's default action denies the rest. */
   "tier-end-denies-rest",
-  /** A selector picks nothing that is there. */
+  /** A selector matches no endpoint in the manifests. */
   "selector-matches-nothing",
-  /** A selector picks pods on the host's network only, which policy does not see. */
+  /** A selector matches only host-network pods, which are not workload endpoints. */
   "selector-matches-host-network-only",
-  /** A network with host bits. */
+  /** A CIDR has host bits set. */
   "unmasked-network",
-  /** 0.0.0.0 with a prefix length that makes it next to nothing. */
+  /** A CIDR such as 0.0.0.0/24 was probably intended to be 0.0.0.0/0. */
   "zero-address-network",
-  /** What is excepted is not in what it is excepted from. */
+  /** A `notNets` entry does not overlap the rule's `nets`. */
   "except-outside",
-  /** A rule asks for something of the policy's own side, as if it were the other one. */
+  /** A peer selector is on the wrong side of a rule, such as `destination` in an ingress rule. */
   "selector-on-own-side",
-  /** A policy before it decides everything. */
+  /** A policy is never evaluated because an earlier policy matches all traffic. */
   "shadowed-policy",
-  /** A rule before it, in the same policy, decides everything. */
+  /** A rule is never evaluated because an earlier rule in the policy matches all traffic. */
   "unreachable-rule",
-  /** A port name that no pod has. */
+  /** No pod defines a named port that a rule uses. */
   "unknown-port-name",
-  /** A direction without rules beside one with rules: it is denied altogether. */
+  /** A policy lists both types but has rules for only one direction, so the other direction is denied. */
   "type-without-rules",
-  /** Rules of a direction that is not among the types: they do nothing. */
+  /** A policy has rules for a direction that is not in its types, so the rules have no effect. */
   "rules-without-type",
-  /** A tier that is not there: the policy does nothing. */
+  /** A policy's tier is not defined, so the policy has no effect. */
   "missing-tier",
-  /** Two pools share addresses. */
+  /** Two IP pools overlap. */
   "overlapping-pools",
-  /** An action or a type in another case than Calico's API has it. */
-  /** A policy in a namespace that is not there. */
+  /** A policy's namespace is not defined. */
   "missing-namespace",
-  /** A rule has the port of a Service whose pods listen on another one. */
+  /** A rule uses a Service's port instead of its targetPort. */
   "service-port",
-  /** A host endpoint of which nothing is open but the failsafe ports. */
+  /** A host endpoint has no policy or profile for a direction, so only the failsafe ports are open. */
   "closed-host-endpoint",
-  /** The failsafe ports leave out what is needed to mend a policy. */
+  /** The failsafe ports omit SSH or Typha, which are needed to recover from a bad policy. */
   "failsafe-port-missing",
-  /** A field of FelixConfiguration that nobody knows. */
+  /** A FelixConfiguration has an unknown field. */
   "unknown-setting",
-  /** A setting that asks for what is not there. */
+  /** A FelixConfiguration setting enables an unsupported feature. */
   "setting-without-effect",
 ] as const;
 
 export type WarningCode = (typeof WARNING_CODES)[number];
 
-/** One thing that is surely not meant. */
+/** A likely mistake in a valid resource. */
 export interface Warning extends Pick<Issue, "path" | "message"> {
   readonly code: WarningCode;
   readonly entry: ManifestResource;

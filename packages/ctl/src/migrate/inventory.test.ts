@@ -9,7 +9,12 @@ function resource(kind: string, name: string, spec: object = {}, apiVersion: str
 
 const rows: readonly [title: string, resource: Resource, inKubernetes: string | undefined, elsewhere: string][] = [
   ["a policy", resource("NetworkPolicy", "web"), "web", "web"],
-  ["a policy made from Kubernetes' own", resource("NetworkPolicy", "knp.default.web"), undefined, "knp.default.web"],
+  [
+    "a policy derived from a Kubernetes policy",
+    resource("NetworkPolicy", "knp.default.web"),
+    undefined,
+    "knp.default.web",
+  ],
   ["a profile", resource("Profile", "mine"), "mine", "mine"],
   ["the profile of a namespace", resource("Profile", "kns.shop"), undefined, "kns.shop"],
   ["the profile of a service account", resource("Profile", "ksa.shop.web"), undefined, "ksa.shop.web"],
@@ -22,19 +27,19 @@ const rows: readonly [title: string, resource: Resource, inKubernetes: string | 
     "n1",
   ],
 ];
-for (const [title, original, inKubernetes, elsewhere] of rows) {
-  test(`copyFor() copies ${title}`, () => {
+for (const [title, original, inKubernetes, inOtherStores] of rows) {
+  test(`copyFor() copies, renames or skips ${title} depending on the target`, () => {
     assert.equal(copyFor(original, "kubernetes")?.metadata.name, inKubernetes);
-    for (const type of ["file", "etcdv3"] as const) assert.equal(copyFor(original, type)?.metadata.name, elsewhere);
+    for (const type of ["file", "etcdv3"] as const) assert.equal(copyFor(original, type)?.metadata.name, inOtherStores);
   });
 }
 
-test("copyFor() leaves out the profile that every driver makes", () => {
+test("copyFor() skips the built-in default-allow profile", () => {
   for (const type of ["file", "etcdv3", "kubernetes"] as const)
     assert.equal(copyFor(resource("Profile", "projectcalico-default-allow"), type), undefined);
 });
 
-test("copyFor() leaves out what the source counts", () => {
+test("copyFor() omits status and server-managed metadata", () => {
   const metadata = { name: "t", uid: "u", resourceVersion: "5", creationTimestamp: "x", labels: { a: "b" } };
   const original = { ...resource("Tier", "t"), metadata, status: { x: 1 } };
   assert.deepEqual(copyFor(original, "etcdv3"), {
@@ -43,7 +48,7 @@ test("copyFor() leaves out what the source counts", () => {
   });
 });
 
-test("copyFor() names a handle as the target does: by its id, in Kubernetes in lower case", () => {
+test("copyFor() names an IPAM handle by its ID in etcd and by its lowercase ID in Kubernetes", () => {
   const inEtcd = resource("IPAMHandle", "vxlan-Node_1", { handleID: "vxlan-Node_1" });
   const inKubernetes = resource("IPAMHandle", "vxlan-node_1", { handleID: "vxlan-Node_1" });
   for (const original of [inEtcd, inKubernetes]) {

@@ -3,65 +3,65 @@ import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import {
   CALICO_V3,
   isObject,
-  type KindFacts,
+  type KindInfo,
   KINDS,
   NAMESPACE_PROFILE_PREFIX,
   type Resource,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
 } from "@bulrush/model";
-import { exportable } from "../store/exportable.ts";
+import { toExportable } from "../store/exportable.ts";
 import { isMissingKind } from "../store/missing-kind.ts";
 
-/** Resources of one kind. */
+/** All resources of one kind in a datastore. */
 export interface KindInventory {
-  readonly type: KindFacts;
+  readonly type: KindInfo;
   readonly resources: readonly Resource[];
 }
 
-/** What others refer to first, policies last: a policy in force never names what is not there yet. */
-const FIRST: readonly string[] = ["Namespace", "Tier", "ServiceAccount", "Profile", "IPPool", "Node"];
+/** Kinds that are copied first. Policies are copied last, so they never reference a missing resource. */
+const DEPENDENCY_KINDS: readonly string[] = ["Namespace", "Tier", "ServiceAccount", "Profile", "IPPool", "Node"];
 
-/** Made by the store or by others out of what is copied; ClusterInformation is the lock and comes last. */
+/** Kinds that are not copied. LiveMigration is derived data; ClusterInformation holds the lock and is written last. */
 const NOT_COPIED: ReadonlySet<string> = new Set(["ClusterInformation", "LiveMigration"]);
 
-/** The one kind that Calico's groups call differently: most stores list the same under both names. */
-const OTHER_NAMES: Readonly<Record<string, string>> = { IPAMConfiguration: "IPAMConfig" };
+/** Kinds whose name differs between Calico's API groups. Most datastores list the same objects under both names. */
+const KIND_ALIASES: Readonly<Record<string, string>> = { IPAMConfiguration: "IPAMConfig" };
 
-function rankOf({ kind }: KindFacts): number {
-  const at = FIRST.indexOf(kind);
-  return at >= 0 ? at : FIRST.length + (kind.endsWith("NetworkPolicy") ? 1 : 0);
+function rankOf({ kind }: KindInfo): number {
+  const index = DEPENDENCY_KINDS.indexOf(kind);
+  return index >= 0 ? index : DEPENDENCY_KINDS.length + (kind.endsWith("NetworkPolicy") ? 1 : 0);
 }
 
-const COPIED: readonly KindFacts[] = KINDS.filter(
-  ({ kind }) => !NOT_COPIED.has(kind) && OTHER_NAMES[kind] === undefined,
+const COPIED: readonly KindInfo[] = KINDS.filter(
+  ({ kind }) => !NOT_COPIED.has(kind) && KIND_ALIASES[kind] === undefined,
 ).toSorted((a, b) => rankOf(a) - rankOf(b));
 
-/** Every driver makes it. */
+/** Name of the built-in profile that every datastore driver synthesizes. */
 const DEFAULT_ALLOW_PROFILE = "projectcalico-default-allow";
 
 /**
- * All that a store holds and a migration is about, kind by kind in the order of writing. `onUnreadable` hears of what is
- * left out as it cannot be read, maybe several times.
+ * Lists the resources to migrate, grouped by kind in write order. The callback receives a message for each malformed
+ * object that is skipped, possibly more than once.
  */
-export async function takeInventory(
+export async function listInventory(
   writer: DatastoreWriter,
   signal: AbortSignal,
-  onUnreadable: (what: string) => void = () => undefined,
+  onUnreadable: (message: string) => void = () => undefined,
 ): Promise<readonly KindInventory[]> {
   const inventory: KindInventory[] = [];
-  const known = new Set<string>();
+  const seenIds = new Set<string>();
   for (const type of COPIED) {
     const resources: Resource[] = [];
     const names = KINDS.filter(
-      ({ kind, apiVersion }) => apiVersion === type.apiVersion && OTHER_NAMES[kind] === type.kind,
+      ({ kind, apiVersion }) => apiVersion === type.apiVersion && KIND_ALIASES[kind] === type.kind,
     );
     for (const named of [type, ...names]) {
-      for await (const resource of listIfThere(writer, { ...named, onUnreadable }, signal)) {
-        const own = { ...resource, kind: type.kind };
-        // A store may give the same under two names of its kind.
-        const id = JSON.stringify(resourceIdOf(own));
-        if (!known.has(id)) resources.push(own);
-        known.add(id);
+      for await (const resource of listIfSupported(writer, { ...named, onMalformed: onUnreadable }, signal)) {
+        const normalized = { ...resource, kind: type.kind };
+        // Deduplicate by ID, because a datastore may list a resource under two names of its kind.
+        const id = JSON.stringify(resourceIdOf(normalized));
+        if (!seenIds.has(id)) resources.push(normalized);
+        seenIds.add(id);
       }
     }
     if (resources.length > 0) inventory.push({ type, resources });
@@ -69,7 +69,7 @@ export async function takeInventory(
   return inventory;
 }
 
-async function* listIfThere(
+async function* listIfSupported(
   writer: DatastoreWriter,
   request: StoredListRequest,
   signal: AbortSignal,
@@ -81,15 +81,15 @@ async function* listIfThere(
   }
 }
 
-/** What the copies are called and hold in the target; undefined for what the target makes by itself. */
+/** Returns a resource as it should be written to the target, or undefined if the target derives the resource itself. */
 export function copyFor(resource: Resource, target: DatastoreWriter["type"]): Resource | undefined {
-  const copy = exportable(resource);
+  const copy = toExportable(resource);
   const { name } = copy.metadata;
   if (copy.kind === "Profile" && name === DEFAULT_ALLOW_PROFILE) return undefined;
   if (copy.kind === "IPAMHandle") return { ...copy, metadata: { ...copy.metadata, name: handleName(copy, target) } };
   if (target !== "kubernetes") return copy;
   switch (copy.kind) {
-    // Kubernetes has the pods, the namespaces and the policies that these were made of.
+    // The Kubernetes datastore derives endpoints, profiles and knp.default policies from native resources.
     case "WorkloadEndpoint":
       return undefined;
     case "Profile":
@@ -106,14 +106,14 @@ export function copyFor(resource: Resource, target: DatastoreWriter["type"]): Re
   }
 }
 
-/** etcd has a handle under its very id, Kubernetes in lower case; the spec has the id in either. */
+/** Returns an IPAM handle's name in the target: the exact `spec.handleID` in etcd, or lowercase in Kubernetes. */
 function handleName({ metadata: { name }, spec }: Resource, target: DatastoreWriter["type"]): string {
   if (target === "kubernetes") return name.toLowerCase();
   const id = isObject(spec) ? spec["handleID"] : undefined;
   return target === "etcdv3" && typeof id === "string" && id.toLowerCase() === name.toLowerCase() ? id : name;
 }
 
-/** Calico may know a node under another name than Kubernetes does. */
+/** Returns the Kubernetes name of a Calico Node from its `orchRefs`, falling back to the Calico name. */
 function kubernetesNodeName({ metadata, spec }: Resource): string {
   const references = isObject(spec) && Array.isArray(spec["orchRefs"]) ? (spec["orchRefs"] as unknown[]) : [];
   for (const reference of references) {
@@ -123,14 +123,14 @@ function kubernetesNodeName({ metadata, spec }: Resource): string {
   return metadata.name;
 }
 
-/** Why a store cannot take resources of a kind; undefined if it can. */
-export async function cannotHold(
+/** Returns the reason that the target datastore cannot store a kind, or undefined if it can. */
+export async function findUnsupportedReason(
   target: DatastoreWriter,
   { type, resources }: KindInventory,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (target.type === "kubernetes" && type.apiVersion !== CALICO_V3 && !type.kind.endsWith("NetworkPolicy"))
-    return "made by Kubernetes itself";
+    return "managed by Kubernetes";
   const [first] = resources;
   if (first === undefined) return undefined;
   const id: ResourceId = resourceIdOf(first);
@@ -143,20 +143,20 @@ export async function cannotHold(
   }
 }
 
-/** The namespaces of copies that Kubernetes does not have: what is in them could not be written. */
+/** Returns the namespaces that the copied resources need but a Kubernetes target lacks. */
 export async function missingNamespaces(
   target: DatastoreWriter,
   copies: readonly KindInventory[],
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   if (target.type !== "kubernetes") return [];
-  const wanted = new Set(
+  const required = new Set(
     copies.flatMap(({ type, resources }) =>
       type.namespaced ? resources.map((resource) => resourceIdOf(resource).namespace) : [],
     ),
   );
   const missing: string[] = [];
-  for (const name of wanted) {
+  for (const name of required) {
     const id: ResourceId = { apiVersion: "v1", kind: "Namespace", namespace: "", name };
     if ((await target.get(id, signal)) === undefined) missing.push(name);
   }

@@ -1,24 +1,24 @@
 import { datastoreCodeOf, type DatastoreWriter, findLegacyData } from "@bulrush/datastore";
 import { messageOf } from "@bulrush/base";
 
-/** What `migrate --from-v1` says: what was found, that nothing is done with it, and who can. */
+/** Returns the output of `migrate --from-v1`: whether v1 data was found, and which tools can convert it. */
 export async function legacyNote(writer: DatastoreWriter, signal: AbortSignal): Promise<string> {
   return [
-    await finding(writer, signal),
-    "bulrushctl does not convert v1 data (of Calico before version 3), and nothing here does so silently.",
-    "What does:",
-    "  - a whole datastore: Calico's own upgrade from 2.6 to 3.x (calico-upgrade for etcd; calico/node or Typha of a 3.x release for Kubernetes). Afterwards the datastore is one of v3, and is read as it is.",
-    "  - manifests in the form of the old calicoctl (apiVersion: v1, kind: policy): calicoctl convert -f OLD -o yaml, and then bulrushctl apply -f NEW.",
-    "Until then Typha stays unready on such a datastore, with the code DATASTORE_LEGACY_DATA.",
+    await describeLegacyData(writer, signal),
+    "bulrushctl does not convert v1 data (from Calico before version 3).",
+    "To convert it:",
+    "  - Datastore: follow Calico's upgrade from 2.6 to 3.x (calico-upgrade for etcd; calico/node or Typha 3.x for Kubernetes). Bulrush reads the resulting v3 datastore directly.",
+    "  - Manifests (apiVersion: v1, kind: policy): run calicoctl convert -f OLD -o yaml, then bulrushctl apply -f NEW.",
+    "Until the datastore is converted, Typha reports not ready with the code DATASTORE_LEGACY_DATA.",
   ].join("\n");
 }
 
-async function finding(writer: DatastoreWriter, signal: AbortSignal): Promise<string> {
+async function describeLegacyData(writer: DatastoreWriter, signal: AbortSignal): Promise<string> {
   try {
     const legacy = await findLegacyData(writer, signal);
     if (legacy !== undefined) return `The datastore holds v1 data of Calico ${legacy.version} (${legacy.where}).`;
-    return `The ${writer.type} datastore holds no v1 data that says its version.`;
+    return `The ${writer.type} datastore holds no v1 data with a version marker.`;
   } catch (error) {
-    return `Whether the ${writer.type} datastore holds v1 data cannot be said: ${messageOf(error)} (${datastoreCodeOf(error)}).`;
+    return `Failed to check the ${writer.type} datastore for v1 data: ${messageOf(error)} (${datastoreCodeOf(error)}).`;
   }
 }

@@ -6,17 +6,17 @@ import {
 } from "@bulrush/datastore";
 import { type ClusterInformationSpec, isObject, type Resource } from "@bulrush/model";
 
-/** Where a ClusterInformation says that a migration is under way. */
+/** The ClusterInformation annotation that marks a migration in progress. */
 const ANNOTATION = "bulrush.io/migration";
 
-/** What a store says about a migration. */
+/** The record of an in-progress migration, stored in both datastores. */
 export interface Marker {
-  /** The same in both stores: who goes on must go on with the same pair. */
+  /** Migration ID shared by source and target, so that a migration can resume only with the same pair. */
   readonly id: string;
   readonly role: "source" | "target";
-  /** Of the other one, in words. */
+  /** Display name of the other datastore in the migration. */
   readonly peer: string;
-  /** ISO 8601. */
+  /** Start time of the migration in ISO 8601 format. */
   readonly startedAt: string;
 }
 
@@ -31,8 +31,8 @@ export async function readLock(writer: DatastoreWriter, signal: AbortSignal): Pr
 }
 
 /**
- * Writes spec fields and the marker (undefined takes it away) into the ClusterInformation, creating it where it is
- * missing. Again after a lost race: whoever holds the lock has the last word.
+ * Creates or updates ClusterInformation with the given spec fields and migration marker. An undefined marker removes
+ * the annotation. Makes up to ten attempts on write conflicts.
  */
 export async function writeLock(
   writer: DatastoreWriter,

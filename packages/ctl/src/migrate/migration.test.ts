@@ -26,8 +26,8 @@ async function policyNames(writer: DatastoreWriter): Promise<string[]> {
   return names;
 }
 
-/** The same writer, for which somebody else does `work` right before the datastore is locked. */
-function withSomebodyBeforeTheLock(writer: DatastoreWriter, work: () => Promise<unknown>): DatastoreWriter {
+/** Wraps a datastore writer to run `work` just before the migration lock is written, simulating a concurrent client. */
+function withWriteBeforeLock(writer: DatastoreWriter, work: () => Promise<unknown>): DatastoreWriter {
   let isDone = false;
   const once = async ({ kind }: Resource): Promise<void> => {
     if (isDone || kind !== "ClusterInformation") return;
@@ -53,15 +53,15 @@ function withSomebodyBeforeTheLock(writer: DatastoreWriter, work: () => Promise<
 
 function options(source: DatastoreWriter, target: DatastoreWriter): MigrationOptions {
   const choices = { merge: false, skipUnsupported: false, unlockSource: false };
-  const say = (): Promise<void> => Promise.resolve();
+  const onProgress = (): Promise<void> => Promise.resolve();
   const fixed = { sourceName: "from", targetName: "to", newId: () => "id", nowMs: 0 };
-  return { source, target, signal, ...choices, ...fixed, say };
+  return { source, target, signal, ...choices, ...fixed, onProgress };
 }
 
-test("what is written between the look at the source and its lock is copied too", async () => {
+test("copies a resource that is written between the preflight check and the lock", async () => {
   const [source, target] = [await openDirectory(), await openDirectory()];
   await applyResource(source, policy("first"), signal);
-  const raced = withSomebodyBeforeTheLock(source, async () => {
+  const raced = withWriteBeforeLock(source, async () => {
     await applyResource(source, policy("late"), signal);
   });
   const { copied } = await migrate(options(raced, target));
@@ -69,13 +69,16 @@ test("what is written between the look at the source and its lock is copied too"
   assert.deepEqual(await policyNames(target), ["first", "late"]);
 });
 
-test("what is written there and is not valid stops the migration, and both stay locked", async () => {
+test("fails and leaves both datastores locked if an invalid resource is written just before the lock", async () => {
   const [source, target] = [await openDirectory(), await openDirectory()];
   const bad = policy("late");
-  const raced = withSomebodyBeforeTheLock(source, () =>
+  const raced = withWriteBeforeLock(source, () =>
     source.create({ ...bad, spec: { ...(bad.spec as object), selector: "((" } } as Resource, signal),
   );
-  await assert.rejects(migrate(options(raced, target)), /not valid; both datastores stay locked: run this again/);
+  await assert.rejects(
+    migrate(options(raced, target)),
+    /invalid resources; both datastores stay locked: rerun this command/,
+  );
   assert.deepEqual(await policyNames(target), []);
   for (const writer of [source, target]) {
     const id = { apiVersion: V3, kind: "ClusterInformation", namespace: "", name: "default" };

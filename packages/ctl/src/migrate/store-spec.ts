@@ -8,31 +8,31 @@ import { inputError, usageError } from "../errors.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export interface TwoStores {
+export interface StorePair {
   readonly from: DatastoreConfig;
   readonly to: DatastoreConfig;
 }
 
-/** The two datastores that `--from`, `--to` and the files of settings beside them name. */
-export function storesOf(args: Arguments, io: CommandIo): TwoStores {
-  const from = storeOf(args.need("from"), args.get("from-env"), io.env);
-  const to = storeOf(args.need("to"), args.get("to-env"), io.env);
+/** Builds the source and target datastore configurations from `--from`, `--to`, `--from-env` and `--to-env`. */
+export function storesOf(args: Arguments, io: CommandIo): StorePair {
+  const from = storeOf(args.required("from"), args.get("from-env"), io.env);
+  const to = storeOf(args.required("to"), args.get("to-env"), io.env);
   if (isDeepStrictEqual(from, to)) throw usageError("--from and --to are the same datastore");
   return { from, to };
 }
 
-/** "file:/etc/policies" of a directory, else the type. */
+/** Returns a datastore's display name: its type, or "file:DIRECTORY" for a file datastore. */
 export function storeName(config: DatastoreConfig): string {
   return config.type === "file" ? `file:${config.directory}` : config.type;
 }
 
 function storeOf(spec: string, envFile: string | undefined, env: Environment): DatastoreConfig {
   if (spec.startsWith("file:")) return { type: "file", directory: spec.slice("file:".length) };
-  const own = envFile === undefined ? env : { ...env, ...readSettings(envFile) };
-  return datastoreConfigFromEnvironment({ ...own, DATASTORE_TYPE: spec, CALICO_DATASTORE_TYPE: undefined });
+  const mergedEnv = envFile === undefined ? env : { ...env, ...readSettings(envFile) };
+  return datastoreConfigFromEnvironment({ ...mergedEnv, DATASTORE_TYPE: spec, CALICO_DATASTORE_TYPE: undefined });
 }
 
-/** NAME=VALUE lines; `#` begins a comment, quotes around a value go. */
+/** Reads a file of NAME=VALUE lines, skipping `#` comments and stripping quotes around values. */
 function readSettings(path: string): Environment {
   let text: string;
   try {

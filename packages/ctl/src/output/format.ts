@@ -6,22 +6,27 @@ import { formatJson, plainJson } from "./json.ts";
 
 export type StructuredFormat = "json" | "ndjson" | "yaml";
 
-/** The option of a command that can print these formats. */
-export function outputOption(formats: readonly string[], standard: string): OptionSpec {
-  return { name: "output", short: "o", value: "FORMAT", doc: `${formats.join(", ")}. Default: ${standard}.` };
+/** Returns the `-o, --output` option for a command that supports the given formats. */
+export function outputOption(formats: readonly string[], defaultFormat: string): OptionSpec {
+  return {
+    name: "output",
+    short: "o",
+    value: "FORMAT",
+    doc: `Output format: ${formats.join(", ")}. Default: ${defaultFormat}.`,
+  };
 }
 
-/** The format asked for, of those that the command knows. Throws CTL_USAGE for another one. */
-export function outputFormat<F extends string>(args: Arguments, formats: readonly F[], standard: F): F {
+/** Returns the format selected by `--output`. Throws CTL_USAGE if the command does not support it. */
+export function outputFormat<F extends string>(args: Arguments, formats: readonly F[], defaultFormat: F): F {
   const text = args.get("output");
-  if (text === undefined) return standard;
-  const format = formats.find((one) => one === text.toLowerCase());
+  if (text === undefined) return defaultFormat;
+  const format = formats.find((candidate) => candidate === text.toLowerCase());
   if (format === undefined)
-    throw usageError(`Unknown output format "${text}"; this command knows ${formats.join(", ")}`);
+    throw usageError(`Unknown output format "${text}"; supported formats: ${formats.join(", ")}`);
   return format;
 }
 
-/** Prints a list item by item: as a JSON array, one line each, or YAML. Nothing but the item at hand is held. */
+/** Streams a list as a JSON array, NDJSON or YAML, holding only the current item in memory. */
 export async function printItems(
   out: Output,
   format: StructuredFormat,
@@ -38,7 +43,7 @@ export async function printItems(
   if (format === "yaml" && count === 0) await out.write("[]\n");
 }
 
-/** Prints one value. */
+/** Prints a single value as JSON, NDJSON or YAML. */
 export async function printValue(out: Output, format: StructuredFormat, value: unknown): Promise<void> {
   if (format === "yaml") await out.write(formatYaml(plainJson(value)));
   else await out.write(`${formatJson(value, format === "json" ? 2 : undefined)}\n`);

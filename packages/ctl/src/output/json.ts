@@ -1,11 +1,11 @@
 import { compareStrings } from "@bulrush/base";
 
-/** JSON text; Maps become objects sorted by key, Sets arrays. `indent` as in JSON.stringify. */
+/** Serializes a value as JSON, writing Maps as objects sorted by key and Sets as arrays. */
 export function formatJson(value: unknown, indent?: number): string {
   return JSON.stringify(value, replacer, indent);
 }
 
-/** The value as plain JSON data, in the same way. */
+/** Converts a value to plain JSON data, turning Maps into objects and Sets into arrays. */
 export function plainJson(value: unknown): unknown {
   return JSON.parse(formatJson(value) ?? "null");
 }

@@ -1,13 +1,13 @@
 import { printable } from "@bulrush/base";
 import type { FlowText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
-import { decidedBy, verdictRecord, word } from "../flow/print-verdict.ts";
+import { decidedBy, verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
 import type { FlowResult, TestResult } from "./run-tests.ts";
 
-/** Of a failed test, so many flows are shown. */
+/** Maximum number of failing flows printed per test. */
 const MAX_SHOWN = 10;
 
-/** One test for people: a line where it passed, else what was expected and what is, flow by flow. */
+/** Formats a test result as a status line, followed by the expected and actual values of each failing flow. */
 export function testText({ test, passed, flows }: TestResult, out: Output): string {
   const count = flows.length === 1 ? "" : out.style("dim", ` (${flows.length} flows)`);
   const lines = [`${passed ? out.style("green", "pass") : out.style("red", "FAIL")}  ${printable(test.name)}${count}`];
@@ -17,18 +17,18 @@ export function testText({ test, passed, flows }: TestResult, out: Output): stri
   return `${lines.join("\n")}\n`;
 }
 
-/** "3 tests, 5 flows: 2 passed, 1 failed". */
+/** Formats the summary of a test run, such as "3 tests, 5 flows: 2 passed, 1 failed". */
 export function summaryText(results: readonly TestResult[], out: Output): string {
   const passed = results.filter((result) => result.passed).length;
   const failed = results.length - passed;
   const flows = results.reduce((sum, result) => sum + result.flows.length, 0);
-  const word = failed === 0 ? out.style("green", `${passed} passed`) : `${passed} passed`;
-  return `${count(results.length, "test")}, ${count(flows, "flow")}: ${word}, ${
+  const passedText = failed === 0 ? out.style("green", `${passed} passed`) : `${passed} passed`;
+  return `${pluralize(results.length, "test")}, ${pluralize(flows, "flow")}: ${passedText}, ${
     failed === 0 ? "0 failed" : out.style("red", `${failed} failed`)
   }\n`;
 }
 
-/** A test as JSON data. */
+/** Converts a test result to its JSON output form. */
 export function testRecord(file: string, { test, passed, flows }: TestResult): Record<string, unknown> {
   return {
     file,
@@ -44,17 +44,17 @@ export function testRecord(file: string, { test, passed, flows }: TestResult): R
   };
 }
 
-/** All tests in the form that CI systems read: https://github.com/testmoapp/junitxml. */
+/** Formats test results as JUnit XML. See https://github.com/testmoapp/junitxml. */
 export function junitXml(file: string, results: readonly TestResult[]): string {
   const failures = results.filter(({ passed }) => !passed).length;
   const counts = `tests="${results.length}" failures="${failures}"`;
   const lines = [
     '<?xml version="1.0" encoding="UTF-8"?>',
     `<testsuites ${counts}>`,
-    `  <testsuite name=${quoted(file)} ${counts}>`,
+    `  <testsuite name=${quoteXml(file)} ${counts}>`,
   ];
   for (const { test, passed, flows } of results) {
-    const head = `    <testcase name=${quoted(test.name)} classname=${quoted(file)} file=${quoted(file)} line="${test.line}"`;
+    const head = `    <testcase name=${quoteXml(test.name)} classname=${quoteXml(file)} file=${quoteXml(file)} line="${test.line}"`;
     if (passed) {
       lines.push(`${head}/>`);
       continue;
@@ -63,7 +63,7 @@ export function junitXml(file: string, results: readonly TestResult[]): string {
     const text = failed.slice(0, MAX_SHOWN).flatMap((flow) => flowLines(flow, PLAIN));
     lines.push(
       `${head}>`,
-      `      <failure message=${quoted(`${count(failed.length, "flow")} not as expected`)}>${escaped(text.join("\n"))}</failure>`,
+      `      <failure message=${quoteXml(`${pluralize(failed.length, "flow")} not as expected`)}>${escapeXml(text.join("\n"))}</failure>`,
       "    </testcase>",
     );
   }
@@ -72,45 +72,49 @@ export function junitXml(file: string, results: readonly TestResult[]): string {
 
 const PLAIN: Pick<Output, "style"> = { style: (_style, text) => text };
 
-/** The flow, then each difference as two lines, then who decided. */
+/** Formats a failing flow with its expected and actual values and its deciding rules. */
 function flowLines({ flow, error, verdict, differences }: FlowResult, out: Pick<Output, "style">): string[] {
   const lines = [flowText(flow)];
-  if (error !== undefined) return [...lines, `  cannot be judged: ${error}`];
-  for (const { what, expected, actual } of differences)
+  if (error !== undefined) return [...lines, `  cannot be evaluated: ${error}`];
+  for (const { field, expected, actual } of differences)
     lines.push(
-      `  ${out.style("green", `- expected ${what}: ${expected}`)}`,
-      `  ${out.style("red", `+ actual   ${what}: ${actual}`)}`,
+      `  ${out.style("green", `- expected ${field}: ${expected}`)}`,
+      `  ${out.style("red", `+ actual   ${field}: ${actual}`)}`,
     );
   for (const direction of ["egress", "ingress"] as const) {
     const side = verdict?.[direction];
     if (side === undefined) continue;
     const decider = decidedBy(side);
-    lines.push(`  ${direction}: ${word(side.verdict, out)}${decider === "" ? `, for ${side.why}` : ` by ${decider}`}`);
+    lines.push(
+      `  ${direction}: ${styleVerdict(side.verdict, out)}${decider === "" ? `: ${side.why}` : ` by ${decider}`}`,
+    );
   }
   for (const host of verdict?.hosts ?? [])
-    lines.push(`  ${host.direction} at host endpoint ${host.endpoint}: ${word(host.verdict, out)}, for ${host.why}`);
+    lines.push(
+      `  ${host.direction} at host endpoint ${host.endpoint}: ${styleVerdict(host.verdict, out)}: ${host.why}`,
+    );
   return lines;
 }
 
 function flowText({ from, to, protocol, port }: FlowText): string {
-  const words = [from, "->", to, "", String(protocol).toUpperCase(), port ?? ""];
-  return printable(words.map(String).join(" ").trimEnd());
+  const parts = [from, "->", to, "", String(protocol).toUpperCase(), port ?? ""];
+  return printable(parts.map(String).join(" ").trimEnd());
 }
 
 function isFailed({ error, differences }: FlowResult): boolean {
   return error !== undefined || differences.length > 0;
 }
 
-function count(number: number, noun: string): string {
+function pluralize(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
-function quoted(text: string): string {
-  return `"${escaped(text)}"`;
+function quoteXml(text: string): string {
+  return `"${escapeXml(text)}"`;
 }
 
-/** XML 1.0 has no way to write most control characters. */
-function escaped(text: string): string {
+/** Escapes text for XML. Control characters that XML 1.0 cannot represent become "?". */
+function escapeXml(text: string): string {
   return text
     .replaceAll(/[^\t\n\r\u{20}-\u{d7ff}\u{e000}-\u{fffd}\u{10000}-\u{10ffff}]/gu, "?")
     .replaceAll("&", "&amp;")

@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
-/** What users of such software have reported, as `OWNER/REPO#NUMBER` in the first line: `NAME.yaml`, `NAME.tests.yaml`. */
+/**
+ * Regression fixtures from public bug reports against network policy implementations. Each fixture is a pair of
+ * `NAME.yaml` and `NAME.tests.yaml`; the first line cites the issues as `OWNER/REPO#NUMBER`.
+ */
 const REPORTS = join(TESTDATA, "reports");
 const TESTS = ".tests.yaml";
 
@@ -13,7 +16,7 @@ const names = readdirSync(REPORTS)
   .map((file) => file.slice(0, -TESTS.length))
   .sort();
 
-test("there are reports, each with its manifests", () => {
+test("every regression fixture has a manifest file and a test file", () => {
   assert.ok(names.length >= 25, `${names.length} reports`);
   assert.deepEqual(
     readdirSync(REPORTS).sort(),
@@ -22,7 +25,7 @@ test("there are reports, each with its manifests", () => {
 });
 
 for (const name of names)
-  test(`policy does what was expected in reports of users: ${name}`, async () => {
+  test(`policy verdicts match the regression fixture ${name}`, async () => {
     const { code, out, err } = await runCli(["test", join(REPORTS, `${name}${TESTS}`)]);
     assert.equal(err, "");
     assert.equal(code, 0, out);

@@ -3,20 +3,20 @@ import type { Explainer } from "../flow/explain-input.ts";
 import { decidedBy } from "../flow/print-verdict.ts";
 import type { PolicyTest, SideExpectation } from "./test-file.ts";
 
-/** One thing that is not as expected. */
+/** A mismatch between an expected and an actual value in a policy test. */
 interface Difference {
-  /** "verdict", "by", "egress", "egress by", "staged" and so on. */
-  readonly what: string;
+  /** The expectation that failed, such as "verdict", "by", "egress" or "egress by". */
+  readonly field: string;
   readonly expected: string;
   readonly actual: string;
 }
 
 export interface FlowResult {
   readonly flow: FlowText;
-  /** Why the flow cannot be judged. */
+  /** The reason that the flow could not be evaluated. */
   readonly error?: string;
   readonly verdict?: FlowVerdict;
-  /** None: as expected. */
+  /** Failed expectations. Empty if the flow behaved as expected. */
   readonly differences: readonly Difference[];
 }
 
@@ -26,13 +26,13 @@ export interface TestResult {
   readonly flows: readonly FlowResult[];
 }
 
-/** Judges every flow of a test; a service stands for its backends. A flow that cannot be judged fails it. */
+/** Evaluates every flow of a test, expanding Services to backends. A flow that cannot be evaluated fails the test. */
 export function runTest(test: PolicyTest, explainer: Explainer): TestResult {
   const flows = test.flows.flatMap((flow): FlowResult[] => {
     const targets = explainer.targets(flow);
-    return "problem" in targets ? [{ flow, error: targets.problem, differences: [] }] : targets.flows.map(judge);
+    return "problem" in targets ? [{ flow, error: targets.problem, differences: [] }] : targets.flows.map(evaluate);
   });
-  function judge(flow: FlowText): FlowResult {
+  function evaluate(flow: FlowText): FlowResult {
     const parsed = parseFlow(flow, explainer.ends);
     if ("problem" in parsed) return { flow, error: parsed.problem, differences: [] };
     const verdict = explainer.explain(parsed.flow, test.staged !== undefined);
@@ -47,20 +47,20 @@ export function runTest(test: PolicyTest, explainer: Explainer): TestResult {
 
 function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
   const out: Difference[] = [];
-  const compare = (what: string, expected: string | undefined, actual: string): void => {
-    if (expected !== undefined && expected !== actual) out.push({ what, expected, actual });
+  const compare = (field: string, expected: string | undefined, actual: string): void => {
+    if (expected !== undefined && expected !== actual) out.push({ field, expected, actual });
   };
   compare("verdict", test.expect, verdict.verdict);
   if (test.by !== undefined) {
     const by = test.by;
     const sides = [verdict.egress, verdict.ingress, ...(verdict.hosts ?? [])].filter((side) => side !== undefined);
-    // Who is said to deny must be who denies; to allow, all sides allow, and one of them must be it.
+    // `by` must match a side that agrees with the overall verdict: a denying side for deny, or any side for allow.
     const deciding = sides.filter((side) => side.verdict === verdict.verdict);
     if (!deciding.some((side) => isDecidedBy(by, side)))
       out.push({
-        what: "by",
+        field: "by",
         expected: by,
-        actual: deciding.map(deciderText).join(" and ") || "nothing that is known",
+        actual: deciding.map(deciderText).join(" and ") || "no known endpoint",
       });
   }
   for (const direction of ["egress", "ingress"] as const) {
@@ -73,18 +73,18 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
 
 function sideDifferences(direction: string, expected: SideExpectation, side: Outcome | undefined): Difference[] {
   if (side === undefined) {
-    const words = [expected.expect, expected.by].filter((word) => word !== undefined).join(" by ");
-    return [{ what: direction, expected: words, actual: "not judged: the end is no known endpoint" }];
+    const expectedText = [expected.expect, expected.by].filter((part) => part !== undefined).join(" by ");
+    return [{ field: direction, expected: expectedText, actual: "not evaluated: not a known endpoint" }];
   }
   const out: Difference[] = [];
   if (expected.expect !== undefined && expected.expect !== side.verdict)
-    out.push({ what: direction, expected: expected.expect, actual: side.verdict });
+    out.push({ field: direction, expected: expected.expect, actual: side.verdict });
   if (expected.by !== undefined && !isDecidedBy(expected.by, side))
-    out.push({ what: `${direction} by`, expected: expected.by, actual: deciderText(side) });
+    out.push({ field: `${direction} by`, expected: expected.by, actual: deciderText(side) });
   return out;
 }
 
-/** The forms of a decider: as explain prints it, without its rule or tier, or the last parts of a policy's name. */
+/** Returns whether a `by` expectation matches a side. The rule, tier and leading name segments are optional. */
 function isDecidedBy(text: string, side: Outcome): boolean {
   if (side.policy === "")
     return side.tier !== "" && [`tier ${side.tier}`, `the end of tier ${side.tier}`].includes(text);

@@ -5,35 +5,38 @@ import { inputError } from "../errors.ts";
 
 type Expected = "allow" | "deny";
 
-/** What one side is expected to say. Absent: anything. */
+/** Expectations for the egress or ingress side of a flow. Absent fields are not checked. */
 export interface SideExpectation {
   readonly expect?: Expected;
-  /** See {@link PolicyTest.by}. */
+  /** The expected deciding policy on this side, in the format of {@link PolicyTest.by}. */
   readonly by?: string;
 }
 
-/** One test: some flows, and what is expected of each. */
+/** A policy test: a set of flows and the expectations that each flow must meet. */
 export interface PolicyTest {
   readonly name: string;
-  /** Line in the file, from 1. */
+  /** One-based line of the test in its file. */
   readonly line: number;
   readonly flows: readonly FlowText[];
   readonly expect?: Expected;
-  /** What decides on a side that has this verdict: a policy, a policy and its rule, a profile, or "tier NAME" for a tier's end. */
+  /**
+   * The expected cause of the verdict: a policy, a policy and rule, a profile, or "tier NAME" for a tier's default
+   * action.
+   */
   readonly by?: string;
   readonly egress?: SideExpectation;
   readonly ingress?: SideExpectation;
-  /** The verdict when the staged policies are enforced. */
+  /** The expected verdict with staged policies enforced. */
   readonly staged?: Expected;
 }
 
 export interface TestFile {
-  /** Paths of manifests, as written. */
+  /** Manifest paths, relative to the test file. */
   readonly manifests: readonly string[];
   readonly tests: readonly PolicyTest[];
 }
 
-/** Of one test: `from` times `to` times `ports`. */
+/** Maximum number of flows per test, counting every combination of `from`, `to` and `ports`. */
 const MAX_FLOWS = 10_000;
 const MAX_TESTS = 10_000;
 
@@ -48,27 +51,27 @@ type Path = readonly (string | number)[];
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Reads a file of expectations. A field that is not known is refused: a test with a slip in it must not pass.
+ * Parses a policy test file. Unknown fields are rejected so that a typo cannot make a test pass.
  *
- * @throws CtlError CTL_INPUT with all that is wrong, by line.
+ * @throws CtlError CTL_INPUT listing up to 20 problems with their line numbers.
  */
 export function readTestFile(text: string, file: string): TestFile {
   const document = readYamlDocument(text);
   if ("problem" in document) throw inputError(`${file}:${document.line}: ${document.problem}`);
   const problems: string[] = [];
   const report: Report = (path, message) => problems.push(`${file}:${document.lineOf(path)}: ${message}`);
-  const whole = fieldsOf(document.value, [], FILE_FIELDS, report);
-  const tests = whole["tests"];
+  const root = fieldsOf(document.value, [], FILE_FIELDS, report);
+  const tests = root["tests"];
   if (!Array.isArray(tests) || tests.length === 0) report([], `no tests: expected a list under "tests"`);
   else if (tests.length > MAX_TESTS) report(["tests"], `${tests.length} tests; at most ${MAX_TESTS} in a file`);
-  const read = Array.isArray(tests)
+  const parsedTests = Array.isArray(tests)
     ? tests.slice(0, MAX_TESTS).map((value, i) => readTest(value, ["tests", i], document.lineOf(["tests", i]), report))
     : [];
-  const manifests = listOf(whole["manifests"]);
+  const manifests = listOf(root["manifests"]);
   if (manifests.some((path) => typeof path !== "string" || path === ""))
-    report(["manifests"], `"manifests" has something that is no path`);
+    report(["manifests"], `"manifests" must contain only non-empty paths`);
   if (problems.length > 0) throw inputError(problems.slice(0, 20).join("\n"));
-  return { manifests: manifests as readonly string[], tests: read };
+  return { manifests: manifests as readonly string[], tests: parsedTests };
 }
 
 type Report = (path: Path, message: string) => void;
@@ -81,8 +84,8 @@ function readTest(value: unknown, path: Path, line: number, report: Report): Pol
   const by = textOf(fields["by"], [...path, "by"], report);
   const egress = sideOf(fields["egress"], [...path, "egress"], report);
   const ingress = sideOf(fields["ingress"], [...path, "ingress"], report);
-  if (![expect, staged, by, egress, ingress].some((one) => one !== undefined))
-    report(path, `the test expects nothing: give "expect: allow" or "expect: deny"`);
+  if (![expect, staged, by, egress, ingress].some((expectation) => expectation !== undefined))
+    report(path, `the test expects nothing: add "expect: allow" or "expect: deny"`);
   const name = textOf(fields["name"], [...path, "name"], report) ?? titleOf(fields, expect);
   return {
     name,
@@ -96,25 +99,25 @@ function readTest(value: unknown, path: Path, line: number, report: Report): Pol
   };
 }
 
-/** "shop/web -> shop/db TCP 5432: allow". */
+/** Builds a default test name, such as "shop/web -> shop/db TCP 5432: allow". */
 function titleOf(fields: Fields, expect: Expected | undefined): string {
-  const words = (value: unknown): string => listOf(value).map(String).join(", ");
-  const ports = words(fields["port"] ?? fields["ports"]);
-  const protocol = (fields["protocol"] === undefined ? "tcp" : words(fields["protocol"])).toUpperCase();
-  const flow = `${words(fields["from"])} -> ${words(fields["to"])} ${protocol} ${ports}`.trimEnd();
+  const formatList = (value: unknown): string => listOf(value).map(String).join(", ");
+  const ports = formatList(fields["port"] ?? fields["ports"]);
+  const protocol = (fields["protocol"] === undefined ? "tcp" : formatList(fields["protocol"])).toUpperCase();
+  const flow = `${formatList(fields["from"])} -> ${formatList(fields["to"])} ${protocol} ${ports}`.trimEnd();
   return expect === undefined ? flow : `${flow}: ${expect}`;
 }
 
 function flowsOf(fields: Fields, path: Path, report: Report): readonly FlowText[] {
-  const ends = (name: "from" | "to"): readonly unknown[] => {
+  const readPeers = (name: "from" | "to"): readonly unknown[] => {
     const list = listOf(fields[name]);
-    if (list.length === 0) report(path, `no "${name}"`);
+    if (list.length === 0) report(path, `missing required field "${name}"`);
     return list;
   };
-  const from = ends("from");
-  const to = ends("to");
+  const from = readPeers("from");
+  const to = readPeers("to");
   if (fields["port"] !== undefined && fields["ports"] !== undefined)
-    report([...path, "ports"], `"port" and "ports" are two forms of one thing: give one`);
+    report([...path, "ports"], `"port" and "ports" are mutually exclusive`);
   const ports = listOf(fields["port"] ?? fields["ports"]);
   const count = from.length * to.length * Math.max(ports.length, 1);
   if (count > MAX_FLOWS) {
@@ -137,7 +140,7 @@ function flowsOf(fields: Fields, path: Path, report: Report): readonly FlowText[
   );
 }
 
-/** A word, or an object. */
+/** Parses an `egress` or `ingress` expectation: either a verdict or an object with `expect` and `by`. */
 function sideOf(value: unknown, path: Path, report: Report): SideExpectation | undefined {
   if (value === undefined) return undefined;
   if (typeof value === "string") {
@@ -153,8 +156,8 @@ function sideOf(value: unknown, path: Path, report: Report): SideExpectation | u
 
 function verdictOf(value: unknown, path: Path, report: Report): Expected | undefined {
   if (value === undefined) return undefined;
-  const word = typeof value === "string" ? value.toLowerCase() : "";
-  if (word === "allow" || word === "deny") return word;
+  const verdict = typeof value === "string" ? value.toLowerCase() : "";
+  if (verdict === "allow" || verdict === "deny") return verdict;
   report(path, `${JSON.stringify(value)} is neither allow nor deny`);
   return undefined;
 }
@@ -162,7 +165,7 @@ function verdictOf(value: unknown, path: Path, report: Report): Expected | undef
 function textOf(value: unknown, path: Path, report: Report): string | undefined {
   if (value === undefined) return undefined;
   if (typeof value === "string" && value !== "") return value;
-  report(path, `${JSON.stringify(value)} is no text`);
+  report(path, `${JSON.stringify(value)} must be a non-empty string`);
   return undefined;
 }
 
@@ -173,8 +176,11 @@ function fieldsOf(value: unknown, path: Path, known: readonly string[], report: 
   }
   for (const name of Object.keys(value)) {
     if (known.includes(name)) continue;
-    const near = nearestName(name, known);
-    report([...path, name], `unknown field "${name}"${near === undefined ? "" : `; did you mean "${near}"?`}`);
+    const suggestion = nearestName(name, known);
+    report(
+      [...path, name],
+      `unknown field "${name}"${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`,
+    );
   }
   return value as Fields;
 }

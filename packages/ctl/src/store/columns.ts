@@ -6,19 +6,19 @@ export interface Column {
   read(resource: Resource): unknown;
 }
 
-/** A field of the spec, by its path with dots. */
+/** Returns a table column that shows the spec field at a dotted path. */
 function spec(title: string, path: string): Column {
   return {
     title,
     read: (resource) => {
-      let at: unknown = resource.spec;
-      for (const step of path.split(".")) at = isObject(at) ? at[step] : undefined;
-      return at;
+      let value: unknown = resource.spec;
+      for (const step of path.split(".")) value = isObject(value) ? value[step] : undefined;
+      return value;
     },
   };
 }
 
-/** A field of the status, or of the object itself. */
+/** Returns a table column that reads a value outside the spec, such as a status field. */
 function field(title: string, read: (object: Readonly<Record<string, unknown>>) => unknown): Column {
   return { title, read: (resource) => read(resource as unknown as Record<string, unknown>) };
 }
@@ -66,12 +66,14 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   Service: [spec("TYPE", "type"), spec("CLUSTER-IP", "clusterIP")],
 };
 
-/** What a table shows of a kind beside namespace and name. */
+/** Returns the table columns of a kind, other than namespace and name. */
 export function columnsOf({ kind }: { readonly kind: string }): readonly Column[] {
   return COLUMNS[kind] ?? [];
 }
 
-/** A cell: lists with commas, at most `MAX_CELL` characters, "" for what is not there. */
+/**
+ * Formats a table cell, joining lists with commas and truncating to `MAX_CELL` characters. Missing values become "".
+ */
 export function cellText(value: unknown): string {
   if (value === undefined || value === null) return "";
   const text = Array.isArray(value)

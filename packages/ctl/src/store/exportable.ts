@@ -1,7 +1,7 @@
 import type { Resource } from "@bulrush/model";
 
-/** What a store or a server counts by itself. */
-const COUNTED: ReadonlySet<string> = new Set([
+/** Metadata fields that are managed by the server or only meaningful in the original datastore. */
+const SERVER_MANAGED_FIELDS: ReadonlySet<string> = new Set([
   "uid",
   "resourceVersion",
   "generation",
@@ -14,9 +14,11 @@ const COUNTED: ReadonlySet<string> = new Set([
   "finalizers",
 ]);
 
-/** The resource as it can be written into another store: what its author said of it. */
-export function exportable(resource: Resource): Resource {
+/** Returns a resource without status and server-managed metadata, so that it can be written to another datastore. */
+export function toExportable(resource: Resource): Resource {
   const { status: _status, ...rest } = resource as Resource & { readonly status?: unknown };
-  const metadata = Object.fromEntries(Object.entries(resource.metadata).filter(([name]) => !COUNTED.has(name)));
+  const metadata = Object.fromEntries(
+    Object.entries(resource.metadata).filter(([name]) => !SERVER_MANAGED_FIELDS.has(name)),
+  );
   return { ...rest, metadata: metadata as unknown as Resource["metadata"] };
 }

@@ -21,9 +21,9 @@ const rows: readonly [text: string, matches: boolean][] = [
   ["all()", true],
 ];
 for (const [text, matches] of rows) {
-  test(`parseLabelFilter() reads ${text}`, () => assert.equal(parseLabelFilter(text)(LABELS), matches));
+  test(`parseLabelFilter() parses ${text}`, () => assert.equal(parseLabelFilter(text)(LABELS), matches));
 }
 
-test("parseLabelFilter() says what it cannot read", () => {
+test("parseLabelFilter() rejects an invalid selector and quotes it in the error", () => {
   assert.throws(() => parseLabelFilter("app in (web"), { code: "CTL_USAGE", message: /"app in \(web"/ });
 });

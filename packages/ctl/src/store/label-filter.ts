@@ -1,21 +1,21 @@
 import { tryParseSelector } from "@bulrush/selector";
 import { usageError } from "../errors.ts";
 
-/** `a`, `!a`, `a=b`, `a==b`, `a!=b`: one requirement as kubectl writes it. */
+/** Matches one kubectl label requirement: `a`, `!a`, `a=b`, `a==b` or `a!=b`. */
 const REQUIREMENT = /^(!?)\s*([\w./-]+)\s*(?:(==?|!=)\s*([\w.-]*))?$/;
 
 /**
- * A filter on labels, from kubectl's form (`app=web,tier!=db,!legacy`) or a selector as policies have it
- * (`app == 'web' && has(tier)`).
+ * Parses a label filter in kubectl syntax (`app=web,tier!=db,!legacy`) or Calico selector syntax (`app == 'web' &&
+ * has(tier)`).
  *
- * @throws CtlError CTL_USAGE.
+ * @throws CtlError CTL_USAGE if the filter is invalid.
  */
 export function parseLabelFilter(text: string): (labels: Readonly<Record<string, string>>) => boolean {
   const parts = text.split(",").map((part) => REQUIREMENT.exec(part.trim()));
   const isPlain = parts.every((part) => part !== null && (part[1] === "" || part[3] === undefined));
   const expression = isPlain ? parts.map((part) => requirement(part ?? [])).join(" && ") : text;
   const result = tryParseSelector(expression);
-  if (!result.ok) throw usageError(`Cannot read the selector "${text}": ${result.error.message}`);
+  if (!result.ok) throw usageError(`Invalid label selector "${text}": ${result.error.message}`);
   return (labels) => result.selector.evaluate(new Map(Object.entries(labels)));
 }
 

@@ -1,6 +1,6 @@
 import { datastoreCodeOf } from "@bulrush/datastore";
 
-/** True where a datastore does not have a kind at all: the driver cannot, or the server does not know it. */
+/** Returns whether an error means that the datastore driver or server does not support a resource kind. */
 export function isMissingKind(error: unknown): boolean {
   const code = datastoreCodeOf(error);
   return code === "DATASTORE_NOT_SUPPORTED" || code === "DATASTORE_NOT_FOUND";

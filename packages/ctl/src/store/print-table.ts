@@ -3,7 +3,7 @@ import type { Resource } from "@bulrush/model";
 import type { Output } from "../cli/io.ts";
 import { cellText, columnsOf } from "./columns.ts";
 
-/** Prints resources of one kind, aligned, with a line of titles. */
+/** Prints resources of one kind as an aligned table with a header. */
 export async function printResourceTable(
   out: Output,
   resources: readonly Resource[],
@@ -21,16 +21,14 @@ export async function printResourceTable(
   await printRows(out, titles, rows);
 }
 
-/** Prints rows of text, aligned, below a line of titles. Text may come from outside: each row is one line. */
+/** Prints an aligned table with a header. Control characters are escaped because cells may contain untrusted text. */
 export async function printRows(
   out: Output,
   titles: readonly string[],
   texts: readonly (readonly string[])[],
 ): Promise<void> {
   const rows = texts.map((cells) => cells.map(printable));
-  const widths = titles.map((title, i) =>
-    rows.reduce((most, row) => Math.max(most, row[i]?.length ?? 0), title.length),
-  );
+  const widths = titles.map((title, i) => rows.reduce((max, row) => Math.max(max, row[i]?.length ?? 0), title.length));
   const line = (cells: readonly string[]): string =>
     cells
       .map((cell, i) => cell.padEnd(widths[i] ?? 0))

@@ -18,7 +18,7 @@ const rows: readonly [text: string, kinds: string[]][] = [
   ["tiers,gnp,tier", [`${V3} Tier`, `${V3} GlobalNetworkPolicy`]],
 ];
 for (const [text, kinds] of rows) {
-  test(`parseTypes() reads ${text}`, () => {
+  test(`parseTypes() parses ${text}`, () => {
     assert.deepEqual(
       parseTypes(text).map(({ apiVersion, kind }) => `${apiVersion} ${kind}`),
       kinds,
@@ -26,19 +26,22 @@ for (const [text, kinds] of rows) {
   });
 }
 
-test("parseTypes() takes all for every kind, and each of them by its own name", () => {
+test('parseTypes() expands "all" and accepts the typeName() of every kind', () => {
   assert.equal(parseTypes("all"), KINDS);
   for (const facts of KINDS) assert.deepEqual(parseTypes(typeName(facts)), [facts], typeName(facts));
 });
 
-const bad: readonly [text: string, message: RegExp][] = [
-  ["networkpolicy.apps", /in no group "apps"; there is networkpolicies and networkpolicies\.networking\.k8s\.io/],
+const invalidCases: readonly [text: string, message: RegExp][] = [
+  [
+    "networkpolicy.apps",
+    /not in API group "apps"; available kinds: networkpolicies and networkpolicies\.networking\.k8s\.io/,
+  ],
   ["netpolicies", /Unknown kind "netpolicies"/],
   ["teirs", /did you mean tiers\?/],
   ["", /Unknown kind ""/],
 ];
-for (const [text, message] of bad) {
-  test(`parseTypes() refuses "${text}"`, () => {
+for (const [text, message] of invalidCases) {
+  test(`parseTypes() rejects "${text}"`, () => {
     assert.throws(() => parseTypes(text), { code: "CTL_USAGE", message });
   });
 }

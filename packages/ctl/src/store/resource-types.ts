@@ -1,21 +1,21 @@
 import { nearestName } from "@bulrush/base";
 import type { ResourceType } from "@bulrush/convert";
-import { CALICO_V3, type KindFacts, KINDS } from "@bulrush/model";
+import { CALICO_V3, type KindInfo, KINDS } from "@bulrush/model";
 import { usageError } from "../errors.ts";
 
-const SHORT_NAMES: ReadonlyMap<string, KindFacts> = new Map(
+const SHORT_NAMES: ReadonlyMap<string, KindInfo> = new Map(
   KINDS.flatMap((facts) =>
     [...(facts.aliases ?? []), ...(facts.crd?.shortNames ?? [])].map((name) => [name, facts] as const),
   ),
 );
 
-/** "networking.k8s.io" of "networking.k8s.io/v1"; the core group is called by its version. */
+/** Returns a kind's API group, such as "networking.k8s.io". The core group is identified by its version, "v1". */
 function groupOf({ apiVersion }: ResourceType): string {
   const [group = "", version] = apiVersion.split("/");
   return version === undefined ? apiVersion : group;
 }
 
-/** A plural that says exactly one kind: with the group, where Calico's is another. */
+/** Returns a kind's unambiguous plural name, qualified with the API group if a Calico kind has the same plural. */
 export function typeName(type: ResourceType): string {
   const facts = KINDS.find(({ apiVersion, kind }) => apiVersion === type.apiVersion && kind === type.kind);
   if (facts === undefined) return type.kind.toLowerCase();
@@ -24,32 +24,37 @@ export function typeName(type: ResourceType): string {
 }
 
 /**
- * The kinds that `text` names: plural, singular, short name or kind in any case, with or without a group
- * (`networkpolicies.networking.k8s.io`), several with commas, or `all`. Without a group Calico's come first.
+ * Parses `all` or a comma-separated list of kinds. Each kind is a case-insensitive plural, singular or short name,
+ * optionally with a group (`networkpolicies.networking.k8s.io`). Unqualified names prefer Calico kinds.
  *
- * @throws CtlError CTL_USAGE, with the nearest name.
+ * @throws CtlError CTL_USAGE for an unknown kind, suggesting the closest name.
  */
-export function parseTypes(text: string): readonly KindFacts[] {
+export function parseTypes(text: string): readonly KindInfo[] {
   if (text === "all") return KINDS;
   return [...new Set(text.split(",").map(parseType))];
 }
 
-function parseType(text: string): KindFacts {
-  const given = text.toLowerCase();
-  const abbreviated = SHORT_NAMES.get(given);
+function parseType(text: string): KindInfo {
+  const normalized = text.toLowerCase();
+  const abbreviated = SHORT_NAMES.get(normalized);
   if (abbreviated !== undefined) return abbreviated;
-  const [name = "", ...group] = given.split(".");
-  const wanted = group.join(".");
+  const [name = "", ...group] = normalized.split(".");
+  const requestedGroup = group.join(".");
   const named = KINDS.filter(({ plural, kind }) => plural === name || kind.toLowerCase() === name);
   const facts = named.find(
-    (one) => wanted === "" || groupOf(one) === wanted || (wanted === "v3" && one.apiVersion === CALICO_V3),
+    (candidate) =>
+      requestedGroup === "" ||
+      groupOf(candidate) === requestedGroup ||
+      (requestedGroup === "v3" && candidate.apiVersion === CALICO_V3),
   );
   if (facts !== undefined) return facts;
   if (named.length > 0)
-    throw usageError(`"${text}" is in no group "${wanted}"; there is ${named.map(typeName).join(" and ")}`);
-  const near = nearestName(name, [
+    throw usageError(
+      `"${text}" is not in API group "${requestedGroup}"; available kinds: ${named.map(typeName).join(" and ")}`,
+    );
+  const suggestion = nearestName(name, [
     ...KINDS.flatMap(({ plural, kind }) => [plural, kind.toLowerCase()]),
     ...SHORT_NAMES.keys(),
   ]);
-  throw usageError(`Unknown kind "${text}"${near === undefined ? "" : `; did you mean ${near}?`}`);
+  throw usageError(`Unknown kind "${text}"${suggestion === undefined ? "" : `; did you mean ${suggestion}?`}`);
 }

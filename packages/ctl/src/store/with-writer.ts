@@ -7,10 +7,10 @@ import {
 } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";
 
-/** Of a whole command, waiting included. */
-const TIME_LIMIT_MS = 600_000;
+/** Default timeout for all datastore operations of one command. */
+const TIMEOUT_MS = 600_000;
 
-/** Calls `work` with the datastore that the environment asks for, and closes it. */
+/** Opens the datastore configured in the environment, runs `work`, and closes the datastore. */
 export function withWriter<T>(
   io: CommandIo,
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
@@ -18,18 +18,20 @@ export function withWriter<T>(
   return withWriterOf(datastoreConfigFromEnvironment(io.env), work);
 }
 
-/** The same for a datastore of the caller's choice. `limitMs`: when the signal aborts. Default: ten minutes. */
+/** Opens the given datastore, runs `work`, and closes it. The signal aborts after `timeoutMs` (default ten minutes). */
 export async function withWriterOf<T>(
   config: DatastoreConfig,
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
-  limitMs: number = TIME_LIMIT_MS,
+  timeoutMs: number = TIMEOUT_MS,
 ): Promise<T> {
   const clock = systemClock({ keepAlive: true });
-  const limit = new AbortController();
-  const cancel = clock.after(limitMs, () => limit.abort(new Error(`Not done within ${limitMs / 1000} s`)));
+  const controller = new AbortController();
+  const cancel = clock.after(timeoutMs, () =>
+    controller.abort(new Error(`Datastore operation timed out after ${timeoutMs / 1000} s`)),
+  );
   const writer = await openDatastoreWriter(config, { clock });
   try {
-    return await work(writer, limit.signal);
+    return await work(writer, controller.signal);
   } finally {
     cancel();
     await writer.close();

@@ -20,7 +20,7 @@ metadata: {name: status}
 spec: {node: node-1, classes: [Agent], updatePeriodSeconds: 10}
 `;
 
-/** A key that each stream has of these manifests, and one that it has not. */
+/** For each syncer type, a key that its stream must contain and a key that it must not contain. */
 const STREAMS: readonly (readonly [syncer: string, has: RegExp, hasNot: RegExp])[] = [
   ["felix", /GlobalNetworkPolicy\/\/first/, /bgpfilters/],
   ["bgp", /bgpfilters\/filter/, /GlobalNetworkPolicy/],
@@ -28,9 +28,9 @@ const STREAMS: readonly (readonly [syncer: string, has: RegExp, hasNot: RegExp])
   ["node-status", /caliconodestatuses\/status/, /pool/],
 ];
 
-test("watch --once prints each stream's state, and the status after it", async (t) => {
+test("watch --once prints the snapshot of each syncer type, followed by in-sync", async (t) => {
   const typha = await runTypha(t, { "a.json": policyManifest("first", 1), "b.yaml": MANIFEST });
-  for (const [syncer, has, hasNot] of STREAMS) {
+  for (const [syncer, included, excluded] of STREAMS) {
     const { code, out, err } = await runCli([
       "watch",
       "--syncer",
@@ -48,26 +48,26 @@ test("watch --once prints each stream's state, and the status after it", async (
       .map((line) => JSON.parse(line) as Record<string, unknown>);
     assert.deepEqual(lines.at(-1), { type: "status", status: "in-sync" });
     const keys = lines.filter(({ type }) => type === "new").map(({ key }) => String(key));
-    assert.match(keys.join("\n"), has);
-    assert.doesNotMatch(keys.join("\n"), hasNot);
+    assert.match(keys.join("\n"), included);
+    assert.doesNotMatch(keys.join("\n"), excluded);
   }
 });
 
-test("watch says what is wrong with the connection, and gives up after the time-out of --once", async () => {
+test("watch --once reports connection errors and fails on timeout", async () => {
   const argv = ["watch", "--syncer", "felix", "--addr", "127.0.0.1:1", "--once", "--timeout", "4"];
   const { code, err } = await runCli(argv);
   assert.equal(code, 1);
-  assert.match(err, /warning: Cannot connect, 127\.0\.0\.1:1: .*ECONNREFUSED/);
+  assert.match(err, /warning: Cannot connect to 127\.0\.0\.1:1: .*ECONNREFUSED/);
   assert.match(err, /error: Not in sync after 4 s: Cannot connect/);
 });
 
-const bad: readonly [argv: readonly string[], message: RegExp][] = [
+const invalidCases: readonly [argv: readonly string[], message: RegExp][] = [
   [["--addr", "a:1"], /'--syncer <TYPE>' not specified/],
   [["--syncer", "x", "--addr", "a:1"], /--syncer x is not one of felix, bgp/],
   [["--syncer", "felix", "--timeout", "0"], /--timeout 0 is not a number/],
 ];
-for (const [argv, message] of bad) {
-  test(`watch refuses ${argv.join(" ")}`, async () => {
+for (const [argv, message] of invalidCases) {
+  test(`watch rejects ${argv.join(" ")}`, async () => {
     const { code, err } = await runCli(["watch", ...argv]);
     assert.equal(code, 2);
     assert.match(err, message);

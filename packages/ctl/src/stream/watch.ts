@@ -11,33 +11,35 @@ import { settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
 
 const FORMATS = ["ndjson"] as const;
 
-/** bulrushctl watch --syncer TYPE */
 export const watch: Command = {
   usage: ["watch --syncer TYPE [--addr HOST:PORT] [--once] [--timeout SECS]"],
   description: [
-    'Follows a stream as its clients do, over reconnects and from one Typha to another, and prints a line of JSON for each change: {"type":"new|updated|deleted","key","value","revision"}, and {"type":"status","status"} for the status after the changes before it. A change is printed once, whatever happens to the connection.',
-    "What goes wrong with the connection is said on standard error, and tried again.",
+    'Connect to Typha as a client and print one JSON line per update, {"type":"new|updated|deleted","key","value","revision"}, and per sync status change, {"type":"status","status"}. Each update is printed once, even after a reconnect or a switch to another Typha.',
+    "Connection errors are reported on standard error and retried.",
   ],
   options: [
-    { name: "syncer", value: "TYPE", doc: `The stream: ${SYNCER_TYPES.join(", ")}.` },
+    { name: "syncer", value: "TYPE", doc: `Syncer type: ${SYNCER_TYPES.join(", ")}.` },
     {
       name: "addr",
       value: "HOST:PORT",
-      doc: `Typha's sync port; a name that stands for several is fine. Default: FELIX_TYPHAADDR, else localhost:${SYNC_PORT}.`,
+      doc: `Typha's sync address. The name may resolve to several replicas. Default: FELIX_TYPHAADDR, else localhost:${SYNC_PORT}.`,
     },
     ...TLS_OPTIONS,
     {
       name: "hostname",
       value: "NAME",
-      doc: "How this client calls its host. Default: the host's name and -bulrushctl.",
+      doc: "Hostname to report to Typha. Default: the local hostname followed by -bulrushctl.",
     },
-    { name: "once", doc: "End when the stream is in sync: the state as it is now." },
-    { name: "timeout", value: "SECS", doc: "With --once: give up after this long. Default: 60." },
+    { name: "once", doc: "Print the current state and exit when the stream is in sync." },
+    { name: "timeout", value: "SECS", doc: "Seconds to wait for in-sync with --once. Default: 60." },
     outputOption(FORMATS, "ndjson"),
   ],
   examples: [
-    { what: "what do agents get, from now on?", line: "bulrushctl watch --syncer felix" },
-    { what: "which pools does the BGP stream have?", line: "bulrushctl watch --syncer bgp --once | grep ippools" },
+    { description: "Watch the updates that agents receive", command: "bulrushctl watch --syncer felix" },
+    {
+      description: "List the IP pools in the BGP stream",
+      command: "bulrushctl watch --syncer bgp --once | grep ippools",
+    },
   ],
   run: runWatch,
 };
@@ -76,12 +78,12 @@ async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
         if (status === "in-sync" && args.has("once")) done.resolve();
       },
     },
-    onStateChange: teller(io),
+    onStateChange: createErrorReporter(io),
   });
   if (args.has("once"))
     cancel = clock.after(timeoutMs, () => {
-      const why = client.state().lastError?.message ?? `the stream is in ${client.state().status}`;
-      done.reject(inputError(`Not in sync after ${timeoutMs / 1000} s: ${why}`));
+      const reason = client.state().lastError?.message ?? `the sync status is ${client.state().status}`;
+      done.reject(inputError(`Not in sync after ${timeoutMs / 1000} s: ${reason}`));
     });
   client.start();
   try {
@@ -93,13 +95,14 @@ async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
   return 0;
 }
 
-/** Says each trouble once, and again after another. */
-function teller(io: CommandIo): (state: SyncClientState) => void {
-  let said = "";
+/** Returns a state listener that prints connection errors, suppressing consecutive duplicates. */
+function createErrorReporter(io: CommandIo): (state: SyncClientState) => void {
+  let lastReported = "";
   return ({ phase, lastError, counts }) => {
-    if (phase === "streaming") said = "";
-    if (phase !== "waiting" || lastError === undefined || counts.failures === 0 || lastError.message === said) return;
-    said = lastError.message;
+    if (phase === "streaming") lastReported = "";
+    if (phase !== "waiting" || lastError === undefined || counts.failures === 0 || lastError.message === lastReported)
+      return;
+    lastReported = lastError.message;
     const warning = `${io.err.style("yellow", "warning:")} ${lastError.message}\n`;
     io.err.write(warning).then(
       () => io.err.flush(),
@@ -109,7 +112,7 @@ function teller(io: CommandIo): (state: SyncClientState) => void {
 }
 
 function syncerOf(args: Arguments): SyncerType {
-  const text = args.need("syncer");
+  const text = args.required("syncer");
   const syncer = SYNCER_TYPES.find((type) => type === text);
   if (syncer === undefined) throw usageError(`--syncer ${text} is not one of ${SYNCER_TYPES.join(", ")}`);
   return syncer;

@@ -4,9 +4,9 @@ import { execa } from "execa";
 import { streamOutput } from "../cli/stream-output.ts";
 import { main } from "../main.ts";
 
-/** The program's own file. */
+/** Path of the bulrushctl executable. */
 export const BIN: string = join(import.meta.dirname, "../../bin/bulrushctl.ts");
-/** Where the manifests of the tests lie. */
+/** Path of the directory that contains the test manifests. */
 export const TESTDATA: string = join(import.meta.dirname, "../../testdata");
 
 export interface CliResult {
@@ -15,7 +15,7 @@ export interface CliResult {
   readonly err: string;
 }
 
-/** Runs a command line in this process, with this standard input: all but the file in bin/. */
+/** Runs bulrushctl in this process with the given standard input and environment, and captures its output. */
 export async function runCli(
   argv: readonly string[],
   input = "",
@@ -29,14 +29,14 @@ export async function runCli(
         done();
       },
     });
-    return streamOutput(sink, { terminal: false, colours: false });
+    return streamOutput(sink, { terminal: false, colors: false });
   };
   const stdin = Readable.from(input === "" ? [] : [Buffer.from(input)]);
   const code = await main(argv, { out: output("out"), err: output("err"), stdin, env });
   return { code, ...written };
 }
 
-/** Runs the program as a user does. */
+/** Runs the bulrushctl executable in a child process and captures its output. */
 export async function spawnCli(
   argv: readonly string[],
   input = "",

@@ -8,18 +8,18 @@ import { startTestClient } from "@bulrush/sync-client/testing";
 import { tempDirectory } from "@bulrush/testkit";
 import { startTestTypha } from "@bulrush/typha/testing";
 
-/** For tests: a Typha in this process, on a directory, without TLS. */
+/** An in-process Typha for tests, backed by a file datastore and without TLS. */
 export interface RunningTypha {
   readonly directory: string;
   readonly addr: string;
   readonly admin: string;
-  /** Writes a manifest into the directory. */
+  /** Writes a manifest into the datastore directory. */
   write(name: string, text: string): void;
-  /** A client of the felix stream that says that all is in force; not if it `isDeaf`. */
-  join(hostname: string, isDeaf?: boolean): SyncClient;
+  /** Connects a Felix client that reports every sequence as applied, or never reports if `isStalled` is set. */
+  connectAgent(hostname: string, isStalled?: boolean): SyncClient;
 }
 
-/** `files`: what is in the directory from the start, text by name. `env`: more settings. */
+/** Starts a Typha that stops when the test ends. `files` maps file names to initial manifests; `env` adds settings. */
 export async function runTypha(
   t: TestContext,
   files: Readonly<Record<string, string>> = {},
@@ -41,9 +41,9 @@ export async function runTypha(
     addr: `127.0.0.1:${port}`,
     admin: `http://localhost:${adminPort}`,
     write,
-    join(hostname, isDeaf = false) {
+    connectAgent(hostname, isStalled = false) {
       const servers = [{ host: "127.0.0.1", port }];
-      const client = startTestClient({ servers, hostname, info: "agent/1" }, isDeaf ? { onSequence() {} } : {});
+      const client = startTestClient({ servers, hostname, info: "agent/1" }, isStalled ? { onSequence() {} } : {});
       stops.push(() => client.stop());
       return client;
     },

@@ -8,17 +8,17 @@ import type { TLSFinding } from "@bulrush/sync-client";
 import { CertificateAuthority } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 
-const ours = new CertificateAuthority("ours");
+const trustedCa = new CertificateAuthority("ours");
 const IDENTITIES = {
-  typha: ours.issue({ commonName: "typha-server" }),
-  felix: ours.issue({ commonName: "typha-client" }),
-  old: ours.issue({ commonName: "typha-client", isExpired: true }),
-  stranger: new CertificateAuthority("theirs").issue({ commonName: "typha-client" }),
+  typha: trustedCa.issue({ commonName: "typha-server" }),
+  felix: trustedCa.issue({ commonName: "typha-client" }),
+  old: trustedCa.issue({ commonName: "typha-client", isExpired: true }),
+  untrusted: new CertificateAuthority("theirs").issue({ commonName: "typha-client" }),
 };
 
 function felix(pair: keyof typeof IDENTITIES, cn = "typha-server"): Record<string, string> {
   return {
-    FELIX_TYPHACAFILE: ours.caFile,
+    FELIX_TYPHACAFILE: trustedCa.caFile,
     FELIX_TYPHACERTFILE: IDENTITIES[pair].certFile,
     FELIX_TYPHAKEYFILE: IDENTITIES[pair].keyFile,
     FELIX_TYPHACN: cn,
@@ -27,7 +27,7 @@ function felix(pair: keyof typeof IDENTITIES, cn = "typha-server"): Record<strin
 
 function typha(cn = "typha-client"): Record<string, string> {
   return {
-    TYPHA_CAFILE: ours.caFile,
+    TYPHA_CAFILE: trustedCa.caFile,
     TYPHA_SERVERCERTFILE: IDENTITIES.typha.certFile,
     TYPHA_SERVERKEYFILE: IDENTITIES.typha.keyFile,
     TYPHA_CLIENTCN: cn,
@@ -35,52 +35,55 @@ function typha(cn = "typha-client"): Record<string, string> {
 }
 
 const rows: readonly [title: string, env: () => Record<string, string>, want: readonly RegExp[]][] = [
-  ["both sides fit together", () => ({ ...felix("felix"), ...typha() }), []],
+  ["matching client and server certificates", () => ({ ...felix("felix"), ...typha() }), []],
   [
     "a client certificate that has expired",
     () => ({ ...felix("old"), ...typha() }),
-    [/^WRONG client: certificate is in its dates: O=bulrush, CN=typha-client: expired at 20\d\d-/],
+    [/^FAIL {2}client: certificate is within its validity period: O=bulrush, CN=typha-client: expired at 20\d\d-/],
   ],
   [
-    "a client certificate of another CA",
-    () => ({ ...felix("stranger"), ...typha() }),
+    "a client certificate from another CA",
+    () => ({ ...felix("untrusted"), ...typha() }),
     [
-      /^WRONG client: certificate chains to the CA: O=bulrush, CN=typha-client was issued by CN=theirs, which is not among: CN=ours/,
-      /^WRONG client: certificate chains to Typha's CA: /,
+      /^FAIL {2}client: certificate chains to the CA: O=bulrush, CN=typha-client was issued by CN=theirs, which is not among: CN=ours/,
+      /^FAIL {2}client: certificate chains to Typha's CA: /,
     ],
   ],
   [
-    "a server that wants another name",
+    "a server that requires a different client name",
     () => ({ ...felix("felix"), ...typha("felix") }),
     [
-      /^WRONG client: certificate has the name required: Certificate has common name "typha-client", required is "felix"/,
+      /^FAIL {2}client: certificate has the required identity: Certificate has common name "typha-client", expected "felix"/,
     ],
   ],
   [
-    "a client that wants another name",
+    "a client that requires a different server name",
     () => ({ ...felix("felix", "typha"), ...typha() }),
     [
-      /^WRONG server: certificate has the name required: Certificate has common name "typha-server", required is "typha"/,
+      /^FAIL {2}server: certificate has the required identity: Certificate has common name "typha-server", expected "typha"/,
     ],
   ],
   [
-    "a file that is not there",
-    () => ({ ...felix("felix"), FELIX_TYPHAKEYFILE: join(ours.directory, "none.key") }),
-    [/^WRONG client: key can be read: .*none\.key: ENOENT/],
+    "a missing key file",
+    () => ({ ...felix("felix"), FELIX_TYPHAKEYFILE: join(trustedCa.directory, "none.key") }),
+    [/^FAIL {2}client: key can be read: .*none\.key: ENOENT/],
   ],
 ];
 for (const [title, env, want] of rows) {
-  test(`tls-check, from files: ${title}`, async () => {
+  test(`tls-check checks the files for ${title}`, async () => {
     const { code, out, err } = await runCli(["tls-check"], "", env());
-    const wrong = out.split("\n").filter((line) => line.startsWith("WRONG"));
-    assert.equal(wrong.length, want.length, out + err);
-    for (const [index, pattern] of want.entries()) assert.match(wrong[index] ?? "", pattern);
+    const failures = out.split("\n").filter((line) => line.startsWith("FAIL "));
+    assert.equal(failures.length, want.length, out + err);
+    for (const [index, pattern] of want.entries()) assert.match(failures[index] ?? "", pattern);
     assert.equal(code, want.length === 0 ? 0 : 1);
   });
 }
 
-test("tls-check dials, and says what is wrong with the server that answers", async (t) => {
-  const options = { key: readFileSync(IDENTITIES.stranger.keyFile), cert: readFileSync(IDENTITIES.stranger.certFile) };
+test("tls-check --addr reports problems with the server's certificate", async (t) => {
+  const options = {
+    key: readFileSync(IDENTITIES.untrusted.keyFile),
+    cert: readFileSync(IDENTITIES.untrusted.certFile),
+  };
   const sockets: TLSSocket[] = [];
   const server = createServer(options, (socket) => {
     socket.on("error", () => {});
@@ -94,20 +97,20 @@ test("tls-check dials, and says what is wrong with the server that answers", asy
   const addr = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const { code, out } = await runCli(["tls-check", "--addr", addr, "-o", "json"], "", felix("felix"));
   assert.equal(code, 1);
-  const wrong = (JSON.parse(out) as TLSFinding[]).filter(({ ok }) => !ok);
+  const failures = (JSON.parse(out) as TLSFinding[]).filter(({ ok }) => !ok);
   assert.deepEqual(
-    wrong.map(({ side, rule }) => `${side} ${rule}`),
-    ["server certificate chains to our CA", "server certificate has the name required"],
+    failures.map(({ side, rule }) => `${side} ${rule}`),
+    ["server certificate chains to the trusted CA", "server certificate has the required identity"],
   );
 });
 
-const bad: readonly [env: Record<string, string>, message: RegExp][] = [
-  [{}, /No TLS settings are given/],
-  [{ FELIX_TYPHACN: "x" }, /TLS is set in part: CA file, certificate file, key file missing/],
-  [{ TYPHA_CLIENTCN: "x" }, /Typha's TLS settings are set in part/],
+const invalidCases: readonly [env: Record<string, string>, message: RegExp][] = [
+  [{}, /No TLS settings found/],
+  [{ FELIX_TYPHACN: "x" }, /Incomplete TLS configuration: missing CA file, certificate file, key file/],
+  [{ TYPHA_CLIENTCN: "x" }, /Typha's TLS settings are incomplete/],
 ];
-for (const [env, message] of bad) {
-  test(`tls-check refuses ${JSON.stringify(env)}`, async () => {
+for (const [env, message] of invalidCases) {
+  test(`tls-check rejects ${JSON.stringify(env)}`, async () => {
     const { code, err } = await runCli(["tls-check"], "", env);
     assert.ok(code !== 0);
     assert.match(err, message);

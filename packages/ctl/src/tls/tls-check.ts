@@ -1,6 +1,6 @@
 import { systemClock } from "@bulrush/base";
 import {
-  chainOf,
+  checkChain,
   identityFinding,
   inspectFiles,
   inspectServer,
@@ -18,18 +18,17 @@ import { settingOf, TLS_OPTIONS, tlsParameters } from "./tls-options.ts";
 
 const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
-/** bulrushctl tls-check */
 export const tlsCheck: Command = {
   usage: ["tls-check [--addr HOST:PORT] [OPTIONS]"],
   description: [
-    "Looks at the certificates of the client side (an agent's settings), of the server side (Typha's settings, if they are given), and of a running Typha (with --addr), and says of each rule whether it holds: on which side, for which certificate, until which date. With both sides' files it also checks each against the other's CA and name.",
-    "Exit 1 if any rule does not hold. No stream is begun.",
+    "Check the client certificate (agent settings), the server certificate (Typha settings, if set) and, with --addr, the certificate of a running Typha. Prints the result of each check, including expiry dates. If both sides' files are set, each certificate is also checked against the other side's CA and required name.",
+    "Exits with 1 if any check fails. No sync stream is started.",
   ],
   options: [
     {
       name: "addr",
       value: "HOST:PORT",
-      doc: "A Typha to dial. Default: FELIX_TYPHAADDR; without it only files are read.",
+      doc: "Address of a Typha to connect to. Default: FELIX_TYPHAADDR. If unset, only files are checked.",
     },
     ...TLS_OPTIONS,
     { name: "server-ca-file", value: "FILE", doc: "Typha's CAFile. Default: TYPHA_CAFILE." },
@@ -41,12 +40,13 @@ export const tlsCheck: Command = {
   ],
   examples: [
     {
-      what: "on a host, with its agent's settings in the environment: can the agent talk to this Typha?",
-      line: "bulrushctl tls-check --addr 10.0.0.7:5473",
+      description: "Check that an agent can connect to Typha, using its settings from the environment",
+      command: "bulrushctl tls-check --addr 10.0.0.7:5473",
     },
     {
-      what: "before a rollout: do the new files of both sides fit together?",
-      line: "bulrushctl tls-check --ca-file ca.pem --cert-file felix.pem --key-file felix.key --cn typha-server --server-ca-file ca.pem --server-cert-file typha.pem --server-key-file typha.key --client-cn typha-client",
+      description: "Check new client and server certificates before a rotation",
+      command:
+        "bulrushctl tls-check --ca-file ca.pem --cert-file felix.pem --key-file felix.key --cn typha-server --server-ca-file ca.pem --server-cert-file typha.pem --server-key-file typha.key --client-cn typha-client",
     },
   ],
   run: runTlsCheck,
@@ -60,11 +60,11 @@ async function runTlsCheck(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
   const client = tlsParameters(args, io);
   const server = serverSettings(args, io);
-  // Throws where some are missing.
+  // tlsFromParameters throws if the client's TLS settings are incomplete.
   const source = tlsFromParameters(client);
   if (source === undefined && server === undefined)
     throw usageError(
-      "No TLS settings are given: see --ca-file and --server-ca-file, or set FELIX_TYPHACAFILE and so on",
+      "No TLS settings found: set the client options (--ca-file, ...), the server options (--server-ca-file, ...) or their environment variables",
     );
   const findings = [...(await inspectSides(client, server, source !== undefined))];
   const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR");
@@ -72,12 +72,12 @@ async function runTlsCheck(args: Arguments, io: CommandIo): Promise<number> {
     const clock = systemClock({ keepAlive: true });
     findings.push(...(await inspectServer({ address: parseServerAddress(address), tls: await source(), clock })));
   }
-  if (format === "text") for (const finding of findings) await io.out.write(lineOf(finding, io));
+  if (format === "text") for (const finding of findings) await io.out.write(formatFinding(finding, io));
   else await printItems(io.out, format, findings);
   return findings.every(({ ok }) => ok) ? 0 : 1;
 }
 
-/** Both sides by their files, and each against the other. */
+/** Checks the client's and server's TLS files, then checks each certificate against the other side's CA and name. */
 async function inspectSides(
   parameters: TLSParameters,
   server: ServerSettings | undefined,
@@ -85,16 +85,23 @@ async function inspectSides(
 ): Promise<readonly TLSFinding[]> {
   const nowMs = Date.now();
   const { caFile = "", certFile = "", keyFile = "", serverCN = "", serverURISAN = "" } = parameters;
-  const ours = hasClient ? await inspectFiles("client", { caFile, certFile, keyFile }, nowMs) : undefined;
-  const theirs = server === undefined ? undefined : await inspectFiles("server", server, nowMs);
-  const findings = [...(ours?.findings ?? []), ...(theirs?.findings ?? [])];
-  if (ours?.certificate === undefined || theirs?.certificate === undefined || server === undefined) return findings;
+  const clientReport = hasClient ? await inspectFiles("client", { caFile, certFile, keyFile }, nowMs) : undefined;
+  const serverReport = server === undefined ? undefined : await inspectFiles("server", server, nowMs);
+  const findings = [...(clientReport?.findings ?? []), ...(serverReport?.findings ?? [])];
+  if (clientReport?.certificate === undefined || serverReport?.certificate === undefined || server === undefined)
+    return findings;
   const rule = { ...(serverCN !== "" && { commonName: serverCN }), ...(serverURISAN !== "" && { uri: serverURISAN }) };
   findings.push(
-    { ...chainOf("client", ours.certificate, theirs.authorities), rule: "certificate chains to Typha's CA" },
-    identityFinding("client", ours.certificate, server.rule),
-    { ...chainOf("server", theirs.certificate, ours.authorities), rule: "certificate chains to the client's CA" },
-    identityFinding("server", theirs.certificate, rule),
+    {
+      ...checkChain("client", clientReport.certificate, serverReport.authorities),
+      rule: "certificate chains to Typha's CA",
+    },
+    identityFinding("client", clientReport.certificate, server.rule),
+    {
+      ...checkChain("server", serverReport.certificate, clientReport.authorities),
+      rule: "certificate chains to the client's CA",
+    },
+    identityFinding("server", serverReport.certificate, rule),
   );
   return findings;
 }
@@ -111,12 +118,12 @@ function serverSettings(args: Arguments, { env }: CommandIo): ServerSettings | u
   if (all.every((value) => value === "")) return undefined;
   if (all.some((value) => value === ""))
     throw usageError(
-      "Typha's TLS settings are set in part: CA, certificate, key, and a client name or URI belong together",
+      "Typha's TLS settings are incomplete: CA, certificate, key, and a client name or URI are all required",
     );
   return { ...files, rule: { ...(commonName !== "" && { commonName }), ...(uri !== "" && { uri }) } };
 }
 
-function lineOf({ side, rule, ok, detail }: TLSFinding, { out }: CommandIo): string {
-  const mark = ok ? out.style("green", "ok   ") : out.style("red", "WRONG");
+function formatFinding({ side, rule, ok, detail }: TLSFinding, { out }: CommandIo): string {
+  const mark = ok ? out.style("green", "ok   ") : out.style("red", "FAIL ");
   return `${mark} ${side}: ${rule}: ${detail}\n`;
 }

@@ -2,20 +2,20 @@ import type { TLSParameters } from "@bulrush/sync-client";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 
-/** What a client of Typha is set up with. */
+/** Command-line options for connecting to Typha over mutual TLS. */
 export const TLS_OPTIONS: readonly OptionSpec[] = [
   { name: "ca-file", value: "FILE", doc: "CA of Typha's certificate. Default: FELIX_TYPHACAFILE." },
-  { name: "cert-file", value: "FILE", doc: "Our certificate. Default: FELIX_TYPHACERTFILE." },
-  { name: "key-file", value: "FILE", doc: "Its key. Default: FELIX_TYPHAKEYFILE." },
+  { name: "cert-file", value: "FILE", doc: "Client certificate. Default: FELIX_TYPHACERTFILE." },
+  { name: "key-file", value: "FILE", doc: "Client private key. Default: FELIX_TYPHAKEYFILE." },
   { name: "cn", value: "NAME", doc: "Common name that Typha's certificate must have. Default: FELIX_TYPHACN." },
   {
     name: "uri-san",
     value: "URI",
-    doc: "URI that must be among its alternative names; with --cn either suffices. Default: FELIX_TYPHAURISAN.",
+    doc: "URI SAN that Typha's certificate must have. With --cn, either may match. Default: FELIX_TYPHAURISAN.",
   },
 ];
 
-/** The options, else the environment of an agent; FELIX_ wins over CALICO_. */
+/** Reads the client TLS settings from options, then FELIX_TYPHA* variables, then CALICO_TYPHA* variables. */
 export function tlsParameters(args: Arguments, { env }: CommandIo): TLSParameters {
   const read = (option: string, field: string): string =>
     args.get(option) ?? settingOf(env, `FELIX_TYPHA${field}`) ?? settingOf(env, `CALICO_TYPHA${field}`) ?? "";
@@ -28,7 +28,7 @@ export function tlsParameters(args: Arguments, { env }: CommandIo): TLSParameter
   };
 }
 
-/** The value of a setting; undefined where it is empty or `none`. */
+/** Returns an environment variable's value, or undefined if it is unset, empty or `none`. */
 export function settingOf(env: CommandIo["env"], name: string): string | undefined {
   const value = env[name] ?? "";
   return value === "" || value.toLowerCase() === "none" ? undefined : value;

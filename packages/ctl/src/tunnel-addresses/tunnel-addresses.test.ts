@@ -21,7 +21,7 @@ function run(directory: string, argv: readonly string[], env: Readonly<Record<st
   return runCli(["tunnel-addresses", ...argv], "", { BULRUSH_DATASTORE_DIR: directory, ...env });
 }
 
-test("a node gets its address, and keeps it", async () => {
+test("assigns a tunnel address and keeps it on the next run", async () => {
   const directory = store(NODE, POOL);
   const first = await run(directory, ["--node", "n1", "-o", "json"]);
   assert.equal(first.code, 0, first.err);
@@ -53,7 +53,7 @@ test("a node gets its address, and keeps it", async () => {
   });
 });
 
-test("what is written is valid, and says whose the address is", async () => {
+test("writes a valid IPAM handle and block affinity for the node", async () => {
   const directory = store(NODE, POOL);
   await run(directory, ["--node", "n1"]);
   const env = { BULRUSH_DATASTORE_DIR: directory };
@@ -78,11 +78,11 @@ test("--dry-run writes nothing", async () => {
   const directory = store(NODE, POOL);
   const { code, out } = await run(directory, ["--node", "n1", "--dry-run"]);
   assert.equal(code, 0);
-  assert.match(out, /^vxlan {9}assign \(dry run\) {12}\(a free one\)$/m);
+  assert.match(out, /^vxlan {9}assign \(dry run\) {12}\(to be allocated\)$/m);
   assert.deepEqual(readdirSync(directory).sort(), ["0.json", "1.json"]);
 });
 
-test("with USE_POD_CIDR there is nothing to do", async () => {
+test("writes nothing when USE_POD_CIDR is set", async () => {
   const directory = store(NODE, POOL);
   const { code, out, err } = await run(directory, ["--node", "n1"], { USE_POD_CIDR: "true" });
   assert.deepEqual([code, out], [0, ""]);
@@ -91,13 +91,13 @@ test("with USE_POD_CIDR there is nothing to do", async () => {
 });
 
 const FAILURES: readonly (readonly [title: string, argv: readonly string[], code: number, err: RegExp])[] = [
-  ["no node is named", [], 2, /'--node <N>' not specified/],
-  ["the node is not there", ["--node", "n2"], 1, /^error: There is no Node n2\n/],
-  ["there are arguments", ["--node", "n1", "n2"], 2, /takes no arguments: n2/],
-  ["the format is none", ["--node", "n1", "-o", "xml"], 2, /Unknown output format/],
+  ["--node is missing", [], 2, /'--node <N>' not specified/],
+  ["the node does not exist", ["--node", "n2"], 1, /^error: Cannot reconcile tunnel addresses: Node n2 not found\n/],
+  ["there are positional arguments", ["--node", "n1", "n2"], 2, /takes no arguments: n2/],
+  ["the output format is unknown", ["--node", "n1", "-o", "xml"], 2, /Unknown output format/],
 ];
 for (const [title, argv, code, err] of FAILURES) {
-  test(`says what is wrong where ${title}`, async () => {
+  test(`reports an error when ${title}`, async () => {
     const result = await run(store(NODE, POOL), argv);
     assert.equal(result.code, code, result.err);
     assert.match(result.err, err);

@@ -6,34 +6,36 @@ import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
-import { STORE_NOTE } from "../store/store-note.ts";
+import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriterOf } from "../store/with-writer.ts";
 
 const FORMATS = ["text", "json", "yaml"] as const;
 
-/** bulrushctl tunnel-addresses --node N */
 export const tunnelAddresses: Command = {
   usage: ["tunnel-addresses --node N [--dry-run] [-o FORMAT]"],
   description: [
-    "A node with WireGuard, IPIP or VXLAN has an address on each of those devices, taken out of the pools that allow it: not disabled, allowedUses with Tunnel (or empty), a nodeSelector that matches, and a mode of Always or CrossSubnet (for WireGuard, a public key on the node). This assigns what is missing, moves what is in the wrong pool, takes back what no pool asks for, and leaves alone the addresses of others; then it writes the node, once.",
-    "It does so once; run it again after pools, or the labels or keys of the node have changed. After an error what was newly assigned is given back. With USE_POD_CIDR the addresses come from the pod CIDRs of nodes, and there is nothing to do. FELIX_WIREGUARDHOSTENCRYPTIONENABLED=true takes WireGuard's addresses away.",
-    STORE_NOTE,
+    "Reconcile the addresses of a node's WireGuard, IPIP and VXLAN devices. Missing addresses are assigned, addresses from ineligible pools are replaced, and unneeded addresses are released. Addresses allocated to other owners are never released. A pool is eligible if it is enabled, its allowedUses is empty or includes Tunnel, its nodeSelector matches, and its mode is Always or CrossSubnet (for WireGuard, if the node has a public key).",
+    "Rerun this command after changing pools or the node's labels or keys. On error, newly assigned addresses are released. With USE_POD_CIDR, the command does nothing because addresses come from the node's pod CIDR. FELIX_WIREGUARDHOSTENCRYPTIONENABLED=true releases the WireGuard addresses.",
+    DATASTORE_HELP,
   ],
   options: [
     { name: "node", value: "N", doc: "Name of the node." },
-    { name: "dry-run", doc: "Says what would be done, and writes nothing." },
+    { name: "dry-run", doc: "Print the planned changes without writing them." },
     outputOption(FORMATS, "text"),
   ],
   examples: [
-    { what: "what would change?", line: "bulrushctl tunnel-addresses --node worker-1 --dry-run" },
-    { what: "for a program", line: "bulrushctl tunnel-addresses --node worker-1 -o json" },
+    { description: "Preview the changes", command: "bulrushctl tunnel-addresses --node worker-1 --dry-run" },
+    {
+      description: "Assign the addresses and print the result as JSON",
+      command: "bulrushctl tunnel-addresses --node worker-1 -o json",
+    },
   ],
   run: runTunnelAddresses,
 };
 
 async function runTunnelAddresses(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const node = args.need("node");
+  const node = args.required("node");
   if (node === "") throw usageError("--node needs a name");
   if (args.positionals.length > 0)
     throw usageError(`tunnel-addresses takes no arguments: ${args.positionals.join(" ")}`);
@@ -60,20 +62,20 @@ async function runTunnelAddresses(args: Arguments, io: CommandIo): Promise<numbe
 }
 
 function entryOf({ kind, plan, before, after }: TunnelAddressResult): object {
-  return { kind, action: wordOf(plan.action, before), before, after: after ?? null };
+  return { kind, action: displayAction(plan.action, before), before, after: after ?? null };
 }
 
-/** A field that was not set cannot be cleared. */
-function wordOf(action: TunnelAddressResult["plan"]["action"], before: string): string {
+/** Returns the action to display. Clearing an address that was never set is shown as "none". */
+function displayAction(action: TunnelAddressResult["plan"]["action"], before: string): string {
   return action === "clear" && before === "" ? "none" : action;
 }
 
 async function printTable(results: readonly TunnelAddressResult[], dryRun: boolean, io: CommandIo): Promise<void> {
   const rows = results.map(({ kind, plan, before, after }) => [
     kind,
-    `${wordOf(plan.action, before)}${dryRun ? " (dry run)" : ""}`,
+    `${displayAction(plan.action, before)}${dryRun ? " (dry run)" : ""}`,
     before,
-    after ?? "(a free one)",
+    after ?? "(to be allocated)",
   ]);
   await printRows(io.out, ["DEVICE", "ACTION", "BEFORE", "AFTER"], rows);
 }

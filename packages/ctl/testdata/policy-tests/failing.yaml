@@ -7,7 +7,7 @@ tests:
     expect: allow
     egress: { by: no-metadata }
     ingress: { expect: allow, by: shop/db-only-from-web }
-  - name: a pod that is not there
+  - name: an unknown pod
     from: shop/wbe
     to: shop/db
     port: 5432

@@ -1,4 +1,4 @@
-# What policy of ../shop is for.
+# Expected verdicts for the policies in ../shop.
 manifests: [../shop]
 tests:
   - name: the web reaches its database
@@ -7,7 +7,7 @@ tests:
     port: 5432
     expect: allow
     by: shop/db-only-from-web
-  - name: nobody else does, and on no other port
+  - name: other clients cannot reach the database
     from: [other/guest, 203.0.113.7]
     to: shop/db
     ports: [5432, 22]
@@ -17,7 +17,7 @@ tests:
     to: shop/db
     port: 22
     expect: deny
-  - name: the metadata service is closed
+  - name: the metadata service is denied
     from: [shop/web, other/guest]
     to: 169.254.169.254
     port: 80

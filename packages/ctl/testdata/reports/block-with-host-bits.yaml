@@ -1,4 +1,5 @@
-# cilium/cilium#19601: a block is what its prefix says, pods in it included; an exception takes one of them out.
+# cilium/cilium#19601
+# An ipBlock with host bits matches its whole prefix, including pods. An except entry can exclude a pod.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

@@ -1,4 +1,5 @@
-# antrea-io/antrea#71, ovn-org/ovn-kubernetes#845, kubernetes/kubernetes#83191, kubeovn/kube-ovn#3193, kubernetes/kubernetes#96341: an exception takes out of its own block only; what another block, rule or policy lets in stays.
+# antrea-io/antrea#71, ovn-org/ovn-kubernetes#845, kubernetes/kubernetes#83191, kubeovn/kube-ovn#3193, kubernetes/kubernetes#96341
+# An except entry affects only its own ipBlock. Other blocks, rules and policies can still allow the addresses.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

@@ -1,4 +1,5 @@
-# projectcalico/calico#7739: all fields of a rule must hold, so that an excluded network is out on every port. cilium/cilium#20914: an exception to a deny.
+# projectcalico/calico#7739, cilium/cilium#20914
+# All fields of a rule must match, so notNets excludes a network on every port. Also covers an exception to a Deny rule.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

@@ -1,4 +1,5 @@
-# projectcalico/calico#7785, projectcalico/calico#8632: failsafe ports stay open whatever policy says. projectcalico/calico#6485: a preDNAT policy with egress rules is still one.
+# projectcalico/calico#7785, projectcalico/calico#8632, projectcalico/calico#6485
+# Failsafe ports stay open regardless of policy. A preDNAT policy with egress rules is still enforced as preDNAT.
 apiVersion: v1
 kind: Node
 metadata: { name: n1 }

@@ -1,4 +1,5 @@
-# projectcalico/libcalico-go#652: type 0 and code 0 are types and codes. projectcalico/felix#608: a protocol by its number.
+# projectcalico/libcalico-go#652, projectcalico/felix#608
+# ICMP type 0 and code 0 are real values, not wildcards. A protocol can be specified by number.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

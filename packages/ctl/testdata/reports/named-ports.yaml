@@ -1,4 +1,5 @@
-# cilium/cilium#30003, projectcalico/calico#8881, np-guard/netpol-analyzer#405, antrea-io/antrea#343, Azure/azure-container-networking#733: a name means each port of it with the protocol of the rule, of all containers, whoever the peer.
+# cilium/cilium#30003, projectcalico/calico#8881, np-guard/netpol-analyzer#405, antrea-io/antrea#343, Azure/azure-container-networking#733
+# A named port matches every container port with that name and the rule's protocol, for any kind of peer.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

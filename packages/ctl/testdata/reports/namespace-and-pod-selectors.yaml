@@ -1,4 +1,5 @@
-# projectcalico/calico#2993, projectcalico/felix#1947: both selectors of one peer must hold.
+# projectcalico/calico#2993, projectcalico/felix#1947
+# A peer's namespace selector and pod selector must both match.
 apiVersion: v1
 kind: Namespace
 metadata: { name: servers, labels: {} }

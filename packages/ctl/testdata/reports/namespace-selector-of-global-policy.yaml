@@ -1,4 +1,5 @@
-# projectcalico/calico#4092: a global policy for the pods of some namespaces, from pods of these.
+# projectcalico/calico#4092
+# A global policy can select both its endpoints and its peers by namespace.
 apiVersion: v1
 kind: Namespace
 metadata: { name: gloo-system, labels: { appGroup: system } }

@@ -1,4 +1,5 @@
-# projectcalico/calico#438, projectcalico/calico#341: "not in" picks endpoints without the label, and none outside of the cluster; notSelector is all but what it picks.
+# projectcalico/calico#438, projectcalico/calico#341
+# "not in" matches endpoints without the label but no external addresses. notSelector matches all unselected addresses.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

@@ -1,4 +1,5 @@
-# projectcalico/calico#12851, projectcalico/calico#12650, projectcalico/calico#13477: networks of a set may hold one another, pods that the selector picks too, and everything.
+# projectcalico/calico#12851, projectcalico/calico#12650, projectcalico/calico#13477
+# CIDRs in a network set can be nested, contain selected pods, or cover all addresses.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: { team: x } }

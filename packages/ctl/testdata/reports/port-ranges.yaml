@@ -1,4 +1,5 @@
-# cilium/cilium#28684, cilium/cilium#21184: endPort is looked at; a protocol alone is all its ports.
+# cilium/cilium#28684, cilium/cilium#21184
+# endPort is honored, and a protocol without a port matches all ports.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

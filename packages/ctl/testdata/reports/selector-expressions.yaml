@@ -1,4 +1,5 @@
-# Azure/azure-container-networking#4866, cloudnativelabs/kube-router#614: "NotIn" leaves out each of its values, and all expressions must hold.
+# Azure/azure-container-networking#4866, cloudnativelabs/kube-router#614
+# NotIn excludes each of its values, and all matchExpressions must match.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: { env: a } }

@@ -1,4 +1,5 @@
-# projectcalico/calico#1338: a selector alone, in a policy of a namespace, picks pods of that namespace only. Empty egress rules are no type.
+# projectcalico/calico#1338
+# A selector in a namespaced policy matches only that namespace. An empty egress list does not imply the Egress type.
 apiVersion: v1
 kind: Namespace
 metadata: { name: a, labels: {} }

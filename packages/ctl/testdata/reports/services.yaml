@@ -1,4 +1,5 @@
-# projectcalico/calico#7148, projectcalico/libcalico-go#1476: a service is its backends, with their ports and in its namespace; what is no address is nothing.
+# projectcalico/calico#7148, projectcalico/libcalico-go#1476
+# A Service match covers its backends, on their ports and in its namespace. Invalid addresses are ignored.
 apiVersion: v1
 kind: Namespace
 metadata: { name: x, labels: {} }

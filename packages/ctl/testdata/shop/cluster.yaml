@@ -1,4 +1,4 @@
-# A namespace with three pods on two nodes, and one pod elsewhere.
+# A namespace with three pods on two nodes, and pods in another namespace.
 apiVersion: v1
 kind: Namespace
 metadata: { name: shop, labels: { team: shop } }

@@ -8,7 +8,7 @@ spec:
     - from: [{ podSelector: { matchLabels: { app: web } } }]
       ports: [{ port: 5432 }]
 ---
-# Nobody talks to the cloud's metadata service.
+# Deny all access to the cloud metadata service.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkPolicy
 metadata: { name: no-metadata }

@@ -1,53 +1,53 @@
 import type { DriftKind } from "./status.ts";
 
-/** One object that the kernel has other than it is meant to be. */
+/** A kernel object whose actual state differs from the desired state. */
 export interface DriftItem {
-  /** `table`: a whole table is gone, with all that was in it. */
+  /** Type of the object. A missing nftables table is one `table` item that covers all of its contents. */
   readonly kind: DriftKind | "table";
-  /** "ip filter-cali-FORWARD", "10.65.0.2/32", "10.65.0.2 on cali1", "net/ipv4/ip_forward". */
+  /** Object name, such as "ip filter-cali-FORWARD", "10.65.0.2/32", "10.65.0.2 on cali1" or "net/ipv4/ip_forward". */
   readonly name: string;
-  /** `missing` in the kernel, `unknown` to us, or there and `changed`. */
-  readonly what: "missing" | "unknown" | "changed";
-  /** For people: "2 elements missing, 1 unknown". May be empty. */
+  /** `missing`: desired but not in the kernel. `unknown`: in the kernel but not desired. `changed`: contents differ. */
+  readonly state: "missing" | "unknown" | "changed";
+  /** Human-readable description of the difference, such as "2 elements missing". May be empty. */
   readonly detail: string;
 }
 
-/** One repair of what others had changed. */
+/** The drift that one apply repaired. */
 export interface DriftRepair {
-  /** Unix ms. */
+  /** Time of the repair, in Unix milliseconds. */
   readonly atMs: number;
-  /** Who changed nf_tables, as the kernel names them: "nft (1234)". "" where that is not known. */
+  /** Name and PID of the process that changed nftables, such as "nft (1234)". Empty if unknown. */
   readonly by: string;
-  /** At most 200. */
+  /** The repaired objects, truncated to {@link MAX_DRIFT_ITEMS}. */
   readonly items: readonly DriftItem[];
-  /** Items that are left out of `items`. */
-  readonly more: number;
+  /** Number of repaired objects truncated from `items`. */
+  readonly omitted: number;
 }
 
-/** How the kernel stands against what is meant. Plain data that survives structured cloning. */
+/** Differences between the desired and the actual kernel state. Supports structured cloning. */
 export interface DriftReport {
-  /** False before the first apply: there is nothing yet to compare with. */
+  /** False before the first apply and after shutdown, when no comparison is possible. */
   readonly ready: boolean;
-  /** True while changes of our own are on their way to the kernel: what they touch shows as a difference. */
+  /** True while the dataplane has unapplied changes, which can appear as differences. */
   readonly pending: boolean;
   readonly differences: readonly DriftItem[];
-  /** Differences that are left out. */
-  readonly more: number;
-  /** What could not be read, in words. */
+  /** Number of items truncated from `differences`. */
+  readonly omitted: number;
+  /** Errors that occurred while reading the kernel state, as "reconciler: message". */
   readonly problems: readonly string[];
-  /** The last repairs, oldest first. */
+  /** The most recent drift repairs, oldest first. */
   readonly repairs: readonly DriftRepair[];
 }
 
-/** Items of one report or repair. */
+/** Maximum number of items in one drift report or repair record. */
 export const MAX_DRIFT_ITEMS = 200;
 
-/** The report before the first apply and after a stop. */
+/** The empty drift report that is returned before the first apply and after shutdown. */
 export const NOT_READY: DriftReport = {
   ready: false,
   pending: false,
   differences: [],
-  more: 0,
+  omitted: 0,
   problems: [],
   repairs: [],
 };

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { it } from "node:test";
 import { DATAPLANE_ERROR_CODES } from "./errors.ts";
 
-it("DATAPLANE_ERROR_CODES are those that the README lists", () => {
+it("the README lists exactly the codes in DATAPLANE_ERROR_CODES", () => {
   const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
   const listed = [...readme.matchAll(/^\| `(DATAPLANE_[A-Z_]+)` \|/gm)].map(([, code]) => code);
   assert.deepEqual(

@@ -1,18 +1,18 @@
 import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 
-/** Every code that this package throws. Codes are never reused; the README has the same list. */
+/** All error codes of this package. Codes are never reused. The README lists them too. */
 export const DATAPLANE_ERROR_CODES = [
-  /** The kernel refused the ruleset in every way that we know to write it. The last one that it took stays. */
+  /** The kernel rejected every attempt to write the ruleset. The last accepted ruleset remains in effect. */
   "DATAPLANE_PROGRAM",
-  /** Links or addresses cannot be listed or followed. */
+  /** Network interfaces or their addresses cannot be listed or watched. */
   "DATAPLANE_MONITOR",
-  /** The worker thread ended by itself. */
+  /** The worker thread failed or exited unexpectedly. */
   "DATAPLANE_WORKER",
 ] as const;
-/** Match on it, not on messages. */
+/** Stable identifier of a dataplane error. Match on the code, because messages can change. */
 export type DataplaneErrorCode = (typeof DATAPLANE_ERROR_CODES)[number];
 
-/** What ends a dataplane. The kernel state stays; the process should exit and be started again. */
+/** A fatal dataplane error. The kernel state is left in place; the process should exit and be restarted. */
 export class DataplaneError extends CodedError {
   override readonly name = "DataplaneError";
 

@@ -2,36 +2,36 @@
 export interface FlowSource {
   readonly verdict: "deny" | "log";
   readonly direction: "ingress" | "egress";
-  /** "" for profiles, and where no tier has decided. */
+  /** Tier name. Empty if a profile or the endpoint's default deny produced the verdict. */
   readonly tier: string;
-  /** "np/default/allow-dns", "gnp/base"; "profile NAME"; "" for the ends of tiers and endpoints. */
+  /** Policy or profile, such as "np/default/allow-dns", "gnp/base" or "profile NAME". Empty for a default deny. */
   readonly policy: string;
-  /** "rule 0"; "end of tier"; "no profile". */
+  /** Rule position, such as "rule 0", or the reason for a default deny: "end of tier" or "no profile". */
   readonly rule: string;
 }
 
-/** One flow that a rule has denied or logged. Plain data that survives structured cloning. */
+/** A flow that a rule denied or logged. Supports structured cloning. */
 export interface FlowRecord extends FlowSource {
-  /** Unix ms of the first packet. */
+  /** Time of the first packet, in Unix milliseconds. */
   readonly atMs: number;
-  /** "default/web" for a local workload, the interface's name for a host endpoint. "" where it is not known any more. */
+  /** Workload name such as "default/web", or the interface name of a host endpoint. Empty if no longer known. */
   readonly endpoint: string;
   readonly interfaceName: string;
   readonly source: string;
   readonly destination: string;
-  /** "tcp", "udp", ..., or the number. */
+  /** IP protocol name such as "tcp", or its number if it has no known name. */
   readonly protocol: string;
   readonly sourcePort?: number;
   readonly destinationPort?: number;
   readonly icmp?: { readonly type: number; readonly code: number };
-  /** That were told of: what is over the rate of its rule is not. */
+  /** Number of logged packets. Excludes packets above the rule's log rate limit. */
   readonly packets: number;
 }
 
-/** What the flow log tells of one span of time. */
+/** The flow log records of one reporting interval. */
 export interface FlowBatch {
-  /** In the order of their first packets. */
+  /** Flows, ordered by the time of their first packet. */
   readonly flows: readonly FlowRecord[];
-  /** Packets that were not read, or were of flows beyond the bound. At least: the kernel does not count them. */
+  /** Packets lost to a socket overflow or the batch size limit. A lower bound: overflows do not report a count. */
   readonly lost: number;
 }

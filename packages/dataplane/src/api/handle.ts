@@ -5,31 +5,31 @@ import type { FlowBatch } from "./flow-record.ts";
 import type { DataplaneStatus, FromDataplane } from "./status.ts";
 
 /**
- * A running dataplane, in this thread or in its worker. One feeder; calls are processed in the order made.
- * The owner calls `stop` once; the kernel state stays as it is.
+ * Controls a running dataplane in this thread or in a worker. Supports a single producer, whose calls are processed in
+ * order. The owner calls `stop` once, which leaves the kernel state in place.
  */
 export interface DataplaneHandle {
   /**
-   * Queues messages. Resolves when the loop has taken them: await it before you send more (back-pressure; without it
-   * the queue would have no bound).
+   * Queues messages and resolves when the apply loop has dequeued them. Await each call before the next: this
+   * backpressure is the only bound on the queue.
    */
   send(messages: readonly ToDataplane[]): Promise<void>;
-  /** Asks for `onApplied(sequence)` once everything sent before is in the kernel. Sequences never decrease. */
+  /** Requests `onApplied(sequence)` once all earlier messages have been applied. Sequences must not decrease. */
   mark(sequence: number): void;
-  /** Reads the kernel state back and repairs it, at the next pass. */
+  /** Makes the next apply read the kernel state and repair any drift. */
   resync(): void;
   /**
    * Reports whether the sender has lost its connection to the datastore. While it has, no endpoint is assumed to own a
    * new interface that reuses its address. Cheap, and causes no apply. Initially false.
    */
   setInputStale?(isStale: boolean): void;
-  /** Resolves after the last callback. */
+  /** Stops the dataplane. Resolves after the last event callback has run. */
   stop(): Promise<void>;
 }
 
-/** A dataplane that can say how the kernel stands. */
+/** A dataplane that can report drift. */
 export interface InspectableDataplane extends DataplaneHandle {
-  /** Compares the kernel's state with what is meant, and repairs nothing. Never rejects. */
+  /** Compares the kernel state with the desired state without repairing it. Never rejects. */
   inspect(): Promise<DriftReport>;
 }
 
@@ -40,24 +40,24 @@ export type Log = (
   fields?: Readonly<Record<string, unknown>>,
 ) => void;
 
-/** Callbacks run on the thread that made the dataplane, never from inside one of its calls. */
+/** Event callbacks. They run on the thread that created the dataplane, never reentrantly from its methods. */
 export interface DataplaneEvents {
   readonly onStatus?: (status: DataplaneStatus) => void;
-  /** The highest mark whose messages are all applied. Marks in between may be skipped. */
+  /** Receives the highest `mark()` sequence whose messages are all applied. Intermediate sequences may be skipped. */
   readonly onApplied?: (sequence: number) => void;
-  /** In the order in which they came about. */
+  /** Receives the dataplane's messages to the agent, in order. */
   readonly onMessage?: (message: FromDataplane) => void;
-  /** Flows that rules have denied or logged, where the flow log is on; at most one batch a second. */
+  /** Receives denied and logged flows if the flow log is enabled, at most once per second. */
   readonly onFlows?: (batch: FlowBatch) => void;
   readonly onLog?: (...entry: Required<Parameters<Log>>) => void;
-  /** The loop has ended by itself: a bug, or a monitor that cannot be had. The process should exit 1. */
+  /** Called when an unrecoverable error has stopped the dataplane. The process should exit with code 1. */
   readonly onFatal?: (error: Error) => void;
 }
 
-/** What {@link startDataplaneWorker} needs. Plain data: it is cloned into the worker. */
+/** Options of {@link startDataplaneWorker}. They are cloned into the worker, so they must be plain data. */
 export interface DataplaneWorkerOptions {
-  /** Fixed for the life of the dataplane. */
+  /** The configuration, which cannot change while the dataplane runs. */
   readonly config: DataplaneConfig;
-  /** Seed of the jitter of timers and retries. Default: random. */
+  /** Seed for timer and retry jitter. Random by default. */
   readonly seed?: number;
 }

@@ -1,66 +1,67 @@
 import type { ProtectionProblem } from "./protection.ts";
 import type { DataplaneStatus, EndpointStatus } from "./status.ts";
 
-/** What a host guards, as its agent tells it on its own socket; in the order of names. */
+/** A node's dataplane status and endpoints (sorted by name), as served on the agent's admin socket. */
 export interface HostReport {
-  /** Of the dataplane; "starting" before it has said anything. */
+  /** Dataplane phase, or "starting" before the dataplane has sent its first status. */
   readonly phase: DataplaneStatus["phase"] | "starting";
-  /** One sentence: what it waits for, or what failed last. */
+  /** Human-readable explanation of the phase, such as the latest failure. */
   readonly reason: string;
   readonly problems: readonly ProtectionProblem[];
   readonly endpoints: readonly EndpointReport[];
 }
 
+/** A local endpoint and the policies that apply to it. */
 export interface EndpointReport {
   readonly kind: "workload" | "host";
-  /** `namespace/pod` or what else the workload is called; the name of a host endpoint. */
+  /** Workload name (`namespace/pod` in Kubernetes) or HostEndpoint name. */
   readonly name: string;
-  /** Of the kernel; "*" is all, "" one that is found by its addresses. */
+  /** Kernel interface name. For a host endpoint, "*" matches all interfaces and "" matches by IP address. */
   readonly interfaceName: string;
   readonly addresses: readonly string[];
   /**
-   * Undefined: nothing was reported yet. error: a host endpoint that guards no interface of this host. unprotected: a pod
-   * with an UnprotectedPod problem.
+   * Endpoint status, absent until first reported. "error" is a host endpoint that matches no interface; "unprotected"
+   * is a pod with an UnprotectedPod problem.
    */
   readonly status?: EndpointStatus | "unprotected";
   readonly tiers: readonly TierReport[];
-  /** What judges where no tier decides. */
+  /** Profiles, which apply to packets that no tier allows or denies. */
   readonly profiles: readonly string[];
 }
 
 export interface TierReport {
   readonly name: string;
-  /** Of host endpoints: which packets it is for. */
+  /** Packet processing stage in which the tier applies. Only host endpoints have stages other than "normal". */
   readonly stage: "normal" | "untracked" | "pre-dnat" | "forward";
-  /** In the order of evaluation, as explanations name them; staged ones enforce nothing. */
+  /** Ingress policies in evaluation order, named as in `bulrushctl explain`. Includes unenforced staged policies. */
   readonly ingress: readonly string[];
   readonly egress: readonly string[];
-  /** What becomes of packets that no policy decides. */
+  /** The tier's default action, for packets that match none of its policies' rules. */
   readonly end: "Deny" | "Pass";
 }
 
-/** What becomes of a host's connections once staged policies are enforced, as its agent tells it on its own socket. */
+/** The effect that enforcing staged policies would have on a node's connections. Served on the admin socket. */
 export interface StagedConnections {
-  /** Different connections that were judged. */
-  readonly judged: number;
-  /** Those that were not, for there are too many. */
-  readonly left: number;
+  /** Number of distinct connections evaluated. */
+  readonly evaluated: number;
+  /** Number of connections skipped because the evaluation limit was reached. */
+  readonly skipped: number;
   readonly changes: readonly StagedChange[];
 }
 
-/** A connection that would be judged otherwise. */
+/** A connection whose verdict would change if staged policies were enforced. */
 export interface StagedChange {
   readonly from: string;
   readonly to: string;
-  /** Of IP. */
+  /** IP protocol number. */
   readonly protocol: number;
-  /** Where it goes, behind a service; absent for protocols without ports. */
+  /** Destination port after Service DNAT. Absent for protocols without ports. */
   readonly port?: number;
-  /** The pods of this host at its ends. */
+  /** Source and destination pod names, each present only if the pod is on this node. */
   readonly fromPod?: string;
   readonly toPod?: string;
   readonly now: "allow" | "deny";
   readonly staged: "allow" | "deny";
-  /** What decides then, on the side that changes. */
+  /** The policy or default action responsible for the staged verdict, in the direction whose verdict changes. */
   readonly by: string;
 }

@@ -11,9 +11,9 @@ export interface ProtectionProblem {
   readonly kind: (typeof PROTECTION_PROBLEM_KINDS)[number];
   /** `namespace/name` for a pod; otherwise the name of the device or chain. */
   readonly subject: string;
-  /** What is wrong: a sentence that names the subject, without a final period. */
+  /** Description of the problem: a sentence that names the subject, without a final period. */
   readonly message: string;
-  /** What the operator should do: an imperative sentence, without a final period. */
+  /** Recommended operator action: an imperative sentence, without a final period. */
   readonly remedy: string;
 }
 
@@ -24,7 +24,7 @@ export interface Protection {
   readonly problems: readonly ProtectionProblem[];
 }
 
-/** The value before the first apply. */
+/** The protection status before the first apply. */
 export const NOT_ASSESSED: Protection = { workloads: 0, problems: [] };
 
 /** Returns a phrase such as "14 of 14 local pods protected". */

@@ -2,44 +2,44 @@ import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { Protection } from "./protection.ts";
 
 /**
- * What the dataplane says of itself, sent whenever it changes (at most once per pass of the loop) and every 10 s as a
- * sign of life. Plain data that survives structured cloning.
+ * Dataplane status, sent on every change (at most once per loop pass) and every 10 s as a heartbeat. Supports
+ * structured cloning.
  */
 export interface DataplaneStatus {
-  /** Advances in this order. `retrying` replaces `in-sync` while the last apply had a failure. */
+  /** Lifecycle phase. `retrying` replaces `in-sync` while the latest apply had a failure. */
   readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "stopped";
-  /** One sentence for people: what it waits for, or what failed last. */
+  /** Human-readable explanation of the phase, such as the latest failure. */
   readonly reason: string;
   /** True once the rules and sets of the first apply are in the kernel, for as long as the loop runs. */
   readonly ready: boolean;
-  /** As of the last apply. Always sent before the `onApplied` of that apply. */
+  /** Protection status after the latest apply. Always sent before the `onApplied` event of that apply. */
   readonly protection: Protection;
   readonly counters: Readonly<DataplaneCounters>;
 }
 
-/** Totals since start, and sizes of the moment. */
+/** Cumulative counters since startup, and current object counts. */
 export interface DataplaneCounters {
-  /** Taken off the queue, whether they changed anything or not. */
+  /** Number of messages processed, including no-op messages. */
   messages: number;
   applies: number;
   applyFailures: number;
-  /** nf_tables batches that wrote something. */
+  /** Number of non-empty nftables transactions committed. */
   nftTransactions: number;
-  /** Whole read-backs of the nf_tables state. */
+  /** Number of full reads of the nftables state. */
   nftReads: number;
   routeWrites: number;
-  /** Objects found different in the kernel at a read-back after the first, by kind. */
+  /** Number of drifted kernel objects found after the initial sync, by kind. */
   drift: Record<DriftKind, number>;
   chains: { readonly ip: number; readonly ip6: number };
   rules: { readonly ip: number; readonly ip6: number };
   sets: { readonly ip: number; readonly ip6: number };
-  /** Of ours, as the kernel has them. */
+  /** Number of kernel routes that the dataplane owns. */
   routes: { readonly ip: number; readonly ip6: number };
-  /** Devices of flow tables, and wanted ones that the kernel does not have. */
+  /** Number of desired flowtable devices that are present in the kernel, and number that are missing. */
   flowtableDevices: { readonly present: number; readonly missing: number };
-  /** How long the last apply took; 0 before it. */
+  /** Duration of the latest apply, or 0 before the first apply. */
   lastApplyMs: number;
-  /** From the dataplane's start to the end of the first apply; 0 before it. */
+  /** Time from dataplane startup to the end of the first apply, or 0 until then. */
   firstApplyMs: number;
 }
 
@@ -51,7 +51,7 @@ export function zeroCounters(): DataplaneCounters {
     nftTransactions: 0,
     nftReads: 0,
     routeWrites: 0,
-    drift: { chain: 0, set: 0, map: 0, route: 0, neighbour: 0, device: 0, sysctl: 0 },
+    drift: { chain: 0, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 },
     chains: { ip: 0, ip6: 0 },
     rules: { ip: 0, ip6: 0 },
     sets: { ip: 0, ip6: 0 },
@@ -62,12 +62,12 @@ export function zeroCounters(): DataplaneCounters {
   };
 }
 
-/** Kinds of objects that a read-back compares. */
-export type DriftKind = "chain" | "set" | "map" | "route" | "neighbour" | "device" | "sysctl";
+/** Kinds of kernel objects that are checked for drift. */
+export type DriftKind = "chain" | "set" | "map" | "route" | "neighbor" | "device" | "sysctl";
 
-/** Messages from the dataplane to the process, in the names of the reference system. */
+/** Messages from the dataplane to the agent. Names follow Felix's protocol. */
 export type FromDataplane =
-  /** Sent once, after the first apply: rules and sets are in the kernel. What else has failed is tried again. */
+  /** Sent once, when the first apply has programmed all rules and sets. Other failed writes may still be retrying. */
   | { readonly msg: "DataplaneInSync" }
   | {
       readonly msg: "WorkloadEndpointStatusUpdate";
@@ -82,23 +82,23 @@ export type FromDataplane =
   | WireguardStatusUpdate
   | LiveMigrationArrival;
 
-/** The key of this host's WireGuard device is another than the datastore has. "": there is no device. */
+/** Sent when the local WireGuard public key differs from the datastore's. An empty key means there is no device. */
 interface WireguardStatusUpdate {
   readonly msg: "WireguardStatusUpdate";
   readonly ip_version: 4 | 6;
   readonly public_key: string;
 }
 
-/** A machine that was to move here has said that it is here. Sent once for each migration. */
+/** Sent once per live migration, when the migrated VM announces itself on this node. */
 interface LiveMigrationArrival {
   readonly msg: "LiveMigrationArrival";
   readonly id: WorkloadEndpointID;
-  /** Of both families, without lengths. */
+  /** The VM's IPv4 and IPv6 addresses, without prefix lengths. */
   readonly addresses: readonly string[];
 }
 
 /**
- * "up": its interface is up, and is set up as the endpoint wants it. "down": not yet, or not any more. "error": a host
- * endpoint that no interface fits.
+ * An endpoint is "up" if its interface is up and fully configured, and otherwise "down". "error" is a host endpoint
+ * that matches no interface.
  */
 export type EndpointStatus = "up" | "down" | "error";

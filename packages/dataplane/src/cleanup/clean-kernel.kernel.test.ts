@@ -18,7 +18,7 @@ const LISTINGS = [
   "ip -4 neighbor show nud permanent",
 ];
 
-const KEPT = [
+const PRESERVED = [
   "ip link add cni0 type bridge",
   "ip link add docker0 type bridge nf_call_iptables 1 nf_call_ip6tables 1",
   "nft add table ip calicoish",
@@ -30,7 +30,10 @@ const KEPT = [
   "ip rule add priority 99 not fwmark 0x1/0x1 table 1",
 ];
 
-/** Objects of pod bridges, WireGuard routing and an interrupted table swap. The end-to-end test covers the rest. */
+/**
+ * Commands that create objects for cleanup to remove: pod bridge options, WireGuard routing and a standby table. The
+ * end-to-end test covers the other object types.
+ */
 const REMOVED = [
   "nft add table bridge calico-bridge",
   "ip link set cni0 type bridge nf_call_iptables 1 nf_call_ip6tables 1 no_linklocal_learn 1",
@@ -49,7 +52,7 @@ kernelTests(import.meta.filename, () => {
     t.after(() => lab.close());
     lab.addPod("a", "10.65.0.2", "fd65::2");
     const list = (): string[] => LISTINGS.map((command) => lab.run(command));
-    for (const command of KEPT) lab.run(command);
+    for (const command of PRESERVED) lab.run(command);
     const before = list();
     for (const command of REMOVED) lab.run(command);
     // The ip command of Debian 12 cannot set an address's protocol.

@@ -9,14 +9,14 @@ import {
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
-import { planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "../features/qos/bandwidth-plan.ts";
+import { planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "../features/qos/bandwidth-plan.ts";
 import { hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
 import { PERMANENT } from "../features/routes/static-neighbors.ts";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../kernel/interface-names.ts";
 import { isOwnTable } from "../kernel/nftables/tables.ts";
 import { planHostPortRemoval } from "./host-ports.ts";
 
-/** Receives the outcome for each item, described as in "device vxlan.calico". */
+/** Receives the cleanup result for each kernel object. `item` is a description such as "device vxlan.calico". */
 export interface CleanupReporter {
   removed(item: string): void;
   failed(item: string, error: unknown): void;
@@ -26,7 +26,7 @@ export interface CleanupReporter {
 type Removal = readonly [item: string, ...operations: RouteOperation[]];
 type FindRemovals = (kernel: RouteConnection, config: DataplaneConfig) => Iterable<Removal>;
 
-/** In order: each step lists the kernel after the previous one has finished. */
+/** Cleanup steps in execution order. Each step reads the kernel state after the previous step has finished. */
 const STEPS: Readonly<Record<string, FindRemovals>> = {
   "routing rules": routingRules,
   routes,
@@ -113,9 +113,9 @@ function* bandwidthLimits(kernel: RouteConnection, config: DataplaneConfig): Ite
   const links = new Map(kernel.links().map((link) => [link.name, link]));
   const qdiscs = kernel.qdiscs();
   for (const link of links.values()) {
-    const queueDevice = links.get(queueDeviceOf(link.name));
-    if (queueDevice === undefined && !isWorkload(link, config)) continue;
-    const state = { link, queueDevice, qdiscs, filters: kernel.ingressFilters(link.index) };
+    const ifbDevice = links.get(ifbDeviceName(link.name));
+    if (ifbDevice === undefined && !isWorkload(link, config)) continue;
+    const state = { link, ifbDevice, qdiscs, filters: kernel.ingressFilters(link.index) };
     const operations = planBandwidth({ ingress: undefined, egress: undefined }, state);
     if (operations.length > 0) yield [`bandwidth limits of ${link.name}`, ...operations];
   }
@@ -127,7 +127,7 @@ function* devices(kernel: RouteConnection, config: DataplaneConfig): Iterable<Re
     if (
       (kind === "vxlan" && Object.values<string>(VXLAN_DEVICE).includes(name)) ||
       (kind === "wireguard" && Object.values(config.wireguardDevice).includes(name)) ||
-      (kind === "ifb" && name.startsWith(QUEUE_DEVICE_PREFIX))
+      (kind === "ifb" && name.startsWith(IFB_DEVICE_PREFIX))
     )
       yield [`device ${name}`, { kind: "delete-link", link: index }];
 }
@@ -146,12 +146,12 @@ function* peeringAddresses(kernel: RouteConnection): Iterable<Removal> {
     // Deleting an interface's last IPv4 address flushes its routes and neighbors, which the pod still needs.
     const filter = { device: address.device, family: 4 } as const;
     const directFirst = kernel.routes(filter).sort((a, b) => Number(a.via !== undefined) - Number(b.via !== undefined));
-    const permanent = kernel.neighbours(filter).filter(({ state }) => state === PERMANENT);
+    const permanent = kernel.neighbors(filter).filter(({ state }) => state === PERMANENT);
     yield [
       `address ${address.address} of ${kernel.link(address.device)?.name}`,
       { kind: "delete-address", address },
       ...directFirst.map((route) => ({ kind: "replace-route", route }) as const),
-      ...permanent.map((neighbour) => ({ kind: "replace-neighbour", neighbour }) as const),
+      ...permanent.map((neighbor) => ({ kind: "replace-neighbor", neighbor }) as const),
     ];
   }
 }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { testConfig } from "../testing/config.ts";
 
 describe("dataplaneConfig()", () => {
-  it("gives the documented defaults when nothing is set", () => {
+  it("returns the documented defaults when nothing is set", () => {
     const config = testConfig({});
     assert.deepEqual(config.InterfacePrefix, ["cali"]);
     assert.equal(config.DefaultEndpointToHostAction, "DROP");
@@ -28,7 +28,7 @@ describe("dataplaneConfig()", () => {
     });
   });
 
-  it("has the failsafe ports of the reference system when none are set", () => {
+  it("defaults to Calico's failsafe ports", () => {
     const config = testConfig({});
     const text = (ports: typeof config.FailsafeInboundHostPorts) =>
       ports.map(({ port, protocol }) => `${protocol}:${port}`);
@@ -49,7 +49,7 @@ describe("dataplaneConfig()", () => {
     );
   });
 
-  it("reads the DSCP of an ambient mesh by number and by name", () => {
+  it("parses IstioDSCPMark as a number or a class name", () => {
     for (const [text, dscp] of [
       ["", 23],
       ["0", 0],
@@ -60,13 +60,13 @@ describe("dataplaneConfig()", () => {
       assert.equal(testConfig({ IstioDSCPMark: text }).IstioDSCPMark, dscp, text);
   });
 
-  it("takes names and words in any case", () => {
+  it("ignores the case of setting names and enum values", () => {
     const config = testConfig({ INTERFACEPREFIX: "cali, tap", defaultendpointtohostaction: "accept" });
     assert.deepEqual(config.InterfacePrefix, ["cali", "tap"]);
     assert.equal(config.DefaultEndpointToHostAction, "ACCEPT");
   });
 
-  it("hands out mark bits from the lowest bit of the mask", () => {
+  it("allocates mark bits from the lowest bit of the mask", () => {
     assert.deepEqual(testConfig({ NftablesMarkMask: "0xf0000010" }).marks, {
       accept: 0x10,
       pass: 0x10000000,
@@ -76,7 +76,7 @@ describe("dataplaneConfig()", () => {
     });
   });
 
-  it("reads failsafe ports with networks, and an empty list from none", () => {
+  it("parses failsafe ports with CIDRs, and 'none' as an empty list", () => {
     const config = testConfig({
       FailsafeInboundHostPorts: "tcp:10.0.0.0/8:22, udp:68,443,tcp:[fd00::/8]:22",
       FailsafeOutboundHostPorts: "none",
@@ -90,7 +90,7 @@ describe("dataplaneConfig()", () => {
     assert.deepEqual(config.FailsafeOutboundHostPorts, []);
   });
 
-  it("takes none for the zero value where there is one", () => {
+  it("parses 'none' as the setting's zero value", () => {
     const config = testConfig({
       LogPrefix: "none",
       LogActionRateLimit: "none",
@@ -110,7 +110,7 @@ describe("dataplaneConfig()", () => {
     );
   });
 
-  it("reads seconds, and takes zero and less as off", () => {
+  it("converts intervals from seconds and disables negative intervals", () => {
     assert.equal(testConfig({ RouteRefreshInterval: "90" }).routeRefreshMs, 90_000);
     assert.equal(testConfig({ RouteRefreshInterval: "0.5" }).routeRefreshMs, 500);
     assert.equal(testConfig({ RouteRefreshInterval: "-1" }).routeRefreshMs, 0);

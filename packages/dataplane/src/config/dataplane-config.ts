@@ -1,6 +1,6 @@
 import type { FelixConfig } from "@bulrush/config";
 
-/** RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
+/** Reserved routing tables: RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
 const KERNEL_TABLES: ReadonlySet<number> = new Set([253, 254, 255]);
 
 /** The packet mark bits of the ruleset, allocated from the lowest bit of `NftablesMarkMask`. */
@@ -9,18 +9,21 @@ export interface MarkBits {
   readonly accept: number;
   /** A rule has passed the packet to the next tier. */
   readonly pass: number;
-  /** Reserved, as in Calico. */
+  /** Mark bit reserved for drops, so that the bit layout matches Calico. */
   readonly drop: number;
-  /** The packet matches all blocks of the rule so far. In raw chains: it came from a workload. */
+  /** Set while the packet satisfies all match blocks of a rule so far. In raw chains, marks packets from workloads. */
   readonly scratch0: number;
-  /** The packet matches the current block. */
+  /** Set if the packet satisfies the rule's current match block (a list of alternatives). */
   readonly scratch1: number;
 }
 
 /** The agent's parsed settings and the values that the dataplane derives from them. */
 export type DataplaneConfig = Readonly<ReturnType<typeof dataplaneConfig>>;
 
-/** Adds the derived values. Times are in milliseconds; 0 disables a timer. The result survives a structured clone. */
+/**
+ * Returns the settings plus the values derived from them. Derived `*Ms` intervals are in milliseconds, and 0 disables
+ * the timer. The result supports structured cloning.
+ */
 export function dataplaneConfig(settings: FelixConfig) {
   const bits = Array.from({ length: 32 }, (_, shift) => 2 ** shift).filter((bit) => settings.NftablesMarkMask & bit);
   const [accept = 0, pass = 0, drop = 0, scratch0 = 0, scratch1 = 0, spareBit = 0] = bits;
@@ -31,7 +34,7 @@ export function dataplaneConfig(settings: FelixConfig) {
   );
   const derived = {
     marks,
-    /** Cleared at start-up if the kernel lacks the feature, as is `flowOffload`. */
+    /** `ipv6Support` and `flowOffload` are cleared at startup if the kernel lacks the feature. */
     ipv6Support: settings.Ipv6Support,
     flowOffload: settings.NFTablesFlowTableOffload === "All",
     ipForwarding: settings.IPForwarding === "Enabled",
@@ -41,7 +44,7 @@ export function dataplaneConfig(settings: FelixConfig) {
     localReachability: settings.LocalSubnetL2Reachability === "PodsAndLoadBalancers",
     /** With the Kubernetes datastore, a pod's address is published only after its interface exists. */
     kubernetesDatastore: settings.DatastoreType === "kubernetes",
-    isAks: settings.ClusterType.some((word) => /^aks$/i.test(word)),
+    isAks: settings.ClusterType.some((clusterType) => /^aks$/i.test(clusterType)),
     openstack: openstackConfig(settings),
     logBurst: settings.LogActionRateLimitBurst || 5,
     clusterRoutes: {
@@ -80,13 +83,13 @@ function toMs(seconds: number): number {
 /** Returns undefined unless the workloads are OpenStack VMs. */
 function openstackConfig({ ClusterType, InterfacePrefix, MetadataAddr: address, MetadataPort: port }: FelixConfig) {
   const isOpenstack =
-    ClusterType.some((word) => /openstack/i.test(word)) ||
+    ClusterType.some((clusterType) => /openstack/i.test(clusterType)) ||
     InterfacePrefix.includes("tap") ||
     (address !== undefined && address !== "127.0.0.1");
   return isOpenstack ? { metadata: address === undefined ? undefined : { address, port } } : undefined;
 }
 
-/** Returns the first two configured tables that are not the kernel's own. Tables 1 and 2 make up for missing ones. */
+/** Returns WireGuard's IPv4 and IPv6 routing tables: the first two configured, unreserved tables, or else 1 and 2. */
 function wireguardTables({ RouteTableRange, RouteTableRanges }: FelixConfig) {
   const tables = new Set<number>();
   for (const { first, last } of RouteTableRanges.concat(RouteTableRange ?? []))

@@ -17,7 +17,7 @@ export interface Host {
   readonly clock: Clock;
   readonly interfaces: Interfaces;
   readonly endpoints: WorkloadEndpoints;
-  /** Published with every status. */
+  /** Counters that are published with every dataplane status. */
   readonly counters: DataplaneCounters;
   /** Aborts when the dataplane stops. */
   readonly signal: AbortSignal;
@@ -35,7 +35,7 @@ export interface Reconciler {
   start?(): void;
   /** Receives every message, never during an apply. Must not do I/O. */
   onUpdate?(message: ToDataplane): void;
-  /** The kernel reported an event for the interface, whose visible state may be unchanged. An apply follows. */
+  /** Handles a kernel event for an interface, even if its visible state is unchanged. An apply follows. */
   onInterfaceEvent?(name: string): void;
   /** Returns true if the event requires an apply. */
   onRouteEvent?(event: RouteChange | AddressRemoval): boolean;
@@ -51,7 +51,7 @@ export interface Reconciler {
   apply?(context: ApplyContext): void | Promise<void>;
   /** Returns the current drift without repairing it. May throw if the kernel cannot be read. */
   inspect?(kernel: Kernel, nowMs: number): readonly DriftItem[];
-  /** True while a repair is postponed that `inspect` does not show. */
+  /** True if the reconciler has deferred a repair that `inspect` does not report. */
   readonly hasPendingWork?: boolean;
   /** Closes sockets and cancels timers. Must leave the kernel's state in place. */
   stop?(): void | Promise<void>;
@@ -71,12 +71,12 @@ export class ApplyContext {
   readonly kernel: Kernel;
   readonly counters: DataplaneCounters;
   readonly log: Log;
-  /** Monotonic time. */
+  /** Monotonic time of this apply, in milliseconds. */
   readonly nowMs: number;
   readonly failures: ApplyFailure[] = [];
   /** Objects that another process had changed, and that process if it is known. */
   readonly repair: { items: DriftItem[]; by: string } = { items: [], by: "" };
-  /** Sent to the agent after the last reconciler has run. */
+  /** Messages to send to the agent after the last reconciler has run. */
   readonly messages: FromDataplane[] = [];
   /** This reconciler's share of the node's protection status. Report a problem in every apply while it lasts. */
   readonly protection: { workloads: number; problems: readonly ProtectionProblem[] } = { workloads: 0, problems: [] };
@@ -93,6 +93,7 @@ export class ApplyContext {
     return this.failures.length > 0;
   }
 
+  /** Records a failure that the loop will retry. `operation` completes the sentence "Failed to ...". */
   fail(operation: string, error: unknown): void {
     this.failures.push({
       operation,

@@ -15,14 +15,14 @@ describe("WorkloadEndpoints", () => {
     endpoints.onInterfaceChange.add((name) => changes.push(name));
   });
 
-  it("gives an interface that two endpoints claim to the lower id, whatever the order", () => {
+  it("assigns an interface that two endpoints claim to the lower ID, regardless of arrival order", () => {
     endpoints.onUpdate(workload("b", { name: "cali9" }));
     assert.equal(owner("cali9"), "default/b");
     endpoints.onUpdate(workload("a", { name: "cali9" }));
     assert.equal(owner("cali9"), "default/a");
   });
 
-  it("gives it to the next one, when the owner goes or moves to another interface", () => {
+  it("reassigns an interface when its owner is removed or moves to another interface", () => {
     endpoints.onUpdate(workload("a", { name: "cali9" }));
     endpoints.onUpdate(workload("b", { name: "cali9" }));
     endpoints.onUpdate(workload("a", { name: "cali8" }));
@@ -32,7 +32,7 @@ describe("WorkloadEndpoints", () => {
     assert.deepEqual([...endpoints.interfaceNames()], ["cali8"]);
   });
 
-  it("tells of every interface whose answer may have changed, and ignores unknown removes", () => {
+  it("notifies listeners of each affected interface and ignores the removal of an unknown endpoint", () => {
     endpoints.onUpdate(workload("a", { name: "cali1" }));
     endpoints.onUpdate(workload("a", { name: "cali2" }));
     endpoints.onUpdate(workloadRemove("z"));
@@ -40,8 +40,8 @@ describe("WorkloadEndpoints", () => {
     assert.equal(endpoints.size, 1);
   });
 
-  // projectcalico/felix#1280: one name that was too long kept all other rules out of the kernel.
-  it("gives nobody a name that no interface can have, and the endpoint its next one", () => {
+  // In projectcalico/felix#1280, one overlong interface name prevented all rules from being programmed.
+  it("ignores an invalid interface name until the endpoint is updated with a valid name", () => {
     endpoints.onUpdate(workload("a", { name: "cali890123456789" }));
     endpoints.onUpdate(workload("b", { name: "" }));
     endpoints.onUpdate(workload("c", { name: "caliéééééé" }));

@@ -1,7 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import { type Family, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { DataplaneWorkloadEndpoint, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
-import { canBeInterface } from "../kernel/interface-names.ts";
+import { isValidInterfaceName } from "../kernel/interface-names.ts";
 import { Listeners } from "../kernel/listeners.ts";
 
 /** How another CNI plugin attached a pod: by a veth with a host route, or by a veth that is a bridge port. */
@@ -41,19 +41,19 @@ export function describeWorkload({ id }: LocalWorkload): string {
   return `workload endpoint ${id.workload} ${id.endpoint}`;
 }
 
-/** One text for an id; ids in order of these texts are in order of orchestrator, workload, endpoint. */
+/** Returns a map key for an endpoint ID. Keys sort by orchestrator, then workload, then endpoint. */
 export function workloadKey(id: WorkloadEndpointID): string {
   return `${id.orchestrator}\u0000${id.workload}\u0000${id.endpoint}`;
 }
 
 /**
- * The local workload endpoints, and which of them owns its interface: where several claim one name, the lowest id; the
- * next one follows when it goes. A name that no interface can have is nobody's.
+ * Tracks the local workload endpoints and the owner of each interface. If several endpoints claim an interface, the
+ * lowest ID owns it. An invalid interface name has no owner.
  *
- * Invariant: `#claims` lists the keys of all endpoints of an interface name, sorted, and no empty list.
+ * Invariant: `#claims` maps each interface name to a sorted, non-empty list of the endpoint keys that claim it.
  */
 export class WorkloadEndpoints {
-  /** An interface name whose owner, or whose owner's contents, changed. */
+  /** Emits an interface name when an endpoint that claims the interface is added, updated or removed. */
   readonly onInterfaceChange: Listeners<string> = new Listeners();
   readonly #byKey = new Map<string, LocalWorkload>();
   readonly #claims = new Map<string, string[]>();
@@ -63,7 +63,7 @@ export class WorkloadEndpoints {
     else if (message.msg === "WorkloadEndpointRemove") this.#remove(workloadKey(message.id));
   }
 
-  /** The endpoint that owns the interface name. */
+  /** Returns the endpoint that owns the interface, if any. */
   ownerOf(interfaceName: string): LocalWorkload | undefined {
     const key = this.#claims.get(interfaceName)?.[0];
     return key === undefined ? undefined : this.#byKey.get(key);
@@ -82,12 +82,12 @@ export class WorkloadEndpoints {
     );
   }
 
-  /** Names with an owner. */
+  /** Returns the names of all interfaces that an endpoint owns. */
   interfaceNames(): Iterable<string> {
     return this.#claims.keys();
   }
 
-  /** Every endpoint, owner of its interface or not. */
+  /** Returns all endpoints, including endpoints that do not own their interface. */
   all(): Iterable<LocalWorkload> {
     return this.#byKey.values();
   }
@@ -100,10 +100,10 @@ export class WorkloadEndpoints {
   put(workload: LocalWorkload): void {
     const key = workloadKey(workload.id);
     const { name } = workload.endpoint;
-    const before = this.#byKey.get(key);
-    if (before !== undefined && before.endpoint.name !== name) this.#remove(key);
+    const previous = this.#byKey.get(key);
+    if (previous !== undefined && previous.endpoint.name !== name) this.#remove(key);
     this.#byKey.set(key, workload);
-    if (!canBeInterface(name)) return;
+    if (!isValidInterfaceName(name)) return;
     const claims = this.#claims.get(name) ?? [];
     if (!claims.includes(key)) {
       claims.push(key);
@@ -118,7 +118,7 @@ export class WorkloadEndpoints {
     if (workload === undefined) return;
     this.#byKey.delete(key);
     const { name } = workload.endpoint;
-    if (!canBeInterface(name)) return;
+    if (!isValidInterfaceName(name)) return;
     const claims = (this.#claims.get(name) ?? []).filter((other) => other !== key);
     if (claims.length === 0) this.#claims.delete(name);
     else this.#claims.set(name, claims);

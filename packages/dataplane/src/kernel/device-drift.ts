@@ -1,38 +1,39 @@
 import type { RouteOperation } from "@bulrush/netlink";
 import type { DriftItem } from "../api/drift-report.ts";
 
-/** What the operations that would put a device right say about the difference; nothing where there are none. */
+/** Describes a device's drift, based on the netlink operations that would repair it. */
 export function deviceDrift(name: string, operations: readonly RouteOperation[]): DriftItem[] {
   const kinds = new Set(operations.map(({ kind }) => kind));
-  const isMade = kinds.has("add-vxlan") || kinds.has("add-link");
-  const items = operations.flatMap((operation) => neighbourDrift(name, operation));
+  const isCreated = kinds.has("add-vxlan") || kinds.has("add-link");
+  const items = operations.flatMap((operation) => neighborDrift(name, operation));
   const details = [...kinds].flatMap((kind) => DETAILS[kind] ?? []);
-  if (isMade && !kinds.has("delete-link")) items.unshift({ kind: "device", name, what: "missing", detail: "" });
-  else if (isMade) items.unshift({ kind: "device", name, what: "changed", detail: "of another make" });
-  else if (kinds.has("delete-link")) items.unshift({ kind: "device", name, what: "unknown", detail: "" });
-  else if (details.length > 0) items.unshift({ kind: "device", name, what: "changed", detail: details.join(", ") });
+  if (isCreated && !kinds.has("delete-link")) items.unshift({ kind: "device", name, state: "missing", detail: "" });
+  else if (isCreated)
+    items.unshift({ kind: "device", name, state: "changed", detail: "wrong device type or parameters" });
+  else if (kinds.has("delete-link")) items.unshift({ kind: "device", name, state: "unknown", detail: "" });
+  else if (details.length > 0) items.unshift({ kind: "device", name, state: "changed", detail: details.join(", ") });
   return items;
 }
 
-/** What of a device that is there is other than meant. */
+/** The drift description for each operation that repairs an existing device. */
 const DETAILS: Partial<Readonly<Record<RouteOperation["kind"], string>>> = {
   "change-link": "MTU or state",
   "replace-address": "address missing",
   "delete-address": "address unknown",
-  "replace-qdisc": "queue missing or changed",
-  "delete-qdisc": "queue unknown",
-  "add-redirect": "redirection missing",
+  "replace-qdisc": "qdisc missing or changed",
+  "delete-qdisc": "qdisc unknown",
+  "add-redirect": "redirect filter missing",
 };
 
-function neighbourDrift(device: string, operation: RouteOperation): DriftItem[] {
-  if (operation.kind !== "replace-neighbour" && operation.kind !== "delete-neighbour") return [];
-  const { address = "", forwarding, mac = "" } = operation.neighbour;
+function neighborDrift(device: string, operation: RouteOperation): DriftItem[] {
+  if (operation.kind !== "replace-neighbor" && operation.kind !== "delete-neighbor") return [];
+  const { address = "", forwarding, mac = "" } = operation.neighbor;
   return [
     {
-      kind: "neighbour",
+      kind: "neighbor",
       name: `${forwarding === true ? mac : address} on ${device}`,
-      what: operation.kind === "delete-neighbour" ? "unknown" : "changed",
-      detail: operation.kind === "delete-neighbour" ? "" : `${forwarding === true ? address : mac} is meant`,
+      state: operation.kind === "delete-neighbor" ? "unknown" : "changed",
+      detail: operation.kind === "delete-neighbor" ? "" : `expected ${forwarding === true ? address : mac}`,
     },
   ];
 }

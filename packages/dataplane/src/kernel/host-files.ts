@@ -1,18 +1,17 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
-/** Small files that others on this host read. All calls are synchronous, and throw what `node:fs` throws. */
+/**
+ * Access to small files that other processes on the host read. All calls are synchronous and throw `node:fs` errors.
+ */
 export interface HostFiles {
-  /** `undefined` when there is no such file. */
+  /** Returns the file's content, or `undefined` if the file does not exist. */
   read(path: string): string | undefined;
-  /** Names in the directory; none when there is no such directory. */
+  /** Returns the names in a directory, or an empty list if the directory does not exist. */
   list(directory: string): string[];
-  /**
-   * Whoever reads the file finds the old text or the new one, never a part. Makes the directory (0755) where it is
-   * missing; the file is for all to read (0644).
-   */
+  /** Replaces a file atomically, with mode 0644. Creates missing directories with mode 0755. */
   write(path: string, text: string): void;
-  /** Does nothing when there is no such file. */
+  /** Removes a file if it exists. */
   remove(path: string): void;
 }
 
@@ -25,31 +24,31 @@ export function hostFiles(): HostFiles {
       try {
         return readFileSync(path, "utf8");
       } catch (error) {
-        return orMissing(error, undefined);
+        return fallbackIfMissing(error, undefined);
       }
     },
     list(directory) {
       try {
         return readdirSync(directory);
       } catch (error) {
-        return orMissing(error, []);
+        return fallbackIfMissing(error, []);
       }
     },
     write(path, text) {
       const directory = dirname(path);
       mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE });
-      const draft = join(directory, `.${basename(path)}.new`.slice(0, 255));
-      writeFileSync(draft, text);
-      // Whatever the process's mask says.
-      chmodSync(draft, FILE_MODE);
-      renameSync(draft, path);
+      const tempPath = join(directory, `.${basename(path)}.new`.slice(0, 255));
+      writeFileSync(tempPath, text);
+      // Set the mode explicitly, so that the umask does not affect it.
+      chmodSync(tempPath, FILE_MODE);
+      renameSync(tempPath, path);
     },
     remove: (path) => rmSync(path, { force: true }),
   };
 }
 
-function orMissing<T>(error: unknown, missing: T): T {
+function fallbackIfMissing<T>(error: unknown, fallback: T): T {
   if (error instanceof Error && "code" in error && (error.code === "ENOENT" || error.code === "ENOTDIR"))
-    return missing;
+    return fallback;
   throw error;
 }

@@ -2,7 +2,7 @@ import {
   openAnnouncementWatch,
   openConntrack,
   openLogMonitor,
-  openNeighbourResponder,
+  openNeighborResponder,
   openRouteConnection,
   openRouteMonitor,
   openWireguard,
@@ -14,18 +14,22 @@ import { procSysctls, virtualDevices } from "./setting-files.ts";
 import { newWireguardKey } from "./wireguard-key.ts";
 
 /**
- * Where the kernel's settings are, when not below /proc/sys: in a container that is not privileged that one is read-only,
- * and the host's own is mounted elsewhere. Only the `net` below it is used.
+ * The environment variable that overrides /proc/sys. In an unprivileged container /proc/sys is read-only, so the host's
+ * copy is mounted elsewhere. Only its `net` subdirectory is used.
  */
 const SYSCTL_DIRECTORY = "BULRUSH_PROC_SYS_DIR";
 
-/** The same of /sys. Only the `devices/virtual/net` below it is used. */
+/** The environment variable that overrides /sys. Only its `devices/virtual/net` subdirectory is used. */
 const SYS_DIRECTORY = "BULRUSH_SYS_DIR";
 
-/** The kernel of the calling thread's network namespace. Throws a coded error of the netlink or nftables package. */
+/**
+ * Opens kernel connections in the calling thread's network namespace.
+ *
+ * @throws CodedError from the netlink or nftables package if a socket cannot be opened.
+ */
 export function openHostKernel(): Kernel {
   const opened: { close: () => void }[] = [];
-  const keep = <T extends { close: () => void }>(connection: T): T => {
+  const track = <T extends { close: () => void }>(connection: T): T => {
     opened.push(connection);
     return connection;
   };
@@ -34,16 +38,16 @@ export function openHostKernel(): Kernel {
   };
   try {
     return {
-      nft: keep(openNftConnection()),
-      firewall: keep(openFirewallReader()),
-      routes: keep(openRouteConnection()),
-      conntrack: keep(openConntrack()),
+      nft: track(openNftConnection()),
+      firewall: track(openFirewallReader()),
+      routes: track(openRouteConnection()),
+      conntrack: track(openConntrack()),
       sysctls: procSysctls(process.env[SYSCTL_DIRECTORY] || undefined),
       virtualDevices: virtualDevices(process.env[SYS_DIRECTORY] || undefined),
       files: hostFiles(),
       wireguard: { open: () => openWireguard(), newKey: newWireguardKey },
       openAnnouncementWatch,
-      openNeighbourResponder,
+      openNeighborResponder,
       openMonitor: (callbacks) => openRouteMonitor({ groups: ["links", "addresses", "routes"], ...callbacks }),
       openNftWatch,
       openLogMonitor,

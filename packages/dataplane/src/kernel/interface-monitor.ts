@@ -4,8 +4,8 @@ import type { Interface, Interfaces } from "./interfaces.ts";
 import type { Kernel } from "./kernel.ts";
 
 /**
- * What goes for less than this was never gone, for those who watch names: a link that goes down, an address that is
- * taken off and put back. A host endpoint that is found by its address must not lose its interface over a renewed lease.
+ * Debounce delay for link-down and address-removal events. A host endpoint that is matched by address must not lose its
+ * interface during a DHCP lease renewal.
  */
 const FLAP_MS = 100;
 
@@ -13,77 +13,78 @@ export interface InterfaceMonitorOptions {
   readonly kernel: Pick<Kernel, "routes" | "openMonitor">;
   readonly clock: Clock;
   readonly interfaces: Interfaces;
-  /** True for interfaces whose addresses do not count. */
+  /** Returns true for interfaces whose addresses are ignored. */
   readonly isExcluded: (name: string) => boolean;
-  /** Something may have happened to this interface's routes, even where its state is the same as before. */
+  /** Called when an interface's routes may have changed, even if its published state has not. */
   readonly onTouched: (name: string) => void;
-  /** Notices were lost: anything may have happened to anything. What was found to have changed is told of as well. */
-  readonly onMissed: () => void;
-  /** An interface has lost an address, be it for a moment only. */
-  readonly onAddressGone: (address: InterfaceAddress) => void;
-  /** A route came, changed or went. */
+  /** Called after the resync that follows lost netlink notifications. Any route may have changed in the meantime. */
+  readonly onEventsLost: () => void;
+  /** Called immediately, without debouncing, when an interface loses an address. */
+  readonly onAddressRemoved: (address: InterfaceAddress) => void;
+  /** Called when a route is added, changed or removed. */
   readonly onRoute: (event: RouteChange) => void;
   readonly onFatal: (error: Error) => void;
 }
 
-/** What the kernel tells of a route. */
-export type RouteChange = Extract<RouteEvent, { readonly kind: "route" | "route-gone" }>;
+/** A kernel notification that a route was added, changed or removed. */
+export type RouteChange = Extract<RouteEvent, { readonly kind: "route" | "route-removed" }>;
 
 /** An interface lost an address, possibly only for a moment. */
 export interface AddressRemoval {
-  readonly kind: "address-gone";
+  readonly kind: "address-removed";
   readonly address: InterfaceAddress;
 }
 
-interface KnownLink {
+interface TrackedLink {
   link: Link;
-  /** As watchers see it: follows `link.running` up at once and down after {@link FLAP_MS}. */
+  /** The published link state. It becomes true immediately, and false only after {@link FLAP_MS}. */
   up: boolean;
   cancelDown: CancelTimer | undefined;
-  /** As watchers see them: they come at once and go after {@link FLAP_MS}. */
+  /** The published addresses. Additions apply immediately, and removals only after {@link FLAP_MS}. */
   readonly addresses: Map<string, InterfaceAddress>;
-  /** Addresses that have gone, and are still in `addresses`. */
-  readonly leaving: Map<string, CancelTimer>;
+  /** Debounce timers of addresses that the kernel removed but that are still published. */
+  readonly pendingRemovals: Map<string, CancelTimer>;
 }
 
 /**
- * Follows links and addresses, and keeps {@link Interfaces} by name. Links are told apart by index: a rename is a name
- * that goes and one that comes. While two indices claim one name (events out of order), the name stays as it was.
+ * Watches links and addresses over netlink and publishes them by name in {@link Interfaces}. Links are identified by
+ * index, so a rename removes one name and adds another. While two links have the same name (after out-of-order events),
+ * that name's entry is not updated.
  *
- * Invariant: `#links` is what the kernel listed last, with all events since.
+ * Invariant: `#links` is the last kernel listing with all later events applied.
  */
 export class InterfaceMonitor {
   readonly #options: InterfaceMonitorOptions;
-  readonly #links = new Map<number, KnownLink>();
+  readonly #links = new Map<number, TrackedLink>();
   #monitor: RouteMonitor | undefined;
 
   constructor(options: InterfaceMonitorOptions) {
     this.#options = options;
   }
 
-  /** Subscribes, then lists. In sync when it returns. Throws when either fails. */
+  /** Subscribes to netlink events, then loads all links and addresses synchronously. Throws if either step fails. */
   start(): void {
     this.#monitor = this.#options.kernel.openMonitor({
       onEvents: (events) => this.#onEvents(events),
-      onResync: () => this.#resyncOrDie(),
+      onResync: () => this.#onEventsLost(),
       onError: (error) => this.#options.onFatal(error),
     });
     this.resync();
   }
 
-  /** Lists everything again and makes up for what was missed. Throws when a listing fails. */
+  /** Lists all links and addresses again, to recover from missed events. Throws if a listing fails. */
   resync(): void {
     const { routes } = this.#options.kernel;
     const links = routes.links();
     const addresses = routes.addresses();
     const listed = new Set(links.map(({ index }) => index));
-    for (const [index, known] of this.#links) if (!listed.has(index)) this.#onGone(known.link);
+    for (const [index, tracked] of this.#links) if (!listed.has(index)) this.#onLinkRemoved(tracked.link);
     for (const link of links) this.#onLink(link);
     const present = new Set(addresses.map(({ address, device }) => `${device} ${address}`));
-    for (const { addresses: known } of this.#links.values())
-      for (const address of known.values())
-        if (!present.has(`${address.device} ${address.address}`)) this.#onAddressGone(address);
-    for (const address of addresses) this.#noteAddress(address);
+    for (const { addresses: tracked } of this.#links.values())
+      for (const address of tracked.values())
+        if (!present.has(`${address.device} ${address.address}`)) this.#onAddressRemoved(address);
+    for (const address of addresses) this.#recordAddress(address);
     for (const { link } of this.#links.values()) this.#publish(link.name);
   }
 
@@ -93,17 +94,17 @@ export class InterfaceMonitor {
   }
 
   async stop(): Promise<void> {
-    for (const known of this.#links.values()) {
-      known.cancelDown?.();
-      stopLeaving(known);
+    for (const tracked of this.#links.values()) {
+      tracked.cancelDown?.();
+      cancelPendingRemovals(tracked);
     }
     await this.#monitor?.close();
   }
 
-  #resyncOrDie(): void {
+  #onEventsLost(): void {
     try {
       this.resync();
-      this.#options.onMissed();
+      this.#options.onEventsLost();
     } catch (error) {
       this.#options.onFatal(error as Error);
     }
@@ -116,24 +117,24 @@ export class InterfaceMonitor {
           this.#onLink(event.link);
           this.#options.onTouched(event.link.name);
           break;
-        case "link-gone":
-          this.#onGone(event.link);
+        case "link-removed":
+          this.#onLinkRemoved(event.link);
           this.#options.onTouched(event.link.name);
           break;
         case "address":
           this.#onAddress(event.address);
           break;
-        case "address-gone":
-          this.#onAddressGone(event.address);
+        case "address-removed":
+          this.#onAddressRemoved(event.address);
           this.#touchAfterLoss(event.address);
-          this.#options.onAddressGone(event.address);
+          this.#options.onAddressRemoved(event.address);
           break;
         case "route":
-        case "route-gone":
+        case "route-removed":
           this.#options.onRoute(event);
           break;
-        case "neighbour":
-        case "neighbour-gone":
+        case "neighbor":
+        case "neighbor-removed":
           break;
         default:
           unreachable(event);
@@ -142,29 +143,29 @@ export class InterfaceMonitor {
   }
 
   #onLink(link: Link): void {
-    const known = this.#links.get(link.index);
-    if (known === undefined) {
+    const tracked = this.#links.get(link.index);
+    if (tracked === undefined) {
       this.#links.set(link.index, {
         link,
         up: link.running,
         cancelDown: undefined,
         addresses: new Map(),
-        leaving: new Map(),
+        pendingRemovals: new Map(),
       });
       this.#publish(link.name);
       return;
     }
-    const oldName = known.link.name;
-    known.link = link;
+    const oldName = tracked.link.name;
+    tracked.link = link;
     if (link.running) {
-      known.cancelDown?.();
-      known.cancelDown = undefined;
-      known.up = true;
-    } else if (known.up && known.cancelDown === undefined)
-      known.cancelDown = this.#options.clock.after(FLAP_MS, () => {
-        known.cancelDown = undefined;
-        known.up = false;
-        this.#publish(known.link.name);
+      tracked.cancelDown?.();
+      tracked.cancelDown = undefined;
+      tracked.up = true;
+    } else if (tracked.up && tracked.cancelDown === undefined)
+      tracked.cancelDown = this.#options.clock.after(FLAP_MS, () => {
+        tracked.cancelDown = undefined;
+        tracked.up = false;
+        this.#publish(tracked.link.name);
       });
     if (oldName !== link.name) {
       this.#publish(oldName);
@@ -173,43 +174,43 @@ export class InterfaceMonitor {
     this.#publish(link.name);
   }
 
-  #onGone(link: Link): void {
-    const known = this.#links.get(link.index);
-    if (known === undefined) return;
-    known.cancelDown?.();
-    stopLeaving(known);
+  #onLinkRemoved(link: Link): void {
+    const tracked = this.#links.get(link.index);
+    if (tracked === undefined) return;
+    tracked.cancelDown?.();
+    cancelPendingRemovals(tracked);
     this.#links.delete(link.index);
-    this.#publish(known.link.name);
+    this.#publish(tracked.link.name);
   }
 
   #onAddress(address: InterfaceAddress): void {
-    const known = this.#noteAddress(address);
-    if (known !== undefined) this.#publish(known.link.name);
+    const tracked = this.#recordAddress(address);
+    if (tracked !== undefined) this.#publish(tracked.link.name);
   }
 
-  /** It is there: it does not leave any more. */
-  #noteAddress(address: InterfaceAddress): KnownLink | undefined {
-    const known = this.#links.get(address.device);
-    known?.leaving.get(address.address)?.();
-    known?.leaving.delete(address.address);
-    known?.addresses.set(address.address, address);
-    return known;
+  /** Records an address on its link and cancels any pending removal of it. */
+  #recordAddress(address: InterfaceAddress): TrackedLink | undefined {
+    const tracked = this.#links.get(address.device);
+    tracked?.pendingRemovals.get(address.address)?.();
+    tracked?.pendingRemovals.delete(address.address);
+    tracked?.addresses.set(address.address, address);
+    return tracked;
   }
 
-  #onAddressGone({ address, device }: InterfaceAddress): void {
-    const known = this.#links.get(device);
-    if (known === undefined || !known.addresses.has(address) || known.leaving.has(address)) return;
+  #onAddressRemoved({ address, device }: InterfaceAddress): void {
+    const tracked = this.#links.get(device);
+    if (tracked === undefined || !tracked.addresses.has(address) || tracked.pendingRemovals.has(address)) return;
     const cancel = this.#options.clock.after(FLAP_MS, () => {
-      known.leaving.delete(address);
-      known.addresses.delete(address);
-      this.#publish(known.link.name);
+      tracked.pendingRemovals.delete(address);
+      tracked.addresses.delete(address);
+      this.#publish(tracked.link.name);
     });
-    known.leaving.set(address, cancel);
+    tracked.pendingRemovals.set(address, cancel);
   }
 
   /**
-   * With the last IPv4 address of an interface the kernel drops its IPv4 routes, whoever made them, and tells nobody
-   * (fib_disable_ip). They do not come back with the address.
+   * Calls `onTouched` after an IPv4 address is removed. When an interface loses its last IPv4 address, the kernel
+   * deletes its IPv4 routes without a notification (fib_disable_ip), and does not restore them with the address.
    */
   #touchAfterLoss({ address, device }: InterfaceAddress): void {
     const name = this.#links.get(device)?.link.name;
@@ -217,13 +218,13 @@ export class InterfaceMonitor {
   }
 
   #publish(name: string): void {
-    const claimants = [...this.#links.values()].filter(({ link }) => link.name === name);
-    const [only, second] = claimants;
+    const candidates = [...this.#links.values()].filter(({ link }) => link.name === name);
+    const [only, second] = candidates;
     if (second !== undefined) return;
     this.#options.interfaces.put(name, only === undefined ? undefined : this.#toInterface(only));
   }
 
-  #toInterface({ link, up, addresses }: KnownLink): Interface {
+  #toInterface({ link, up, addresses }: TrackedLink): Interface {
     const texts = this.#options.isExcluded(link.name)
       ? []
       : [...addresses.keys()].map((address) => address.slice(0, address.indexOf("/")));
@@ -231,7 +232,7 @@ export class InterfaceMonitor {
   }
 }
 
-function stopLeaving({ leaving }: KnownLink): void {
-  for (const cancel of leaving.values()) cancel();
-  leaving.clear();
+function cancelPendingRemovals({ pendingRemovals }: TrackedLink): void {
+  for (const cancel of pendingRemovals.values()) cancel();
+  pendingRemovals.clear();
 }

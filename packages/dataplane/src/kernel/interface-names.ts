@@ -4,15 +4,17 @@ import type { DataplaneConfig } from "../config/dataplane-config.ts";
 export const IPIP_DEVICE = "tunl0";
 export const VXLAN_DEVICE = { 4: "vxlan.calico", 6: "vxlan-v6.calico" } as const;
 
-/** IFNAMSIZ (linux/if.h), less the NUL. */
+/** Maximum interface name length: IFNAMSIZ (linux/if.h) minus the terminating NUL. */
 const MAX_BYTES = 15;
 
-/** What dev_valid_name() of the kernel refuses, and NUL, which ends a name: "cali1\0" would be one name with "cali1". */
-const REFUSED = /[\0/:\s]|^\.\.?$/;
+/**
+ * Matches names that the kernel's dev_valid_name() rejects, and NUL, which would make "cali1\0" collide with "cali1".
+ */
+const INVALID_NAME = /[\0/:\s]|^\.\.?$/;
 
-/** False for names that no interface can have. The kernel would refuse all rules for the sake of one such name. */
-export function canBeInterface(name: string): boolean {
-  return name !== "" && name.isWellFormed() && Buffer.byteLength(name) <= MAX_BYTES && !REFUSED.test(name);
+/** Returns true for a valid Linux interface name. One invalid name would make the kernel reject the whole ruleset. */
+export function isValidInterfaceName(name: string): boolean {
+  return name !== "" && name.isWellFormed() && Buffer.byteLength(name) <= MAX_BYTES && !INVALID_NAME.test(name);
 }
 
 export function isWorkloadInterface(name: string, prefixes: readonly string[]): boolean {

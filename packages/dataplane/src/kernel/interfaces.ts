@@ -1,22 +1,22 @@
 import { Listeners } from "./listeners.ts";
 
-/** A network interface of this host, by the name under which the rest of the dataplane knows it. */
+/** A snapshot of one network interface on this host. */
 export interface Interface {
   readonly name: string;
   readonly index: number;
-  /** Operationally up. */
+  /** Whether the interface is operationally up. */
   readonly up: boolean;
   readonly mtu: number;
-  /** Addresses without length, canonical. Invariant: never changed in place. */
+  /** The interface's IP addresses in canonical form, without prefix lengths. The set is never mutated. */
   readonly addresses: ReadonlySet<string>;
 }
 
-/** What the interface monitor knows of the moment: one writer, several readers. */
+/** The host's current network interfaces. Only the interface monitor writes to this cache. */
 export class Interfaces {
-  /** A name whose interface came, went or changed. */
+  /** Fires with the name of an interface that was added, removed or changed. */
   readonly onChange: Listeners<string> = new Listeners();
   readonly #byName = new Map<string, Interface>();
-  /** Invariant: holds the interfaces of `#byName`; in a rename the new name may come before the old one goes. */
+  /** The interfaces by ifindex. During a rename, the new name may be added before the old name is removed. */
   readonly #byIndex = new Map<number, Interface>();
 
   get(name: string): Interface | undefined {
@@ -31,7 +31,7 @@ export class Interfaces {
     return this.#byName.values();
   }
 
-  /** Stores what is known of a name now; `undefined` when it is gone. No notice when nothing changed. */
+  /** Stores an interface, or removes it if `current` is `undefined`. Notifies listeners only if something changed. */
   put(name: string, current: Interface | undefined): void {
     const before = this.#byName.get(name);
     if (current === undefined ? before === undefined : before !== undefined && sameInterface(before, current)) return;

@@ -6,11 +6,11 @@ import { openHostKernel } from "./host-kernel.ts";
 import { withSupportedIpv6 } from "./ipv6-support.ts";
 
 kernelTests(import.meta.filename, () => {
-  test("a kernel that takes rules of IPv6 gets them though it has no settings of it, and nothing is written to find out", () => {
+  test("keeps IPv6 enabled if the kernel accepts IPv6 rules but has no IPv6 sysctls, and probes without writing", () => {
     const kernel = openHostKernel();
     try {
       const config = testConfig();
-      // As where it was started with ipv6.disable=1.
+      // Simulate a kernel that was booted with ipv6.disable=1.
       const sysctls = {
         read: (path: string) => (path.startsWith("net/ipv6/") ? undefined : kernel.sysctls.read(path)),
         write: assert.fail,

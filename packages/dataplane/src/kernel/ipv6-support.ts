@@ -11,24 +11,24 @@ export function enabledFamilies({ ipv6Support }: DataplaneConfig): Family[] {
 }
 
 /**
- * The settings without IPv6 where this kernel has none and no rules for it either, with a warning. The rules of all
- * families are one batch: those of a family that the kernel does not know would keep out the others.
+ * Returns the configuration with IPv6 disabled, and logs a warning, if the kernel supports neither IPv6 nor IPv6 rules.
+ * All families share one transaction, so rejected IPv6 rules would block the IPv4 rules too.
  *
- * A kernel that takes the rules gets them, though IPv6 is off (ipv6.disable=1) or not loaded yet: they are there when it
- * comes. One that has IPv6 and refuses the rules gets them too, and is not ready: without rules its pods would not be
- * guarded.
+ * IPv6 stays enabled if the kernel accepts the rules while IPv6 is off (ipv6.disable=1) or not loaded yet. It also
+ * stays enabled if the kernel has IPv6 but rejects the rules: pods would be unprotected, so the dataplane must not
+ * become ready.
  */
 export function withSupportedIpv6(
   config: DataplaneConfig,
   kernel: Pick<Kernel, "nft" | "sysctls">,
   log: Log,
 ): DataplaneConfig {
-  if (!config.ipv6Support || mayHaveIpv6(kernel.sysctls) || takesRules(kernel.nft)) return config;
-  log("warn", "IPv6 stays off: this kernel has none (CONFIG_IPV6)", { setting: "Ipv6Support" });
+  if (!config.ipv6Support || mayHaveIpv6(kernel.sysctls) || acceptsIpv6Rules(kernel.nft)) return config;
+  log("warn", "Disabling IPv6: the kernel does not support it (CONFIG_IPV6)", { setting: "Ipv6Support" });
   return { ...config, ipv6Support: false, wireguard: { ...config.wireguard, 6: false } };
 }
 
-/** Settings that cannot be looked at say nothing. */
+/** Returns false only if IPv4 sysctls exist and IPv6 sysctls do not. Unreadable sysctls are inconclusive. */
 function mayHaveIpv6(sysctls: Sysctls): boolean {
   try {
     return (
@@ -39,7 +39,7 @@ function mayHaveIpv6(sysctls: Sysctls): boolean {
   }
 }
 
-function takesRules(nft: NftConnection): boolean {
+function acceptsIpv6Rules(nft: NftConnection): boolean {
   const base = { type: "filter", hook: "forward", priority: 0, policy: "accept" } as const;
   return probe(nft, "ip6", (transaction, table) => transaction.addChain(table, "c", base)) ?? true;
 }

@@ -3,8 +3,8 @@ import type {
   ConntrackConnection,
   LogMonitor,
   LogMonitorOptions,
-  NeighbourResponder,
-  NeighbourResponderOptions,
+  NeighborResponder,
+  NeighborResponderOptions,
   RouteConnection,
   RouteMonitor,
   RouteMonitorOptions,
@@ -13,14 +13,14 @@ import type {
 import type { HostFiles } from "./host-files.ts";
 import type { FirewallReader, NftConnection, NftWatch, NftWatchOptions } from "@bulrush/nftables";
 
-/** What the dataplane needs of the rtnetlink connection. */
+/** The rtnetlink operations that the dataplane uses. */
 export type RouteAccess = Pick<
   RouteConnection,
   | "links"
   | "vethPeer"
   | "addresses"
   | "routes"
-  | "neighbours"
+  | "neighbors"
   | "rules"
   | "qdiscs"
   | "ingressFilters"
@@ -28,48 +28,55 @@ export type RouteAccess = Pick<
   | "close"
 >;
 
-/** What the dataplane needs of connection tracking. */
+/** The conntrack operations that the dataplane uses. */
 export type FlowAccess = Pick<ConntrackConnection, "deleteFlowsOf" | "deleteFlowsWhere">;
 
-/** What the dataplane needs of WireGuard. */
+/** The WireGuard operations that the dataplane uses. */
 export interface WireguardAccess {
-  /** `undefined` while the kernel has no WireGuard: it may load it with the first device. The caller closes it. Throws. */
+  /**
+   * Opens a WireGuard netlink connection, which the caller must close. Returns `undefined` if the module is not loaded;
+   * creating the first device may load it. Throws on other failures.
+   */
   open(): WireguardConnection | undefined;
-  /** A private key of nobody else, in base64. */
+  /** Generates a random private key in base64. */
   newKey(): string;
 }
 
-/** Settings of the kernel, by path: "net/ipv4/ip_forward" below /proc/sys. */
+/** Access to kernel parameters by relative path, such as "net/ipv4/ip_forward" under /proc/sys. */
 export interface Sysctls {
-  /** The value without its line end, or `undefined` when there is no such setting. Throws on any other failure. */
+  /** Returns a parameter's value without the newline, or `undefined` if it does not exist. Throws on other failures. */
   read(path: string): string | undefined;
-  /** Throws when it cannot be written. */
+  /** Sets a kernel parameter. Throws if the write fails. */
   write(path: string, value: string): void;
 }
 
-/** One host's kernel: the real one, or the fakes of the tests. Whoever opened it closes it. */
+/**
+ * The kernel APIs that the dataplane uses, backed by the real kernel or by fakes. The caller that opens it closes it.
+ */
 export interface Kernel {
   readonly nft: NftConnection;
-  /** Reads the forward chains of other programs. Absent: there are none. */
+  /** Reads the forward chains of other programs. If absent, the host is assumed to have no other firewall. */
   readonly firewall?: FirewallReader;
   readonly routes: RouteAccess;
   readonly conntrack: FlowAccess;
   readonly sysctls: Sysctls;
-  /** Settings of interfaces that are no hardware: "wg0/threaded". Absent: none of them has any. */
+  /** The sysfs attributes of virtual network devices, such as "wg0/threaded". Absent if unavailable. */
   readonly virtualDevices?: Sysctls;
   readonly files: HostFiles;
-  /** Absent: as a kernel without it. */
+  /** Access to WireGuard. If absent, the kernel is treated as lacking WireGuard support. */
   readonly wireguard?: WireguardAccess;
-  /** Listens at a device for machines that say that they are here. Throws. */
+  /** Listens on a device for address announcements, such as a migrated VM's gratuitous ARP. Throws on failure. */
   openAnnouncementWatch(device: number): AnnouncementWatch;
-  /** Answers questions of neighbours at a device. Absent: nobody can. Throws. */
-  openNeighbourResponder?(options: NeighbourResponderOptions): NeighbourResponder;
+  /**
+   * Opens a proxy ARP and NDP responder on a device. Absent if unsupported. Throws on failure.
+   */
+  openNeighborResponder?(options: NeighborResponderOptions): NeighborResponder;
   /** Subscribes to links, addresses and routes. Callbacks never run from inside this call. */
   openMonitor(callbacks: Pick<RouteMonitorOptions, "onEvents" | "onResync" | "onError">): RouteMonitor;
-  /** Listens to what others change in nf_tables. Callbacks never run from inside this call. */
+  /** Subscribes to nftables changes by other processes. Callbacks never run from inside this call. */
   openNftWatch(callbacks: Pick<NftWatchOptions, "onChange" | "onLost" | "onError">): NftWatch;
-  /** Takes packet log groups. Throws when another program has one. Callbacks never run from inside this call. */
+  /** Binds NFLOG groups. Throws if another process has bound one of them. Callbacks never run from inside this call. */
   openLogMonitor(options: Pick<LogMonitorOptions, "groups" | "onPackets" | "onLost" | "onError">): LogMonitor;
-  /** Closes every connection that it holds; watches and monitors are closed by whoever opened them. */
+  /** Closes the kernel connections. Callers must close the watches and monitors that they opened. */
   close(): void;
 }

@@ -1,4 +1,4 @@
-/** Calls back everybody who asked, in the order in which they asked. */
+/** A list of callbacks that are invoked synchronously, in registration order. */
 export class Listeners<T> {
   readonly #callbacks: ((value: T) => void)[] = [];
 

@@ -1,31 +1,31 @@
-/** In the long run, read-backs that others cause take at most one part in this many of the time. */
-const SHARE = 20;
+/** Milliseconds of idle time that earn one millisecond of reading, which limits read-backs to 5% of the time. */
+const IDLE_RATIO = 20;
 const MIN_PAUSE_MS = 100;
-/** What may be read back beyond that share without a longer pause: several changes in a row are each repaired at once. */
+/** The burst allowance of read-back time, so that several external changes in a row are each repaired promptly. */
 const ALLOWANCE_MS = 2_000;
 
 /**
- * When the state may be read back because somebody else has changed something: at once for a while, and then with pauses
- * in proportion to what the read-backs cost, so that a program that never stops changing tables does not keep us at it.
+ * Rate-limits the reads of kernel state that external changes trigger. After an initial burst, the delay is
+ * proportional to the time spent reading, so a process that keeps changing the tables cannot monopolize the dataplane.
  *
- * Invariant: `#debtMs` is what was read back up to `#atMs`, less the share of the time that has passed since; it is never
- * negative. Times are monotonic ms.
+ * Invariant: `#debtMs` is the read time that idle time had not yet offset at `#lastEndMs`, and is never negative. Times
+ * are monotonic milliseconds.
  */
 export class ReadBackPacer {
   #debtMs = 0;
-  #atMs = -Infinity;
+  #lastEndMs = -Infinity;
 
-  /** Milliseconds from now until the next one may begin; 0 for now. */
+  /** Returns the milliseconds until the next read-back may start, or 0 if it may start now. */
   waitMs(nowMs: number): number {
-    const beyondMs = this.#debtMs - ALLOWANCE_MS;
-    const freeAtMs = this.#atMs + Math.max(MIN_PAUSE_MS, beyondMs * SHARE);
-    return Math.max(0, freeAtMs - nowMs);
+    const excessMs = this.#debtMs - ALLOWANCE_MS;
+    const readyAtMs = this.#lastEndMs + Math.max(MIN_PAUSE_MS, excessMs * IDLE_RATIO);
+    return Math.max(0, readyAtMs - nowMs);
   }
 
-  /** One has been done. */
-  done(startMs: number, endMs: number): void {
-    const paidMs = (startMs - this.#atMs) / SHARE;
+  /** Records a completed read-back. */
+  record(startMs: number, endMs: number): void {
+    const paidMs = (startMs - this.#lastEndMs) / IDLE_RATIO;
     this.#debtMs = Math.max(0, this.#debtMs - paidMs) + (endMs - startMs);
-    this.#atMs = endMs;
+    this.#lastEndMs = endMs;
   }
 }

@@ -24,7 +24,7 @@ function complianceSuite(open: () => RouteAccess): void {
     ...fields,
   });
   const put = (fields?: Partial<Route>): RouteOperation => ({ kind: "replace-route", route: route(fields) });
-  const listed = (table = 254): Route[] => access.routes({ family: 4, device, table });
+  const listRoutes = (table = 254): Route[] => access.routes({ family: 4, device, table });
 
   beforeEach(() => {
     access = open();
@@ -39,10 +39,10 @@ function complianceSuite(open: () => RouteAccess): void {
   it("identifies a route by destination, metric and table", () => {
     assert.deepEqual(write(put(), put({ mtu: 1400 }), put({ metric: 6 }), put({ table: 9 })), []);
     assert.deepEqual(
-      listed().map(({ metric, mtu }) => `${metric} ${mtu}`),
+      listRoutes().map(({ metric, mtu }) => `${metric} ${mtu}`),
       ["5 1400", "6 undefined"],
     );
-    assert.equal(listed(9).length, 1);
+    assert.equal(listRoutes(9).length, 1);
   });
 
   it("filters routes by family and protocol", () => {
@@ -56,16 +56,16 @@ function complianceSuite(open: () => RouteAccess): void {
       CREATE,
       { kind: "delete-route", route: route() },
       { kind: "delete-address", address: { device, address: "10.0.0.1/32" } },
-      { kind: "delete-neighbour", neighbour: { device, address: "10.0.0.2" } },
+      { kind: "delete-neighbor", neighbor: { device, address: "10.0.0.2" } },
       put(),
     );
     assert.deepEqual(errors, ["0 EEXIST", "1 ESRCH", "2 EADDRNOTAVAIL", "3 ENOENT"]);
-    assert.equal(listed().length, 1);
+    assert.equal(listRoutes().length, 1);
   });
 
   it("removes and rejects the routes of a link that is down", () => {
     assert.deepEqual(write(put(), { kind: "change-link", link: device, change: { up: false } }, put()), ["2 ENETDOWN"]);
-    assert.deepEqual(listed(), []);
+    assert.deepEqual(listRoutes(), []);
   });
 
   it("removes and rejects the routes of a deleted link", () => {
@@ -75,9 +75,9 @@ function complianceSuite(open: () => RouteAccess): void {
 
   it("removes a link's routes and neighbors with its last IPv4 address", () => {
     const address = { device, address: "10.0.0.1/32" };
-    const neighbour = { device, address: "10.65.0.2", mac: "ee:00:00:00:00:01", state: 0x80 };
-    const counts = (): number[] => [listed().length, access.neighbours({ family: 4, device }).length];
-    write({ kind: "replace-address", address }, { kind: "replace-neighbour", neighbour }, put());
+    const neighbor = { device, address: "10.65.0.2", mac: "ee:00:00:00:00:01", state: 0x80 };
+    const counts = (): number[] => [listRoutes().length, access.neighbors({ family: 4, device }).length];
+    write({ kind: "replace-address", address }, { kind: "replace-neighbor", neighbor }, put());
     assert.deepEqual(counts(), [1, 1]);
     write({ kind: "delete-address", address });
     assert.deepEqual(counts(), [0, 0]);

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { hasCode } from "@bulrush/base";
 import type { Sysctls } from "./kernel.ts";
 
-/** Settings that the kernel shows as files. `pathOf` gives the file of a setting's name. */
+/** Returns an accessor for kernel parameters that are exposed as files. `pathOf` maps a parameter name to its file. */
 function settingFiles(pathOf: (name: string) => string): Sysctls {
   return {
     read(name) {
@@ -14,7 +14,7 @@ function settingFiles(pathOf: (name: string) => string): Sysctls {
       }
     },
     write(name, value) {
-      // A plain open without O_CREAT: an interface that has just gone must not leave a file behind in a test's root.
+      // Open without O_CREAT, so that a write for a deleted interface fails even in a test's ordinary directory.
       writeFileSync(pathOf(name), `${value}\n`, { flag: "r+" });
     },
   };
@@ -22,15 +22,15 @@ function settingFiles(pathOf: (name: string) => string): Sysctls {
 
 const PROC_SYS = "/proc/sys";
 
-/** Kernel settings of the calling thread's network namespace. Only those below `net` are looked for in `root`. */
+/** Returns the sysctls of the calling thread's network namespace. `root` replaces /proc/sys only for `net/` paths. */
 export function procSysctls(root: string = PROC_SYS): Sysctls {
   return settingFiles((name) => `${name.startsWith("net/") ? root : PROC_SYS}/${name}`);
 }
 
 /**
- * Settings of interfaces that are no hardware: "wg0/threaded" (Documentation/ABI/testing/sysfs-class-net of Linux). They
- * are those of the network namespace that `root` was mounted in. Below `root` only `devices/virtual/net` is used, so that
- * no more of the host need be mounted into a container.
+ * Returns the sysfs attributes of virtual network devices, such as "wg0/threaded" (see Linux's
+ * Documentation/ABI/testing/sysfs-class-net). They belong to the network namespace in which `root` was mounted. Only
+ * `devices/virtual/net` is used, so a container needs no other part of the host's /sys.
  */
 export function virtualDevices(root: string = "/sys"): Sysctls {
   return settingFiles((name) => `${root}/devices/virtual/net/${name}`);

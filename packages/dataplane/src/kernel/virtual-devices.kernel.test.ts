@@ -6,7 +6,7 @@ import { planThreading } from "../features/wireguard/threading.ts";
 import { virtualDevices } from "./setting-files.ts";
 
 kernelTests(import.meta.filename, () => {
-  // One of this namespace: what is mounted so far shows the machine's own interfaces.
+  // Mount sysfs for this network namespace. The inherited mount shows the host's interfaces.
   execFileSync("mount", ["-t", "sysfs", "sysfs", "/sys"]);
   const settings = virtualDevices();
   const skip = spawnSync("ethtool", ["--version"]).status !== 0 && "ethtool is not installed";
@@ -15,16 +15,16 @@ kernelTests(import.meta.filename, () => {
     // A veth with GRO uses NAPI, like a WireGuard device with a peer. The other end, without GRO, does not.
     execFileSync("ip", ["link", "add", "v0", "up", "type", "veth", "peer", "name", "v1"]);
     execFileSync("ethtool", ["-K", "v0", "gro", "on"]);
-    for (const isWanted of [true, false]) {
-      const value = isWanted ? "1" : "0";
-      assert.deepEqual(planThreading("v0", isWanted, true, settings), { kind: "write", path: "v0/threaded", value });
+    for (const enabled of [true, false]) {
+      const value = enabled ? "1" : "0";
+      assert.deepEqual(planThreading("v0", enabled, true, settings), { kind: "write", path: "v0/threaded", value });
       settings.write("v0/threaded", value);
       assert.equal(settings.read("v0/threaded"), value);
-      assert.deepEqual(planThreading("v0", isWanted, true, settings), { kind: "as-wanted" });
+      assert.deepEqual(planThreading("v0", enabled, true, settings), { kind: "in-sync" });
     }
     assert.throws(() => settings.write("v1/threaded", "1"), { errno: -95 });
     assert.equal(settings.read("nothing/threaded"), undefined);
-    assert.equal(planThreading("nothing", true, true, settings).kind, "cannot");
+    assert.equal(planThreading("nothing", true, true, settings).kind, "unavailable");
     assert.throws(() => settings.write("nothing/threaded", "1"), { code: "ENOENT" });
   });
 });

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 
 const KEY_BYTES = 32;
 
-/** A private key of Curve25519 in base64, in the form that it has to have (RFC 7748, section 5). */
+/** Generates a Curve25519 private key in base64, clamped as in RFC 7748, section 5. */
 export function newWireguardKey(): string {
   const bytes = randomBytes(KEY_BYTES);
   bytes.writeUInt8(bytes.readUInt8(0) & 248, 0);

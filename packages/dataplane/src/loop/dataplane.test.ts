@@ -3,7 +3,16 @@ import { beforeEach, describe, it } from "node:test";
 import type { DataplaneHandle } from "../api/handle.ts";
 import type { FakeHost } from "../testing/fake-host.ts";
 import { IN_SYNC, ipSet, ipSetDelta } from "../testing/messages.ts";
-import { POD, POLICY, PROFILE, SET, WORLD, refusal, badListing, smallHost } from "../testing/small-world.ts";
+import {
+  POD,
+  POLICY,
+  PROFILE,
+  SET,
+  INITIAL_MESSAGES,
+  transactionError,
+  readError,
+  singlePodHost,
+} from "../testing/single-pod-fixture.ts";
 
 describe("createDataplane()", () => {
   let host: FakeHost;
@@ -13,11 +22,11 @@ describe("createDataplane()", () => {
   const kinds = (): string[] => host.nft.transactions.at(-1)?.operations.map(({ kind }) => kind) ?? [];
 
   beforeEach(() => {
-    host = smallHost();
+    host = singlePodHost();
     dataplane = host.start();
   });
 
-  describe("gates", () => {
+  describe("startup", () => {
     it("writes and removes nothing before the datastore is in sync", async () => {
       host.routes.putRoute({ destination: "10.65.0.9/32", device: 5, protocol: 3, metric: 0 });
       await host.send(dataplane, SET, POLICY, PROFILE, POD);
@@ -28,42 +37,42 @@ describe("createDataplane()", () => {
       assert.equal(host.status?.ready, false);
     });
 
-    it("writes networks ahead and then all in one batch, both families, once it is in sync", async () => {
-      await host.send(dataplane, ...WORLD);
-      const [ahead, all, ...more] = host.nft.transactions;
+    it("writes interval sets first, then the rules of both IP families in one transaction", async () => {
+      await host.send(dataplane, ...INITIAL_MESSAGES);
+      const [setsTransaction, rulesTransaction, ...remaining] = host.nft.transactions;
       assert.deepEqual(
-        [...new Set(ahead?.operations.map(({ kind }) => kind))],
+        [...new Set(setsTransaction?.operations.map(({ kind }) => kind))],
         ["add-table", "add-set", "add-elements"],
       );
-      const families = all?.operations.flatMap((operation) =>
+      const families = rulesTransaction?.operations.flatMap((operation) =>
         operation.kind === "add-rule" ? operation.table.family : [],
       );
       assert.deepEqual([...new Set(families)].slice(0, 2), ["ip", "ip6"]);
-      const later = new Set(more.flatMap(({ operations }) => operations.map(({ table }) => table.name)));
-      assert.deepEqual([...later], ["calico-ended"], "that flows were judged, as packets came in until now");
-      assert.equal(host.missing(WORLD), "");
+      const later = new Set(remaining.flatMap(({ operations }) => operations.map(({ table }) => table.name)));
+      assert.deepEqual([...later], ["calico-blocklist"], "later transactions belong only to the flow recheck");
+      assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
       assert.deepEqual(host.routes.listing(), [
         "10.65.0.7/32 dev calia proto 3 metric 1024",
         "fd65::7/128 dev calia proto 3 metric 1024",
       ]);
-      assert.deepEqual(host.routes.neighbourListing(), ["10.65.0.7 dev calia aa:bb:cc:dd:ee:01"]);
+      assert.deepEqual(host.routes.neighborListing(), ["10.65.0.7 dev calia aa:bb:cc:dd:ee:01"]);
       assert.deepEqual([host.status?.phase, host.status?.ready], ["in-sync", true]);
     });
 
-    it("ends as fatal when interfaces cannot be listed, and has written nothing", async () => {
+    it("reports a fatal error and writes nothing when interfaces cannot be listed", async () => {
       host.routes.links = () => {
         throw new Error("EPERM");
       };
-      await host.send(dataplane, ...WORLD);
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       assert.equal(host.fatal.length, 1);
       assert.match(host.fatal[0]?.message ?? "", /Failed to watch network interfaces/);
       assert.deepEqual([writes(), host.routes.writes], [0, []]);
     });
 
-    it("has one table where IPv6 is off", async () => {
+    it("creates no IPv6 table or routes when IPv6 is disabled", async () => {
       await dataplane.stop();
       dataplane = host.start({ Ipv6Support: "false" });
-      await host.send(dataplane, ...WORLD);
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       assert.notEqual(host.table("ip"), undefined);
       assert.equal(host.table("ip6"), undefined);
       assert.deepEqual(host.routes.listing(), ["10.65.0.7/32 dev calia proto 3 metric 1024"]);
@@ -71,8 +80,8 @@ describe("createDataplane()", () => {
   });
 
   describe("messages and marks", () => {
-    it("tells that it is in sync once, and endpoint statuses as they change", async () => {
-      await host.send(dataplane, ...WORLD);
+    it("sends DataplaneInSync once, and an endpoint status only when it changes", async () => {
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       await host.send(dataplane, ipSetDelta("s:web", ["10.65.0.8/32"]));
       await host.advance(1000);
       assert.deepEqual(
@@ -82,7 +91,7 @@ describe("createDataplane()", () => {
       assert.deepEqual(host.messages[0], { msg: "WorkloadEndpointStatusUpdate", id: POD.id, status: "up" });
     });
 
-    it("reports a mark when all before it is in the kernel, not earlier", async () => {
+    it("acknowledges a mark only after all earlier messages are applied", async () => {
       void dataplane.send([SET, POLICY, PROFILE, POD]);
       dataplane.mark(1);
       await host.settle();
@@ -91,39 +100,39 @@ describe("createDataplane()", () => {
       dataplane.mark(2);
       await host.settle();
       assert.deepEqual(host.applied, [2]);
-      assert.equal(host.missing(WORLD), "");
+      assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     });
 
-    it("reports a mark at once, when nothing is to be done", async () => {
-      await host.send(dataplane, ...WORLD);
+    it("acknowledges a mark immediately when no changes are pending", async () => {
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       dataplane.mark(7);
       await host.settle();
       assert.deepEqual(host.applied, [7]);
     });
 
-    it("does not report a mark while its messages wait for a permit or for a retry", async () => {
-      await host.send(dataplane, ...WORLD);
+    it("does not acknowledge a mark while the apply is throttled or retrying", async () => {
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       void dataplane.send([ipSetDelta("s:web", ["10.65.0.8/32"])]);
       dataplane.mark(1);
       await host.settle();
       assert.deepEqual(host.applied, []);
-      host.nft.failRuns(refusal(), 3);
+      host.nft.failRuns(transactionError(), 3);
       await host.clock.advance(100);
       assert.deepEqual(host.applied, []);
       await host.advance(100);
       assert.deepEqual(host.applied, [1]);
     });
 
-    it("send() resolves once the loop has taken the messages, also when it has stopped", async () => {
-      const taken = dataplane.send(WORLD);
+    it("resolves a pending send() when the dataplane stops", async () => {
+      const pendingSend = dataplane.send(INITIAL_MESSAGES);
       await dataplane.stop();
-      await taken;
+      await pendingSend;
     });
   });
 
   describe("throttle", () => {
-    it("applies ten times a second at most, and all changes of a window together", async () => {
-      await host.send(dataplane, ...WORLD);
+    it("coalesces changes into at most ten applies per second", async () => {
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       const before = writes();
       for (let i = 0; i < 50; i++) {
         await host.send(dataplane, ipSetDelta("s:web", [`10.64.${i}.1/32`]));
@@ -138,25 +147,25 @@ describe("createDataplane()", () => {
 
   describe("stop and start", () => {
     beforeEach(async () => {
-      await host.send(dataplane, ...WORLD);
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       await dataplane.stop();
     });
 
-    it("stop() leaves the kernel as it is, and no timer", () => {
-      assert.equal(host.missing(WORLD), "");
+    it("stop() leaves the kernel state in place and cancels all timers", () => {
+      assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
       assert.equal(host.routes.listing().length, 2);
       assert.equal(host.clock.pending, 0);
     });
 
-    it("writes nothing at a start with nothing changed", async () => {
+    it("writes nothing on restart when nothing changed", async () => {
       const before = [writes(), host.nft.generation(), host.routes.writes.length];
       dataplane = host.start();
-      await host.send(dataplane, ...WORLD);
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       assert.deepEqual([writes(), host.nft.generation(), host.routes.writes.length], before);
       assert.equal(host.status?.phase, "in-sync");
     });
 
-    it("writes the differences alone at a start, and nothing before it is in sync", async () => {
+    it("writes only the differences on restart, after the datastore is in sync", async () => {
       const before = writes();
       dataplane = host.start();
       await host.send(dataplane, ipSet("s:web", "NET", "10.65.0.2/32", "10.66.0.0/16", "10.65.0.9/32"), POLICY);
@@ -167,19 +176,19 @@ describe("createDataplane()", () => {
       assert.deepEqual(kinds(), ["add-elements"]);
     });
 
-    it("reads again, when the first listing fails, before it writes anything", async () => {
+    it("retries a failed initial read before writing anything", async () => {
       const before = writes();
-      host.nft.failReads(badListing(), 2);
+      host.nft.failReads(readError(), 2);
       dataplane = host.start();
-      await host.send(dataplane, ...WORLD);
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       await host.advance(100);
       assert.equal(writes(), before);
       assert.equal(host.status?.phase, "in-sync");
     });
   });
 
-  it("sends a status as a sign of life every 10 s", async () => {
-    await host.send(dataplane, ...WORLD);
+  it("sends a heartbeat status every 10 s", async () => {
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(100);
     host.status = undefined;
     await host.advance(10_000);

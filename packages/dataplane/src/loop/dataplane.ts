@@ -16,13 +16,13 @@ import { Throttle } from "./throttle.ts";
 const HEARTBEAT_MS = 10_000;
 const MAX_LOGGED_FAILURES = 10;
 
-/** Everything that the loop depends on. With fakes, its behavior is deterministic. */
+/** Dependencies of the apply loop. With fakes, the loop is deterministic. */
 interface DataplaneOptions {
   readonly config: DataplaneConfig;
-  /** Owned by the caller, who closes it after `stop`. */
+  /** Kernel connections. The caller owns them and closes them after `stop`. */
   readonly kernel: Kernel;
   readonly clock: Clock;
-  /** Returns numbers in [0, 1). */
+  /** Returns a random number in [0, 1), for timer jitter. */
   readonly random: () => number;
   readonly events: DataplaneEvents;
 }
@@ -33,6 +33,8 @@ export function createDataplane(options: DataplaneOptions): InspectableDataplane
 }
 
 /**
+ * Lifecycle of the apply loop:
+ *
  *     idle ──first message──> waiting-datastore ──InSync──> programming ──first apply──> ready
  *
  * `stop()` or a fatal error leads from any state to `stopped`, which is final.
@@ -43,7 +45,7 @@ type State =
   | { readonly kind: "ready"; readonly pipeline: Pipeline; readonly lastApply: ApplyResult };
 
 type Request =
-  | { readonly kind: "messages"; readonly messages: readonly ToDataplane[]; readonly onTaken: () => void }
+  | { readonly kind: "messages"; readonly messages: readonly ToDataplane[]; readonly onDequeued: () => void }
   | { readonly kind: "mark"; readonly sequence: number }
   | { readonly kind: "inspect"; readonly onReport: (report: DriftReport) => void }
   | { readonly kind: "apply" };
@@ -90,7 +92,7 @@ class DataplaneLoop implements InspectableDataplane {
   }
 
   send(messages: readonly ToDataplane[]): Promise<void> {
-    return new Promise((onTaken) => this.#enqueue({ kind: "messages", messages, onTaken }));
+    return new Promise((onDequeued) => this.#enqueue({ kind: "messages", messages, onDequeued }));
   }
 
   mark(sequence: number): void {
@@ -121,10 +123,10 @@ class DataplaneLoop implements InspectableDataplane {
 
   async #drain(): Promise<void> {
     while (this.#queue.length > 0) {
-      // Lets the requests and kernel events of one event loop turn share a pass.
+      // Yield so that all requests and kernel events of this event loop iteration are handled in one pass.
       await new Promise((resolve) => setImmediate(resolve));
       const requests = this.#queue.splice(0);
-      for (const request of requests) if (request.kind === "messages") request.onTaken();
+      for (const request of requests) if (request.kind === "messages") request.onDequeued();
       try {
         if (this.#state.kind !== "stopped") await this.#pass(requests);
       } catch (error) {
@@ -150,7 +152,7 @@ class DataplaneLoop implements InspectableDataplane {
       if (waitMs > 0) this.#requestApply(waitMs);
       else await this.#apply(this.#state.pipeline);
     }
-    // Status first: an acknowledgment must not overtake the problems of the same apply.
+    // Publish the status first, so that the agent sees an apply's protection problems before its acknowledgment.
     this.#publishStatus();
     if (this.#pendingMark === undefined || this.#dirty || this.#state.kind !== "ready") return;
     this.#options.events.onApplied?.(this.#pendingMark);
@@ -229,7 +231,7 @@ class DataplaneLoop implements InspectableDataplane {
     this.#timer = undefined;
   }
 
-  /** Only the first call has an effect, so errors during shutdown are not fatal. */
+  /** Stops the loop. Only the first call has an effect, so errors during shutdown are not fatal. */
   async #shutDown(fatalError?: Error): Promise<void> {
     const previous = this.#state;
     if (previous.kind === "stopped") return;
@@ -261,7 +263,7 @@ function describeState(state: State): Pick<DataplaneStatus, "phase" | "reason"> 
     case "waiting-datastore":
       return { phase: "waiting-datastore", reason: "Waiting for the datastore to be in sync" };
     case "programming":
-      return { phase: "programming", reason: "Writing the first state to the kernel" };
+      return { phase: "programming", reason: "Programming the initial kernel state" };
     case "ready": {
       const [failure] = state.lastApply.failures;
       return failure === undefined

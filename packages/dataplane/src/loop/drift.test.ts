@@ -9,7 +9,7 @@ import {
   IN_SYNC,
   ipSet,
   ipSetDelta,
-  tunnelEnd,
+  tunnelEndpoint,
   policy,
   policyId,
   profile,
@@ -22,7 +22,7 @@ const P = policyId("np/default/p");
 const CALICO = { family: "ip", name: "calico" } as const;
 const OTHER = { family: "ip", name: "other" } as const;
 const WEB = { name: "cali40s-web", key: ["ipv4_addr"], interval: false } as const;
-const WORLD: readonly ToDataplane[] = [
+const INITIAL_MESSAGES: readonly ToDataplane[] = [
   ipSet("s:web", "NET", "10.65.0.2/32"),
   policy(P, [rule("allow", { src_ip_set_ids: ["s:web"] })]),
   profile("kns.default", [rule("allow")], [rule("allow")]),
@@ -36,7 +36,7 @@ const WORLD: readonly ToDataplane[] = [
 ];
 const flushWorkload = (transaction: Transaction): Transaction => transaction.flushChain(CALICO, "filter-cali-tw-calia");
 
-describe("a change of our tables by somebody else", () => {
+describe("drift caused by another process", () => {
   let host: FakeHost;
   let dataplane: InspectableDataplane;
   const drift = (): unknown => host.status?.counters.drift;
@@ -45,32 +45,32 @@ describe("a change of our tables by somebody else", () => {
     host = new FakeHost();
     host.routes.setLink(5, "calia");
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
   });
 
-  it("is repaired at once where the kernel tells of it, counted, and reported with whose it was", async () => {
-    await host.editLoudly(flushWorkload);
-    assert.equal(host.missing(WORLD), "");
+  it("is repaired on notification, counted and attributed to the process", async () => {
+    await host.editAndNotify(flushWorkload);
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.equal(host.status?.counters.drift.chain, 1);
     const { differences, repairs } = await dataplane.inspect();
     assert.deepEqual(differences, []);
     const [repair] = repairs;
     assert.deepEqual([repair?.by, repair?.atMs, repairs.length], ["nft (1234)", host.clock.nowMs(), 1]);
     assert.deepEqual(
-      repair?.items.map(({ kind, name, what }) => [kind, name, what]),
+      repair?.items.map(({ kind, name, state }) => [kind, name, state]),
       [["chain", "ip filter-cali-tw-calia", "changed"]],
     );
     assert.match(repair?.items[0]?.detail ?? "", /^\d+ rules missing$/);
   });
 
-  it("is one item when the table is gone, and all that was in it is counted", async () => {
+  it("is reported as one item for a deleted table, with each chain and set counted", async () => {
     const { chains, sets } = host.status?.counters ?? assert.fail();
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
-    assert.equal(host.missing(WORLD), "");
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     const items = (await dataplane.inspect()).repairs[0]?.items;
     assert.deepEqual(
-      items?.map(({ kind, name, what }) => [kind, name, what]),
+      items?.map(({ kind, name, state }) => [kind, name, state]),
       [["table", "ip calico", "missing"]],
     );
     assert.match(items?.[0]?.detail ?? "", new RegExp(`^${chains.ip} chains, ${sets.ip} set`));
@@ -78,17 +78,17 @@ describe("a change of our tables by somebody else", () => {
     assert.equal(host.status?.counters.drift.set, sets.ip);
   });
 
-  it("that puts a table to sleep is undone, in one stroke with nothing else, counted and named", async () => {
+  it("is repaired in a separate transaction when a table was made dormant", async () => {
     const before = host.nft.transactions.length;
-    const put = (transaction: Transaction): Transaction => flushWorkload(transaction.addTable(CALICO, true));
-    await host.editLoudly(put);
-    assert.equal(host.table()?.asleep, false);
-    assert.equal(host.missing(WORLD), "");
-    const [waking] = host.nft.transactions.slice(before);
-    const own = waking?.operations.filter(({ table }) => table.name === CALICO.name);
-    assert.deepEqual(own, [{ kind: "add-table", table: CALICO, asleep: false }]);
+    const makeDormant = (transaction: Transaction): Transaction => flushWorkload(transaction.addTable(CALICO, true));
+    await host.editAndNotify(makeDormant);
+    assert.equal(host.table()?.dormant, false);
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
+    const [reactivation] = host.nft.transactions.slice(before);
+    const tableOperations = reactivation?.operations.filter(({ table }) => table.name === CALICO.name);
+    assert.deepEqual(tableOperations, [{ kind: "add-table", table: CALICO, dormant: false }]);
     assert.deepEqual(
-      (await dataplane.inspect()).repairs[0]?.items.map(({ kind, name, what }) => [kind, name, what]),
+      (await dataplane.inspect()).repairs[0]?.items.map(({ kind, name, state }) => [kind, name, state]),
       [
         ["table", "ip calico", "changed"],
         ["chain", "ip filter-cali-tw-calia", "changed"],
@@ -97,81 +97,81 @@ describe("a change of our tables by somebody else", () => {
     assert.equal(host.status?.counters.drift.chain, 2);
   });
 
-  it("is not looked for when the table is another's", async () => {
+  it("does not trigger a read when it affects only a foreign table", async () => {
     const { reads } = host.nft;
-    await host.editLoudly((transaction) => transaction.addTable(OTHER), ["ip other"]);
+    await host.editAndNotify((transaction) => transaction.addTable(OTHER), ["ip other"]);
     await host.advance(1000);
     assert.equal(host.nft.reads, reads);
   });
 
-  it("is looked for when notices were lost", async () => {
+  it("is repaired after nftables notifications were lost", async () => {
     host.nft.edit(flushWorkload);
-    await host.loseNotices();
-    assert.equal(host.missing(WORLD), "");
+    await host.dropNotifications();
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
   });
 
-  it("of routes is looked for when their notices were lost, counted and named", async () => {
+  it("is repaired and reported after route notifications were lost", async () => {
     host.routes.dropRoute({ destination: "10.65.0.7/32", metric: 1024 });
     const before = host.routes.writes.length;
-    host.routes.loseNotices();
+    host.routes.dropNotifications();
     await host.advance(200);
     assert.deepEqual(host.routes.writes.slice(before), ["replace-route 10.65.0.7/32"]);
     assert.equal(host.status?.counters.drift.route, 1);
     assert.deepEqual(
-      (await dataplane.inspect()).repairs[0]?.items.map(({ kind, name, what }) => [kind, name, what]),
+      (await dataplane.inspect()).repairs[0]?.items.map(({ kind, name, state }) => [kind, name, state]),
       [["route", "10.65.0.7/32", "missing"]],
     );
   });
 
-  it("that comes again and again is read back with pauses, and the last one is repaired too", async () => {
+  it("triggers rate-limited reads when it recurs, and the last change is still repaired", async () => {
     const reads = (): number => host.nft.reads;
-    await host.editLoudly(flushWorkload);
+    await host.editAndNotify(flushWorkload);
     const before = reads();
-    for (let i = 0; i < 20; i++) await host.editLoudly(flushWorkload);
+    for (let i = 0; i < 20; i++) await host.editAndNotify(flushWorkload);
     assert.equal(reads(), before);
     await host.advance(200);
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.ok(reads() > before);
     assert.equal(host.status?.counters.drift.chain, 2);
   });
 
-  it("that makes a write of ours fail is counted without what we had meant to change ourselves", async () => {
+  it("is counted without the dataplane's own pending changes when it causes a write to fail", async () => {
     host.nft.edit((transaction) => flushWorkload(transaction).deleteElements(CALICO, WEB, ["10.65.0.2"]));
     await host.send(dataplane, ipSetDelta("s:web", [], ["10.65.0.2/32"]));
     await host.advance(100);
-    assert.deepEqual(drift(), { chain: 1, set: 0, map: 0, route: 0, neighbour: 0, device: 0, sysctl: 0 });
+    assert.deepEqual(drift(), { chain: 1, set: 0, map: 0, route: 0, neighbor: 0, device: 0, sysctl: 0 });
     assert.deepEqual(
       (await dataplane.inspect()).repairs[0]?.items.map(({ name }) => name),
       ["ip filter-cali-tw-calia"],
     );
   });
 
-  it("is counted once, however many tries its repair takes", async () => {
+  it("is counted once even if the repair is retried", async () => {
     host.nft.failRuns(new NftError("Refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction" }), 3);
-    await host.editLoudly(flushWorkload);
+    await host.editAndNotify(flushWorkload);
     await host.advance(100);
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.equal(host.status?.counters.drift.chain, 1);
     assert.equal((await dataplane.inspect()).repairs.length, 1);
   });
 
-  it("pauses the watch around each write of ours", async () => {
-    host.watching.length = 0;
+  it("is not watched for during the dataplane's own writes", async () => {
+    host.watchCalls.length = 0;
     await host.send(dataplane, ipSetDelta("s:web", ["10.65.0.9/32"]));
     await host.advance(200);
-    assert.deepEqual(host.watching, ["pause", "resume"]);
+    assert.deepEqual(host.watchCalls, ["pause", "resume"]);
   });
 
-  it("waits for the refresh where the kernel lets nobody listen", async () => {
+  it("is repaired at the next refresh when nftables cannot be watched", async () => {
     await dataplane.stop();
-    host.refusesWatch = true;
+    host.failNftWatch = true;
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
-    await host.editLoudly(flushWorkload, []);
-    assert.notEqual(host.missing(WORLD), "");
+    await host.send(dataplane, ...INITIAL_MESSAGES);
+    await host.editAndNotify(flushWorkload, []);
+    assert.notEqual(host.rulesetDiff(INITIAL_MESSAGES), "");
     await host.advance(90_000);
-    assert.equal(host.missing(WORLD), "");
-    assert.ok(host.logs.some((line) => /next refresh only/.test(line)));
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
+    assert.ok(host.logs.some((line) => /Failed to watch nftables changes/.test(line)));
   });
 });
 
@@ -186,40 +186,40 @@ describe("inspect()", () => {
   });
 
   const start = async (): Promise<void> => {
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(11_000);
   };
   const inspect = async (): Promise<string[]> => {
     const report = dataplane.inspect();
     await host.settle();
     return (await report).differences
-      .map(({ detail, kind, name, what }) => `${kind} ${name} ${what}: ${detail}`)
+      .map(({ detail, kind, name, state }) => `${kind} ${name} ${state}: ${detail}`)
       .sort();
   };
 
-  it("has nothing to compare with before the first apply", async () => {
+  it("returns an empty, not-ready report before the first apply", async () => {
     const report = dataplane.inspect();
     await host.settle();
     assert.deepEqual(await report, {
       ready: false,
       pending: false,
       differences: [],
-      more: 0,
+      omitted: 0,
       problems: [],
       repairs: [],
     });
   });
 
-  it("finds no difference in what was written", async () => {
+  it("reports no differences after an apply", async () => {
     await start();
     assert.deepEqual(await inspect(), []);
   });
 
-  it("names what is missing, unknown and changed, and repairs nothing", async () => {
+  it("reports missing, unknown and changed objects without repairing them", async () => {
     await start();
     host.nft.edit((transaction) =>
       transaction
-        .addChain(CALICO, "stranger")
+        .addChain(CALICO, "foreign")
         .addElements(CALICO, WEB, ["1.2.3.4", "1.2.3.5"])
         .deleteElements(CALICO, WEB, ["10.65.0.2"]),
     );
@@ -227,7 +227,7 @@ describe("inspect()", () => {
     host.routes.putRoute({ destination: "10.65.0.99/32", device: 5, protocol: 3, metric: 0 });
     const writes = [host.nft.transactions.length, host.routes.writes.length];
     assert.deepEqual(await inspect(), [
-      "chain ip stranger unknown: ",
+      "chain ip foreign unknown: ",
       "route 10.65.0.7/32 missing: dev calia",
       "route 10.65.0.99/32 unknown: dev calia",
       "set ip cali40s-web changed: 1 element missing, 2 elements unknown",
@@ -235,31 +235,31 @@ describe("inspect()", () => {
     assert.deepEqual([host.nft.transactions.length, host.routes.writes.length], writes);
   });
 
-  it("names devices and settings that are other than meant, and repairs nothing", async () => {
+  it("reports neighbor and sysctl drift without repairing it", async () => {
     host.routes.setLink(2, "eth0");
     host.routes.addAddress(2, "192.168.0.1/24");
     await host.send(
       dataplane,
       encapsulation({ vxlan_enabled: true }),
-      tunnelEnd("oak", "10.66.0.0, 66:00:00:00:00:0a, 192.168.0.1"),
-      tunnelEnd("elm", "10.66.1.0, 66:00:00:00:00:0b, 192.168.0.2"),
+      tunnelEndpoint("oak", "10.66.0.0, 66:00:00:00:00:0a, 192.168.0.1"),
+      tunnelEndpoint("elm", "10.66.1.0, 66:00:00:00:00:0b, 192.168.0.2"),
     );
     await start();
     assert.deepEqual(await inspect(), []);
     host.sysctls.write("net/ipv4/conf/calia/forwarding", "0");
     host.sysctls.write("net/ipv4/ip_forward", "0");
     const device = host.routes.link("vxlan.calico")?.index ?? assert.fail();
-    host.routes.apply([{ kind: "delete-neighbour", neighbour: { device, address: "10.66.1.0" } }]);
+    host.routes.apply([{ kind: "delete-neighbor", neighbor: { device, address: "10.66.1.0" } }]);
     const writes = host.routes.writes.length;
     assert.deepEqual(await inspect(), [
-      "neighbour 10.66.1.0 on vxlan.calico changed: 66:00:00:00:00:0b is meant",
-      "sysctl net/ipv4/conf/calia/forwarding changed: 0 in place of 1",
-      "sysctl net/ipv4/ip_forward changed: 0 in place of 1",
+      "neighbor 10.66.1.0 on vxlan.calico changed: expected 66:00:00:00:00:0b",
+      "sysctl net/ipv4/conf/calia/forwarding changed: 0 instead of 1",
+      "sysctl net/ipv4/ip_forward changed: 0 instead of 1",
     ]);
     assert.equal(host.routes.writes.length, writes);
   });
 
-  it("says what could not be read", async () => {
+  it("reports read errors", async () => {
     await start();
     host.nft.failReads(new NftError("Read failed", { code: NFT_ERROR_CODES.readFailed, op: "Read table" }));
     const report = dataplane.inspect();
@@ -267,7 +267,7 @@ describe("inspect()", () => {
     assert.deepEqual((await report).problems, ["policy: Read failed"]);
   });
 
-  it("is answered by a loop that has stopped", async () => {
+  it("resolves after the dataplane has stopped", async () => {
     await start();
     await dataplane.stop();
     assert.equal((await dataplane.inspect()).ready, false);

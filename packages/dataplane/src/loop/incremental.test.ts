@@ -15,15 +15,15 @@ import {
   profile,
   rule,
   tier,
-  tunnelEnd,
+  tunnelEndpoint,
   workload,
   workloadRemove,
 } from "../testing/messages.ts";
 
 /**
- * Whatever the order and the timing of changes: what the loop has written piece by piece is what a rendering of the end
- * state alone says. The model below keeps the sender's promises: nothing refers to what was not sent, nothing is removed
- * while it is referred to.
+ * Property test: for any order and timing of updates, incremental programming produces the same ruleset as rendering
+ * the final state. The generators follow the calculation graph's contract: an object is sent before any reference to it
+ * and is not removed while referenced.
  */
 
 const SETS = ["s:a", "s:b"];
@@ -57,11 +57,11 @@ const rules: fc.Arbitrary<DataplaneRule[]> = fc.array(
 const tiers: fc.Arbitrary<TierInfo[]> = fc
   .record({ ingress: fc.subarray(POLICIES), egress: fc.subarray(POLICIES), end: fc.constantFrom("Deny", "Pass") })
   .map(({ ingress, egress, end }) => {
-    const ids = (words: string[]) => words.map((word) => policyId(word));
+    const ids = (names: string[]) => names.map((name) => policyId(name));
     return ingress.length + egress.length === 0 ? [] : [tier("default", ids(ingress), ids(egress), end)];
   });
 
-/** What a workload may have besides policy. */
+/** Generates the workload endpoint fields that are unrelated to policy. */
 const extras: fc.Arbitrary<Partial<DataplaneWorkloadEndpoint>> = fc.record(
   {
     state: fc.constantFrom("active", "inactive"),
@@ -81,14 +81,14 @@ const extras: fc.Arbitrary<Partial<DataplaneWorkloadEndpoint>> = fc.record(
   { requiredKeys: [] },
 );
 
-/** What the chains that all packets pass follow. */
-const surroundings: fc.Arbitrary<ToDataplane> = fc.oneof(
+/** Generates the tunnel, IP pool and mesh updates that affect the node-wide chains. */
+const networkUpdates: fc.Arbitrary<ToDataplane> = fc.oneof(
   fc
     .record({ ipip_enabled: fc.boolean(), vxlan_enabled: fc.boolean(), vxlan_enabled_v6: fc.boolean() })
     .map(encapsulation),
   fc.constantFrom<ToDataplane>(
-    tunnelEnd("oak", "10.66.0.0, 66:00:00:00:00:0a, 192.168.0.1", "fd66::, 66:00:00:00:00:0a, fd00::1"),
-    tunnelEnd("elm", "10.66.1.0, 66:00:00:00:00:0b, 192.168.0.2"),
+    tunnelEndpoint("oak", "10.66.0.0, 66:00:00:00:00:0a, 192.168.0.1", "fd66::, 66:00:00:00:00:0a, fd00::1"),
+    tunnelEndpoint("elm", "10.66.1.0, 66:00:00:00:00:0b, 192.168.0.2"),
     { msg: "VXLANTunnelEndpointRemove", node: "oak" },
     clusterRoute("10.66.2.1/32", {
       types: ["LOCAL_TUNNEL"],
@@ -109,7 +109,7 @@ const surroundings: fc.Arbitrary<ToDataplane> = fc.oneof(
 );
 
 const step: fc.Arbitrary<ToDataplane> = fc.oneof(
-  surroundings,
+  networkUpdates,
   fc.tuple(fc.constantFrom(...SETS), members).map(([id, list]) => ipSet(id, "NET", ...list)),
   fc.tuple(fc.constantFrom(...SETS), members, members).map(([id, added, removed]) =>
     ipSetDelta(
@@ -121,14 +121,14 @@ const step: fc.Arbitrary<ToDataplane> = fc.oneof(
   fc
     // Policies that share a selector are grouped.
     .tuple(fc.constantFrom(...POLICIES), rules, rules, fc.constantFrom("all()", "has(x)"))
-    .map(([word, inbound, outbound, selector]) =>
-      policy(policyId(word), inbound, outbound, { original_selector: selector }),
+    .map(([name, inbound, outbound, selector]) =>
+      policy(policyId(name), inbound, outbound, { original_selector: selector }),
     ),
   rules.map((inbound) => profile("prof", inbound)),
   fc
     .tuple(fc.constantFrom(...PODS), tiers, fc.constantFrom("cali1", "cali2", "cali3"), extras)
-    .map(([name, list, iface, more]) =>
-      workload(name, { name: iface, tiers: list, profile_ids: ["prof"], ipv4_nets: ["10.65.0.7/32"], ...more }),
+    .map(([name, list, iface, fields]) =>
+      workload(name, { name: iface, tiers: list, profile_ids: ["prof"], ipv4_nets: ["10.65.0.7/32"], ...fields }),
     ),
   fc.constantFrom(...PODS).map((name) => workloadRemove(name)),
   fc
@@ -145,20 +145,20 @@ const step: fc.Arbitrary<ToDataplane> = fc.oneof(
   fc.constant<ToDataplane>({ msg: "HostEndpointRemove", id: "hep" }),
 );
 
-/** What has to be there before anything can refer to it. */
-const GROUND: readonly ToDataplane[] = [
+/** IP sets, policies and a profile that are sent first, so that the generated updates can refer to them. */
+const PREREQUISITES: readonly ToDataplane[] = [
   ...SETS.map((id) => ipSet(id, "NET")),
-  ...POLICIES.map((word) => policy(policyId(word), [])),
+  ...POLICIES.map((name) => policy(policyId(name), [])),
   profile("prof", []),
 ];
 
-it("createDataplane() writes piece by piece what renderRuleset() gives for the whole", async () => {
+it("incremental updates produce the same ruleset as renderRuleset() on the final state", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.tuple(step, fc.boolean()), { maxLength: 25 }), async (steps) => {
       const host = new FakeHost();
       const dataplane = host.start(SETTINGS);
-      await host.send(dataplane, ...GROUND, IN_SYNC);
-      const messages: ToDataplane[] = [...GROUND];
+      await host.send(dataplane, ...PREREQUISITES, IN_SYNC);
+      const messages: ToDataplane[] = [...PREREQUISITES];
       for (const [message, applyNow] of steps) {
         messages.push(message);
         await host.send(dataplane, message);
@@ -167,7 +167,7 @@ it("createDataplane() writes piece by piece what renderRuleset() gives for the w
       await host.advance(200);
       await dataplane.stop();
       assert.deepEqual(host.fatal, []);
-      assert.equal(host.missing(messages, SETTINGS), "");
+      assert.equal(host.rulesetDiff(messages, SETTINGS), "");
     }),
     { numRuns: 60 },
   );

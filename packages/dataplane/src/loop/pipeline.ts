@@ -15,7 +15,7 @@ import { Interfaces } from "../kernel/interfaces.ts";
 import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
 import { createReconcilers, type RefreshGroup, type Step } from "./reconcilers.ts";
 
-/** Repairs kept for drift reports. */
+/** Maximum number of past repairs retained for drift reports. */
 const MAX_REPAIRS = 100;
 /** Lengthens refresh intervals by up to this fraction, so that hosts do not all refresh at once. */
 const REFRESH_JITTER = 0.1;
@@ -36,7 +36,7 @@ export interface ApplyResult {
   readonly requeueAtMs: number;
 }
 
-/** Delivers messages, kernel events, refreshes and applies to the reconcilers, in order. The loop decides when. */
+/** Dispatches messages, kernel events, refreshes and applies to the reconcilers, in order. */
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #host: Host;
@@ -60,8 +60,8 @@ export class Pipeline {
       isExcluded: (name) =>
         config.InterfaceExclude.some((entry) => (typeof entry === "string" ? entry === name : entry.test(name))),
       onTouched: (name) => this.#onInterfaceEvent(name),
-      onMissed: () => this.resync("routes"),
-      onAddressGone: (address) => this.#onRouteEvent({ kind: "address-gone", address }),
+      onEventsLost: () => this.resync("routes"),
+      onAddressRemoved: (address) => this.#onRouteEvent({ kind: "address-removed", address }),
       onRoute: (event) => this.#onRouteEvent(event),
       onFatal: (error) => onFatal(monitorError(error)),
     });
@@ -91,7 +91,7 @@ export class Pipeline {
   }
 
   onUpdate(received: ToDataplane): void {
-    const message = this.#support.supported(received);
+    const message = this.#support.stripUnsupported(received);
     for (const { reconciler } of this.#steps) reconciler.onUpdate?.(message);
   }
 
@@ -132,7 +132,7 @@ export class Pipeline {
     };
   }
 
-  /** Compares the kernel with the desired state. `isDirty`: an apply is already due. */
+  /** Compares the kernel with the desired state. Pass `isDirty` if an apply is already pending. */
   inspect(isDirty: boolean): DriftReport {
     const problems: string[] = [];
     const items = this.#steps.flatMap(({ name, reconciler }) => {
@@ -145,8 +145,8 @@ export class Pipeline {
     });
     const differences = items.slice(0, MAX_DRIFT_ITEMS);
     const pending = isDirty || this.#steps.some(({ reconciler }) => reconciler.hasPendingWork === true);
-    const more = items.length - differences.length;
-    return { ready: true, pending, differences, more, problems, repairs: [...this.#repairs] };
+    const omitted = items.length - differences.length;
+    return { ready: true, pending, differences, omitted, problems, repairs: [...this.#repairs] };
   }
 
   async stop(): Promise<void> {
@@ -182,7 +182,7 @@ export class Pipeline {
     if (all.length === 0) return;
     const items = all.slice(0, MAX_DRIFT_ITEMS);
     const by = contexts.find(({ repair }) => repair.by !== "")?.repair.by ?? "";
-    this.#repairs.push({ atMs: this.#host.clock.nowMs(), by, items, more: all.length - items.length });
+    this.#repairs.push({ atMs: this.#host.clock.nowMs(), by, items, omitted: all.length - items.length });
     if (this.#repairs.length > MAX_REPAIRS) this.#repairs.shift();
   }
 }

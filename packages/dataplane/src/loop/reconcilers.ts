@@ -32,7 +32,7 @@ export interface Step {
   /** Identifies the reconciler in logs and drift reports. */
   readonly name: string;
   readonly reconciler: Reconciler;
-  /** Default: "routes". */
+  /** The periodic refresh that resyncs this reconciler. Defaults to "routes". */
   readonly refresh?: RefreshGroup;
 }
 
@@ -67,18 +67,20 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const { hostEndpoints } = policy.managers;
 
   return [
-    // Before the rules change. A reused address must lose its route and its conntrack entries first, because the next
-    // workload's chains accept established flows. Removing a peering address can remove routes, so it precedes both.
+    // These steps precede rule changes. A reused address must first lose its route and conntrack entries, because the
+    // next workload's chains accept established flows. Removing a BGP peering address can delete routes, so it runs
+    // earlier still.
     { name: "pod-discovery", reconciler: pods },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
 
-    // Throws unless the rules are in the kernel, so everything below can rely on them.
+    // The policy step throws if it cannot program the rules, so all later steps can rely on the rules.
     { name: "policy", reconciler: policy, refresh: "nftables" },
     { name: "pod-release", reconciler: { apply: (context) => pods.release(context) } },
 
-    // Forwarding, routes and devices let traffic in. The recheck needs the routes to find each flow's interfaces.
+    // Forwarding, routes and devices admit traffic, so they follow the rules. The flow recheck follows the routes,
+    // which it needs to find each flow's interfaces.
     { name: "host-sysctls", reconciler: new HostSysctls(config), refresh: "interfaces" },
     ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
     { name: "routes", reconciler: routes },
@@ -93,7 +95,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
     { name: "iptables-cleanup", reconciler: new IptablesCleanup() },
 
-    // These report on the result.
+    // Health checks and status reports run last, so that they see the result of this apply.
     { name: "proxy-mode-check", reconciler: proxyModeCheck(interfaces) },
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
     { name: "tunnel-check", reconciler: new TunnelCheck(config, endpoints, [...vxlan.values(), ipip, ...wireguard]) },

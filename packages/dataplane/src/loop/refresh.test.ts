@@ -2,27 +2,27 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { DataplaneHandle } from "../api/handle.ts";
 import type { FakeHost } from "../testing/fake-host.ts";
-import { CALICO, WORLD, badListing, smallHost } from "../testing/small-world.ts";
+import { CALICO, INITIAL_MESSAGES, readError, singlePodHost } from "../testing/single-pod-fixture.ts";
 
-describe("what the loop repairs", () => {
+describe("periodic refresh", () => {
   let host: FakeHost;
   let dataplane: DataplaneHandle;
 
   const writes = (): number => host.nft.transactions.length;
 
   beforeEach(() => {
-    host = smallHost();
+    host = singlePodHost();
     dataplane = host.start();
   });
 
   beforeEach(async () => {
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
   });
 
   const refresh = (): Promise<void> => host.advance(90_000);
 
-  it("reads back and writes nothing, when nothing changed", async () => {
+  it("reads the ruleset and writes nothing when nothing changed", async () => {
     const before = writes();
     const reads = host.nft.reads;
     await refresh();
@@ -33,24 +33,24 @@ describe("what the loop repairs", () => {
       set: 0,
       map: 0,
       route: 0,
-      neighbour: 0,
+      neighbor: 0,
       device: 0,
       sysctl: 0,
     });
   });
 
-  it("N5: lists once and writes nothing, when the listing fails; rules stay", async () => {
+  it("leaves the rules in place and does not retry when the read fails", async () => {
     const before = writes();
     const reads = host.nft.reads;
-    host.nft.failReads(badListing());
+    host.nft.failReads(readError());
     await refresh();
     assert.equal(host.nft.reads, reads + 1);
     assert.equal(writes(), before);
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.deepEqual(host.fatal, []);
   });
 
-  it("N11: deletes an unknown set", async () => {
+  it("deletes an unknown set", async () => {
     const unknown = { name: "cali40unknown", key: ["ipv4_addr"], interval: false } as const;
     host.nft.edit((transaction) => transaction.addSet(CALICO, unknown));
     await refresh();
@@ -58,7 +58,7 @@ describe("what the loop repairs", () => {
     assert.equal(host.status?.counters.drift.set, 1);
   });
 
-  it("N11: makes a set of the wrong type anew, with the right members and the rules that look it up", async () => {
+  it("recreates a set of the wrong type, with its members and the rules that refer to it", async () => {
     host.nft.edit((transaction) =>
       transaction
         .flushChain(CALICO, "filter-cali-pi-np/default/p")
@@ -66,37 +66,37 @@ describe("what the loop repairs", () => {
         .addSet(CALICO, { name: "cali40s-web", key: ["inet_service"], interval: false }),
     );
     await refresh();
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
   });
 
-  it("N12: restores members that somebody added, removed or flushed", async () => {
+  it("restores a set after another process added, removed or flushed members", async () => {
     const shape = { name: "cali40s-web", key: ["ipv4_addr"], interval: false } as const;
     host.nft.edit((transaction) => transaction.addElements(CALICO, shape, ["1.2.3.4"]));
     await refresh();
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     host.nft.edit((transaction) => transaction.deleteElements(CALICO, shape, ["10.65.0.2"]));
     await refresh();
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     host.nft.edit((transaction) => transaction.flushSet(CALICO, "cali40s-web-net"));
     await refresh();
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.equal(host.status?.counters.drift.set, 3);
   });
 
-  it("restores a chain that somebody flushed", async () => {
+  it("restores a chain that another process flushed", async () => {
     host.nft.edit((transaction) => transaction.flushChain(CALICO, "filter-cali-tw-calia"));
     await refresh();
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.equal(host.status?.counters.drift.chain, 1);
   });
 
-  it("N15: builds a table anew that somebody deleted: chains, sets, members", async () => {
+  it("rebuilds a table that another process deleted", async () => {
     host.nft.edit((transaction) => transaction.deleteTable(CALICO));
     await refresh();
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
   });
 
-  it("restores routes and neighbours that somebody removed", async () => {
+  it("restores a route that another process deleted", async () => {
     host.routes.dropRoute({ destination: "10.65.0.7/32", metric: 1024 });
     await refresh();
     assert.equal(host.routes.listing().length, 2);
@@ -109,29 +109,29 @@ describe("what the loop repairs", () => {
     assert.notEqual(host.nft.readTable("ip", "other"), undefined);
   });
 
-  it("resync() reads back at once", async () => {
+  it("runs immediately on resync()", async () => {
     host.nft.edit((transaction) => transaction.flushChain(CALICO, "filter-cali-tw-calia"));
     dataplane.resync();
     await host.advance(100);
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
   });
 
-  it("does none, where the periods are zero", async () => {
+  it("is disabled when the refresh intervals are zero", async () => {
     await dataplane.stop();
     dataplane = host.start({ NftablesRefreshInterval: "0", IpsetsRefreshInterval: "0" });
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     const reads = host.nft.reads;
     await host.advance(200_000);
     assert.equal(host.nft.reads, reads);
   });
 
-  it("writes a route that somebody else deleted as soon as the kernel tells of it, and counts it", async () => {
-    await host.send(dataplane, ...WORLD);
+  it("restores a deleted route on notification and counts the drift", async () => {
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
     const [route] = host.routes.routes({ family: 4 });
     assert.ok(route !== undefined);
     host.routes.dropRoute(route);
-    host.routes.emit({ kind: "route-gone", route });
+    host.routes.emit({ kind: "route-removed", route });
     await host.settle();
     assert.equal(host.routes.listing().length, 2);
     assert.equal(host.status?.counters.drift.route, 1);

@@ -14,21 +14,21 @@ const HOST6 = "fd07::1";
 const EXT = "192.168.7.2";
 const P = policyId("np/default/p");
 
-/** Sends a datagram, and prints what came of it: an answer of ICMP, or nothing in a while. */
-const KNOCK = `
+/** Script that sends a UDP probe and prints "refused" on an ICMP error, or "timeout" after one second. */
+const UDP_PROBE = `
 const [address, port] = process.argv.slice(1);
 const socket = require("node:dgram").createSocket(address.includes(":") ? "udp6" : "udp4");
-const end = (word) => { console.log(word); process.exit(0); };
+const end = (outcome) => { console.log(outcome); process.exit(0); };
 socket.on("error", (error) => end(error.code === "ECONNREFUSED" ? "refused" : error.code));
 socket.connect(Number(port), address, () => {
   socket.send("x");
-  // Some kernels tell of the answer at the next send only.
+  // Some kernels report the ICMP error only on the next send.
   setTimeout(() => { try { socket.send("x"); } catch {} }, 200);
-  setTimeout(() => end("silence"), 1000);
+  setTimeout(() => end("timeout"), 1000);
 });
 `;
 
-/** What the reference system is known to get wrong, on the kernel. Others are beside the features that they belong to. */
+/** Regression tests for known Calico defects. Feature-specific regressions are tested next to their features. */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
 
@@ -39,7 +39,7 @@ kernelTests(import.meta.filename, () => {
   });
   after(() => lab.close());
 
-  it("defect c: type and code of ICMP are matched together, also where they are negated", async () => {
+  it("matches ICMP type and code as a pair, including when negated", async () => {
     const dataplane = startKernelDataplane();
     const icmp = { ip_version: 4, protocol: { name: "icmp" } } as const;
     await dataplane.send(
@@ -58,7 +58,7 @@ kernelTests(import.meta.filename, () => {
       IN_SYNC,
     );
     await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
-    // Echo request with three codes, and a timestamp request: conntrack takes each for the start of a flow.
+    // Three echo requests with different codes and one timestamp request. Conntrack treats each as a new flow.
     for (const [i, [type, code]] of (
       [
         [8, 0],
@@ -71,31 +71,31 @@ kernelTests(import.meta.filename, () => {
     const counts = (): string =>
       readRuleCounters(dataplane.kernel.nft)
         .filter(({ policy: name, packets }) => name === "np/default/p" && packets > 0n)
-        .map(({ packets, rule: which }) => `${which}: ${packets}`)
+        .map(({ packets, rule: ruleName }) => `${ruleName}: ${packets}`)
         .join(", ");
-    await waitFor("all four have been judged", () => /0: 1, .*1: 2, .*2: 1$/.test(counts()));
+    await waitFor("all four packets are counted", () => /0: 1, .*1: 2, .*2: 1$/.test(counts()));
     await dataplane.stop();
   });
 
-  const knock = (address: string): Promise<string> =>
+  const probe = (address: string): Promise<string> =>
     new Promise((resolve) => {
-      const child = spawn("ip", ["netns", "exec", "ext", process.execPath, "-e", KNOCK, address, "4789"]);
+      const child = spawn("ip", ["netns", "exec", "ext", process.execPath, "-e", UDP_PROBE, address, "4789"]);
       let out = "";
-      child.stdout.setEncoding("utf8").on("data", (piece: string) => (out += piece));
+      child.stdout.setEncoding("utf8").on("data", (chunk: string) => (out += chunk));
       child.on("close", () => resolve(out.trim()));
     });
 
   for (const [action, outcome] of [
-    ["DROP", "silence"],
+    ["DROP", "timeout"],
     ["REJECT", "refused"],
   ] as const)
-    it(`defect f: VXLAN packets of unknown hosts meet the one deny action, ${action}, in both families`, async () => {
+    it(`applies deny action ${action} to IPv4 and IPv6 VXLAN packets from unknown hosts`, async () => {
       const dataplane = startKernelDataplane({ NftablesFilterDenyAction: action });
       await dataplane.send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), IN_SYNC);
       for (const address of [HOST, HOST6]) {
         // The kernel rate-limits ICMP errors, so a rejection can take several datagrams.
-        if (outcome === "refused") await waitFor(`${address} rejects`, async () => (await knock(address)) === outcome);
-        else assert.equal(await knock(address), outcome, address);
+        if (outcome === "refused") await waitFor(`${address} rejects`, async () => (await probe(address)) === outcome);
+        else assert.equal(await probe(address), outcome, address);
       }
       await dataplane.stop();
     });

@@ -10,13 +10,13 @@ import { transcriptInput } from "../testing/transcript.ts";
 
 const FOLDER = new URL("../../testdata/render/", import.meta.url);
 
-/** The worlds of the transcripts have every kind of rule, set, map and table that there is. */
+/** Defines one restart test per golden transcript. The transcripts cover every kind of rule, set, map and table. */
 function defineTests(): void {
   let lab: KernelLab;
 
   before(() => {
     lab = new KernelLab();
-    // Interfaces that the transcripts speak of.
+    // Create the pod interfaces that the transcripts refer to.
     for (const [i, name] of ["a", "b", "c"].entries()) lab.addPod(name, `10.64.0.${i + 2}`);
   });
   after(() => lab.close());
@@ -27,7 +27,7 @@ function defineTests(): void {
   ): Promise<KernelDataplane> => {
     const dataplane = startKernelDataplane(settings);
     await dataplane.send(...messages, IN_SYNC);
-    await waitFor("it is settled", () => dataplane.status()?.phase === "in-sync");
+    await waitFor("the dataplane is in sync", () => dataplane.status()?.phase === "in-sync");
     return dataplane;
   };
   const counters = (dataplane: KernelDataplane): readonly number[] => {
@@ -40,12 +40,12 @@ function defineTests(): void {
     const skip = transcript.includes("dscp set") && skipWithoutDscp();
     it(`a restart writes nothing with the rules of ${file}`, { skip }, async () => {
       const { messages, settings } = transcriptInput(transcript);
-      const texts = Object.fromEntries(settings);
-      const first = await run(texts, messages);
+      const rawSettings = Object.fromEntries(settings);
+      const first = await run(rawSettings, messages);
       const written = counters(first);
       const generation = first.kernel.nft.generation();
       await first.stop();
-      const second = await run(texts, messages);
+      const second = await run(rawSettings, messages);
       assert.ok((written[0] ?? 0) > 0);
       assert.deepEqual(new Set(counters(second)), new Set([0]));
       assert.equal(second.kernel.nft.generation(), generation);

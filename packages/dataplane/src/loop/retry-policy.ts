@@ -13,7 +13,7 @@ export class RetryPolicy {
     this.#backoff = new Backoff({ initialMs: 100, maxMs: 10_000 }, random);
   }
 
-  /** Takes the failures of one apply. Returns the monotonic time of the retry, or `Infinity` if there are none. */
+  /** Records the failures of one apply. Returns the monotonic time of the retry, or `Infinity` if nothing failed. */
   retryAtMs(failures: readonly ApplyFailure[], nowMs: number): number {
     for (const [key, seenMs] of this.#lastSeenMs) if (nowMs - seenMs > FORGET_MS) this.#lastSeenMs.delete(key);
     const known = this.#lastSeenMs.size;

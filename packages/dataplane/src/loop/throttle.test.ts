@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Throttle } from "./throttle.ts";
 
-it("Throttle.take() gives one permit at the start, then one each 100 ms", () => {
+it("Throttle.take() grants one permit initially, then one every 100 ms", () => {
   const throttle = new Throttle(1000);
   assert.equal(throttle.take(1000), 0);
   assert.equal(throttle.take(1000), 100);
@@ -11,7 +11,7 @@ it("Throttle.take() gives one permit at the start, then one each 100 ms", () => 
   assert.equal(throttle.take(1150), 50);
 });
 
-it("Throttle.take() saves up ten permits, when nobody takes one for long", () => {
+it("Throttle.take() accumulates at most ten permits while idle", () => {
   const throttle = new Throttle(0);
   const permits = Array.from({ length: 12 }, () => throttle.take(60_000)).filter((waitMs) => waitMs === 0);
   assert.equal(permits.length, 10);

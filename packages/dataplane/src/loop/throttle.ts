@@ -1,6 +1,6 @@
 /**
- * A bucket of permits: it holds ten, starts with one and gains one each 100 ms. A quiet dataplane applies at once, a busy
- * one ten times a second.
+ * Token bucket that rate-limits applies. It starts with one permit and by default gains one every 100 ms, up to ten. An
+ * idle dataplane therefore applies immediately, and a busy dataplane ten times per second.
  */
 export class Throttle {
   readonly #capacity: number;
@@ -14,7 +14,7 @@ export class Throttle {
     this.#filledAtMs = nowMs;
   }
 
-  /** Takes a permit: 0. Or gives the milliseconds until there is one. */
+  /** Consumes a permit and returns 0, or returns the milliseconds until a permit is available. */
   take(nowMs: number): number {
     const gained = Math.floor((nowMs - this.#filledAtMs) / this.#intervalMs);
     if (gained > 0) {

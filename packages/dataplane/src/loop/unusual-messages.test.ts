@@ -13,10 +13,10 @@ import {
   profile,
   rule,
   tier,
-  tunnelEnd,
+  tunnelEndpoint,
   workload,
 } from "../testing/messages.ts";
-import { smallHost, WORLD } from "../testing/small-world.ts";
+import { singlePodHost, INITIAL_MESSAGES } from "../testing/single-pod-fixture.ts";
 
 const SETTINGS = {
   FelixHostname: "oak",
@@ -44,8 +44,10 @@ const RULES = [
   rule("log", { icmp: { type: 8, code: 0 }, not_icmp: { type: 3 }, metadata: { annotations: new Map([["a", "b"]]) } }),
 ];
 
-/** One of nearly every kind, in order of reference. The pod of `WORLD` has nothing to do with any of them. */
-const OTHERS: readonly ToDataplane[] = [
+/**
+ * Messages to fuzz, of nearly every type, in dependency order. The pod in `INITIAL_MESSAGES` depends on none of them.
+ */
+const SEED_MESSAGES: readonly ToDataplane[] = [
   ipSet("s:odd", "IP", "10.3.0.1", "fd00::3"),
   ipSet("n:odd", "IP_AND_PORT", "10.3.0.1,tcp:80"),
   policy(P, RULES, RULES),
@@ -74,8 +76,8 @@ const OTHERS: readonly ToDataplane[] = [
   }),
   clusterRoute("10.70.0.0/26", { dst_node_name: "elm", dst_node_ip: "192.168.0.2", nat_outgoing: true }),
   clusterRoute("fd70::/122", { dst_node_name: "elm", dst_node_ip: "fd00::2", ip_pool_type: "NO_ENCAP" }),
-  tunnelEnd("elm", "10.70.0.0, 66:00:00:00:00:02, 192.168.0.2", "fd70::, 66:00:00:00:00:03, fd00::2"),
-  tunnelEnd("oak", "10.65.1.0, 66:00:00:00:00:04, 192.168.0.1"),
+  tunnelEndpoint("elm", "10.70.0.0, 66:00:00:00:00:02, 192.168.0.2", "fd70::, 66:00:00:00:00:03, fd00::2"),
+  tunnelEndpoint("oak", "10.65.1.0, 66:00:00:00:00:04, 192.168.0.1"),
   encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true, ipip_enabled: true }),
   {
     msg: "HostMetadataUpdate",
@@ -108,7 +110,7 @@ const OTHERS: readonly ToDataplane[] = [
 
 const TEXTS = ["", " ", "x".repeat(16), "x".repeat(70_000), "cali/x", "a\0b", "\ud800", "é".repeat(8), "10.66.0.1/33"];
 const ADDRESSES = ["10.66.0.1", "10.66.0.1/32", "0.0.0.0/0", "::/0", "fd66::1/128", "::ffff:10.66.0.1", "fe80::1/64"];
-const WORDS = [
+const TOKENS = [
   "nonsense",
   "-1",
   "*",
@@ -122,50 +124,50 @@ const WORDS = [
 ];
 const NUMBERS = [0, -1, 0.5, 64, 255, 256, 65_536, 2 ** 32, 2 ** 53, 1e308, NaN, Infinity];
 
-const oddText = fc.constantFrom(...TEXTS, ...ADDRESSES, ...WORDS);
-const oddNumber = fc.constantFrom(...NUMBERS);
+const edgeCaseString = fc.constantFrom(...TEXTS, ...ADDRESSES, ...TOKENS);
+const edgeCaseNumber = fc.constantFrom(...NUMBERS);
 
-/** What is referred to, the sender has sent: names of policies, profiles and sets stay; so does what makes a layer. */
-const KEPT = new Set(["msg", "profile_ids", "tiers", "forward_tiers", "src_ip_set_ids", "dst_ip_set_ids"]);
-/** No per-object guard covers these: they rely on the validation at the wire boundary. */
-const VALIDATED = new Set(["dscp", "ip_pool_type"]);
-const LAYER = new Set(["untracked", "pre_dnat"]);
+/** Fields that are not fuzzed, because the calculation graph guarantees valid message types and references. */
+const REFERENCE_FIELDS = new Set(["msg", "profile_ids", "tiers", "forward_tiers", "src_ip_set_ids", "dst_ip_set_ids"]);
+/** Fields that are not fuzzed, because the dataplane relies on the agent's input validation for them. */
+const VALIDATED_FIELDS = new Set(["dscp", "ip_pool_type"]);
+const LAYER_FIELDS = new Set(["untracked", "pre_dnat"]);
 
-/** The same value with odd ones in place of some of its parts, of the same types. */
-function odd(value: unknown): fc.Arbitrary<unknown> {
+/** Generates copies of `value` in which some fields are replaced by edge-case values of the same type. */
+function mutate(value: unknown): fc.Arbitrary<unknown> {
   const sometimes = (other: fc.Arbitrary<unknown>): fc.Arbitrary<unknown> =>
     fc.oneof({ arbitrary: fc.constant(value), weight: 4 }, { arbitrary: other, weight: 1 });
-  if (typeof value === "string") return sometimes(oddText);
-  if (typeof value === "number") return sometimes(oddNumber);
+  if (typeof value === "string") return sometimes(edgeCaseString);
+  if (typeof value === "number") return sometimes(edgeCaseNumber);
   if (typeof value === "boolean") return sometimes(fc.constant(!value));
   if (Array.isArray(value)) {
-    const same = fc.tuple(...value.map(odd));
+    const items = fc.tuple(...value.map(mutate));
     return fc.oneof(
-      same,
+      items,
       fc.constant([]),
-      fc.tuple(same, same).map((lists) => lists.flat()),
+      fc.tuple(items, items).map((lists) => lists.flat()),
     );
   }
   if (value instanceof Map || typeof value !== "object" || value === null) return fc.constant(value);
   const isReferredTo = "msg" in value && typeof value.msg === "string" && /^(Active|IPSet)/.test(value.msg);
   const fields = Object.entries(value).map(([key, field]): [string, fc.Arbitrary<unknown>] => [
     key,
-    KEPT.has(key) || VALIDATED.has(key) || LAYER.has(key) || (isReferredTo && key === "id")
+    REFERENCE_FIELDS.has(key) || VALIDATED_FIELDS.has(key) || LAYER_FIELDS.has(key) || (isReferredTo && key === "id")
       ? fc.constant(field)
-      : odd(field),
+      : mutate(field),
   ]);
   return fc.record(Object.fromEntries(fields));
 }
 
-describe("createDataplane() and messages of odd contents", () => {
-  it("ends at none of them, and all else is in the kernel", async () => {
-    const messages = fc.tuple(...OTHERS.map((message) => odd(message) as fc.Arbitrary<ToDataplane>));
+describe("createDataplane() with fuzzed messages", () => {
+  it("keeps running and programs an unrelated pod", async () => {
+    const messages = fc.tuple(...SEED_MESSAGES.map((message) => mutate(message) as fc.Arbitrary<ToDataplane>));
     const run = async (sent: readonly ToDataplane[]): Promise<void> => {
-      const host = smallHost();
+      const host = singlePodHost();
       host.routes.setLink(6, "calib");
       host.routes.addAddress(2, "192.168.0.1/24");
       const dataplane = host.start(SETTINGS);
-      await host.send(dataplane, ...sent, ...WORLD);
+      await host.send(dataplane, ...sent, ...INITIAL_MESSAGES);
       await host.advance(500);
       assert.deepEqual(
         host.fatal.map(({ message }) => message),
@@ -184,7 +186,7 @@ describe("createDataplane() and messages of odd contents", () => {
       ]);
       await dataplane.stop();
     };
-    // The same messages each time, but for the long form.
+    // Use a fixed seed unless long tests are enabled.
     const parameters = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 2000 } : { numRuns: 60, seed: 1 };
     await fc.assert(fc.asyncProperty(messages, run), parameters);
   });

@@ -50,9 +50,9 @@ export class CniLab extends KernelLab {
     return interfaces.find(({ name }) => name.startsWith("veth"))?.name ?? "";
   }
 
-  /** Ends the pod's processes and deletes its interface and namespace. */
+  /** Kills the pod's processes and deletes its interface and namespace. */
   detach(pod: string): void {
-    this.endPrograms(pod);
+    this.killProcesses(pod);
     this.run(`ip -n ${pod} link del eth0`);
     this.run(`ip netns del ${pod}`);
   }

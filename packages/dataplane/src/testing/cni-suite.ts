@@ -46,8 +46,8 @@ export async function assertPaths(
   lab: CniLab,
   paths: { open?: readonly Path[]; closed?: readonly Path[] },
 ): Promise<void> {
-  const check = (expected: string, some: readonly Path[] = []): Promise<void>[] =>
-    some.flatMap(([from, to]) =>
+  const check = (expected: string, selected: readonly Path[] = []): Promise<void>[] =>
+    selected.flatMap(([from, to]) =>
       (typeof to === "number" ? podAddresses(to) : to).map(async (address) => {
         assert.equal(
           await lab.connect(from, address, 80),
@@ -57,7 +57,7 @@ export async function assertPaths(
       }),
     );
   await Promise.all(check("connected", paths.open));
-  await Promise.all(check("silence", paths.closed));
+  await Promise.all(check("timeout", paths.closed));
 }
 
 const OUTSIDE = ["192.168.7.2", "fd07::2"];
@@ -74,7 +74,7 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
     before(async () => {
       lab = new CniLab();
       lab.run("sysctl -qw net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0");
-      // The rules precede the first pod and its bridge, as after a reboot.
+      // Program the rules before the first pod and its bridge exist, as after a reboot.
       await (await startCniDataplane()).stop();
       for (const [i, name] of ["a", "b", "server"].entries()) lab.attach(plugin, name, i + 2);
       await Promise.all(["a", "server", "ext", undefined].map((name) => lab.serve(name, 80)));
@@ -91,7 +91,7 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       await dataplane.stop();
     });
 
-    void test("closes pods that start while the agent is not running", async () => {
+    void test("blocks pods that start while the agent is not running", async () => {
       await assertPaths(lab, {
         closed: [
           ["ext", 4],
@@ -149,7 +149,7 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       assert.equal(await echo("alive"), "alive");
     });
 
-    void test("closes a pod until its endpoint arrives, and after it is removed", async () => {
+    void test("blocks a pod until its endpoint arrives, and after the endpoint is removed", async () => {
       lab.attach(plugin, "new", 5);
       await lab.serve("new", 80);
       const paths: Path[] = [
@@ -186,8 +186,8 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
     });
 
     void test("does not pass a deleted pod's policy or connections to the next pod with its address", async () => {
-      const server = await lab.openDatagrams("server", "10.65.0.4", 53);
-      const first = await lab.openDatagrams("a", "10.65.0.2", 5000);
+      const server = await lab.openUdpSocket("server", "10.65.0.4", 53);
+      const first = await lab.openUdpSocket("a", "10.65.0.2", 5000);
       first.send("10.65.0.4", 53, "query");
       assert.equal(await server.receive(), "query");
       server.send("10.65.0.2", 5000, "reply");
@@ -200,7 +200,7 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       await assertPaths(lab, { closed: [["next", 4]] });
 
       await dataplane.send(cniPod("next", 2, "isolated"));
-      const second = await lab.openDatagrams("next", "10.65.0.2", 5000);
+      const second = await lab.openUdpSocket("next", "10.65.0.2", 5000);
       second.send("10.65.0.4", 53, "inherited");
       assert.equal(await server.receive(), "");
       await dataplane.send(cniPod("next", 2, "open"));
@@ -208,9 +208,9 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       assert.deepEqual(dataplane.status()?.protection, { workloads: 3, problems: [] });
     });
 
-    void test("does not pass them on either if the address is reused while the agent is stopped", async () => {
-      const outside = await lab.openDatagrams("ext", "192.168.7.2", 53);
-      const first = await lab.openDatagrams("b", "10.65.0.3", 5000);
+    void test("does not pass on policy or connections when an address is reused while the agent is stopped", async () => {
+      const outside = await lab.openUdpSocket("ext", "192.168.7.2", 53);
+      const first = await lab.openUdpSocket("b", "10.65.0.3", 5000);
       first.send("192.168.7.2", 53, "query");
       assert.equal(await outside.receive(), "query");
       outside.send("10.65.0.3", 5000, "reply");
@@ -218,11 +218,11 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
 
       await dataplane.stop();
       lab.detach("b");
-      lab.attach(plugin, "heir", 3);
+      lab.attach(plugin, "successor", 3);
       dataplane = await startCniDataplane(cniPod("b", 3, "open"));
-      await assertPaths(lab, { closed: [["heir", OUTSIDE]] });
-      await dataplane.send(cniPod("heir", 3, "isolated"));
-      (await lab.openDatagrams("heir", "10.65.0.3", 5000)).send("192.168.7.2", 53, "inherited");
+      await assertPaths(lab, { closed: [["successor", OUTSIDE]] });
+      await dataplane.send(cniPod("successor", 3, "isolated"));
+      (await lab.openUdpSocket("successor", "10.65.0.3", 5000)).send("192.168.7.2", 53, "inherited");
       assert.equal(await outside.receive(), "");
     });
 
@@ -238,8 +238,8 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       await dataplane.stop();
       lab.attach(plugin, "early", 7);
       lab.run("ip -n early addr add 10.65.9.9/32 dev eth0");
-      const outside = await lab.openDatagrams("ext", "192.168.7.2", 54);
-      (await lab.openDatagrams("early", "10.65.9.9", 5000)).send("192.168.7.2", 54, "spoofed");
+      const outside = await lab.openUdpSocket("ext", "192.168.7.2", 54);
+      (await lab.openUdpSocket("early", "10.65.9.9", 5000)).send("192.168.7.2", 54, "spoofed");
       const received = await outside.receive();
       dataplane = await startCniDataplane();
       assert.equal(received, "");

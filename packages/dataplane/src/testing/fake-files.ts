@@ -1,38 +1,38 @@
 import type { HostFiles } from "../kernel/host-files.ts";
 
-/** Files in memory. */
+/** In-memory implementation of {@link HostFiles}. */
 export class FakeFiles implements HostFiles {
-  /** By path. */
-  readonly texts: Map<string, string> = new Map();
+  /** File contents by path. */
+  readonly contents: Map<string, string> = new Map();
   /** Paths that were written, in order. */
   readonly writes: string[] = [];
-  /** Writes fail while it is set. */
+  /** If true, writes fail as on a full disk. */
   isFull = false;
-  /** Paths that hold this text can neither be written nor removed. */
-  refused: string | undefined;
+  /** Writes and removals fail for paths that contain this substring. */
+  failingPath: string | undefined;
 
   read(path: string): string | undefined {
-    return this.texts.get(path);
+    return this.contents.get(path);
   }
 
   list(directory: string): string[] {
     const prefix = `${directory}/`;
-    return [...this.texts.keys()].filter((path) => path.startsWith(prefix)).map((path) => path.slice(prefix.length));
+    return [...this.contents.keys()].filter((path) => path.startsWith(prefix)).map((path) => path.slice(prefix.length));
   }
 
   write(path: string, text: string): void {
     if (this.isFull) throw new Error("no space left");
     this.#check(path);
     this.writes.push(path);
-    this.texts.set(path, text);
+    this.contents.set(path, text);
   }
 
   remove(path: string): void {
     this.#check(path);
-    this.texts.delete(path);
+    this.contents.delete(path);
   }
 
   #check(path: string): void {
-    if (this.refused !== undefined && path.includes(this.refused)) throw new Error(`name too long: ${path}`);
+    if (this.failingPath !== undefined && path.includes(this.failingPath)) throw new Error(`name too long: ${path}`);
   }
 }

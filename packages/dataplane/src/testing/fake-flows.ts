@@ -2,16 +2,16 @@ import type { Flow } from "@bulrush/netlink";
 import type { FlowAccess } from "../kernel/kernel.ts";
 import type { FakeRoutes } from "./fake-routes.ts";
 
-/** Records whose flows were deleted, and which routes there were at that moment. */
+/** Fake conntrack table. Records the addresses whose entries were deleted, and the routes at each deletion. */
 export class FakeFlows implements FlowAccess {
-  /** What is tracked, for `deleteFlowsWhere`. */
+  /** The conntrack entries that `deleteFlowsWhere` filters. */
   tracked: Flow[] = [];
-  /** How often the flows were listed. */
-  listed = 0;
+  /** Number of conntrack dumps. */
+  dumpCount = 0;
   readonly deleted: string[] = [];
-  /** The listing of routes at each deletion. */
-  readonly routesThen: (readonly string[])[] = [];
-  /** Deletions of this address fail; "*": those by `deleteFlowsWhere`. */
+  /** Snapshot of the routing table at each `deleteFlowsOf` call. */
+  readonly routesAtDeletion: (readonly string[])[] = [];
+  /** Address for which `deleteFlowsOf` fails, or "*" to make `deleteFlowsWhere` fail. */
   failing: string | undefined;
   readonly #routes: FakeRoutes;
 
@@ -22,11 +22,11 @@ export class FakeFlows implements FlowAccess {
   deleteFlowsOf(addresses: readonly string[]): void {
     if (this.failing !== undefined && addresses.includes(this.failing)) throw new Error("EBUSY");
     this.deleted.push(...addresses);
-    this.routesThen.push(this.#routes.listing());
+    this.routesAtDeletion.push(this.#routes.listing());
   }
 
   deleteFlowsWhere(matches: (flow: Flow) => boolean): number {
-    this.listed++;
+    this.dumpCount++;
     if (this.failing === "*") throw new Error("EBUSY");
     const before = this.tracked.length;
     this.tracked = this.tracked.filter((flow) => !matches(flow));

@@ -12,42 +12,42 @@ import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 import { testConfig } from "./config.ts";
 import { FakeFiles } from "./fake-files.ts";
 import { FakeFlows } from "./fake-flows.ts";
-import { FakeNeighbours } from "./fake-neighbours.ts";
+import { FakeNeighbors } from "./fake-neighbors.ts";
 import { FakeRoutes } from "./fake-routes.ts";
 import { FakeSysctls } from "./fake-sysctls.ts";
 
-/** One host of fakes: a kernel that outlives dataplanes, a clock that stands still, and what a dataplane told. */
+/** Test host with a fake kernel that survives dataplane restarts, a manual clock, and a record of dataplane events. */
 export class FakeHost {
   readonly nft: FakeNft;
   readonly routes: FakeRoutes = new FakeRoutes();
   readonly flows: FakeFlows = new FakeFlows(this.routes);
   readonly sysctls: FakeSysctls = new FakeSysctls();
-  /** Settings of interfaces: "wireguard.cali/threaded". */
+  /** Interface attributes in sysfs, by paths such as "wireguard.cali/threaded". */
   readonly virtualDevices: FakeSysctls = new FakeSysctls();
   readonly files: FakeFiles = new FakeFiles();
-  /** Devices behind which a machine has said that it is here. */
+  /** Indexes of the interfaces on which a VM's ARP announcement is waiting to be read. */
   readonly announced: Set<number> = new Set();
   readonly wireguard: FakeWireguard = new FakeWireguard((name) => {
     const link = this.routes.link(name);
     return link?.kind === "wireguard" ? link : undefined;
   });
-  /** How many private keys were made. Each is 32 equal bytes: 0x40, 0x48, ... */
-  #keys = 0;
+  /** Number of WireGuard private keys generated. Each key repeats one byte: 0x40, then 0x48, and so on. */
+  #keyCount = 0;
   readonly clock: ManualClock = new ManualClock();
   readonly applied: number[] = [];
   readonly messages: FromDataplane[] = [];
   readonly logs: string[] = [];
   readonly fatal: Error[] = [];
-  /** What was asked of the watch, in order. */
-  readonly watching: ("pause" | "resume")[] = [];
-  /** Who has the packet log; to be set for another program. */
+  /** Calls made on the nftables watch, in order. */
+  readonly watchCalls: ("pause" | "resume")[] = [];
+  /** The current NFLOG subscriber. Set it to simulate another process that has bound the NFLOG groups. */
   logMonitor: Parameters<Kernel["openLogMonitor"]>[0] | undefined;
   readonly flowBatches: FlowBatch[] = [];
-  readonly neighbours: FakeNeighbours = new FakeNeighbours();
-  /** Nobody may listen to announcements, as without NET_RAW. */
-  isDeaf = false;
-  /** The next dataplane cannot listen to changes of nf_tables. */
-  refusesWatch = false;
+  readonly neighbors: FakeNeighbors = new FakeNeighbors();
+  /** If true, opening an ARP announcement watch fails, as it does without CAP_NET_RAW. */
+  failAnnouncementWatch = false;
+  /** If true, opening the nftables watch fails. */
+  failNftWatch = false;
   status: DataplaneStatus | undefined;
   #watch: Parameters<Kernel["openNftWatch"]>[0] | undefined;
 
@@ -55,7 +55,7 @@ export class FakeHost {
     this.nft = new FakeNft(options);
   }
 
-  /** A dataplane on this host. Jitter is at its least. */
+  /** Starts a dataplane on this host, with timer jitter fixed at its minimum. */
   start(settings: Readonly<Record<string, string>> = {}): InspectableDataplane {
     const { flows, nft, routes, sysctls } = this;
     const kernel: Kernel = {
@@ -67,19 +67,19 @@ export class FakeHost {
       files: this.files,
       wireguard: {
         open: () => (routes.missingKinds.has("wireguard") ? undefined : this.wireguard),
-        newKey: () => Buffer.alloc(32, 0x40 + 8 * (this.#keys++ % 8)).toString("base64"),
+        newKey: () => Buffer.alloc(32, 0x40 + 8 * (this.#keyCount++ % 8)).toString("base64"),
       },
       openAnnouncementWatch: (device) => {
-        if (this.isDeaf) throw new Error("Operation not permitted");
-        return { heard: () => this.announced.delete(device), close: () => undefined };
+        if (this.failAnnouncementWatch) throw new Error("Operation not permitted");
+        return { poll: () => this.announced.delete(device), close: () => undefined };
       },
-      openNeighbourResponder: (options) => this.neighbours.open(options),
+      openNeighborResponder: (options) => this.neighbors.open(options),
       openMonitor: (callbacks) => routes.openMonitor(callbacks),
       openNftWatch: (callbacks) => {
-        if (this.refusesWatch) throw new Error("no listener");
+        if (this.failNftWatch) throw new Error("no listener");
         this.#watch = callbacks;
-        const pause = (): void => void this.watching.push("pause");
-        const resume = (): void => void this.watching.push("resume");
+        const pause = (): void => void this.watchCalls.push("pause");
+        const resume = (): void => void this.watchCalls.push("resume");
         return { pause, resume, close: () => Promise.resolve() };
       },
       openLogMonitor: (options) => {
@@ -112,8 +112,8 @@ export class FakeHost {
     });
   }
 
-  /** Changes the ruleset as another program would, and lets the kernel tell of it. */
-  async editLoudly(
+  /** Simulates a ruleset change by another process, including the kernel's notification. */
+  async editAndNotify(
     change: (transaction: Transaction) => void,
     tables: readonly string[] = ["ip calico"],
   ): Promise<void> {
@@ -122,27 +122,27 @@ export class FakeHost {
     await this.settle();
   }
 
-  /** The kernel has lost notices of changes. */
-  async loseNotices(): Promise<void> {
+  /** Simulates an overflow that drops nftables notifications. */
+  async dropNotifications(): Promise<void> {
     this.#watch?.onLost();
     await this.settle();
   }
 
-  /** Sends, and lets the loop run without moving time. */
+  /** Sends messages and runs the apply loop without advancing the clock. */
   async send(dataplane: DataplaneHandle, ...messages: readonly ToDataplane[]): Promise<void> {
     await dataplane.send(messages);
     await this.settle();
   }
 
-  /** Lets everything run that needs no time. */
+  /** Runs pending asynchronous work without advancing the clock. */
   async settle(): Promise<void> {
     for (let i = 0; i < 5; i++) await this.clock.advance(0);
   }
 
-  /** Moves time, and lets the loop run at each step of 50 ms. */
-  async advance(spanMs: number): Promise<void> {
-    for (let left = spanMs; left > 0; left -= 50) {
-      await this.clock.advance(Math.min(50, left));
+  /** Advances the clock in 50 ms steps and runs the apply loop after each step. */
+  async advance(durationMs: number): Promise<void> {
+    for (let remainingMs = durationMs; remainingMs > 0; remainingMs -= 50) {
+      await this.clock.advance(Math.min(50, remainingMs));
       await this.settle();
     }
   }
@@ -154,8 +154,8 @@ export class FakeHost {
     return table;
   }
 
-  /** What would have to be written to make the kernel's tables those of `renderRuleset` on these messages: "" is right. */
-  missing(messages: readonly ToDataplane[], settings: Readonly<Record<string, string>> = {}): string {
+  /** Returns the nftables operations needed to make the kernel match `renderRuleset(messages)`, or "" if it matches. */
+  rulesetDiff(messages: readonly ToDataplane[], settings: Readonly<Record<string, string>> = {}): string {
     const transaction = new Transaction();
     for (const table of renderRuleset(messages, testConfig(settings)))
       planTable(table, this.table(table.family), transaction);

@@ -2,14 +2,14 @@ import { type Filter, type Qdisc, QDISC_INGRESS, QDISC_ROOT, type RouteOperation
 
 type QueueWrite = Extract<RouteOperation, { readonly kind: "replace-qdisc" | "delete-qdisc" | "add-redirect" }>;
 
-/** Queueing disciplines and filters in memory. A device has a queue of its own kind at its root until one is put there. */
+/** In-memory qdiscs and traffic control filters. A device's default root qdisc is not listed. */
 export class FakeQueues {
   readonly #isDevice: (index: number) => boolean;
   readonly #qdiscs = new Map<string, Qdisc>();
   readonly #filters = new Map<number, Filter[]>();
-  /** Devices that take no qdisc. */
-  readonly refusing: Set<number> = new Set();
-  /** How often qdiscs were listed. */
+  /** Indexes of the interfaces on which adding a qdisc fails with EINVAL. */
+  readonly failingDevices: Set<number> = new Set();
+  /** Number of qdisc dumps. */
   listings = 0;
 
   constructor(isDevice: (index: number) => boolean) {
@@ -25,7 +25,7 @@ export class FakeQueues {
     return this.#filters.get(device) ?? [];
   }
 
-  /** Puts a qdisc there as somebody else would. */
+  /** Simulates another process adding a qdisc. */
   put(qdisc: Qdisc): void {
     this.#qdiscs.set(`${qdisc.device} ${qdisc.parent}`, qdisc);
   }
@@ -48,7 +48,7 @@ export class FakeQueues {
     const key = `${device} ${parent}`;
     if (!this.#isDevice(device)) return "ENODEV";
     if (operation.kind === "replace-qdisc") {
-      if (this.refusing.has(device)) return "EINVAL";
+      if (this.failingDevices.has(device)) return "EINVAL";
       const { qdisc } = operation;
       const bucket = qdisc.kind === "tbf" ? { bucket: qdisc.bucket } : {};
       this.#qdiscs.set(key, { device, kind, handle: 1, parent, ...bucket });

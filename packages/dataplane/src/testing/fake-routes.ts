@@ -3,7 +3,7 @@ import {
   type Filter,
   type InterfaceAddress,
   type Link,
-  type Neighbour,
+  type Neighbor,
   NetlinkError,
   type OperationFailure,
   type Qdisc,
@@ -19,35 +19,35 @@ import type { PlainLink, RouteScope, VxlanInfo } from "@bulrush/netlink/testing"
 import type { RouteAccess } from "../kernel/kernel.ts";
 import { FakeQueues } from "./fake-queues.ts";
 
-/** linux/rtnetlink.h: RT_TABLE_MAIN */
+/** ID of the main routing table (RT_TABLE_MAIN in linux/rtnetlink.h). */
 const MAIN_TABLE = 254;
 
 type MonitorCallbacks = Pick<RouteMonitorOptions, "onEvents" | "onResync" | "onError">;
 
-/** Links, addresses, routes and neighbours in memory, with the kernel's manners as far as the tests need them. */
+/** In-memory links, addresses, routes and neighbors. Models the kernel behavior that the tests depend on. */
 export class FakeRoutes implements RouteAccess {
-  /** Every write that was tried, in order, as "replace-route 10.0.0.1/32". */
+  /** All attempted writes in order, formatted like "replace-route 10.0.0.1/32". */
   readonly writes: string[] = [];
-  /** How often routes were listed. */
+  /** Number of route dumps. */
   routeListings = 0;
-  /** Listings of routes fail while it is set: all of them, or those of a family. */
+  /** Makes route dumps fail: `true` for all dumps, 4 or 6 for one IP family. */
   failListings: boolean | 4 | 6 = false;
-  /** Writes are done, and their answers lost, while it is set. */
-  loseAnswers = false;
+  /** If true, writes take effect but then throw ENOBUFS, as if their acknowledgments were lost. */
+  dropAcks = false;
   /** Writes of this destination or address fail with EPERM. */
   failWritesOf: string | undefined;
-  /** Devices on which IPv6 is off (disable_ipv6): addresses and routes of IPv6 fail there with EACCES. */
+  /** Indexes of the interfaces with `disable_ipv6` set. IPv6 address and route writes on them fail with EACCES. */
   readonly withoutIpv6: Set<number> = new Set();
-  /** As a kernel older than 5.18: addresses do not say who wrote them. */
-  forgetsAddressProtocols = false;
-  /** Kinds of devices that this kernel does not have. */
+  /** If true, addresses lose their protocol (IFA_PROTO), as on kernels older than 5.18. */
+  omitAddressProtocols = false;
+  /** Link types that the fake kernel does not support. */
   readonly missingKinds: Set<string> = new Set();
-  /** The kernel does not give an index twice in a long time. */
+  /** Next interface index. As in the kernel, the indexes of deleted interfaces are not reused. */
   #nextIndex = 1000;
   readonly #links = new Map<number, Link>();
   readonly #addresses: InterfaceAddress[] = [];
   readonly #routes = new Map<string, Route>();
-  readonly #neighbours = new Map<string, Neighbour>();
+  readonly #neighbors = new Map<string, Neighbor>();
   readonly #rules: RoutingRule[] = [];
   readonly #monitors = new Set<MonitorCallbacks>();
   readonly queues: FakeQueues = new FakeQueues((index) => this.#links.has(index));
@@ -82,8 +82,8 @@ export class FakeRoutes implements RouteAccess {
     );
   }
 
-  neighbours(filter: { readonly device?: number; readonly forwarding?: boolean } = {}): Neighbour[] {
-    return [...this.#neighbours.values()].filter(
+  neighbors(filter: { readonly device?: number; readonly forwarding?: boolean } = {}): Neighbor[] {
+    return [...this.#neighbors.values()].filter(
       ({ device, forwarding }) =>
         (filter.device === undefined || filter.device === device) &&
         (filter.forwarding === true) === (forwarding === true),
@@ -106,10 +106,10 @@ export class FakeRoutes implements RouteAccess {
     const failures: OperationFailure[] = [];
     for (const [index, operation] of operations.entries()) {
       this.writes.push(describe(operation));
-      const errno = this.#one(operation);
+      const errno = this.#applyOperation(operation);
       if (errno !== undefined) failures.push({ index, operation, error: failure(operation.kind, errno) });
     }
-    if (this.loseAnswers) throw failure("Write routes", "ENOBUFS");
+    if (this.dropAcks) throw failure("Write routes", "ENOBUFS");
     return failures;
   }
 
@@ -127,26 +127,26 @@ export class FakeRoutes implements RouteAccess {
     };
   }
 
-  /** What a person would list: "10.0.0.1/32 dev cali1 proto 3 metric 1024", sorted. */
-  listing(wanted: number = MAIN_TABLE): string[] {
+  /** Returns a table's routes, sorted and formatted like "10.0.0.1/32 dev cali1 proto 3 metric 1024". */
+  listing(tableId: number = MAIN_TABLE): string[] {
     return [...this.#routes.values()]
-      .filter(({ table = MAIN_TABLE }) => table === wanted)
+      .filter(({ table = MAIN_TABLE }) => table === tableId)
       .map(({ destination, device, metric, mtu, onlink, protocol, source, type, via }) => {
         const name = device === undefined ? "-" : (this.#links.get(device)?.name ?? `if${device}`);
-        const words = [`${destination} dev ${name} proto ${protocol ?? 3} metric ${metric ?? 0}`];
-        if (source !== undefined) words.push(`src ${source}`);
-        if (via !== undefined) words.push(`via ${via}`);
-        if (onlink === true) words.push("onlink");
-        if (mtu !== undefined) words.push(`mtu ${mtu}`);
-        if (type !== undefined && type !== "unicast") words.push(type);
-        return words.join(" ");
+        const parts = [`${destination} dev ${name} proto ${protocol ?? 3} metric ${metric ?? 0}`];
+        if (source !== undefined) parts.push(`src ${source}`);
+        if (via !== undefined) parts.push(`via ${via}`);
+        if (onlink === true) parts.push("onlink");
+        if (mtu !== undefined) parts.push(`mtu ${mtu}`);
+        if (type !== undefined && type !== "unicast") parts.push(type);
+        return parts.join(" ");
       })
       .sort();
   }
 
-  /** "10.0.0.1 dev cali1 MAC", and "fdb MAC dev vxlan.calico to 192.168.0.2". */
-  neighbourListing(): string[] {
-    return [...this.#neighbours.values()]
+  /** Returns neighbor entries like "10.0.0.1 dev cali1 MAC" and FDB entries like "fdb MAC dev vxlan.calico to IP". */
+  neighborListing(): string[] {
+    return [...this.#neighbors.values()]
       .map(({ address = "-", device, forwarding, mac = "-" }) => {
         const name = this.#links.get(device)?.name ?? "-";
         return forwarding === true ? `fdb ${mac} dev ${name} to ${address}` : `${address} dev ${name} ${mac}`;
@@ -154,12 +154,12 @@ export class FakeRoutes implements RouteAccess {
       .sort();
   }
 
-  /** Puts a neighbour or forwarding entry there as somebody else would. */
-  putNeighbour(neighbour: Neighbour): void {
-    this.#neighbours.set(neighbourKey(neighbour), neighbour);
+  /** Simulates another process adding a neighbor or FDB entry. */
+  putNeighbor(neighbor: Neighbor): void {
+    this.#neighbors.set(neighborKey(neighbor), neighbor);
   }
 
-  /** Makes or changes a link and tells the monitors. Going down takes its routes along. */
+  /** Creates or updates a link and notifies the monitors. Setting a link down deletes its routes. */
   setLink(index: number, name: string, up = true, mtu = 1500, mac?: string): void {
     const link: Link = { index, name, up, running: up, flags: 0, mtu, ...(mac === undefined ? {} : { mac }) };
     this.#links.set(index, link);
@@ -174,7 +174,7 @@ export class FakeRoutes implements RouteAccess {
     this.queues.dropDevice(index);
     this.#dropRoutesOf(index);
     this.#dropAddressesOf(index);
-    this.emit({ kind: "link-gone", link });
+    this.emit({ kind: "link-removed", link });
   }
 
   addAddress(device: number, text: string, scope?: RouteScope, protocol?: number): void {
@@ -182,24 +182,24 @@ export class FakeRoutes implements RouteAccess {
       device,
       address: text,
       ...(scope === undefined ? {} : { scope }),
-      ...(protocol === undefined || this.forgetsAddressProtocols ? {} : { protocol }),
+      ...(protocol === undefined || this.omitAddressProtocols ? {} : { protocol }),
     };
     this.#addresses.push(address);
     this.emit({ kind: "address", address });
   }
 
-  /** Takes an address from its interface and (but for undefined) gives it to another. */
+  /** Moves an address to another interface, or only removes it if `device` is undefined. */
   moveAddress(address: string, device: number | undefined): void {
-    const at = this.#addresses.findIndex((known) => known.address === address);
-    const [gone] = at < 0 ? [] : this.#addresses.splice(at, 1);
-    if (gone !== undefined) {
-      this.#disableIpv4(gone);
-      this.emit({ kind: "address-gone", address: gone });
+    const index = this.#addresses.findIndex((existing) => existing.address === address);
+    const [removed] = index < 0 ? [] : this.#addresses.splice(index, 1);
+    if (removed !== undefined) {
+      this.#disableIpv4(removed);
+      this.emit({ kind: "address-removed", address: removed });
     }
     if (device !== undefined) this.addAddress(device, address);
   }
 
-  /** Puts a route there as somebody else would. */
+  /** Simulates another process adding a route, without a notification. */
   putRoute(route: Route): void {
     this.#routes.set(keyOf(route), route);
   }
@@ -208,8 +208,8 @@ export class FakeRoutes implements RouteAccess {
     this.#routes.delete(keyOf(route));
   }
 
-  /** The kernel had more to tell than its buffer holds. */
-  loseNotices(): void {
+  /** Simulates a socket buffer overflow that drops route notifications. */
+  dropNotifications(): void {
     for (const { onResync } of this.#monitors) onResync();
   }
 
@@ -226,17 +226,17 @@ export class FakeRoutes implements RouteAccess {
       if (this.#addresses[i]?.device === device) this.#addresses.splice(i, 1);
   }
 
-  /** fib_disable_ip(): with the last IPv4 address, the kernel drops all IPv4 routes of the device, and tells nobody. */
+  /** Models fib_disable_ip(): removing a device's last IPv4 address silently deletes all of its IPv4 routes. */
   #disableIpv4({ address, device }: InterfaceAddress): void {
-    const isLeft = this.#addresses.some((known) => known.device === device && isIpv4(known.address));
-    if (isIpv4(address) && !isLeft) this.#dropRoutesOf(device, isIpv4);
+    const hasIpv4 = this.#addresses.some((existing) => existing.device === device && isIpv4(existing.address));
+    if (isIpv4(address) && !hasIpv4) this.#dropRoutesOf(device, isIpv4);
   }
 
-  #dropRoutesOf(device: number, which: (address: string) => boolean = () => true): void {
+  #dropRoutesOf(device: number, matches: (address: string) => boolean = () => true): void {
     for (const [key, route] of this.#routes)
-      if (route.device === device && which(route.destination)) this.#routes.delete(key);
-    for (const [key, neighbour] of this.#neighbours)
-      if (neighbour.device === device && which(neighbour.address ?? "")) this.#neighbours.delete(key);
+      if (route.device === device && matches(route.destination)) this.#routes.delete(key);
+    for (const [key, neighbor] of this.#neighbors)
+      if (neighbor.device === device && matches(neighbor.address ?? "")) this.#neighbors.delete(key);
   }
 
   #addVxlan({ mac, mtu = 1500, name, up = false, ...settings }: VxlanLink): string | undefined {
@@ -269,12 +269,12 @@ export class FakeRoutes implements RouteAccess {
   }
 
   #replaceAddress({ address, device, protocol, scope }: InterfaceAddress): void {
-    const at = this.#addresses.findIndex((known) => known.device === device && known.address === address);
-    if (at >= 0) this.#addresses.splice(at, 1);
+    const index = this.#addresses.findIndex((existing) => existing.device === device && existing.address === address);
+    if (index >= 0) this.#addresses.splice(index, 1);
     this.addAddress(device, address, scope, protocol);
   }
 
-  #one(operation: RouteOperation): string | undefined {
+  #applyOperation(operation: RouteOperation): string | undefined {
     switch (operation.kind) {
       case "replace-route": {
         const { route } = operation;
@@ -288,14 +288,14 @@ export class FakeRoutes implements RouteAccess {
       }
       case "delete-route":
         return this.#routes.delete(keyOf(operation.route)) ? undefined : "ESRCH";
-      case "replace-neighbour":
-        if (operation.neighbour.address === this.failWritesOf) return "EPERM";
-        if (!this.#links.has(operation.neighbour.device)) return "ENODEV";
-        this.putNeighbour(operation.neighbour);
+      case "replace-neighbor":
+        if (operation.neighbor.address === this.failWritesOf) return "EPERM";
+        if (!this.#links.has(operation.neighbor.device)) return "ENODEV";
+        this.putNeighbor(operation.neighbor);
         return undefined;
-      case "delete-neighbour":
-        if (operation.neighbour.address === this.failWritesOf) return "EPERM";
-        return this.#neighbours.delete(neighbourKey(operation.neighbour)) ? undefined : "ENOENT";
+      case "delete-neighbor":
+        if (operation.neighbor.address === this.failWritesOf) return "EPERM";
+        return this.#neighbors.delete(neighborKey(operation.neighbor)) ? undefined : "ENOENT";
       case "replace-qdisc":
       case "delete-qdisc":
       case "add-redirect":
@@ -305,9 +305,9 @@ export class FakeRoutes implements RouteAccess {
         this.#rules.push(operation.rule);
         return undefined;
       case "delete-rule": {
-        const at = this.#rules.findIndex((rule) => JSON.stringify(rule) === JSON.stringify(operation.rule));
-        if (at < 0) return "ENOENT";
-        this.#rules.splice(at, 1);
+        const index = this.#rules.findIndex((rule) => JSON.stringify(rule) === JSON.stringify(operation.rule));
+        if (index < 0) return "ENOENT";
+        this.#rules.splice(index, 1);
         return undefined;
       }
       case "add-link":
@@ -334,16 +334,18 @@ export class FakeRoutes implements RouteAccess {
         return undefined;
       case "delete-address": {
         const { address, device } = operation.address;
-        const at = this.#addresses.findIndex((known) => known.device === device && known.address === address);
-        if (at < 0) return "EADDRNOTAVAIL";
-        this.#addresses.splice(at, 1);
-        // fib_disable_ip(): with the last IPv4 address, the kernel drops all IPv4 routes of the device, and tells nobody.
+        const index = this.#addresses.findIndex(
+          (existing) => existing.device === device && existing.address === address,
+        );
+        if (index < 0) return "EADDRNOTAVAIL";
+        this.#addresses.splice(index, 1);
+        // As in fib_disable_ip(), removing a device's last IPv4 address silently deletes all of its IPv4 routes.
         if (
           !address.includes(":") &&
-          !this.#addresses.some((known) => known.device === device && isIpv4(known.address))
+          !this.#addresses.some((existing) => existing.device === device && isIpv4(existing.address))
         )
           this.#dropRoutesOf(device, isIpv4);
-        this.emit({ kind: "address-gone", address: operation.address });
+        this.emit({ kind: "address-removed", address: operation.address });
         return undefined;
       }
       default:
@@ -360,7 +362,7 @@ function isIpv4(text: string): boolean {
   return !text.includes(":");
 }
 
-function neighbourKey({ address, device, forwarding, mac }: Neighbour): string {
+function neighborKey({ address, device, forwarding, mac }: Neighbor): string {
   return forwarding === true ? `fdb ${device} ${mac}` : `${device} ${address}`;
 }
 
@@ -370,10 +372,10 @@ function describe(operation: RouteOperation): string {
     case "replace-route":
     case "delete-route":
       return `${operation.kind} ${operation.route.destination}`;
-    case "add-neighbour":
-    case "replace-neighbour":
-    case "delete-neighbour":
-      return `${operation.kind} ${operation.neighbour.address ?? "-"}`;
+    case "add-neighbor":
+    case "replace-neighbor":
+    case "delete-neighbor":
+      return `${operation.kind} ${operation.neighbor.address ?? "-"}`;
     case "add-link":
       return `${operation.kind} ${operation.plain.name}`;
     case "add-vxlan":

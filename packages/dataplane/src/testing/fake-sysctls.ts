@@ -1,14 +1,14 @@
 import type { Sysctls } from "../kernel/kernel.ts";
 
-/** Settings in memory. Every interface has those that we set, at 0. */
+/** In-memory sysctls. A sysctl that was never written reads as "0". */
 export class FakeSysctls implements Sysctls {
-  /** "path=value" of every write. */
+  /** All successful writes, formatted as "path=value". */
   readonly writes: string[] = [];
-  /** Writes of paths that hold this text fail. */
+  /** Writes fail for paths that contain this substring. */
   failing: string | undefined;
-  /** Reads of paths that hold this text fail. */
+  /** Reads fail for paths that contain this substring. */
   unreadable: string | undefined;
-  /** Paths that do not exist. */
+  /** Sysctl paths that the fake reports as nonexistent. */
   readonly missing: Set<string> = new Set();
   readonly #values = new Map<string, string>([["kernel/osrelease", "6.18.44-test"]]);
 

@@ -10,12 +10,12 @@ import { createDataplane } from "../loop/dataplane.ts";
 import type { DataplaneStatus } from "../api/status.ts";
 import { testConfig } from "./config.ts";
 
-/** A dataplane on the kernel of the test's own namespace, in the test's thread. */
+/** A dataplane that runs in the test's thread and programs the test's network namespace. */
 export interface KernelDataplane {
   readonly kernel: Kernel;
-  /** What the flow log has told. */
+  /** Flow log records received so far. */
   readonly flows: FlowRecord[];
-  /** As last told. */
+  /** Returns the latest dataplane status. */
   readonly status: () => DataplaneStatus | undefined;
   /** Sends messages and waits until their rules and sets are in the kernel. Rejects after a fatal dataplane error. */
   readonly send: (...messages: readonly ToDataplane[]) => Promise<void>;
@@ -27,7 +27,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
   const flows: FlowRecord[] = [];
   let status: DataplaneStatus | undefined;
   let sequence = 0;
-  const waiting = new Map<number, () => void>();
+  const waiters = new Map<number, () => void>();
   const fatal = Promise.withResolvers<never>();
   const dataplane: DataplaneHandle = createDataplane({
     config: testConfig(settings),
@@ -35,8 +35,8 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
     clock: systemClock({ keepAlive: true }),
     random: testRandom,
     events: {
-      onApplied: (done) => {
-        for (const [wanted, resolve] of waiting) if (done >= wanted) resolve();
+      onApplied: (appliedSequence) => {
+        for (const [target, resolve] of waiters) if (appliedSequence >= target) resolve();
       },
       onStatus: (next) => {
         status = next;
@@ -44,7 +44,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
       onFlows: (batch) => flows.push(...batch.flows),
       onFatal: (error) => {
         fatal.reject(error);
-        // Also fails the file when no send() is waiting.
+        // Throw as well, so that the test file fails even if no send() is pending.
         assert.fail(error);
       },
     },
@@ -54,12 +54,12 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
     flows,
     status: () => status,
     async send(...messages) {
-      const wanted = ++sequence;
-      const applied = new Promise<void>((resolve) => waiting.set(wanted, resolve));
+      const target = ++sequence;
+      const applied = new Promise<void>((resolve) => waiters.set(target, resolve));
       await Promise.race([fatal.promise, dataplane.send(messages)]);
-      dataplane.mark(wanted);
+      dataplane.mark(target);
       await Promise.race([fatal.promise, applied]);
-      waiting.delete(wanted);
+      waiters.delete(target);
     },
     async stop() {
       await dataplane.stop();

@@ -5,10 +5,10 @@ import { Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { bindFd, closeFd, openSocketFd, SOCKET, withNetworkNamespace } from "@bulrush/netlink/testing";
 
-/** How a connection attempt ended: made, refused by an answer, or no answer. */
-export type Outcome = "connected" | "refused" | "silence";
+/** Result of a TCP connection attempt. */
+export type Outcome = "connected" | "refused" | "timeout";
 
-/** socket(2) */
+/** Address families and socket type from socket(2). */
 const AF_INET = 2;
 const AF_INET6 = 10;
 const SOCK_STREAM = 1;
@@ -17,11 +17,11 @@ const AF_PACKET = 17;
 const SOCKADDR_LL_BYTES = 20;
 
 /** Time without a reply after which a SYN counts as dropped. Covers one retransmission. */
-const PATIENCE_MS = 1500;
-const ECHO_PATIENCE_MS = 3000;
+const CONNECT_TIMEOUT_MS = 1500;
+const ECHO_TIMEOUT_MS = 3000;
 const COMMAND_TIMEOUT_MS = 60_000;
 const GATEWAY = "169.254.1.1";
-/** The link-local address of a host side's MAC address (RFC 4291, appendix A). */
+/** The link-local address derived from the host-side veth's MAC address (RFC 4291, appendix A). */
 const GATEWAY_6 = "fe80::ecee:eeff:feee:eeee";
 
 const SERVER = `
@@ -33,7 +33,7 @@ for (const port of ports)
     .listen(port, () => { if (--left === 0) console.log("ready"); });
 `;
 
-/** Keeps one connection open: each line on stdin is sent, and the echo is printed. */
+/** Script that opens a TCP connection, forwards stdin to it and prints the responses. */
 const CLIENT = `
 const [address, port] = process.argv.slice(1);
 const socket = require("node:net").connect({ host: address, port: Number(port) }, () => {
@@ -44,16 +44,16 @@ socket.on("data", (data) => process.stdout.write(data));
 process.stdin.on("data", (data) => socket.write(data));
 `;
 
-/** Sends a word for each line "ADDRESS PORT WORD" on stdin, and prints the words that come. */
+/** Script that sends a UDP datagram for each "ADDRESS PORT PAYLOAD" line on stdin and prints received payloads. */
 const DATAGRAMS = `
 const [address, port] = process.argv.slice(1);
 const socket = require("node:dgram").createSocket(address.includes(":") ? "udp6" : "udp4");
-socket.on("message", (word) => process.stdout.write(word));
+socket.on("message", (payload) => process.stdout.write(payload));
 socket.bind(Number(port), address, () => process.stdout.write("ready"));
 process.stdin.on("data", (data) => {
   for (const line of String(data).trim().split("\\n")) {
-    const [to, toPort, word] = line.split(" ");
-    socket.send(word, Number(toPort), to, () => {});
+    const [to, toPort, payload] = line.split(" ");
+    socket.send(payload, Number(toPort), to, () => {});
   }
 });
 `;
@@ -68,21 +68,21 @@ const burst = () => {
 socket.on("error", () => {}).bind(burst);
 `;
 
-/** An open UDP socket of a pod or machine. */
+/** An open UDP socket in a pod or on the external host. */
 export interface DatagramSocket {
-  readonly send: (address: string, port: number, word: string) => void;
-  /** The next word that comes; "" when none comes for 3 seconds. */
+  readonly send: (address: string, port: number, payload: string) => void;
+  /** Resolves with the next payload, or with "" after a 3 s timeout. */
   readonly receive: () => Promise<string>;
 }
 
 /**
- * A host with pods and one outside machine, of real namespaces. The test's own namespace is the host:
+ * A test network of real namespaces: pods, an external host, and the test's own namespace as the node.
  *
  *     pod a ─ eth0 ── calia ┐                 ┌ eth0 ── eth0 ─ ext (192.168.7.2)
  *     pod b ─ eth0 ── calib ┴ host (192.168.7.1)
  *
- * Pods reach the host through 169.254.1.1, as a CNI plugin sets them up. For `kernelTests` only: it needs network and
- * mount namespaces of its own.
+ * Pods reach the host through 169.254.1.1, as with Calico's CNI plugin. Use only inside `kernelTests`, which provides
+ * private network and mount namespaces.
  */
 export class KernelLab {
   readonly #children: ChildProcess[] = [];
@@ -93,8 +93,8 @@ export class KernelLab {
     this.run("ip link set lo up");
     this.run("ip netns add ext");
     this.run("ip link add eth0 type veth peer name eth0 netns ext");
-    // Else a link-local address is tentative for two seconds, and no neighbour of IPv6 is asked for.
-    for (const inside of ["", "ip netns exec ext "]) this.run(`${inside}sysctl -qw net.ipv6.conf.eth0.accept_dad=0`);
+    // Duplicate address detection would leave the link-local address tentative for 2 s and block neighbor discovery.
+    for (const prefix of ["", "ip netns exec ext "]) this.run(`${prefix}sysctl -qw net.ipv6.conf.eth0.accept_dad=0`);
     this.run("ip addr add 192.168.7.1/24 dev eth0");
     this.run("ip link set eth0 up");
     this.run("ip -n ext addr add 192.168.7.2/24 dev eth0");
@@ -103,33 +103,33 @@ export class KernelLab {
     this.run("ip -n ext route add 10.65.0.0/16 via 192.168.7.1");
   }
 
-  /** A command of words without quotes. Throws when it fails. */
+  /** Runs a command, split at spaces without quoting, and returns its stdout. Throws if the command fails. */
   run(command: string, input = ""): string {
-    const [program = "", ...words] = command.split(" ");
-    return execFileSync(program, words, { encoding: "utf8", input, timeout: COMMAND_TIMEOUT_MS });
+    const [program = "", ...args] = command.split(" ");
+    return execFileSync(program, args, { encoding: "utf8", input, timeout: COMMAND_TIMEOUT_MS });
   }
 
-  /** Programs foreign rules in nft's own syntax. */
+  /** Loads rules with `nft -f`, as another program on the node would. */
   nft(rules: string): void {
     this.run("nft -f -", rules);
   }
 
-  /** Gives host and outside machine IPv6 addresses, and the machine a route to the pods. Before the first pod. */
+  /** Adds IPv6 addresses to the node and the external host, and a route to the pods. Call before adding pods. */
   addIpv6(host: string, ext: string, pods: string): void {
     this.run("sysctl -qw net.ipv6.conf.all.forwarding=1");
-    for (const [words, address] of [
+    for (const [ipCommand, address] of [
       ["ip", host],
       ["ip -n ext", ext],
     ])
-      this.run(`${words} addr add ${address}/64 dev eth0 nodad`);
+      this.run(`${ipCommand} addr add ${address}/64 dev eth0 nodad`);
     this.run(`ip -n ext route add ${pods} via ${host}`);
   }
 
-  /** A pod with an address of each family; its host side is `cali<name>`. */
+  /** Creates a pod with an IPv4 and an optional IPv6 address. Its host-side veth is `cali<name>`. */
   addPod(name: string, address: string, address6?: string): void {
     this.run(`ip netns add ${name}`);
     this.run(`ip link add cali${name} address ee:ee:ee:ee:ee:ee type veth peer name eth0 netns ${name}`);
-    // Duplicate address detection would hold IPv6 back for a second or two.
+    // Duplicate address detection would delay IPv6 by up to two seconds.
     if (address6 !== undefined) {
       this.run(`sysctl -qw net.ipv6.conf.cali${name}.accept_dad=0`);
       this.run(`ip netns exec ${name} sysctl -qw net.ipv6.conf.eth0.accept_dad=0`);
@@ -147,26 +147,26 @@ export class KernelLab {
     this.run(`ip -n ${name} neigh replace ${GATEWAY_6} lladdr ee:ee:ee:ee:ee:ee dev eth0 nud permanent`);
   }
 
-  /** Ends the programs that run in the namespace; what they had open is closed. */
-  endPrograms(name: string): void {
+  /** Kills all processes in the network namespace, which closes their sockets. */
+  killProcesses(name: string): void {
     for (const pid of this.run(`ip netns pids ${name}`).split("\n"))
       if (pid !== "") process.kill(Number(pid), "SIGKILL");
   }
 
-  /** Ends the programs of the pod, and takes its interface away. */
+  /** Kills the pod's processes and deletes its interface and namespace. */
   removePod(name: string): void {
-    this.endPrograms(name);
+    this.killProcesses(name);
     this.run(`ip link del cali${name}`);
     this.run(`ip netns del ${name}`);
   }
 
-  /** The hardware address of a pod's eth0. */
+  /** Returns the MAC address of a pod's eth0. */
   macOf(name: string): string {
     const [link] = JSON.parse(this.run(`ip -j -n ${name} link show eth0`)) as [{ address: string }];
     return link.address;
   }
 
-  /** Sends a frame, as hexadecimal text, out of a pod's eth0. */
+  /** Sends a hex-encoded Ethernet frame from a pod's eth0. */
   sendFrame(name: string, hex: string): void {
     const [link] = JSON.parse(this.run(`ip -j -n ${name} link show eth0`)) as [{ ifindex: number }];
     const fd = withNetworkNamespace(`/run/netns/${name}`, () =>
@@ -180,7 +180,7 @@ export class KernelLab {
     closeFd(fd);
   }
 
-  /** Puts an IPv4 packet on the wire from a pod, or from "ext", to the host. */
+  /** Sends a raw IPv4 packet to the node from a pod or from the external host ("ext"). */
   sendIpv4(name: string, packet: Buffer): void {
     const [host] = JSON.parse(this.run(`ip -j link show ${name === "ext" ? "eth0" : `cali${name}`}`)) as [
       { address: string },
@@ -189,37 +189,40 @@ export class KernelLab {
     this.sendFrame(name, `${macs} 0800 ${packet.toString("hex")}`);
   }
 
-  /** Echo servers on TCP ports; undefined for the host. */
+  /** Starts TCP echo servers in the named namespace, or on the node if `name` is undefined. */
   async serve(name: string | undefined, ...ports: readonly number[]): Promise<void> {
     const server = this.#spawn(name, process.execPath, ["-e", SERVER, ...ports.map(String)]);
-    await started(server, `TCP server on ${ports.join(", ")}`);
+    await waitForStart(server, `TCP server on ${ports.join(", ")}`);
   }
 
-  /** A connection that stays: sends a word and resolves with the echo, or with "" when none comes. */
-  async openConnection(name: string, address: string, port: number): Promise<(word: string) => Promise<string>> {
+  /**
+   * Opens a persistent TCP connection. The returned function sends a payload and resolves with the echo, or with "" on
+   * timeout.
+   */
+  async openConnection(name: string, address: string, port: number): Promise<(payload: string) => Promise<string>> {
     const client = this.#spawn(name, process.execPath, ["-e", CLIENT, address, String(port)]);
-    const stdout = await started(client, `Connection from ${name} to ${address}:${port}`);
-    return (word) => {
-      client.stdin?.write(word);
+    const stdout = await waitForStart(client, `Connection from ${name} to ${address}:${port}`);
+    return (payload) => {
+      client.stdin?.write(payload);
       return nextOutput(stdout);
     };
   }
 
-  async openDatagrams(name: string, address: string, port: number): Promise<DatagramSocket> {
+  async openUdpSocket(name: string, address: string, port: number): Promise<DatagramSocket> {
     const peer = this.#spawn(name, process.execPath, ["-e", DATAGRAMS, address, String(port)]);
-    const stdout = await started(peer, `UDP socket on ${address}:${port}`);
+    const stdout = await waitForStart(peer, `UDP socket on ${address}:${port}`);
     return {
       receive: () => nextOutput(stdout),
-      send: (to, toPort, word) => peer.stdin?.write(`${to} ${toPort} ${word}\n`),
+      send: (to, toPort, payload) => peer.stdin?.write(`${to} ${toPort} ${payload}\n`),
     };
   }
 
-  /** UDP datagrams as fast as they go, until the lab closes. */
+  /** Sends UDP datagrams at the maximum rate until `close()` is called. */
   flood(name: string, address: string, port: number): void {
     this.#spawn(name, process.execPath, ["-e", FLOOD, address, String(port)]);
   }
 
-  /** Tries a TCP connection from a pod, from "ext", or (undefined) from the host. */
+  /** Attempts a TCP connection from the named namespace, or from the node if `name` is undefined. */
   async connect(name: string | undefined, address: string, port: number): Promise<Outcome> {
     // The kernel completes the handshake by itself, so the outcome does not depend on when a process is scheduled.
     const open = (): number =>
@@ -231,7 +234,7 @@ export class KernelLab {
     const fd = name === undefined ? open() : withNetworkNamespace(`/run/netns/${name}`, open);
     const socket = new Socket({ fd, readable: false }).connect(port, address);
     try {
-      return (await eventWithin(socket, "connect", PATIENCE_MS)) === undefined ? "silence" : "connected";
+      return (await eventWithin(socket, "connect", CONNECT_TIMEOUT_MS)) === undefined ? "timeout" : "connected";
     } catch {
       return "refused";
     } finally {
@@ -243,16 +246,16 @@ export class KernelLab {
     for (const child of this.#children) child.kill("SIGKILL");
   }
 
-  #spawn(name: string | undefined, program: string, words: readonly string[]): ChildProcess {
-    const all = name === undefined ? [program, ...words] : ["ip", "netns", "exec", name, program, ...words];
-    const child = spawn(all[0] ?? "", all.slice(1), { stdio: ["pipe", "pipe", "inherit"] });
+  #spawn(name: string | undefined, program: string, args: readonly string[]): ChildProcess {
+    const argv = name === undefined ? [program, ...args] : ["ip", "netns", "exec", name, program, ...args];
+    const child = spawn(argv[0] ?? "", argv.slice(1), { stdio: ["pipe", "pipe", "inherit"] });
     this.#children.push(child);
     return child;
   }
 }
 
 /** Waits for the first output of a helper process and returns its stdout. Rejects if the process exits first. */
-function started(child: ChildProcess, description: string): Promise<Readable> {
+function waitForStart(child: ChildProcess, description: string): Promise<Readable> {
   return new Promise((resolve, reject) => {
     const { stdout } = child;
     stdout?.once("data", () => resolve(stdout));
@@ -262,22 +265,22 @@ function started(child: ChildProcess, description: string): Promise<Readable> {
 }
 
 async function nextOutput(stdout: Readable): Promise<string> {
-  return (await eventWithin(stdout, "data", ECHO_PATIENCE_MS))?.join("") ?? "";
+  return (await eventWithin(stdout, "data", ECHO_TIMEOUT_MS))?.join("") ?? "";
 }
 
 /** Returns the arguments of the next `event`, or undefined if none occurs within `ms`. Rejects on a stream error. */
 async function eventWithin(stream: Readable, event: string, ms: number): Promise<unknown[] | undefined> {
-  const silence = new AbortController();
-  // Counting ticks lets the event loop poll in between, so a stall of this process cannot use up the time.
-  let leftMs = ms;
+  const timeout = new AbortController();
+  // Count timer ticks instead of elapsed time, so that a stall of this process cannot cause a false timeout.
+  let remainingMs = ms;
   const timer = setInterval(() => {
-    leftMs -= 100;
-    if (leftMs <= 0) silence.abort();
+    remainingMs -= 100;
+    if (remainingMs <= 0) timeout.abort();
   }, 100);
   try {
-    return await once(stream, event, { signal: silence.signal });
+    return await once(stream, event, { signal: timeout.signal });
   } catch (error) {
-    if (!silence.signal.aborted) throw error;
+    if (!timeout.signal.aborted) throw error;
     return undefined;
   } finally {
     clearInterval(timer);

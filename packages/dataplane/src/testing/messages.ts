@@ -13,15 +13,15 @@ import type {
   WorkloadEndpointUpdate,
 } from "@bulrush/proto";
 
-/** Builders of messages for tests: what is not said has the plainest value. */
+/** Builders of dataplane messages for tests. Omitted fields get minimal defaults. */
 
 export function rule(action: DataplaneRule["action"], fields: Partial<DataplaneRule> = {}): DataplaneRule {
   return { action, ip_version: "ANY", rule_id: "0000000000000000", ...fields };
 }
 
-/** "gnp/name" or "np/namespace/name"; other kinds with `kind`. */
-export function policyId(word: string, kind?: PolicyID["kind"]): PolicyID {
-  const [short, first, second] = word.split("/");
+/** Parses a short policy name such as "gnp/name" or "np/namespace/name". `kind` overrides the prefix's kind. */
+export function policyId(shortName: string, kind?: PolicyID["kind"]): PolicyID {
+  const [short, first, second] = shortName.split("/");
   const global = short === "gnp" || short === "sgnp";
   const kinds: Readonly<Record<string, PolicyID["kind"]>> = {
     gnp: "GlobalNetworkPolicy",
@@ -53,7 +53,7 @@ export function policy(
       pre_dnat: false,
       namespace: id.namespace,
       tier: "default",
-      // Each its own: policies that share a selector are grouped.
+      // Use a unique selector, because policies that share a selector are grouped into one chain.
       original_selector: `policy == '${id.namespace}/${id.name}'`,
       perf_hints: [],
       ...fields,
@@ -86,7 +86,7 @@ export function tier(
   return { name, ingress_policies: ingress, egress_policies: egress, default_action: defaultAction };
 }
 
-/** Workload `k8s default/<name> eth0` on interface `cali<name>`. */
+/** Returns an update for workload endpoint `k8s default/<name> eth0` on interface `cali<name>`. */
 export function workload(name: string, fields: Partial<DataplaneWorkloadEndpoint> = {}): WorkloadEndpointUpdate {
   return {
     msg: "WorkloadEndpointUpdate",
@@ -109,7 +109,7 @@ export function workload(name: string, fields: Partial<DataplaneWorkloadEndpoint
   };
 }
 
-/** A route of the graph. */
+/** Returns a RouteUpdate, by default for a remote workload in a VXLAN pool. */
 export function clusterRoute(dst: string, fields: Partial<RouteUpdate> = {}): ToDataplane {
   return {
     msg: "RouteUpdate",
@@ -127,8 +127,8 @@ export function clusterRoute(dst: string, fields: Partial<RouteUpdate> = {}): To
   };
 }
 
-/** The end of a node's tunnels: "tunnel address, MAC, host's address" of each family that it has. */
-export function tunnelEnd(node: string, v4: string | undefined, v6?: string): ToDataplane {
+/** Returns a node's VXLAN tunnel endpoint (VTEP) update. `v4` and `v6` have the form "TUNNEL_IP, MAC, NODE_IP". */
+export function tunnelEndpoint(node: string, v4: string | undefined, v6?: string): ToDataplane {
   const [ipv4, mac, host] = v4?.split(", ") ?? [];
   const [ipv6, mac6, host6] = v6?.split(", ") ?? [];
   return {

@@ -1,6 +1,6 @@
-/** Packets as bytes, for what no socket would send. */
+/** Builders of raw packets that ordinary sockets cannot send. */
 
-/** RFC 1071. `bytes` of even length. */
+/** Returns the Internet checksum (RFC 1071). `bytes` must have an even length. */
 export function checksum(bytes: Buffer): number {
   let sum = 0;
   for (let i = 0; i < bytes.length; i += 2) sum += bytes.readUInt16BE(i);
@@ -8,7 +8,7 @@ export function checksum(bytes: Buffer): number {
   return ~sum & 0xffff;
 }
 
-/** An IPv4 packet without options (RFC 791). */
+/** Builds an IPv4 packet without options (RFC 791). */
 export function ipv4Packet(from: string, to: string, protocol: number, payload: Buffer): Buffer {
   const header = Buffer.from([0x45, 0, 0, 0, 0, 0, 0, 0, 64, protocol, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
   header.writeUInt16BE(header.length + payload.length, 2);
@@ -18,7 +18,7 @@ export function ipv4Packet(from: string, to: string, protocol: number, payload: 
   return Buffer.concat([header, payload]);
 }
 
-/** An ICMP message (RFC 792) of eight bytes in an IPv4 packet. */
+/** Builds an IPv4 packet that carries an 8-byte ICMP message (RFC 792). */
 export function icmpPacket(from: string, to: string, type: number, code: number, id: number): Buffer {
   const message = Buffer.from([type, code, 0, 0, 0, 0, 0, 0]);
   message.writeUInt16BE(id, 4);
@@ -26,10 +26,10 @@ export function icmpPacket(from: string, to: string, type: number, code: number,
   return ipv4Packet(from, to, 1, message);
 }
 
-/** RFC 9293, section 3.1. */
+/** The ACK flag of the TCP header (RFC 9293, section 3.1). */
 const TCP_ACK = 0x10;
 
-/** A TCP segment (RFC 9293) that acknowledges what nobody has sent, in an IPv4 packet. */
+/** Builds an IPv4 packet with a TCP ACK that belongs to no connection. */
 export function strayAck(from: string, to: string, fromPort: number, toPort: number): Buffer {
   const segment = Buffer.alloc(20);
   segment.writeUInt16BE(fromPort, 0);

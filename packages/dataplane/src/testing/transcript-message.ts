@@ -4,7 +4,7 @@ import {
   clusterRoute,
   encapsulation,
   hostEndpoint,
-  tunnelEnd,
+  tunnelEndpoint,
   ipSet,
   ipSetDelta,
   policy,
@@ -15,7 +15,7 @@ import {
   workload,
 } from "./messages.ts";
 
-/** What JSON in a transcript may say of a rule: as the message, with "action" first. */
+/** JSON form of a policy rule in a golden transcript. Only `action` is required. */
 type RuleJson = Partial<DataplaneRule> & {
   readonly action: DataplaneRule["action"];
   readonly annotations?: Readonly<Record<string, string>>;
@@ -45,27 +45,27 @@ const COMMANDS = [
 ] as const;
 
 /**
- * One line of a transcript as a message:
+ * Parses one command of a golden transcript into a dataplane message:
  *
  *     ipset ID TYPE MEMBER...            delta ID +MEMBER -MEMBER
- *     policy WORD {"in", "out", "tier", "untracked", "pre_dnat"}
+ *     policy NAME {"in", "out", "tier", "untracked", "pre_dnat"}
  *     profile NAME {"in", "out"}
  *     workload NAME {"tiers": [{"name", "in", "out", "end"}], ...}      hep ID {..., "untracked", "pre_dnat", "forward"}
  *     pool CIDR {...}                    services CIDR...
  *     encapsulation {"vxlan_enabled", ...}   tunnel NODE ADDRESS MAC HOST     host NODE IPV4 [IPV6]
- *     ipip NETWORK, of this host
- *     remove policy WORD | remove workload NAME | remove ipset ID
+ *     ipip LOCAL_TUNNEL_CIDR
+ *     remove policy NAME | remove workload NAME | remove ipset ID
  */
 export function parseMessage(command: string, rest: string): ToDataplane {
-  const [first = "", ...words] = rest.split(" ");
+  const [first = "", ...args] = rest.split(" ");
   const known = COMMANDS.find((candidate) => candidate === command);
   if (known === undefined) throw new Error(`Unknown command "${command}"`);
-  const json = (): Record<string, unknown> => JSON.parse(words.join(" ")) as Record<string, unknown>;
+  const json = (): Record<string, unknown> => JSON.parse(args.join(" ")) as Record<string, unknown>;
   switch (known) {
     case "ipset":
-      return ipSet(first, words[0] as IPSetType, ...words.slice(1));
+      return ipSet(first, args[0] as IPSetType, ...args.slice(1));
     case "delta": {
-      const signed = (sign: string): string[] => words.filter((w) => w.startsWith(sign)).map((w) => w.slice(1));
+      const signed = (sign: string): string[] => args.filter((w) => w.startsWith(sign)).map((w) => w.slice(1));
       return ipSetDelta(first, signed("+"), signed("-"));
     }
     case "policy": {
@@ -102,15 +102,15 @@ export function parseMessage(command: string, rest: string): ToDataplane {
       return {
         msg: "HostMetadataUpdate",
         hostname: first,
-        ipv4_addr: words[0] ?? "",
-        ipv6_addr: words[1] ?? "",
+        ipv4_addr: args[0] ?? "",
+        ipv6_addr: args[1] ?? "",
         asnumber: "",
         labels: new Map(),
       };
     case "tunnel":
-      return words[0]?.includes(":") === true
-        ? tunnelEnd(first, undefined, words.join(", "))
-        : tunnelEnd(first, words.join(", "));
+      return args[0]?.includes(":") === true
+        ? tunnelEndpoint(first, undefined, args.join(", "))
+        : tunnelEndpoint(first, args.join(", "));
     case "ipip":
       return clusterRoute(first, {
         types: ["LOCAL_TUNNEL"],
@@ -119,16 +119,16 @@ export function parseMessage(command: string, rest: string): ToDataplane {
     case "services":
       return {
         msg: "GlobalBGPConfigUpdate",
-        service_cluster_cidrs: [first, ...words],
+        service_cluster_cidrs: [first, ...args],
         service_external_cidrs: [],
         service_loadbalancer_cidrs: [],
         local_workload_peering_ip_v4: "",
         local_workload_peering_ip_v6: "",
       };
     case "remove":
-      if (first === "policy") return { msg: "ActivePolicyRemove", id: policyId(words[0] ?? "") };
-      if (first === "ipset") return { msg: "IPSetRemove", id: words[0] ?? "" };
-      return { msg: "WorkloadEndpointRemove", id: workload(words[0] ?? "").id };
+      if (first === "policy") return { msg: "ActivePolicyRemove", id: policyId(args[0] ?? "") };
+      if (first === "ipset") return { msg: "IPSetRemove", id: args[0] ?? "" };
+      return { msg: "WorkloadEndpointRemove", id: workload(args[0] ?? "").id };
     default:
       return unreachable(known);
   }
@@ -144,7 +144,7 @@ function rules(json: unknown): DataplaneRule[] {
 }
 
 function tierList(json: unknown): TierInfo[] {
-  const ids = (words: readonly string[] | undefined): PolicyID[] => (words ?? []).map((word) => policyId(word));
+  const ids = (names: readonly string[] | undefined): PolicyID[] => (names ?? []).map((name) => policyId(name));
   return ((json ?? []) as readonly TierJson[]).map(({ name, in: ingress, out: egress, end }) =>
     tier(name, ids(ingress), ids(egress), end ?? "Deny"),
   );

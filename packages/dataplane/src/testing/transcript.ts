@@ -7,20 +7,20 @@ import { testConfig } from "./config.ts";
 import { parseMessage } from "./transcript-message.ts";
 
 /**
- * Golden transcripts: prose, then commands, then `show` and what it prints.
+ * One block of a golden transcript: comments, input commands, and a `show` command with its expected output.
  *
- *     # Lines of prose.
+ *     # Comment.
  *     setting NAME VALUE
- *     policy np/ns/name {"in": [...], "out": [...], ...}       (see transcript-message.ts for the others)
- *     show ip [NAME ...]
+ *     policy np/ns/name {"in": [...], "out": [...], ...}       (transcript-message.ts lists all commands)
+ *     show ip [PREFIX ...]
  *     ----
- *     what is expected, up to the next blank line
+ *     expected output, up to the next blank line
  *
- * `show` without names prints the whole table, else the chains, sets and maps whose name begins so. Messages add up
- * from block to block; each `show` renders all of them anew.
+ * `show` prints the chains, sets and maps whose names start with a prefix, or the whole table if there is no prefix.
+ * Messages accumulate across blocks, and each `show` renders them from scratch.
  */
 export interface TranscriptBlock {
-  /** Prose and commands as they are in the file. */
+  /** The block's comment and command lines, verbatim. */
   readonly head: readonly string[];
   readonly expected: string;
   readonly actual: string;
@@ -36,17 +36,17 @@ export function runTranscript(text: string): TranscriptBlock[] {
     let actual = "";
     for (const line of lines) {
       if (line.startsWith("#") || line === "") continue;
-      const [command = "", ...words] = line.split(" ");
-      if (command === "setting") settings[words[0] ?? ""] = words.slice(1).join(" ");
-      else if (command === "show") actual += show(renderRuleset(messages, testConfig(settings)), words);
-      else messages.push(parseMessage(command, words.join(" ")));
+      const [command = "", ...args] = line.split(" ");
+      if (command === "setting") settings[args[0] ?? ""] = args.slice(1).join(" ");
+      else if (command === "show") actual += show(renderRuleset(messages, testConfig(settings)), args);
+      else messages.push(parseMessage(command, args.join(" ")));
     }
     blocks.push({ head: lines, expected: expected.trimEnd(), actual: actual.trimEnd() });
   }
   return blocks;
 }
 
-/** Everything that a transcript sends, and its settings at the end. */
+/** Returns all messages of a transcript and its final settings. */
 export function transcriptInput(text: string): {
   readonly settings: ReadonlyMap<string, string>;
   readonly messages: readonly ToDataplane[];
@@ -55,15 +55,15 @@ export function transcriptInput(text: string): {
   const settings = new Map<string, string>();
   for (const block of text.trimEnd().split(/\n\n+/))
     for (const line of (block.split("\n----\n")[0] ?? "").split("\n")) {
-      const [command = "", ...words] = line.split(" ");
-      if (command === "setting") settings.set(words[0] ?? "", words.slice(1).join(" "));
+      const [command = "", ...args] = line.split(" ");
+      if (command === "setting") settings.set(args[0] ?? "", args.slice(1).join(" "));
       else if (command !== "" && command !== "show" && !command.startsWith("#"))
-        messages.push(parseMessage(command, words.join(" ")));
+        messages.push(parseMessage(command, args.join(" ")));
     }
   return { settings, messages };
 }
 
-/** The file with what is printed now in place of what was expected. */
+/** Returns the transcript text with each expected output replaced by the actual output. */
 export function rewriteTranscript(blocks: readonly TranscriptBlock[]): string {
   return blocks
     .map(({ head, actual }) => (actual === "" ? head.join("\n") : `${head.join("\n")}\n----\n${actual}`))
@@ -74,21 +74,21 @@ export function rewriteTranscript(blocks: readonly TranscriptBlock[]): string {
 function show(tables: readonly TableState[], [family, ...prefixes]: readonly string[]): string {
   const table = tables.find((candidate) => candidate.family === family);
   assert(table !== undefined, `Expected a table ${family}`);
-  // A blank line ends a block of the transcript.
+  // Remove blank lines, because they separate transcript blocks.
   if (prefixes.length === 0) return `${formatRuleset(table).replaceAll(/\n+/g, "\n")}\n`;
-  const wanted = (name: string): boolean => prefixes.some((prefix) => name.startsWith(prefix));
+  const isSelected = (name: string): boolean => prefixes.some((prefix) => name.startsWith(prefix));
   const lines: string[] = [];
   for (const set of table.sets.values())
-    if (wanted(set.name))
+    if (isSelected(set.name))
       lines.push(`set ${set.name}${set.interval ? " (interval)" : ""}: ${[...set.elements].sort().join(", ")}`);
   for (const map of table.maps.values())
-    if (wanted(map.name)) {
+    if (isSelected(map.name)) {
       lines.push(`map ${map.name}:`);
       for (const [key, verdict] of map.elements)
         lines.push(`  ${key} : ${verdict.kind} ${"chain" in verdict ? verdict.chain : ""}`.trimEnd());
     }
   for (const chain of table.chains.values())
-    if (wanted(chain.name)) {
+    if (isSelected(chain.name)) {
       lines.push(`chain ${chain.name}:`);
       for (const rule of chain.rules) lines.push(`  ${formatRule(rule, table.family)}`);
     }

@@ -2,12 +2,12 @@ import { wireguardPublicKey } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { clusterRoute } from "./messages.ts";
 
-/** Three hosts, and what the graph tells of them for WireGuard. */
+/** Test fixture: dataplane messages for a three-node WireGuard cluster. */
 
 export const DEVICE = "wireguard.cali";
 export const TABLE = 1;
 export const MARK = 0x200000;
-/** What asks the table of WireGuard. */
+/** The routing rule that selects the WireGuard routing table. */
 export const RULE = {
   family: 4,
   priority: 99,
@@ -19,13 +19,13 @@ export const RULE = {
 
 export const privateKey = (n: number): string => Buffer.alloc(32, n).toString("base64");
 const publicKey = (n: number): string => wireguardPublicKey(privateKey(n));
-/** The first key that the fake host makes. */
-export const OWN: string = publicKey(0x40);
+/** Public key of the first key pair that `FakeHost` generates. */
+export const LOCAL_PUBLIC_KEY: string = publicKey(0x40);
 export const ELM: string = publicKey(0x70);
 export const ASH: string = publicKey(0x78);
 
-/** Another host, or this one, has a key. */
-export const keyOf = (hostname: string, key: string, address = ""): ToDataplane => ({
+/** Returns the message that publishes a node's WireGuard public key. */
+export const wireguardEndpoint = (hostname: string, key: string, address = ""): ToDataplane => ({
   msg: "WireguardEndpointUpdate",
   hostname,
   public_key: key,
@@ -45,7 +45,7 @@ export const block = (
   types: "REMOTE_WORKLOAD" | "LOCAL_WORKLOAD" = "REMOTE_WORKLOAD",
 ): ToDataplane => clusterRoute(dst, { dst_node_name: node, types: [types], ip_pool_type: "NO_ENCAP" });
 
-/** Oak is this host; elm and ash are others. */
+/** Addresses and IPAM blocks of the local node (oak) and two remote nodes (elm and ash). */
 export const CLUSTER: readonly ToDataplane[] = [
   host("oak", "192.168.0.1"),
   host("elm", "192.168.0.2"),
@@ -54,4 +54,4 @@ export const CLUSTER: readonly ToDataplane[] = [
   block("10.65.2.0/26", "elm"),
   block("10.65.3.0/26", "ash"),
 ];
-export const ELM_KEY: ToDataplane = keyOf("elm", ELM, "10.65.2.1");
+export const ELM_KEY: ToDataplane = wireguardEndpoint("elm", ELM, "10.65.2.1");

@@ -5,11 +5,11 @@ import { openHostKernel } from "../kernel/host-kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import type { FromWorker, ToWorker, WorkerData } from "./protocol.ts";
 
-/** The worker thread: a dataplane on the kernel of the thread's network namespace, driven by messages of its parent. */
+/** Entry point of the worker thread. Runs the dataplane and relays messages to and from the main thread. */
 
 const port = must(parentPort, "the parent of the worker");
 const { options } = workerData as WorkerData;
-const tell = (message: FromWorker): void => port.postMessage(message);
+const post = (message: FromWorker): void => port.postMessage(message);
 
 const kernel = openHostKernel();
 const dataplane = createDataplane({
@@ -18,17 +18,17 @@ const dataplane = createDataplane({
   clock: systemClock({ keepAlive: true }),
   random: options.seed === undefined ? Math.random : seededRandom(options.seed),
   events: {
-    onStatus: (status) => tell({ kind: "status", status }),
-    onApplied: (sequence) => tell({ kind: "applied", sequence }),
+    onStatus: (status) => post({ kind: "status", status }),
+    onApplied: (sequence) => post({ kind: "applied", sequence }),
     onMessage: (message) => {
-      tell({ kind: "message", message });
-      // What the start left: at rest there is too little garbage for a collection to come by itself.
+      post({ kind: "message", message });
+      // Free the garbage from startup now. An idle worker allocates too little to trigger a collection.
       if (message.msg === "DataplaneInSync") void collectGarbage();
     },
-    onFlows: (batch) => tell({ kind: "flows", batch }),
-    onLog: (level, message, fields) => tell({ kind: "log", level, message, fields }),
+    onFlows: (batch) => post({ kind: "flows", batch }),
+    onLog: (level, message, fields) => post({ kind: "log", level, message, fields }),
     onFatal: (error) => {
-      tell({ kind: "fatal", message: error.message, code: error instanceof CodedError ? error.code : undefined });
+      post({ kind: "fatal", message: error.message, code: error instanceof CodedError ? error.code : undefined });
       kernel.close();
       port.close();
     },
@@ -38,7 +38,7 @@ const dataplane = createDataplane({
 port.on("message", (message: ToWorker) => {
   switch (message.kind) {
     case "send":
-      void dataplane.send(message.messages).then(() => tell({ kind: "taken", batch: message.batch }));
+      void dataplane.send(message.messages).then(() => post({ kind: "dequeued", batch: message.batch }));
       return;
     case "mark":
       dataplane.mark(message.sequence);
@@ -50,15 +50,15 @@ port.on("message", (message: ToWorker) => {
       dataplane.resync();
       return;
     case "inspect":
-      void dataplane.inspect().then((report) => tell({ kind: "report", question: message.question, report }));
+      void dataplane.inspect().then((report) => post({ kind: "report", requestId: message.requestId, report }));
       return;
     case "stop":
       void dataplane.stop().then(() => {
         kernel.close();
-        tell({ kind: "stopped" });
+        post({ kind: "stopped" });
         port.close();
       });
   }
 });
 
-tell({ kind: "started" });
+post({ kind: "started" });

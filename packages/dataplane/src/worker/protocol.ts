@@ -4,24 +4,24 @@ import type { FlowBatch } from "../api/flow-record.ts";
 import type { DataplaneWorkerOptions } from "../api/handle.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 
-/** From the main thread to the worker. `batch` and `question` count up from 0. */
+/** Messages from the main thread to the worker. `batch` and `requestId` match responses to requests. */
 export type ToWorker =
   | { readonly kind: "send"; readonly batch: number; readonly messages: readonly ToDataplane[] }
   | { readonly kind: "mark"; readonly sequence: number }
   | { readonly kind: "resync" }
   | { readonly kind: "input-stale"; readonly isStale: boolean }
-  | { readonly kind: "inspect"; readonly question: number }
+  | { readonly kind: "inspect"; readonly requestId: number }
   | { readonly kind: "stop" };
 
-/** From the worker to the main thread, in the order in which it happened. */
+/** Messages from the worker to the main thread, in event order. */
 export type FromWorker =
   | { readonly kind: "started" }
-  | { readonly kind: "taken"; readonly batch: number }
+  | { readonly kind: "dequeued"; readonly batch: number }
   | { readonly kind: "status"; readonly status: DataplaneStatus }
   | { readonly kind: "applied"; readonly sequence: number }
   | { readonly kind: "message"; readonly message: FromDataplane }
   | { readonly kind: "flows"; readonly batch: FlowBatch }
-  | { readonly kind: "report"; readonly question: number; readonly report: DriftReport }
+  | { readonly kind: "report"; readonly requestId: number; readonly report: DriftReport }
   | {
       readonly kind: "log";
       readonly level: "debug" | "info" | "warn" | "error";

@@ -9,7 +9,7 @@ import { IN_SYNC, ipSetDelta, policy, policyId, rule, tier, workload } from "../
 import { startDataplaneWorker } from "./start-worker.ts";
 
 const P = policyId("np/default/p");
-const WORLD = [policy(P, [rule("allow")]), workload("a", { tiers: [tier("default", [P])] }), IN_SYNC];
+const INITIAL_MESSAGES = [policy(P, [rule("allow")]), workload("a", { tiers: [tier("default", [P])] }), IN_SYNC];
 
 kernelTests(import.meta.filename, () => {
   const statuses: DataplaneStatus[] = [];
@@ -28,10 +28,10 @@ kernelTests(import.meta.filename, () => {
       },
     );
 
-  it("startDataplaneWorker() programs the namespace of the process, reports marks, and leaves all on stop()", async () => {
+  it("startDataplaneWorker() programs the kernel, acknowledges marks and leaves the rules in place on stop()", async () => {
     const dataplane = await start();
     const applied = new Promise<number>((resolve) => (onApplied = resolve));
-    await dataplane.send(WORLD);
+    await dataplane.send(INITIAL_MESSAGES);
     dataplane.mark(42);
     assert.equal(await applied, 42);
     assert.ok(messages.some(({ msg }) => msg === "DataplaneInSync"));
@@ -45,13 +45,13 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send([ipSetDelta("s:x", [])]);
   });
 
-  it("startDataplaneWorker() ends as fatal when the loop does, and send() does not hang then", async () => {
+  it("startDataplaneWorker() reports a fatal loop error, after which send() still resolves", async () => {
     const dataplane = await start();
     // An endpoint that refers to a policy that was never sent violates the sender's ordering contract.
-    await dataplane.send(WORLD.slice(1));
+    await dataplane.send(INITIAL_MESSAGES.slice(1));
     await waitFor("the worker reports a fatal error", () => fatal.length > 0);
     assert.match(fatal[0]?.message ?? "", /cali-pi-/);
-    await dataplane.send(WORLD);
+    await dataplane.send(INITIAL_MESSAGES);
     await dataplane.stop();
   });
 });

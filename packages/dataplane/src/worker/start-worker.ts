@@ -7,14 +7,15 @@ import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane } fr
 import type { FromWorker, ToWorker, WorkerData } from "./protocol.ts";
 
 /**
- * Starts the dataplane in a worker thread of its own, in the network namespace of the process.
- * Resolves when the worker runs; rejects with `DATAPLANE_WORKER` when it cannot start (its sockets cannot be opened).
+ * Starts the dataplane in a worker thread, in the process's network namespace. Resolves once the worker is running.
+ *
+ * @throws DataplaneError DATAPLANE_WORKER if the worker cannot start, for example because a socket cannot be opened.
  */
 export function startDataplaneWorker(
   options: DataplaneWorkerOptions,
   events: DataplaneEvents,
 ): Promise<InspectableDataplane> {
-  // The extension is that of this file: .ts in a checkout, .js in a build.
+  // The worker script has the same extension as this file: .ts in a checkout, .js in a build.
   const entry = new URL(
     import.meta.url.endsWith(".ts") ? "./dataplane-worker.ts" : "./dataplane-worker.js",
     import.meta.url,
@@ -22,7 +23,7 @@ export function startDataplaneWorker(
   const worker = new Worker(entry, {
     workerData: { options } satisfies WorkerData,
     name: "dataplane",
-    // Sockets are opened and closed by number, past the bookkeeping of fs.
+    // Native calls open and close the sockets, so Node's file descriptor tracking would be inaccurate.
     trackUnmanagedFds: false,
   });
   return new Promise((resolve, reject) => {
@@ -31,18 +32,18 @@ export function startDataplaneWorker(
 }
 
 /**
- * The main thread's end. Invariant: `#waiting` holds the batches that the worker has not taken yet, `#questions` what it has not answered; all of it is settled
- * when the worker ends, however it ends.
+ * Main-thread proxy for the dataplane worker. All pending `send` and `inspect` calls resolve when the worker exits, for
+ * any reason.
  */
 class WorkerHandle implements InspectableDataplane {
   readonly #worker: Worker;
   readonly #events: DataplaneEvents;
-  readonly #waiting = new Map<number, () => void>();
-  readonly #questions = new Map<number, (report: DriftReport) => void>();
-  readonly #ended: Promise<void>;
+  readonly #pendingSends = new Map<number, () => void>();
+  readonly #pendingInspections = new Map<number, (report: DriftReport) => void>();
+  readonly #exited: Promise<void>;
   #nextBatch = 0;
-  #nextQuestion = 0;
-  #isOver = false;
+  #nextRequestId = 0;
+  #isClosed = false;
 
   constructor(worker: Worker, events: DataplaneEvents, onStarted: () => void, onFailed: (error: Error) => void) {
     this.#worker = worker;
@@ -59,7 +60,7 @@ class WorkerHandle implements InspectableDataplane {
       if (started) this.#fail(error);
       else onFailed(error);
     });
-    this.#ended = new Promise((resolve) => {
+    this.#exited = new Promise((resolve) => {
       worker.on("exit", (code) => {
         if (!started) onFailed(workerError(`exit code ${code}`));
         this.#fail(workerError(`exit code ${code}`));
@@ -69,10 +70,10 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   send(messages: readonly ToDataplane[]): Promise<void> {
-    if (this.#isOver) return Promise.resolve();
+    if (this.#isClosed) return Promise.resolve();
     const batch = this.#nextBatch++;
-    return new Promise((taken) => {
-      this.#waiting.set(batch, taken);
+    return new Promise((resolve) => {
+      this.#pendingSends.set(batch, resolve);
       this.#post({ kind: "send", batch, messages });
     });
   }
@@ -90,30 +91,30 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   inspect(): Promise<DriftReport> {
-    if (this.#isOver) return Promise.resolve(NOT_READY);
-    const question = this.#nextQuestion++;
-    return new Promise((report) => {
-      this.#questions.set(question, report);
-      this.#post({ kind: "inspect", question });
+    if (this.#isClosed) return Promise.resolve(NOT_READY);
+    const requestId = this.#nextRequestId++;
+    return new Promise((resolve) => {
+      this.#pendingInspections.set(requestId, resolve);
+      this.#post({ kind: "inspect", requestId });
     });
   }
 
   async stop(): Promise<void> {
     this.#post({ kind: "stop" });
-    await this.#ended;
+    await this.#exited;
   }
 
   #post(message: ToWorker): void {
-    if (!this.#isOver) this.#worker.postMessage(message);
+    if (!this.#isClosed) this.#worker.postMessage(message);
   }
 
   #onMessage(message: FromWorker): void {
     switch (message.kind) {
       case "started":
         return;
-      case "taken":
-        this.#waiting.get(message.batch)?.();
-        this.#waiting.delete(message.batch);
+      case "dequeued":
+        this.#pendingSends.get(message.batch)?.();
+        this.#pendingSends.delete(message.batch);
         return;
       case "status":
         this.#events.onStatus?.(message.status);
@@ -131,14 +132,14 @@ class WorkerHandle implements InspectableDataplane {
         this.#events.onLog?.(message.level, message.message, message.fields);
         return;
       case "report":
-        this.#questions.get(message.question)?.(message.report);
-        this.#questions.delete(message.question);
+        this.#pendingInspections.get(message.requestId)?.(message.report);
+        this.#pendingInspections.delete(message.requestId);
         return;
       case "fatal":
         this.#fail(workerError(message.message, undefined, message.code));
         return;
       case "stopped":
-        this.#over();
+        this.#close();
         return;
       default:
         unreachable(message);
@@ -146,22 +147,22 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   #fail(error: DataplaneError): void {
-    if (this.#isOver) return;
-    this.#over();
+    if (this.#isClosed) return;
+    this.#close();
     this.#events.onFatal?.(error);
   }
 
-  #over(): void {
-    this.#isOver = true;
-    for (const taken of this.#waiting.values()) taken();
-    this.#waiting.clear();
-    for (const report of this.#questions.values()) report(NOT_READY);
-    this.#questions.clear();
+  #close(): void {
+    this.#isClosed = true;
+    for (const resolve of this.#pendingSends.values()) resolve();
+    this.#pendingSends.clear();
+    for (const resolve of this.#pendingInspections.values()) resolve(NOT_READY);
+    this.#pendingInspections.clear();
   }
 }
 
-function workerError(what: string, cause?: unknown, code?: string): DataplaneError {
-  return new DataplaneError(`Run the dataplane: ${what}`, {
+function workerError(reason: string, cause?: unknown, code?: string): DataplaneError {
+  return new DataplaneError(`Dataplane worker failed: ${reason}`, {
     code: "DATAPLANE_WORKER",
     op: "Run the dataplane",
     cause,

@@ -3,20 +3,20 @@ import { test } from "node:test";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { DatastoreError, type DatastoreErrorCode } from "./errors.ts";
-import { applyResource, saysTheSame } from "./apply.ts";
+import { applyResource, isEquivalent } from "./apply.ts";
 import { withWriteDefaults } from "./write-defaults.ts";
 import type { DatastoreWriter, StoredResource } from "./writer.ts";
 
 const V3 = "projectcalico.org/v3";
 const { signal } = new AbortController();
-const wanted: Resource = { apiVersion: V3, kind: "Tier", metadata: { name: "t" }, spec: { order: 1 } };
+const desired: Resource = { apiVersion: V3, kind: "Tier", metadata: { name: "t" }, spec: { order: 1 } };
 
 function stored(order: number, revision: string): StoredResource {
-  return { resource: { ...wanted, spec: { order }, metadata: { name: "t", resourceVersion: revision } }, revision };
+  return { resource: { ...desired, spec: { order }, metadata: { name: "t", resourceVersion: revision } }, revision };
 }
 
-/** Each answer is used once, in order: what is there, or the code with which the write fails. */
-function scripted(gets: (StoredResource | undefined)[], writes: (DatastoreErrorCode | "done")[]) {
+/** Returns a fake writer that replays the specified get results and write outcomes in order, and its call log. */
+function scriptedWriter(gets: (StoredResource | undefined)[], writes: (DatastoreErrorCode | "done")[]) {
   const calls: string[] = [];
   const write = (call: string): Promise<StoredResource> => {
     calls.push(call);
@@ -46,43 +46,43 @@ const rows: readonly [
   outcome: string,
   calls: string[],
 ][] = [
-  ["creates what is not there", [undefined], [], "created", ["get", "create"]],
-  ["replaces what is there", [stored(2, "5")], [], "configured", ["get", "update 5"]],
-  ["does nothing where it says the same", [stored(1, "5")], [], "unchanged", ["get"]],
+  ["creates a missing resource", [undefined], [], "created", ["get", "create"]],
+  ["updates a resource that differs", [stored(2, "5")], [], "configured", ["get", "update 5"]],
+  ["skips the write when the resource is unchanged", [stored(1, "5")], [], "unchanged", ["get"]],
   [
-    "reads again after a lost race",
+    "rereads and retries after a conflict",
     [stored(2, "5"), stored(3, "6")],
     ["DATASTORE_CONFLICT"],
     "configured",
     ["get", "update 5", "get", "update 6"],
   ],
   [
-    "replaces what somebody created meanwhile",
+    "updates a resource that was created concurrently",
     [undefined, stored(2, "5")],
     ["DATASTORE_ALREADY_EXISTS"],
     "configured",
     ["get", "create", "get", "update 5"],
   ],
   [
-    "creates what somebody deleted meanwhile",
+    "recreates a resource that was deleted concurrently",
     [stored(2, "5"), undefined],
     ["DATASTORE_NOT_FOUND"],
     "created",
     ["get", "update 5", "get", "create"],
   ],
   [
-    "gives up after ten lost races",
+    "fails after ten conflicts",
     [stored(2, "5")],
     Array.from({ length: 10 }, () => "DATASTORE_CONFLICT" as const),
     "DATASTORE_CONFLICT",
     Array.from({ length: 10 }, () => ["get", "update 5"]).flat(),
   ],
-  ["does not repeat what is refused", [undefined], ["DATASTORE_INVALID"], "DATASTORE_INVALID", ["get", "create"]],
+  ["does not retry an invalid write", [undefined], ["DATASTORE_INVALID"], "DATASTORE_INVALID", ["get", "create"]],
 ];
 for (const [title, gets, writes, outcome, expected] of rows) {
   test(`applyResource() ${title}`, async () => {
-    const { writer, calls } = scripted(gets, writes);
-    const result = await applyResource(writer, wanted, signal).then(
+    const { writer, calls } = scriptedWriter(gets, writes);
+    const result = await applyResource(writer, desired, signal).then(
       ({ action }) => action,
       (error: unknown) => (error as DatastoreError).code,
     );
@@ -90,43 +90,48 @@ for (const [title, gets, writes, outcome, expected] of rows) {
   });
 }
 
-test("applyResource() replaces only the revision that the resource names", async () => {
-  const { writer, calls } = scripted([stored(2, "5")], ["DATASTORE_CONFLICT"]);
-  const named = { ...wanted, metadata: { name: "t", resourceVersion: "4" } };
-  await assert.rejects(applyResource(writer, named, signal), { code: "DATASTORE_CONFLICT" });
+test("applyResource() does not retry a conflict when resourceVersion is set", async () => {
+  const { writer, calls } = scriptedWriter([stored(2, "5")], ["DATASTORE_CONFLICT"]);
+  const versioned = { ...desired, metadata: { name: "t", resourceVersion: "4" } };
+  await assert.rejects(applyResource(writer, versioned, signal), { code: "DATASTORE_CONFLICT" });
   assert.deepEqual(calls, ["update 4"]);
 });
 
-const same: readonly [title: string, a: object, b: object, expected: boolean][] = [
-  ["defaults count", { spec: {} }, { spec: { order: 1_000_000, defaultAction: "Deny" } }, true],
-  ["what the store counts does not", { metadata: { name: "t", uid: "u", generation: 4 } }, {}, true],
-  ["status does not", { status: { x: 1 } }, {}, true],
-  ["labels do", { metadata: { name: "t", labels: { a: "b" } } }, {}, false],
-  ["the name of the CRD group does not", { apiVersion: "crd.projectcalico.org/v1" }, {}, true],
-  ["the kind does", { kind: "Profile" }, {}, false],
-  ["the two names of IPAM's settings do not", { kind: "IPAMConfig" }, { kind: "IPAMConfiguration" }, true],
-  ["the spec does", { spec: { order: 2 } }, {}, false],
+const equivalenceCases: readonly [title: string, a: object, b: object, expected: boolean][] = [
+  ["applies defaults before comparing", { spec: {} }, { spec: { order: 1_000_000, defaultAction: "Deny" } }, true],
+  ["ignores server-managed metadata", { metadata: { name: "t", uid: "u", generation: 4 } }, {}, true],
+  ["ignores status", { status: { x: 1 } }, {}, true],
+  ["compares labels", { metadata: { name: "t", labels: { a: "b" } } }, {}, false],
+  ["treats both Calico API groups as equal", { apiVersion: "crd.projectcalico.org/v1" }, {}, true],
+  ["compares the kind", { kind: "Profile" }, {}, false],
+  ["treats IPAMConfig and IPAMConfiguration as one kind", { kind: "IPAMConfig" }, { kind: "IPAMConfiguration" }, true],
+  ["compares the spec", { spec: { order: 2 } }, {}, false],
 ];
-for (const [title, a, b, expected] of same) {
-  test(`saysTheSame(): ${title}`, () => {
+for (const [title, a, b, expected] of equivalenceCases) {
+  test(`isEquivalent() ${title}`, () => {
     assert.equal(
-      saysTheSame({ ...wanted, spec: {}, ...a } as Resource, { ...wanted, spec: {}, ...b } as Resource),
+      isEquivalent({ ...desired, spec: {}, ...a } as Resource, { ...desired, spec: {}, ...b } as Resource),
       expected,
     );
   });
 }
 
-test("resourceIdOf() has a namespace exactly where the kind has one", () => {
-  const of = (kind: string, namespace?: string): string =>
+test("resourceIdOf() sets a namespace only for namespaced kinds", () => {
+  const namespaceOf = (kind: string, namespace?: string): string =>
     resourceIdOf({ apiVersion: V3, kind, metadata: { name: "x", ...(namespace !== undefined && { namespace }) } })
       .namespace;
   assert.deepEqual(
-    [of("NetworkPolicy"), of("NetworkPolicy", "a"), of("NetworkPolicy", ""), of("Tier", "a")],
+    [
+      namespaceOf("NetworkPolicy"),
+      namespaceOf("NetworkPolicy", "a"),
+      namespaceOf("NetworkPolicy", ""),
+      namespaceOf("Tier", "a"),
+    ],
     ["default", "a", "default", ""],
   );
 });
 
-test("withWriteDefaults() gives a policy its types, its tier, and the label of it", () => {
+test("withWriteDefaults() sets the types, tier and tier label of a policy", () => {
   const policy: Resource = {
     apiVersion: V3,
     kind: "GlobalNetworkPolicy",
@@ -138,5 +143,5 @@ test("withWriteDefaults() gives a policy its types, its tier, and the label of i
     [metadata.labels, spec],
     [{ "projectcalico.org/tier": "default" }, { egress: [], tier: "default", types: ["Ingress"] }],
   );
-  assert.equal(withWriteDefaults(wanted).metadata.labels, undefined);
+  assert.equal(withWriteDefaults(desired).metadata.labels, undefined);
 });

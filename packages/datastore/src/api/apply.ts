@@ -4,59 +4,64 @@ import { datastoreCodeOf } from "./errors.ts";
 import type { DatastoreWriter, StoredResource } from "./writer.ts";
 import { withWriteDefaults } from "./write-defaults.ts";
 
-/** What {@link applyResource} did. "configured": something else was there before. */
-export interface Applied {
+/** The result of {@link applyResource}. As in kubectl, "configured" means that an existing resource was updated. */
+export interface ApplyResult {
   readonly action: "created" | "configured" | "unchanged";
   readonly stored: StoredResource;
 }
 
-/** Tries of one apply while others write the same resource. */
+/** Maximum attempts per apply when concurrent writes cause conflicts. */
 const MAX_ATTEMPTS = 10;
 
 /**
- * Makes the store hold `resource`: creates it, or replaces what is there, or does nothing where that means the same
- * already. A lost race is tried again on the newest state, unless `metadata.resourceVersion` says which state was
- * meant to be replaced.
+ * Creates or replaces `resource`, skipping the write if the stored resource is equivalent. Conflicts are retried
+ * against the latest revision unless `metadata.resourceVersion` is set.
  *
- * @throws DatastoreError as {@link DatastoreWriter}; DATASTORE_CONFLICT if the revision named is not the newest, or
- * after ten lost races.
+ * @throws DatastoreError with a code listed in {@link DatastoreWriter}. DATASTORE_CONFLICT means that
+ * `metadata.resourceVersion` is stale or that ten attempts conflicted.
  */
 export async function applyResource(
   writer: DatastoreWriter,
   resource: Resource,
   signal: AbortSignal,
-): Promise<Applied> {
+): Promise<ApplyResult> {
   const { resourceVersion = "" } = resource.metadata;
   if (resourceVersion !== "")
     return { action: "configured", stored: await writer.update(resource, resourceVersion, signal) };
   const id = resourceIdOf(resource);
   for (let attempt = 1; ; attempt++) {
     try {
-      const known = await writer.get(id, signal);
-      if (known === undefined) return { action: "created", stored: await writer.create(resource, signal) };
-      if (saysTheSame(known.resource, resource)) return { action: "unchanged", stored: known };
-      return { action: "configured", stored: await writer.update(resource, known.revision, signal) };
+      const existing = await writer.get(id, signal);
+      if (existing === undefined) return { action: "created", stored: await writer.create(resource, signal) };
+      if (isEquivalent(existing.resource, resource)) return { action: "unchanged", stored: existing };
+      return { action: "configured", stored: await writer.update(resource, existing.revision, signal) };
     } catch (error) {
-      if (attempt >= MAX_ATTEMPTS || !isLostRace(error)) throw error;
+      if (attempt >= MAX_ATTEMPTS || !isWriteConflict(error)) throw error;
     }
   }
 }
 
-function isLostRace(error: unknown): boolean {
+function isWriteConflict(error: unknown): boolean {
   const code = datastoreCodeOf(error);
   return code === "DATASTORE_CONFLICT" || code === "DATASTORE_ALREADY_EXISTS" || code === "DATASTORE_NOT_FOUND";
 }
 
-/** True if writing `wanted` over `stored` would change nothing: the fields that the store sets aside. */
-export function saysTheSame(stored: Resource, wanted: Resource): boolean {
-  return sameValue(comparable(stored), comparable(wanted));
+/** Returns true if two resources are equal after defaulting, ignoring status and server-managed metadata. */
+export function isEquivalent(stored: Resource, desired: Resource): boolean {
+  return sameValue(comparable(stored), comparable(desired));
 }
 
 function comparable(resource: Resource): unknown {
   const { metadata, ...rest } = withWriteDefaults(resource);
   const { name, namespace = "", labels = {}, annotations = {} } = metadata;
   const { apiVersion, kind } = resourceIdOf(resource);
-  // One thing with two names: that of the v3 group, and that of the others.
-  const known = kind === "IPAMConfiguration" ? "IPAMConfig" : kind;
-  return { ...rest, apiVersion, kind: known, status: undefined, metadata: { name, namespace, labels, annotations } };
+  // IPAMConfiguration is the name of the IPAMConfig kind in the v3 API group.
+  const canonicalKind = kind === "IPAMConfiguration" ? "IPAMConfig" : kind;
+  return {
+    ...rest,
+    apiVersion,
+    kind: canonicalKind,
+    status: undefined,
+    metadata: { name, namespace, labels, annotations },
+  };
 }

@@ -1,6 +1,6 @@
 import { isObject, type JsonObject, type Resource } from "@bulrush/model";
 
-/** Every way to say whether a block affinity is being deleted; what is none of them stays, for validation to name. */
+/** Accepted encodings of `spec.deleted` in a BlockAffinity. Other values are left for validation to report. */
 const FLAGS: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
   [true, true],
   ["true", true],
@@ -11,13 +11,16 @@ const FLAGS: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
   [null, false],
 ]);
 
-/** A block affinity as `projectcalico.org/v3` has it: `deleted` is true or left out. Other kinds as they are. */
-export function withDeletedAsFlag(resource: Resource): Resource {
+/** Encodes a BlockAffinity's `deleted` as true or absent, for `projectcalico.org/v3`. Other kinds are unchanged. */
+export function withDeletedAsBoolean(resource: Resource): Resource {
   return withDeleted(resource, (flag) => (flag ? { deleted: true } : {}));
 }
 
-/** A block affinity as `crd.projectcalico.org/v1` has it: `deleted` is text, and must stand. Other kinds as they are. */
-export function withDeletedAsText(resource: Resource): Resource {
+/**
+ * Encodes a BlockAffinity's `deleted` as the string that `crd.projectcalico.org/v1` requires. Other kinds are
+ * unchanged.
+ */
+export function withDeletedAsString(resource: Resource): Resource {
   return withDeleted(resource, (flag) => ({ deleted: String(flag) }));
 }
 

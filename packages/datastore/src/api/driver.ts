@@ -3,86 +3,90 @@ import type { DatastoreKind } from "@bulrush/model";
 
 /** A stored resource as a driver lists it. Drivers must create it with `toItem`, because nothing validates it later. */
 export interface Item extends ConvertedItem {
-  /** Opaque. Changes exactly when the contents do. */
+  /** An opaque revision that changes whenever the item's contents change. */
   readonly revision: string;
   /** The position in a manifest, for the file driver. */
   readonly source?: SourcePosition;
 }
 
-/** One list, of everything or of what is named. `signal` ends it between pages. */
+/** A request to list the items of one kind. Aborting `signal` cancels the list. */
 export interface ListRequest {
   readonly kind: DatastoreKind;
-  /** "" or "0": any recent state will do. Otherwise not older than this. */
+  /** The minimum revision of the result. "" and "0" accept any recent state. */
   readonly revision: string;
   readonly signal: AbortSignal;
-  /** Only this one. */
+  /** Restricts the list to the item with this name. */
   readonly name?: string;
   readonly namespace?: string;
 }
 
-/** `revision` on the last page is where a watch goes on from; "" or "0" if the kind cannot be watched. */
+/**
+ * A page of list results. A watch starts from the last page's `revision`, which is "" or "0" if the kind cannot be
+ * watched.
+ */
 export interface ListPage {
   readonly items: readonly Item[];
   readonly revision: string;
-  /** The list is empty because the server does not have this kind yet: what to tell, while it is asked again. */
+  /** A status message, set when the list is empty because the kind's CRD is not installed yet. */
   readonly missing?: string;
 }
 
-/** One watch of a kind, from a revision on. */
+/** A request to watch one kind for changes after a revision. */
 export interface WatchRequest {
   readonly kind: DatastoreKind;
-  /** Of a list or an event: only what came after it is told. Never "" or "0". */
+  /** The revision of a list or event. Only later changes are delivered. Must not be "" or "0". */
   readonly revision: string;
-  /** Ends the watch, also before it stands. */
+  /** Cancels the watch, including while it is being established. */
   readonly signal: AbortSignal;
-  /** Only this one, with its namespace. Default: all of the kind. */
+  /** Restricts the watch to the item with this name. By default, all items of the kind are watched. */
   readonly name?: string;
   readonly namespace?: string;
 }
 
-/** One message of a watch. Of one kind, in the order of the store. */
+/** A watch event. Events for one kind arrive in datastore order. */
 export type WatchEvent =
-  /** `revision`: where a watch goes on from after this event. Default: the item's. */
+  /** `revision` is the point to resume the watch from. It defaults to the item's revision. */
   | { readonly type: "added" | "modified"; readonly item: Item; readonly revision?: string }
-  /** `item` undefined: the server did not say what was deleted. The reader must list again. */
+  /** `item` is undefined if the server did not identify the deleted object. The caller must then relist. */
   | { readonly type: "deleted"; readonly item: ItemKey | undefined; readonly revision: string }
-  /** Nothing changed up to `revision`. */
+  /** All changes up to `revision` have been delivered. */
   | { readonly type: "bookmark"; readonly revision: string }
-  /** The stream is over. DATASTORE_EXPIRED: list again. */
+  /** The watch failed and has ended. After DATASTORE_EXPIRED, the caller must relist. */
   | { readonly type: "error"; readonly error: Error };
 
-/** A running watch. One reader; `next` is not called again before it has resolved. */
+/** An open watch with a single consumer. Calls to `next` must not overlap. */
 export interface WatchStream {
-  /** The next events, in order and at least one; undefined when the stream has ended. Rejects only by its signal. */
+  /** Returns the next non-empty batch of events, or undefined once the stream has ended. Rejects only on abort. */
   next(): Promise<readonly WatchEvent[] | undefined>;
-  /** Frees what the stream holds. `next` then gives undefined. Twice is fine. */
+  /** Releases the stream's resources, after which `next` returns undefined. Idempotent. */
   close(): void;
 }
 
 /**
- * A store of resources that can be listed and watched. Errors are DatastoreErrors with these meanings for the reader:
- * DATASTORE_NOT_FOUND (from a list: the API of this kind is missing), DATASTORE_EXPIRED,
- * DATASTORE_REVISION_TOO_LARGE, DATASTORE_CONNECTION_REFUSED, DATASTORE_TOO_MANY_REQUESTS, DATASTORE_NOT_SUPPORTED;
- * anything else is "try again".
+ * Lists and watches the resources in a datastore.
  *
- * The driver: gives complete items, keeps the order of one kind's events, stops at the signal.
- * The reader: takes pages one at a time (that is the back-pressure), closes each watch.
+ * Errors are DatastoreErrors. Callers should handle DATASTORE_NOT_FOUND (from a list, the kind is not served),
+ * DATASTORE_EXPIRED, DATASTORE_REVISION_TOO_LARGE, DATASTORE_CONNECTION_REFUSED, DATASTORE_TOO_MANY_REQUESTS and
+ * DATASTORE_NOT_SUPPORTED, and retry on any other code.
+ *
+ * A driver must return complete items, preserve the event order within a kind and honor abort signals. The caller must
+ * consume one page at a time, which provides backpressure, and close every watch.
  */
 export interface DatastoreDriver {
   readonly type: "file" | "kubernetes" | "etcdv3";
-  /** IPAM blocks (and tunnel addresses) come from the pod CIDRs of nodes, not from IPAM. Default false. */
+  /** Whether IPAM blocks and tunnel addresses derive from node pod CIDRs instead of Calico IPAM. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Pages of all items, never empty of pages. Throws on the page where something went wrong. */
+  /** Lists the matching items in one or more pages. May throw after yielding some pages. */
   list(request: ListRequest): AsyncIterable<ListPage>;
-  /** Resolves when the watch stands: every change after `revision` will be told. */
+  /** Opens a watch that delivers every change after `revision`. Resolves once the watch is established. */
   watch(request: WatchRequest): Promise<WatchStream>;
   /**
-   * Asks the server for a sign of life at small cost, to tell a quiet stream from a dead one. Resolves when it
-   * answered.
+   * Sends a cheap request to check that the server is reachable while a watch is idle. Resolves when the server
+   * responds.
    */
   probe(kind: DatastoreKind, signal: AbortSignal): Promise<void>;
-  /** What is wrong with the stored data at the moment, oldest first. */
+  /** Returns the current problems with the stored data, oldest first. */
   problems(): readonly Problem[];
-  /** After the reader has ended its lists and watches. No call may follow. */
+  /** Closes the driver. End all lists and watches first, and do not use the driver afterward. */
   close(): Promise<void>;
 }

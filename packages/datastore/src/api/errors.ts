@@ -1,46 +1,45 @@
 import { CodedError, type CodedErrorOptions, hasCode } from "@bulrush/base";
 
-/** Every code of this package. Callers match on these, never on messages; a number or name is never reused. */
+/** All datastore error codes. Callers must match on codes, not messages. A code is never reused. */
 export const DATASTORE_ERROR_CODES = [
-  /** The thing, or the whole API of that kind, does not exist. */
+  /** The resource does not exist, or the server does not serve its kind. */
   "DATASTORE_NOT_FOUND",
-  /** The revision asked for is compacted away (HTTP 410), or a list's continuation is. */
+  /** The requested revision or list continue token has been compacted (HTTP 410). */
   "DATASTORE_EXPIRED",
-  /** The server has not reached the revision asked for ("too large resource version"). */
+  /** The server has not reached the requested revision ("too large resource version"). */
   "DATASTORE_REVISION_TOO_LARGE",
-  /** Not allowed to (401, 403). */
+  /** Authentication or authorization failed (HTTP 401 or 403). */
   "DATASTORE_UNAUTHORIZED",
-  /** Nobody answers at the address. */
+  /** The server is unreachable. */
   "DATASTORE_CONNECTION_REFUSED",
-  /** The server asks for a pause (429). */
+  /** The server is rate limiting requests (HTTP 429). */
   "DATASTORE_TOO_MANY_REQUESTS",
-  /** The driver cannot do this for this kind (watch it, write it). */
+  /** The driver does not support the operation for this kind. */
   "DATASTORE_NOT_SUPPORTED",
-  /** A write lost a race: the revision is not the newest. */
+  /** A write specified a stale revision. */
   "DATASTORE_CONFLICT",
   "DATASTORE_ALREADY_EXISTS",
-  /** The store refuses what was to be written (422). */
+  /** The datastore rejected the resource as invalid (HTTP 422). */
   "DATASTORE_INVALID",
-  /** Somebody else is writing and does not finish. */
+  /** Timed out waiting for another process to release the write lock. */
   "DATASTORE_LOCKED",
-  /** The answer, or what is stored, cannot be read. */
+  /** A response or stored value cannot be parsed. */
   "DATASTORE_MALFORMED",
-  /** No answer within the time allowed. */
+  /** The request timed out. */
   "DATASTORE_TIMEOUT",
-  /** The settings make no sense together. */
+  /** The datastore configuration is invalid or inconsistent. */
   "DATASTORE_BAD_CONFIG",
-  /** The datastore holds data of a Calico before version 3. */
+  /** The datastore contains data from a Calico version before 3.0. */
   "DATASTORE_LEGACY_DATA",
-  /** Nobody has made what everybody relies on: the ClusterInformation `default`. */
-  "DATASTORE_NOT_INITIALISED",
-  /** Anything else. */
+  /** The required ClusterInformation resource `default` does not exist. */
+  "DATASTORE_NOT_INITIALIZED",
+  /** A failure that no other code covers. */
   "DATASTORE_FAILED",
 ] as const;
 
-/** Match on it, not on messages. */
 export type DatastoreErrorCode = (typeof DATASTORE_ERROR_CODES)[number];
 
-/** An operational error of a driver. `data` names what it was about (kind, file, endpoint). */
+/** A failed datastore operation. `data` identifies the kind, file or endpoint involved. */
 export class DatastoreError extends CodedError {
   override readonly name = "DatastoreError";
   declare readonly code: DatastoreErrorCode;
@@ -50,7 +49,7 @@ export class DatastoreError extends CodedError {
   }
 }
 
-/** The code of an error of this package; `DATASTORE_FAILED` for anything else that was thrown. */
+/** Returns the datastore error code of a thrown value, or `DATASTORE_FAILED` if it has no such code. */
 export function datastoreCodeOf(error: unknown): DatastoreErrorCode {
   return DATASTORE_ERROR_CODES.find((code) => hasCode(error, code)) ?? "DATASTORE_FAILED";
 }

@@ -1,14 +1,14 @@
 /**
- * Where agents say how they and their endpoints are: keys beside the resources, each of one writer. Errors are those of a
- * DatastoreWriter.
+ * A key-value store for agent and endpoint status reports. Each key has a single writer. Methods throw the same errors
+ * as a DatastoreWriter.
  */
 export interface StatusStore {
-  /** Writes a key, whatever it says now. It goes away by itself after `ttlSeconds`, or some more. Default: it stays. */
+  /** Creates or overwrites a key. If `ttlSeconds` is set, the key expires after at least that long. */
   put(key: string, value: string, signal: AbortSignal, ttlSeconds?: number): Promise<void>;
-  /** Also where it is not there. */
+  /** Deletes a key. Succeeds if the key does not exist. */
   delete(key: string, signal: AbortSignal): Promise<void>;
-  /** Everything below a prefix, which ends in `/`. */
+  /** Returns all keys and values under `prefix`, which must end in `/`. */
   list(prefix: string, signal: AbortSignal): Promise<ReadonlyMap<string, string>>;
-  /** After the last call. Keys with a time to live go when it is over. */
+  /** Closes the connection. Keys with a TTL remain until they expire. */
   close(): Promise<void>;
 }

@@ -1,23 +1,23 @@
 import { applyDefaults, isCalicoVersion, isObject, type Resource } from "@bulrush/model";
-import { withDeletedAsFlag } from "./deleted-field.ts";
+import { withDeletedAsBoolean } from "./deleted-field.ts";
 
-/** Tells the tier of a policy to whoever lists by label. */
+/** The label that lets clients select policies by tier. */
 const TIER_LABEL = "projectcalico.org/tier";
 
-const TIERED: ReadonlySet<string> = new Set([
+const TIERED_KINDS: ReadonlySet<string> = new Set([
   "NetworkPolicy",
   "GlobalNetworkPolicy",
   "StagedNetworkPolicy",
   "StagedGlobalNetworkPolicy",
 ]);
 
-/** The resource as Calico's own client stores it: with the defaults, and a policy with the label of its tier. Pure. */
+/** Returns the resource as Calico's client would store it, with defaults applied and the tier label set on policies. */
 export function withWriteDefaults(resource: Resource): Resource {
-  const filled = withDeletedAsFlag(applyDefaults(resource));
-  const { spec } = filled;
-  if (!isCalicoVersion(filled.apiVersion) || !TIERED.has(filled.kind) || !isObject(spec)) return filled;
+  const defaulted = withDeletedAsBoolean(applyDefaults(resource));
+  const { spec } = defaulted;
+  if (!isCalicoVersion(defaulted.apiVersion) || !TIERED_KINDS.has(defaulted.kind) || !isObject(spec)) return defaulted;
   const tier = spec["tier"];
-  if (typeof tier !== "string") return filled;
-  const labels = { ...filled.metadata.labels, [TIER_LABEL]: tier };
-  return { ...filled, metadata: { ...filled.metadata, labels } };
+  if (typeof tier !== "string") return defaulted;
+  const labels = { ...defaulted.metadata.labels, [TIER_LABEL]: tier };
+  return { ...defaulted, metadata: { ...defaulted.metadata, labels } };
 }

@@ -1,69 +1,70 @@
 import type { ResourceId, ResourceType, SourcePosition } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 
-/** A resource as it is stored, and the revision that a write of it must name to be sure that nothing came between. */
+/** A stored resource and its revision, which writes use for optimistic concurrency control. */
 export interface StoredResource {
   /**
-   * The v3 (or Kubernetes) shape, all of it. `metadata.resourceVersion` is {@link revision}, and `uid` and
-   * `creationTimestamp` are there where the store has them.
+   * The complete Calico v3 or Kubernetes resource. `metadata.resourceVersion` equals {@link revision}. `uid` and
+   * `creationTimestamp` are set if the datastore records them.
    */
   readonly resource: Resource;
-  /** Opaque; changes with every write. */
+  /** An opaque revision that changes with every write. */
   readonly revision: string;
-  /** Where it stands, if the store has such places. */
+  /** The resource's position in its manifest (file datastore only). */
   readonly source?: SourcePosition;
 }
 
-/** Which kind, and where. */
+/** The kind and namespace of the resources to list. */
 export interface StoredListRequest extends ResourceType {
-  /** Only this namespace. Default: all. */
+  /** Restricts the list to one namespace. Defaults to all namespaces. */
   readonly namespace?: string;
   /**
-   * Hears of all that may be of this kind, is stored, and is left out as it cannot be read: where it stands and why, in
-   * one line. Called before the list ends; what is in no namespace that can be told counts for each.
+   * Called before the list ends for each malformed entry that is skipped and may be of the requested kind. The one-line
+   * message has the location and cause. Entries with an unknown namespace are reported for every namespace.
    */
-  readonly onUnreadable?: (what: string) => void;
+  readonly onMalformed?: (message: string) => void;
 }
 
 /**
- * Writes resources, and reads them as a writer needs them: newest state, one answer a call, no cache.
+ * Writes resources, and reads their latest state without caching.
  *
  * Errors are DatastoreErrors:
  *
- *     DATASTORE_ALREADY_EXISTS  create: it is there
- *     DATASTORE_CONFLICT        update, delete: the revision is not the newest one (or the uid is another's)
- *     DATASTORE_NOT_FOUND       update, delete: it is not there; any call: the server does not know the kind
- *     DATASTORE_NOT_SUPPORTED   this driver cannot write (or read) this kind
- *     DATASTORE_UNAUTHORIZED    401, 403, a read-only directory
- *     DATASTORE_INVALID         the server refuses the contents; the message names the field where it does
- *     DATASTORE_LOCKED          another process is writing and does not finish
+ *     DATASTORE_ALREADY_EXISTS  create: the resource exists
+ *     DATASTORE_CONFLICT        update, delete: the revision is stale or the UID does not match
+ *     DATASTORE_NOT_FOUND       update, delete: the resource does not exist; any call: the kind is not served
+ *     DATASTORE_NOT_SUPPORTED   the driver cannot read or write this kind
+ *     DATASTORE_UNAUTHORIZED    HTTP 401 or 403, or a read-only directory
+ *     DATASTORE_INVALID         the server rejected the resource; the message names the field if known
+ *     DATASTORE_LOCKED          timed out waiting for another process to release the write lock
  *     DATASTORE_CONNECTION_REFUSED, DATASTORE_TIMEOUT, DATASTORE_TOO_MANY_REQUESTS, DATASTORE_FAILED: as in a driver
  *
- * The writer: one write is all or nothing, and durable when its promise resolves; `metadata.resourceVersion` of what it
- * is given counts for nothing (the argument does); it sets what a client of the store sets
- * (see `withWriteDefaults`), where others read the store; it does not validate, and does not retry a lost race.
- * The caller: validates first, retries ({@link applyResource}), closes the writer after its last call.
+ * Each write is atomic, and durable once its promise resolves. The `revision` argument is the precondition;
+ * `metadata.resourceVersion` is ignored. Writers for datastores shared with Calico apply `withWriteDefaults`.
+ *
+ * The caller must validate resources, retry conflicts (see {@link applyResource}) and close the writer.
  */
 export interface DatastoreWriter {
   readonly type: "file" | "kubernetes" | "etcdv3";
-  /** Undefined if it is not there. */
+  /** Returns the resource, or undefined if it does not exist. */
   get(id: ResourceId, signal: AbortSignal): Promise<StoredResource | undefined>;
-  /** Pages of what is stored of a kind, in order of namespace and name. What cannot be read is left out, and told. */
+  /**
+   * Lists resources in pages, sorted by namespace and name. Skips malformed entries and reports them to `onMalformed`.
+   */
   list(request: StoredListRequest, signal: AbortSignal): AsyncIterable<readonly StoredResource[]>;
-  /** Stores what was not there. Resolves with what is stored now. */
+  /** Creates a resource and returns the stored result. */
   create(resource: Resource, signal: AbortSignal): Promise<StoredResource>;
   /**
-   * Replaces what is stored, all of it except for `uid` and `creationTimestamp`, if `revision` is still the newest.
-   * Resolves with what is stored now.
+   * Replaces a resource if `revision` is current, preserving `uid` and `creationTimestamp`. Returns the stored result.
    */
   update(resource: Resource, revision: string, signal: AbortSignal): Promise<StoredResource>;
-  /** Removes it; with a revision only if that is still the newest. */
+  /** Deletes a resource. If `revision` is set, it must be the current revision. */
   delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void>;
   /**
-   * Only where a store can hold data of a Calico before version 3: the version that this data says (the GlobalConfig
-   * `CalicoVersion`), or undefined if there is none.
+   * Returns the `CalicoVersion` GlobalConfig value written by Calico before 3.0, or undefined if it is absent. Only
+   * datastores that can contain such data implement this method.
    */
   legacyVersion?(signal: AbortSignal): Promise<string | undefined>;
-  /** After the last call. Ends connections. */
+  /** Closes the writer's connections. Do not use the writer afterward. */
   close(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 import type { ResourceId } from "@bulrush/convert";
 import { CALICO_V3, type ClusterInformationSpec, isObject, type Resource } from "@bulrush/model";
 
-/** The one object of its kind that counts. */
+/** The ID of the ClusterInformation singleton. */
 export const CLUSTER_INFORMATION_ID: ResourceId = {
   apiVersion: CALICO_V3,
   kind: "ClusterInformation",
@@ -9,32 +9,33 @@ export const CLUSTER_INFORMATION_ID: ResourceId = {
   name: "default",
 };
 
-/** What whoever starts on a datastore has to say about the cluster. */
-export interface ClusterFacts {
-  /** Calico version of the one who starts; "": no word about it. */
+/** The values that a component contributes to ClusterInformation at startup. */
+export interface ClusterAttributes {
+  /** The component's Calico version, or "" to leave the stored version unchanged. */
   readonly version: string;
-  /** Tokens joined by commas ("k8s,bgp"): what kind of cluster it is. */
+  /** Comma-separated cluster type tokens, such as "k8s,bgp". */
   readonly clusterType: string;
 }
 
-/** The spec of a ClusterInformation; what is no object counts as empty. */
+/** Returns the spec of a ClusterInformation, or an empty spec if it is missing or not an object. */
 export function clusterInformationSpec(resource: Resource | undefined): ClusterInformationSpec {
   const spec: unknown = resource?.spec;
   return isObject(spec) ? (spec as ClusterInformationSpec) : {};
 }
 
 /**
- * The ClusterInformation that the facts make of the one that is there, or undefined if nothing is to be changed: a
- * version that is another, a GUID and a ready flag where there is none (an explicit `false` stays), and the tokens of
- * the type that are missing, after the ones that are there. Pure; `newGuid` gives 32 hex digits.
+ * Returns the updated ClusterInformation, or undefined if no change is needed. Sets the version, appends missing
+ * cluster type tokens, and fills in a missing GUID or ready flag. An explicit `datastoreReady: false` is preserved.
+ *
+ * @param newGuid Returns 32 random hex digits.
  */
 export function nextClusterInformation(
-  present: Resource | undefined,
-  { version, clusterType }: ClusterFacts,
+  existing: Resource | undefined,
+  { version, clusterType }: ClusterAttributes,
   newGuid: () => string,
 ): Resource | undefined {
-  const spec = clusterInformationSpec(present);
-  const type = withTokens(spec.clusterType ?? "", clusterType);
+  const spec = clusterInformationSpec(existing);
+  const type = appendTokens(spec.clusterType ?? "", clusterType);
   const next: ClusterInformationSpec = {
     ...spec,
     ...(version !== "" && { calicoVersion: version }),
@@ -43,13 +44,13 @@ export function nextClusterInformation(
     ...(typeof spec.datastoreReady !== "boolean" && { datastoreReady: true }),
   };
   const isSame = (Object.keys(next) as (keyof ClusterInformationSpec)[]).every((field) => next[field] === spec[field]);
-  if (present !== undefined && isSame) return undefined;
+  if (existing !== undefined && isSame) return undefined;
   const { apiVersion, kind, name } = CLUSTER_INFORMATION_ID;
-  return { apiVersion, kind, metadata: present?.metadata ?? { name }, spec: next };
+  return { apiVersion, kind, metadata: existing?.metadata ?? { name }, spec: next };
 }
 
-/** A trailing comma goes; the order stays. */
-function withTokens(type: string, added: string): string {
+/** Appends missing tokens to a comma-separated list, preserving order and dropping empty tokens. */
+function appendTokens(type: string, added: string): string {
   const tokens = type.replace(/,+$/, "").split(",");
   for (const token of added.split(",")) if (!tokens.includes(token)) tokens.push(token);
   return tokens.filter((token) => token !== "").join(",");

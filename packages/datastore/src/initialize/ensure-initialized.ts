@@ -3,29 +3,27 @@ import { resourceIdOf } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, type Resource } from "@bulrush/model";
 import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
-import { CLUSTER_INFORMATION_ID, type ClusterFacts, nextClusterInformation } from "./cluster-information.ts";
+import { CLUSTER_INFORMATION_ID, type ClusterAttributes, nextClusterInformation } from "./cluster-information.ts";
 
-/** What is written where the cluster has none of its own yet. */
-export interface InitialiseOptions extends ClusterFacts {
+/** Options for {@link ensureInitialized}. */
+export interface InitializeOptions extends ClusterAttributes {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** 32 hex digits, different every time. */
+  /** Returns a new cluster GUID of 32 random hex digits. */
   readonly newGuid: () => string;
 }
 
-/** After a lost race. */
-const RACE_PAUSE_MS = 1000;
+/** The delay before retrying a write that conflicted. */
+const CONFLICT_RETRY_MS = 1000;
 
 /**
- * Makes sure that the datastore has what everybody on it relies on: the ClusterInformation `default` (see
- * {@link nextClusterInformation}; on Kubernetes the cluster's type gets `kdd`) and the three tiers that always exist.
- * What is there already costs a read and no write.
+ * Ensures that the ClusterInformation `default` (see {@link nextClusterInformation}) and the three built-in tiers
+ * exist. On Kubernetes, adds `kdd` to the cluster type. Resources that are up to date are not written. Conflicts are
+ * retried every second until the signal aborts.
  *
- * Does as much of it as it can. A race is tried again after a second, until the signal.
- *
- * @throws The first error. For the tiers, not being allowed to is none.
+ * @throws The first error, after all resources have been attempted. Permission errors for tiers are ignored.
  */
-export async function ensureInitialized(writer: DatastoreWriter, options: InitialiseOptions): Promise<void> {
+export async function ensureInitialized(writer: DatastoreWriter, options: InitializeOptions): Promise<void> {
   const errors: unknown[] = [];
   const attempt = async (work: () => Promise<void>): Promise<void> => {
     try {
@@ -42,21 +40,21 @@ export async function ensureInitialized(writer: DatastoreWriter, options: Initia
   if (errors.length > 0) throw errors[0];
 }
 
-async function ensureClusterInformation(writer: DatastoreWriter, options: InitialiseOptions): Promise<void> {
+async function ensureClusterInformation(writer: DatastoreWriter, options: InitializeOptions): Promise<void> {
   const { clock, signal, newGuid, version } = options;
   const clusterType = writer.type === "kubernetes" ? `${options.clusterType},kdd` : options.clusterType;
   for (;;) {
     try {
-      const present = await writer.get(CLUSTER_INFORMATION_ID, signal);
-      const next = nextClusterInformation(present?.resource, { version, clusterType }, newGuid);
+      const existing = await writer.get(CLUSTER_INFORMATION_ID, signal);
+      const next = nextClusterInformation(existing?.resource, { version, clusterType }, newGuid);
       if (next === undefined) return;
-      if (present === undefined) await writer.create(next, signal);
-      else await writer.update(next, present.revision, signal);
+      if (existing === undefined) await writer.create(next, signal);
+      else await writer.update(next, existing.revision, signal);
       return;
     } catch (error) {
       const code = datastoreCodeOf(error);
       if (code !== "DATASTORE_CONFLICT" && code !== "DATASTORE_ALREADY_EXISTS") throw error;
-      await sleep(clock, RACE_PAUSE_MS, signal);
+      await sleep(clock, CONFLICT_RETRY_MS, signal);
     }
   }
 }

@@ -24,32 +24,32 @@ const merges: readonly [
   next: object | undefined,
 ][] = [
   [
-    "makes one of nothing",
+    "creates the resource when it is missing",
     undefined,
     "v3.31.0",
     "typha",
     { calicoVersion: "v3.31.0", clusterType: "typha", clusterGUID: GUID, datastoreReady: true },
   ],
-  ["says nothing of a version that it does not know", undefined, "", "", { clusterGUID: GUID, datastoreReady: true }],
-  ["changes nothing that is as it should be", FULL, "", "typha", undefined],
+  ["omits an empty version", undefined, "", "", { clusterGUID: GUID, datastoreReady: true }],
+  ["changes nothing when the resource is up to date", FULL, "", "typha", undefined],
   ["changes nothing for the same version", FULL, "v3.30.0", "typha,k8s", undefined],
-  ["takes another version", FULL, "v3.29.0", "", { ...FULL, calicoVersion: "v3.29.0" }],
-  ["adds tokens after the ones there", FULL, "", "a,typha,b", { ...FULL, clusterType: "k8s,typha,a,b" }],
+  ["replaces a different version", FULL, "v3.29.0", "", { ...FULL, calicoVersion: "v3.29.0" }],
+  ["appends new cluster type tokens", FULL, "", "a,typha,b", { ...FULL, clusterType: "k8s,typha,a,b" }],
   ["drops a trailing comma", { ...FULL, clusterType: "k8s,bgp," }, "", "kdd", { ...FULL, clusterType: "k8s,bgp,kdd" }],
-  ["keeps an explicit false", { ...FULL, datastoreReady: false }, "", "typha", undefined],
+  ["preserves datastoreReady: false", { ...FULL, datastoreReady: false }, "", "typha", undefined],
   [
-    "sets the flag where there is none, and a GUID where it is empty",
+    "fills in a missing ready flag and an empty GUID",
     { ...FULL, datastoreReady: undefined, clusterGUID: "" },
     "",
     "",
     { ...FULL, clusterGUID: GUID },
   ],
-  ["keeps what it does not know", { ...FULL, variant: "X" }, "v4", "", { ...FULL, variant: "X", calicoVersion: "v4" }],
+  ["preserves unknown fields", { ...FULL, variant: "X" }, "v4", "", { ...FULL, variant: "X", calicoVersion: "v4" }],
 ];
 for (const [title, spec, version, clusterType, next] of merges) {
   test(`nextClusterInformation() ${title}`, () => {
-    const present = spec === undefined ? undefined : information(spec);
-    assert.deepEqual(nextClusterInformation(present, { version, clusterType }, () => GUID)?.spec, next);
+    const existing = spec === undefined ? undefined : information(spec);
+    assert.deepEqual(nextClusterInformation(existing, { version, clusterType }, () => GUID)?.spec, next);
   });
 }
 
@@ -80,7 +80,7 @@ test("ensureInitialized() creates ClusterInformation and the three tiers, once",
   assert.deepEqual(writer.calls, []);
 });
 
-test("ensureInitialized() says kdd of Kubernetes only", async () => {
+test("ensureInitialized() adds kdd only for the Kubernetes datastore", async () => {
   const writer = memoryWriter({ type: "etcdv3" });
   await ensureInitialized(writer, options());
   assert.equal(clusterInformationSpec(writer.find("ClusterInformation", "default")).clusterType, "typha");
@@ -93,14 +93,14 @@ const failures: readonly [
   calls: number,
 ][] = [
   [
-    "goes on after an error and throws the first",
+    "continues after an error and throws the first error",
     { "create ClusterInformation default": "DATASTORE_UNAUTHORIZED", "create Tier default": "DATASTORE_TIMEOUT" },
     "DATASTORE_UNAUTHORIZED",
     4,
   ],
-  ["is content when it may not create a tier", { "create Tier default": "DATASTORE_UNAUTHORIZED" }, undefined, 4],
-  ["is content when somebody else made a tier", { "create Tier default": "DATASTORE_ALREADY_EXISTS" }, undefined, 4],
-  ["throws what is wrong with a tier", { "create Tier default": "DATASTORE_TIMEOUT" }, "DATASTORE_TIMEOUT", 4],
+  ["ignores a permission error for a tier", { "create Tier default": "DATASTORE_UNAUTHORIZED" }, undefined, 4],
+  ["ignores a tier that was created concurrently", { "create Tier default": "DATASTORE_ALREADY_EXISTS" }, undefined, 4],
+  ["throws other tier errors", { "create Tier default": "DATASTORE_TIMEOUT" }, "DATASTORE_TIMEOUT", 4],
 ];
 for (const [title, fails, code, calls] of failures) {
   test(`ensureInitialized() ${title}`, async () => {
@@ -113,7 +113,7 @@ for (const [title, fails, code, calls] of failures) {
   });
 }
 
-test("ensureInitialized() tries again a second after a lost race, on what is there then", async () => {
+test("ensureInitialized() rereads and retries one second after a conflict", async () => {
   const clock = new ManualClock();
   const writer = memoryWriter({
     type: "kubernetes",
@@ -136,7 +136,7 @@ test("ensureInitialized() tries again a second after a lost race, on what is the
   });
 });
 
-test("ensureInitialized() ends with its signal", async () => {
+test("ensureInitialized() stops when its signal aborts", async () => {
   const abort = new AbortController();
   const fails = { "create ClusterInformation default": "DATASTORE_CONFLICT" } as const;
   const writer = memoryWriter({ type: "kubernetes", fails });
@@ -151,37 +151,42 @@ const versions: readonly [
   v1: string | undefined,
   found: string | RegExp | undefined,
 ][] = [
-  ["takes v3 for what it is", { calicoVersion: "v3.0.1" }, "v2.6.0", undefined],
-  ["takes later versions too", { calicoVersion: "v10" }, undefined, undefined],
-  ["takes an empty datastore for a new one", undefined, undefined, undefined],
-  ["tells 2.x by ClusterInformation", { calicoVersion: "2.6.5" }, undefined, "2.6.5 ClusterInformation default"],
-  ["tells older ones too", { calicoVersion: "v1.9" }, undefined, "v1.9 ClusterInformation default"],
-  ["refuses what is no version", { calicoVersion: "master" }, undefined, /says "master", which is no version/],
-  ["looks at v1 data when there is no ClusterInformation", undefined, "v2.6.1", "v2.6.1 v1 GlobalConfig CalicoVersion"],
-  ["looks at v1 data when no version is said", { calicoVersion: "" }, "2.5", "2.5 v1 GlobalConfig CalicoVersion"],
-  ["refuses v1 data that says v3", undefined, "v3.1.0", /v1 data is older/],
-  ["counts what it may not read as not there", undefined, "DATASTORE_UNAUTHORIZED", undefined],
-  ["passes on that nobody answers", undefined, "DATASTORE_CONNECTION_REFUSED", /nobody/],
+  ["accepts v3 data", { calicoVersion: "v3.0.1" }, "v2.6.0", undefined],
+  ["accepts later major versions", { calicoVersion: "v10" }, undefined, undefined],
+  ["accepts an empty datastore", undefined, undefined, undefined],
+  ["detects 2.x from ClusterInformation", { calicoVersion: "2.6.5" }, undefined, "2.6.5 ClusterInformation default"],
+  ["detects 1.x from ClusterInformation", { calicoVersion: "v1.9" }, undefined, "v1.9 ClusterInformation default"],
+  ["rejects an invalid version", { calicoVersion: "master" }, undefined, /has an invalid Calico version "master"/],
+  ["checks v1 data when ClusterInformation is missing", undefined, "v2.6.1", "v2.6.1 v1 GlobalConfig CalicoVersion"],
+  [
+    "checks v1 data when ClusterInformation has no version",
+    { calicoVersion: "" },
+    "2.5",
+    "2.5 v1 GlobalConfig CalicoVersion",
+  ],
+  ["rejects v1 data with a v3 version", undefined, "v3.1.0", /must be older than 3\.0/],
+  ["treats forbidden data as absent", undefined, "DATASTORE_UNAUTHORIZED", undefined],
+  ["propagates connection errors", undefined, "DATASTORE_CONNECTION_REFUSED", /unreachable/],
 ];
-for (const [title, spec, v1, found] of versions) {
+for (const [title, spec, v1, expected] of versions) {
   test(`findLegacyData() ${title}`, async () => {
     const legacyVersion = (): Promise<string | undefined> =>
       v1?.startsWith("DATASTORE_") === true
-        ? Promise.reject(new DatastoreError("nobody", { code: v1 as DatastoreErrorCode }))
+        ? Promise.reject(new DatastoreError("unreachable", { code: v1 as DatastoreErrorCode }))
         : Promise.resolve(v1);
     const writer = { ...memoryWriter({ type: "kubernetes" }), legacyVersion };
     if (spec !== undefined) writer.put(information(spec));
     const finding = findLegacyData(writer, new AbortController().signal);
-    if (found instanceof RegExp) await assert.rejects(finding, found);
+    if (expected instanceof RegExp) await assert.rejects(finding, expected);
     else {
       const data = await finding;
-      assert.equal(data === undefined ? undefined : `${data.version} ${data.where}`, found);
+      assert.equal(data === undefined ? undefined : `${data.version} ${data.where}`, expected);
       assert.deepEqual(writer.calls, []);
     }
   });
 }
 
-test("legacyDataError() names version, place and the way out", () => {
+test("legacyDataError() includes the version, its source and the migration command", () => {
   const error = legacyDataError({ version: "2.6.5", where: "ClusterInformation default" });
   assert.equal(error.code, "DATASTORE_LEGACY_DATA");
   assert.match(error.message, /Calico 2\.6\.5 \(ClusterInformation default\).*bulrushctl migrate --from-v1/);

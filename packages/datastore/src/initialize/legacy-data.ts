@@ -2,23 +2,23 @@ import type { DatastoreWriter } from "../api/writer.ts";
 import { datastoreCodeOf, DatastoreError } from "../api/errors.ts";
 import { CLUSTER_INFORMATION_ID, clusterInformationSpec } from "./cluster-information.ts";
 
-/** Data of a Calico before version 3, which nobody here reads. */
+/** Describes data written by Calico before 3.0, which Bulrush cannot sync. */
 export interface LegacyData {
-  /** As it says itself. */
+  /** The Calico version recorded in the datastore. */
   readonly version: string;
-  /** Where it says so: `ClusterInformation default`, `v1 GlobalConfig CalicoVersion`. */
+  /** The source of the version: `ClusterInformation default` or `v1 GlobalConfig CalicoVersion`. */
   readonly where: string;
 }
 
 /**
- * Tells whether the datastore was left by a Calico before version 3: its policies are there, under kinds that v3 does
- * not know, and a v3 reader would see an empty cluster. Reads only. What may not be read counts as not there.
+ * Detects data written by Calico before 3.0, whose policies a v3 client would not see. Performs only reads, and treats
+ * forbidden resources as absent.
  *
- * @returns undefined for v3 data and for an empty datastore.
- * @throws DatastoreError DATASTORE_MALFORMED for a version that cannot be (no number; a v3 version in v1 data).
+ * @returns Undefined for v3 data or an empty datastore.
+ * @throws DatastoreError DATASTORE_MALFORMED if the version cannot be parsed, or if v1 data has version 3 or later.
  */
 export async function findLegacyData(writer: DatastoreWriter, signal: AbortSignal): Promise<LegacyData | undefined> {
-  // A directory reports what it cannot read by itself, and may call its version as it likes.
+  // The file driver reports v1 manifests itself, and its calicoVersion is free-form.
   if (writer.type === "file") return undefined;
   const ifAllowed = <T>(read: Promise<T>): Promise<T | undefined> =>
     read.catch((error: unknown) => {
@@ -36,22 +36,22 @@ export async function findLegacyData(writer: DatastoreWriter, signal: AbortSigna
   if (legacy === undefined) return undefined;
   const where = "v1 GlobalConfig CalicoVersion";
   if (majorOf(legacy, where) < 3) return { version: legacy, where };
-  throw malformed(`${where} says "${legacy}", but v1 data is older than that`);
+  throw malformed(`${where} is "${legacy}", but the version of v1 data must be older than 3.0`);
 }
 
 function majorOf(version: string, where: string): number {
   const major = /^v?(\d+)(?:\.|$)/.exec(version)?.[1];
-  if (major === undefined) throw malformed(`${where} says "${version}", which is no version`);
+  if (major === undefined) throw malformed(`${where} has an invalid Calico version "${version}"`);
   return Number(major);
 }
 
 function malformed(message: string): DatastoreError {
-  return new DatastoreError(message, { code: "DATASTORE_MALFORMED", op: "Look for v1 data" });
+  return new DatastoreError(message, { code: "DATASTORE_MALFORMED", op: "Check for v1 data" });
 }
 
-/** What its owner is to be told. */
+/** Returns the error that directs the operator to migrate legacy data. */
 export function legacyDataError({ version, where }: LegacyData): DatastoreError {
-  const message = `The datastore holds v1 data of Calico ${version} (${where}); nothing is read from it or changed`;
+  const message = `The datastore contains unsupported v1 data from Calico ${version} (${where}) and was not modified`;
   return new DatastoreError(`${message}; see "bulrushctl migrate --from-v1"`, {
     code: "DATASTORE_LEGACY_DATA",
     op: "Open the datastore",

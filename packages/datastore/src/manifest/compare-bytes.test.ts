@@ -3,8 +3,8 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { compareBytes } from "./compare-bytes.ts";
 
-test("compareBytes() orders as the bytes of UTF-8 do", () => {
-  // Of any length, and of characters whose UTF-16 order is another one.
+test("compareBytes() matches UTF-8 byte order", () => {
+  // Include characters whose UTF-16 order differs from their UTF-8 order.
   const text = fc.oneof(
     fc.string({ unit: "grapheme", maxLength: 8 }),
     fc.string({

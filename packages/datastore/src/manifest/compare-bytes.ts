@@ -1,4 +1,4 @@
-/** Orders text by its UTF-8 bytes, as `ls` does in the C locale, without making them. */
+/** Compares strings in UTF-8 byte order, as `ls` does in the C locale, without encoding them. */
 export function compareBytes(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
@@ -8,7 +8,9 @@ export function compareBytes(a: string, b: string): number {
   return a.length - b.length;
 }
 
-/** A code unit beyond U+FFFF's place: halves of pairs stand for characters above all others. */
+/**
+ * Returns the sort rank of a UTF-16 code unit. Surrogates rank highest because they encode code points above U+FFFF.
+ */
 function rankOf(unit: number): number {
   return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit;
 }

@@ -7,7 +7,7 @@ import { translateUid } from "./uid.ts";
 const UID = "9d9d0b10-6a4b-4d3c-8f12-0123456789ab";
 const OWNER_UID = "1f4b7a52-3c1d-4e8f-9a0b-aabbccddeeff";
 
-/** A policy as its user sees it, with everything that metadata may hold. */
+/** A v3 policy that uses every supported metadata field. */
 const POLICY: Resource = {
   apiVersion: "projectcalico.org/v3",
   kind: "NetworkPolicy",
@@ -28,7 +28,7 @@ const POLICY: Resource = {
   spec: { tier: "default", selector: "all()" },
 };
 
-/** How that policy is stored. */
+/** The stored CRD form of the test policy, without annotations. */
 const STORED = {
   apiVersion: "crd.projectcalico.org/v1",
   kind: "NetworkPolicy",
@@ -46,26 +46,26 @@ const STORED = {
   spec: { tier: "default", selector: "all()" },
 };
 
-test("writeCrd() keeps the user's metadata in an annotation, and shows what others select by", () => {
+test("writeCrd() moves user metadata to an annotation and keeps Calico's labels on the object", () => {
   const { metadata, ...rest } = writeCrd(POLICY);
-  const { annotations = {}, ...shown } = metadata;
+  const { annotations = {}, ...objectMetadata } = metadata;
   const { "projectcalico.org/metadata": text = "", ...others } = annotations;
-  assert.deepEqual({ ...rest, metadata: shown }, STORED);
+  assert.deepEqual({ ...rest, metadata: objectMetadata }, STORED);
   assert.deepEqual(others, { "operator.tigera.io/x": "1" });
-  const { namespace: _, resourceVersion: __, uid: ___, ...kept } = POLICY.metadata;
-  assert.deepEqual(JSON.parse(text), kept);
+  const { namespace: _, resourceVersion: __, uid: ___, ...annotated } = POLICY.metadata;
+  assert.deepEqual(JSON.parse(text), annotated);
 });
 
-test("writeCrd() keeps the name of policies only", () => {
+test("writeCrd() records the name in the annotation only for policies", () => {
   const tier = { ...POLICY, kind: "Tier", metadata: { name: "t", labels: { a: "b" } } };
   assert.equal(writeCrd(tier).metadata.annotations?.["projectcalico.org/metadata"], '{"labels":{"a":"b"}}');
 });
 
-test("readCrd() gives back what writeCrd() was given", () => {
+test("writeCrd() and readCrd() round-trip", () => {
   assert.deepEqual(readCrd(writeCrd(POLICY)), POLICY);
 });
 
-test("readCrd() reads a policy as upstream's client writes it", () => {
+test("readCrd() reads a policy as Calico's client writes it", () => {
   const read = readCrd({
     apiVersion: "crd.projectcalico.org/v1",
     kind: "GlobalNetworkPolicy",
@@ -94,7 +94,7 @@ test("readCrd() reads a policy as upstream's client writes it", () => {
   });
 });
 
-test("readCrd() lets the user's copy of a label win, and takes what was put on the object itself", () => {
+test("readCrd() merges object metadata with annotated metadata, preferring the annotation", () => {
   const read = readCrd({
     apiVersion: "crd.projectcalico.org/v1",
     kind: "Tier",
@@ -119,7 +119,7 @@ const NAMES: readonly (readonly [kind: string, name: string, spec: object, want:
 ];
 
 for (const [kind, name, spec, want] of NAMES) {
-  test(`readCrd() calls the ${kind} ${name} ${JSON.stringify(spec)} ${want}`, () => {
+  test(`readCrd() names ${kind} ${name} "${want}" when the spec is ${JSON.stringify(spec)}`, () => {
     const read = readCrd({ apiVersion: "crd.projectcalico.org/v1", kind, metadata: { name }, spec });
     assert.equal(read.metadata.name, want);
   });
@@ -132,7 +132,7 @@ for (const text of [
   "null",
   '{"labels":"x","annotations":{"a":1},"name":5,"creationTimestamp":7}',
 ]) {
-  test(`readCrd() takes the annotation ${JSON.stringify(text)} as nothing to go by`, () => {
+  test(`readCrd() ignores the malformed annotation ${JSON.stringify(text)}`, () => {
     const metadata = { name: "t", uid: "no UUID", annotations: { "projectcalico.org/metadata": text } };
     const read = readCrd({ apiVersion: "crd.projectcalico.org/v1", kind: "NetworkPolicy", metadata });
     assert.equal(read.metadata.name, "t");
@@ -141,6 +141,6 @@ for (const text of [
   });
 }
 
-test("readCrd() leaves what is no CRD of the older group as it is", () => {
+test("readCrd() returns a resource from another API group unchanged", () => {
   assert.equal(readCrd(POLICY), POLICY);
 });

@@ -6,43 +6,44 @@ import {
   type Resource,
   type ResourceMetadata,
 } from "@bulrush/model";
-import { withDeletedAsFlag, withDeletedAsText } from "../api/deleted-field.ts";
-import { hasNameOfUser, METADATA_ANNOTATION, nameOfUser } from "../api/name-of-user.ts";
+import { withDeletedAsBoolean, withDeletedAsString } from "../api/deleted-field.ts";
+import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../api/original-name.ts";
 import { translateUid } from "./uid.ts";
 
-/** Labels and annotations that stand on the stored object itself too, for whoever selects by them. */
-const SHOWN_KEY = /projectcalico\.org\/|operator\.tigera\.io\//;
+/**
+ * Matches the label and annotation keys that are also kept on the stored object, so that clients can select by them.
+ */
+const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\//;
 
 /**
- * A resource as its user wrote it, from the form in which `crd.projectcalico.org/v1` stores it: the metadata of the
- * user is in an annotation, the UID is another one, and a policy of the default tier may have gained a prefix. Others
- * come back as they are, but for the version.
+ * Converts a `crd.projectcalico.org/v1` object to its v3 resource. Restores the user's metadata from the annotation,
+ * translates UIDs and restores a policy's original name. Resources of other API versions are returned unchanged.
  */
 export function readCrd(resource: Resource): Resource {
   if (resource.apiVersion !== CALICO_CRD_V1) return resource;
-  const { [METADATA_ANNOTATION]: text, ...shownAnnotations } = stringsOf(resource.metadata.annotations);
-  const stored = storedMetadata(text);
+  const { [METADATA_ANNOTATION]: text, ...objectAnnotations } = stringsOf(resource.metadata.annotations);
+  const stored = parseMetadataAnnotation(text);
   const labels = { ...stringsOf(resource.metadata.labels), ...stringsOf(stored["labels"]) };
-  const annotations = { ...shownAnnotations, ...stringsOf(stored["annotations"]) };
+  const annotations = { ...objectAnnotations, ...stringsOf(stored["annotations"]) };
   const { uid, creationTimestamp } = resource.metadata;
   const owners = ownerReferences(resource.metadata, CALICO_CRD_V1, CALICO_V3);
-  const { labels: _, annotations: __, ...metadataOfStore } = resource.metadata;
-  const { labels: ___, annotations: ____, ...metadataOfUser } = stored;
+  const { labels: _, annotations: __, ...objectMetadata } = resource.metadata;
+  const { labels: ___, annotations: ____, ...userMetadata } = stored;
   const metadata: JsonObject = {
-    ...metadataOfStore,
-    ...metadataOfUser,
-    name: nameOfUser(resource, stored["name"]),
+    ...objectMetadata,
+    ...userMetadata,
+    name: originalName(resource, stored["name"]),
     ...(typeof stored["creationTimestamp"] !== "string" && creationTimestamp !== undefined && { creationTimestamp }),
-    ...(uid !== undefined && { uid: otherUid(uid) }),
+    ...(uid !== undefined && { uid: tryTranslateUid(uid) }),
     ...(owners !== undefined && { ownerReferences: owners }),
     ...(Object.keys(labels).length > 0 && { labels }),
     ...(Object.keys(annotations).length > 0 && { annotations }),
   };
   const read = { ...resource, apiVersion: CALICO_V3, metadata: metadata as unknown as ResourceMetadata };
-  return withDeletedAsFlag(read);
+  return withDeletedAsBoolean(read);
 }
 
-/** The form in which `crd.projectcalico.org/v1` stores a v3 resource: what {@link readCrd} reads. */
+/** Converts a v3 resource to its `crd.projectcalico.org/v1` storage form. The inverse of {@link readCrd}. */
 export function writeCrd(resource: Resource): Resource {
   const {
     name,
@@ -50,27 +51,29 @@ export function writeCrd(resource: Resource): Resource {
     resourceVersion,
     uid,
     managedFields: _,
-    ...own
+    ...userMetadata
   } = resource.metadata as ResourceMetadata & JsonObject;
   const owners = ownerReferences(resource.metadata, CALICO_V3, CALICO_CRD_V1);
-  const labels = shown(own["labels"]);
-  const annotations = shown(own["annotations"]);
-  const stored = { ...(hasNameOfUser(resource.kind) && { name }), ...own };
+  const labels = exposedEntries(userMetadata["labels"]);
+  const annotations = exposedEntries(userMetadata["annotations"]);
+  const stored = { ...(hasOriginalName(resource.kind) && { name }), ...userMetadata };
   const metadata: JsonObject = {
     name,
     ...(namespace !== undefined && { namespace }),
     ...(resourceVersion !== undefined && { resourceVersion }),
-    ...(uid !== undefined && { uid: otherUid(uid) }),
+    ...(uid !== undefined && { uid: tryTranslateUid(uid) }),
     ...(Object.keys(labels).length > 0 && { labels }),
     ...(owners !== undefined && { ownerReferences: owners }),
     annotations: { ...annotations, [METADATA_ANNOTATION]: JSON.stringify(stored) },
   };
   const written = { ...resource, apiVersion: CALICO_CRD_V1, metadata: metadata as unknown as ResourceMetadata };
-  return withDeletedAsText(written);
+  return withDeletedAsString(written);
 }
 
-/** The fields that only the user can have written: the rest is the store's to say. */
-function storedMetadata(text: string | undefined): JsonObject {
+/**
+ * Parses the metadata annotation, dropping server-managed and null fields. Returns {} if it is missing or malformed.
+ */
+function parseMetadataAnnotation(text: string | undefined): JsonObject {
   if (text === undefined) return {};
   try {
     const value: unknown = JSON.parse(text);
@@ -87,13 +90,13 @@ function ownerReferences(metadata: ResourceMetadata, from: string, to: string): 
   if (!Array.isArray(owners)) return undefined;
   return owners.map((owner: unknown) =>
     isObject(owner) && owner["apiVersion"] === from && typeof owner["uid"] === "string"
-      ? { ...owner, apiVersion: to, uid: otherUid(owner["uid"]) }
+      ? { ...owner, apiVersion: to, uid: tryTranslateUid(owner["uid"]) }
       : owner,
   );
 }
 
-/** A UID that is no UUID is nobody's and stays. */
-function otherUid(uid: string): string {
+/** Translates a UID between its v3 and CRD forms. A value that is not a UUID is returned unchanged. */
+function tryTranslateUid(uid: string): string {
   try {
     return translateUid(uid);
   } catch {
@@ -108,6 +111,6 @@ function stringsOf(map: unknown): Record<string, string> {
   return Object.fromEntries(entries.filter((entry): entry is [string, string] => typeof entry[1] === "string"));
 }
 
-function shown(map: unknown): Record<string, string> {
-  return Object.fromEntries(Object.entries(stringsOf(map)).filter(([key]) => SHOWN_KEY.test(key)));
+function exposedEntries(map: unknown): Record<string, string> {
+  return Object.fromEntries(Object.entries(stringsOf(map)).filter(([key]) => EXPOSED_KEY.test(key)));
 }

@@ -1,10 +1,10 @@
 import { isObject, type Issue, type JsonObject, validateEnvelope } from "@bulrush/model";
 
 /**
- * A policy or tier whose only faults are in its labels and annotations, without those entries; undefined for anything
- * else. They decide nothing about it, but if it were left out, what it stops would pass.
+ * Removes invalid labels and annotations from a policy or tier, because rejecting the whole resource would fail open.
+ * Returns undefined for other kinds, or if there are issues in other fields.
  */
-export function withoutBadLabels(object: unknown, issues: readonly Issue[]): JsonObject | undefined {
+export function withoutInvalidLabels(object: unknown, issues: readonly Issue[]): JsonObject | undefined {
   if (!isObject(object) || typeof object["kind"] !== "string" || !isObject(object["metadata"])) return undefined;
   if (!object["kind"].endsWith("NetworkPolicy") && object["kind"] !== "Tier") return undefined;
   const metadata: JsonObject = { ...object["metadata"] };
@@ -16,7 +16,7 @@ export function withoutBadLabels(object: unknown, issues: readonly Issue[]): Jso
     else metadata[field] = Object.fromEntries(Object.entries(map).filter(([name]) => name !== key));
   }
   const rest = { ...object, metadata };
-  // What is odd hides what else is wrong.
-  const left = validateEnvelope(rest);
-  return left.length === 0 ? rest : withoutBadLabels(rest, left);
+  // Validate again, because a structural error such as excessive nesting hides later issues.
+  const remainingIssues = validateEnvelope(rest);
+  return remainingIssues.length === 0 ? rest : withoutInvalidLabels(rest, remainingIssues);
 }

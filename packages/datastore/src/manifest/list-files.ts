@@ -6,31 +6,31 @@ import pMap from "p-map";
 import { DatastoreError } from "../api/errors.ts";
 import { compareBytes } from "./compare-bytes.ts";
 
-/** Concurrent file system calls. They use half the CPU time of sequential calls. */
-export const FILE_CALLS = 32;
+/** Maximum concurrent file system calls. Concurrent calls use half the CPU time of sequential calls. */
+export const FILE_CONCURRENCY = 32;
 
-/** A manifest file as it was found. */
-export interface FoundFile {
-  /** Below the root, with "/". */
+/** A manifest file in a directory listing. */
+export interface ManifestFile {
+  /** The slash-separated path relative to the root directory. */
   readonly path: string;
   readonly absolute: string;
-  /** Changes when the file is written or replaced. */
+  /** A stat fingerprint that changes when the file is written or replaced. */
   readonly stamp: string;
   readonly bytes: number;
 }
 
-export interface FoundFiles {
-  /** In byte order of path. */
-  readonly files: readonly FoundFile[];
-  /** The root and every directory below it, with its identity, so that a replaced one is noticed. */
+export interface DirectoryListing {
+  /** The manifest files, in byte order of path. */
+  readonly files: readonly ManifestFile[];
+  /** Maps the root and each subdirectory to its device and inode, which reveal when a directory is replaced. */
   readonly directories: ReadonlyMap<string, string>;
-  /** Files and directories that are there and could not be looked at: of what is in them nothing is known. */
-  readonly unreadable: readonly string[];
+  /** The relative paths of files and directories that exist but could not be accessed. */
+  readonly inaccessible: readonly string[];
   readonly problems: readonly Problem[];
 }
 
 const MANIFEST = /^[^.].*\.(?:ya?ml|json)$/i;
-/** Directories within one another, the root among them. */
+/** Maximum directory depth, counting the root. */
 const MAX_DEPTH = 16;
 
 export function isManifestName(name: string): boolean {
@@ -38,15 +38,15 @@ export function isManifestName(name: string): boolean {
 }
 
 /**
- * Finds the manifests of a directory and of the ones below it: `.yaml`, `.yml` and `.json`, without names that begin
- * with a dot (editors' files, and the hidden directories of a mounted ConfigMap, whose links are followed).
+ * Recursively lists the `.yaml`, `.yml` and `.json` files in a directory, following symlinks. Skips names that start
+ * with a dot, such as editor swap files and the internal directories of a mounted ConfigMap.
  *
- * @throws DatastoreError DATASTORE_NOT_FOUND, DATASTORE_FAILED: the root cannot be listed.
+ * @throws DatastoreError DATASTORE_NOT_FOUND or DATASTORE_FAILED if the root cannot be listed.
  */
-export async function listManifestFiles(root: string, maxFiles: number): Promise<FoundFiles> {
-  const files: FoundFile[] = [];
+export async function listManifestFiles(root: string, maxFiles: number): Promise<DirectoryListing> {
+  const files: ManifestFile[] = [];
   const directories = new Map<string, string>();
-  const unreadable: string[] = [];
+  const inaccessible: string[] = [];
   const problems: Problem[] = [];
   const report = (path: string, message: string, effect?: string): void => {
     const source = { file: path, document: 0, line: 0 };
@@ -57,31 +57,31 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
     if (ancestors.includes(identity)) return;
     directories.set(absolute, identity);
     const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareBytes);
-    const looks: (BigIntStats | { readonly error: unknown })[] = [];
+    const stats: (BigIntStats | { readonly error: unknown })[] = [];
     await pMap(
       names,
       async (name, i) => {
-        looks[i] = await fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
+        stats[i] = await fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
       },
-      { concurrency: FILE_CALLS },
+      { concurrency: FILE_CONCURRENCY },
     );
     for (const [i, name] of names.entries()) {
       const child = path === "" ? name : `${path}/${name}`;
-      const at = join(absolute, name);
+      const childAbsolute = join(absolute, name);
       try {
-        const stat = looks[i] as (typeof looks)[number];
+        const stat = stats[i] as (typeof stats)[number];
         if ("error" in stat) throw stat.error;
         if (stat.isDirectory()) {
-          if (ancestors.length + 1 < MAX_DEPTH) await walk(at, child, [...ancestors, identity]);
+          if (ancestors.length + 1 < MAX_DEPTH) await walk(childAbsolute, child, [...ancestors, identity]);
           else report(child, `More than ${MAX_DEPTH} directories deep`, "ignored");
         } else if (stat.isFile() && isManifestName(name)) {
-          files.push({ path: child, absolute: at, stamp: stampOf(stat), bytes: Number(stat.size) });
+          files.push({ path: child, absolute: childAbsolute, stamp: stampOf(stat), bytes: Number(stat.size) });
         }
       } catch (error) {
-        // Gone between the listing and the look: not there.
+        // The entry was removed after readdir, or is a dangling symlink.
         if (hasCode(error, "ENOENT")) continue;
-        unreadable.push(child);
-        report(child, `Cannot read it: ${messageOf(error)}`);
+        inaccessible.push(child);
+        report(child, `Cannot access the path: ${messageOf(error)}`);
       }
     }
   };
@@ -92,22 +92,22 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
   }
   files.sort((a, b) => compareBytes(a.path, b.path));
   for (const { path } of files.splice(maxFiles)) report(path, `More than ${maxFiles} files`, "ignored");
-  return { files, directories, unreadable, problems };
+  return { files, directories, inaccessible, problems };
 }
 
 function identityOf(stat: BigIntStats): string {
   return `${stat.dev}:${stat.ino}`;
 }
 
-/** Of a file: what `stat` says of its identity, size and times. */
+/** Returns a file's stat fingerprint: its device, inode, size, mtime and ctime. */
 export function stampOf(stat: BigIntStats): string {
   return `${identityOf(stat)}:${stat.size}:${stat.mtimeNs}:${stat.ctimeNs}`;
 }
 
-/** An error of the file system, with the code that tells what is there. */
+/** Wraps a file system read error as DATASTORE_NOT_FOUND for a missing path, or DATASTORE_FAILED otherwise. */
 export function asDatastoreError(path: string, cause: unknown): DatastoreError {
   const isMissing = hasCode(cause, "ENOENT") || hasCode(cause, "ENOTDIR");
-  const message = isMissing ? `Nothing at "${path}"` : `Cannot read "${path}": ${messageOf(cause)}`;
+  const message = isMissing ? `No such file or directory: "${path}"` : `Cannot read "${path}": ${messageOf(cause)}`;
   return new DatastoreError(message, {
     code: isMissing ? "DATASTORE_NOT_FOUND" : "DATASTORE_FAILED",
     op: "Read manifests",

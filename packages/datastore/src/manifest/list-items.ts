@@ -1,8 +1,8 @@
 import { isObject } from "@bulrush/model";
 
 /**
- * The entries of a `List` or `PodList`; those of a typed list need not name their kind. Undefined for what is no list,
- * and for one without `items`: a misspelt field must not look like a list of nothing.
+ * Returns the items of a `List` or a typed list such as `PodList`, whose items inherit their kind. Returns undefined
+ * for a non-list, and for a list without `items` so that a misspelled field is not read as an empty list.
  */
 export function itemsOf(value: unknown): readonly unknown[] | undefined {
   if (!isObject(value) || typeof value["kind"] !== "string" || !value["kind"].endsWith("List")) return undefined;
@@ -10,6 +10,6 @@ export function itemsOf(value: unknown): readonly unknown[] | undefined {
   if (items === null) return [];
   if (!Array.isArray(items)) return undefined;
   if (kind === "List") return items;
-  const own = kind.slice(0, -"List".length);
-  return items.map((item: unknown) => (isObject(item) ? { apiVersion, kind: own, ...item } : item));
+  const itemKind = kind.slice(0, -"List".length);
+  return items.map((item: unknown) => (isObject(item) ? { apiVersion, kind: itemKind, ...item } : item));
 }

@@ -31,7 +31,7 @@ async function load(files: Readonly<Record<string, string>>, options?: LoadOptio
   return loadManifests(directory(files), options);
 }
 
-test("loadManifests() reads a directory and the ones below it, in byte order of path", async () => {
+test("loadManifests() reads a directory recursively, in byte order of path", async () => {
   const loaded = await load({
     "b.yaml": tier("b"),
     "B.yml": tier("upper"),
@@ -47,7 +47,7 @@ test("loadManifests() reads a directory and the ones below it, in byte order of 
   assert.deepEqual(loaded.problems, []);
 });
 
-test("loadManifests() lets the first of two definitions count, and names both places", async () => {
+test("loadManifests() uses the first of duplicate definitions and reports both positions", async () => {
   const loaded = await load({ "2.yaml": tier("t", 2), "1.yaml": `---\n${tier("t", 1)}---\n${tier("t", 3)}` });
   assert.deepEqual(
     loaded.resources.map(({ resource }) => resource.spec),
@@ -59,7 +59,7 @@ test("loadManifests() lets the first of two definitions count, and names both pl
   ]);
 });
 
-test("loadManifests() takes kinds of one name in different groups apart, and both versions of Calico's together", async () => {
+test("loadManifests() distinguishes Kubernetes and Calico kinds but treats both Calico API groups as one", async () => {
   const policy = (apiVersion: string): string =>
     `apiVersion: ${apiVersion}\nkind: NetworkPolicy\nmetadata: {name: p}\n---\n`;
   const { resources, problems } = await load({
@@ -68,24 +68,24 @@ test("loadManifests() takes kinds of one name in different groups apart, and bot
   assert.deepEqual([resources.length, problems.length], [2, 1]);
 });
 
-test("loadManifests() names unreadable files and reads the rest", async () => {
+test("loadManifests() reports invalid files and reads the rest", async () => {
   const path = directory({ "a.yaml": tier("a"), "b.yaml": "", "c.yaml": "x".repeat(200), "d.yaml": tier("d") });
   writeFileSync(join(path, "b.yaml"), Buffer.from([0x61, 0xff]));
   const loaded = await loadManifests(path, { maxFileBytes: 150 });
   assert.deepEqual(namesOf(loaded), ["a.yaml a", "d.yaml d"]);
   assert.deepEqual(loaded.problems.map(formatProblem), [
     "b.yaml: Not UTF-8 text",
-    "c.yaml: The file has 200 bytes, more than 150",
+    "c.yaml: File size is 200 bytes, limit is 150",
   ]);
 });
 
-test("loadManifests() takes no more files than its bound", async () => {
+test("loadManifests() ignores files beyond maxFiles", async () => {
   const loaded = await load({ "a.yaml": tier("a"), "b.yaml": tier("b"), "c.yaml": tier("c") }, { maxFiles: 2 });
   assert.deepEqual(namesOf(loaded), ["a.yaml a", "b.yaml b"]);
   assert.deepEqual(loaded.problems.map(formatProblem), ["c.yaml: More than 2 files; ignored"]);
 });
 
-test("loadManifests() follows links, but not in circles", async () => {
+test("loadManifests() follows symlinks and skips cycles", async () => {
   const path = directory({ "..data/a.yaml": tier("a") });
   symlinkSync("..data/a.yaml", join(path, "a.yaml"));
   symlinkSync(".", join(path, "loop"));
@@ -99,7 +99,7 @@ test("loadManifests() reads one file", async () => {
   assert.deepEqual(namesOf(await loadManifests(path)), ["any.txt a"]);
 });
 
-test("loadManifests() reads a stream for -, up to the bound", async () => {
+test("loadManifests() reads standard input for -, up to the size limit", async () => {
   const stream = async function* (): AsyncIterable<Uint8Array> {
     await Promise.resolve();
     yield Buffer.from(tier("a").slice(0, 30));
@@ -107,10 +107,10 @@ test("loadManifests() reads a stream for -, up to the bound", async () => {
   };
   assert.deepEqual(namesOf(await loadManifests("-", { stdin: stream() })), ["- a"]);
   const bounded = await loadManifests("-", { stdin: stream(), maxFileBytes: 40 });
-  assert.deepEqual(bounded.problems.map(formatProblem), ["-: More than 40 bytes"]);
+  assert.deepEqual(bounded.problems.map(formatProblem), ["-: Input exceeds the limit of 40 bytes"]);
 });
 
-test("loadManifests() throws where there is nothing", async () => {
+test("loadManifests() throws for a missing path", async () => {
   await assert.rejects(loadManifests(join(root, "nothing")), (error: unknown) => {
     assert.ok(error instanceof DatastoreError);
     return error.code === "DATASTORE_NOT_FOUND" && error.message.includes("nothing");

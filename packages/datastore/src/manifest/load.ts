@@ -2,38 +2,38 @@ import { promises as fs } from "node:fs";
 import { basename } from "node:path";
 import { type ManifestResource, mergeManifests, type Problem } from "@bulrush/convert";
 import pMap from "p-map";
-import { asDatastoreError, FILE_CALLS, listManifestFiles } from "./list-files.ts";
+import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles } from "./list-files.ts";
 import type { ParsedManifest } from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
-  failed,
+  failedManifest,
   parseManifestBytes,
   readManifestFile,
 } from "./read-file.ts";
 
-/** Resources and what could not be read: a bad file, or object, takes no other away. */
+/** The loaded resources and any problems. An invalid file or object does not affect the other resources. */
 export interface LoadedManifests {
-  /** In order of path (bytes) and place; never two of one identity. */
+  /** The resources without duplicates, sorted by file path in byte order and then by position. */
   readonly resources: readonly ManifestResource[];
   readonly problems: readonly Problem[];
 }
 
-/** Bounds; what is over one is a problem, not an error. */
+/** Options for {@link loadManifests}. Exceeding a limit is reported in `problems` instead of thrown. */
 export interface LoadOptions {
-  /** Default 16 MiB a file. */
+  /** Maximum size of a manifest file. Defaults to 16 MiB. */
   readonly maxFileBytes?: number;
-  /** Default 20,000. */
+  /** Maximum number of manifest files. Defaults to 20,000. */
   readonly maxFiles?: number;
-  /** What "-" reads. Default: standard input. */
+  /** The stream to read when the path is "-". Defaults to standard input. */
   readonly stdin?: AsyncIterable<Uint8Array>;
 }
 
 /**
- * Reads manifests once: a file, a directory (its `.yaml`, `.yml` and `.json` files, subdirectories too) or "-" for
- * standard input. What cannot be read is listed in `problems` and left out.
+ * Loads manifests from a file, from a directory (`.yaml`, `.yml` and `.json` files, recursively) or from standard input
+ * ("-"). Malformed files and objects are skipped and reported in `problems`.
  *
- * @throws DatastoreError DATASTORE_NOT_FOUND if there is nothing at `path`, DATASTORE_FAILED if it cannot be read.
+ * @throws DatastoreError DATASTORE_NOT_FOUND if `path` does not exist, or DATASTORE_FAILED if it cannot be accessed.
  */
 export async function loadManifests(path: string, options: LoadOptions = {}): Promise<LoadedManifests> {
   const { maxFileBytes = DEFAULT_MAX_FILE_BYTES, maxFiles = DEFAULT_MAX_FILES } = options;
@@ -41,14 +41,14 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   const parsed: ParsedManifest[] = [];
   if (path === "-") parsed.push(await readStream(options.stdin ?? process.stdin, maxFileBytes));
   else if (await isDirectory(path)) {
-    const found = await listManifestFiles(path, maxFiles);
-    problems.push(...found.problems);
+    const listing = await listManifestFiles(path, maxFiles);
+    problems.push(...listing.problems);
     await pMap(
-      found.files,
+      listing.files,
       async ({ absolute, path: file }, i) => {
         parsed[i] = await readManifestFile(absolute, file, maxFileBytes);
       },
-      { concurrency: FILE_CALLS },
+      { concurrency: FILE_CONCURRENCY },
     );
   } else parsed.push(await readManifestFile(path, basename(path), maxFileBytes));
   for (const file of parsed) problems.push(...file.problems);
@@ -69,7 +69,7 @@ async function readStream(stream: AsyncIterable<Uint8Array>, maxBytes: number): 
   let bytes = 0;
   for await (const chunk of stream) {
     bytes += chunk.length;
-    if (bytes > maxBytes) return failed("-", `More than ${maxBytes} bytes`);
+    if (bytes > maxBytes) return failedManifest("-", `Input exceeds the limit of ${maxBytes} bytes`);
     chunks.push(chunk);
   }
   return parseManifestBytes(Buffer.concat(chunks), "-");

@@ -20,7 +20,7 @@ function parse(text: string): { resources: string[]; problems: string[] } {
 const TIER = "apiVersion: projectcalico.org/v3\nkind: Tier\nmetadata:\n  name: t\n";
 const NAMESPACE = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n";
 
-test("parseManifest() reads several documents, Calico's and Kubernetes' mixed", () => {
+test("parseManifest() reads a mix of Calico and Kubernetes documents", () => {
   assert.deepEqual(parse(`# all\n---\n${TIER}---\n---\n${NAMESPACE}---\n`), {
     resources: ["Tier -/t 1:3", "Namespace -/shop 3:9"],
     problems: [],
@@ -34,7 +34,7 @@ test("parseManifest() reads JSON, also after a byte order mark", () => {
   assert.match(parse(json.slice(0, -1)).problems[0] ?? "", /^error f\.yaml:1: Cannot read this document/);
 });
 
-test("parseManifest() takes the entries of lists, each with its line", () => {
+test("parseManifest() expands lists and records the line of each item", () => {
   const list = `apiVersion: v1
 kind: List
 items:
@@ -65,7 +65,7 @@ test("parseManifest() applies the defaults of an API server", () => {
   });
 });
 
-test("parseManifest() reads what a CRD of v1 stores", () => {
+test("parseManifest() decodes the crd.projectcalico.org/v1 storage format", () => {
   const { resources } = parseManifest(
     `apiVersion: crd.projectcalico.org/v1
 kind: GlobalNetworkPolicy
@@ -86,15 +86,15 @@ spec: null
   });
 });
 
-const BAD: readonly (readonly [what: string, text: string, want: RegExp])[] = [
-  ["YAML that is none", "a: [\n", /^error f\.yaml:\d: Cannot read this document: Flow sequence/],
-  ["a key given twice", `${TIER}kind: Tier\n`, /^error f\.yaml:5: Cannot read this document: Map keys must be unique/],
-  ["a document that is no object", "- 1\n", /^error f\.yaml:1: Expected an object, found a list of 1/],
-  ["no apiVersion", "kind: Tier\n", /^error f\.yaml:1: Tier: apiVersion: Required field is missing/],
-  ["no kind", "apiVersion: v1\n", /^error f\.yaml:1: kind: Required field is missing/],
-  ["no metadata", "apiVersion: v1\nkind: Pod\n", /^error f\.yaml:1: Pod: metadata: Required field is missing/],
+const INVALID_DOCUMENTS: readonly (readonly [title: string, text: string, want: RegExp])[] = [
+  ["invalid YAML", "a: [\n", /^error f\.yaml:\d: Cannot read this document: Flow sequence/],
+  ["a duplicate key", `${TIER}kind: Tier\n`, /^error f\.yaml:5: Cannot read this document: Map keys must be unique/],
+  ["a document that is not an object", "- 1\n", /^error f\.yaml:1: Expected an object, found a list of 1/],
+  ["a missing apiVersion", "kind: Tier\n", /^error f\.yaml:1: Tier: apiVersion: Required field is missing/],
+  ["a missing kind", "apiVersion: v1\n", /^error f\.yaml:1: kind: Required field is missing/],
+  ["missing metadata", "apiVersion: v1\nkind: Pod\n", /^error f\.yaml:1: Pod: metadata: Required field is missing/],
   [
-    "a kind of ours that is misspelt",
+    "a misspelled Calico kind",
     TIER.replace("kind: Tier", "kind: Teir"),
     /^error f\.yaml:2: Teir t: kind: Unknown kind "Teir" of projectcalico\.org\/v3$/,
   ],
@@ -104,29 +104,29 @@ const BAD: readonly (readonly [what: string, text: string, want: RegExp])[] = [
     /^error f\.yaml:2: Tier t: kind: Unknown kind "Tier" of projectcalico\.org\/v4$/,
   ],
   [
-    "somebody else's kind",
+    "an unrelated kind",
     "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n",
     /^warning f\.yaml:2: Deployment d: kind: Unknown kind "Deployment" of apps\/v1; ignored$/,
   ],
   [
-    "a name in capitals",
+    "a name with uppercase letters",
     TIER.replace("name: t", "name: tHiNg"),
     /^error f\.yaml:4: Tier tHiNg: metadata\.name: Expected/,
   ],
   [
-    "a namespace that breaks out of its quotes",
+    "a namespace that attempts selector injection",
     'apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: "a\' || all()"}\n',
     /metadata\.namespace: Expected a name of at most 63/,
   ],
   [
-    "a label that is no string",
+    "a non-string label",
     "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: 'n'\n  labels:\n    version: 1\n",
     /^error f\.yaml:6: Namespace n: metadata\.labels\.version: Expected a quoted string, found 1$/,
   ],
 ];
 
-for (const [what, text, want] of BAD) {
-  test(`parseManifest() names ${what}, and reads the document beside it`, () => {
+for (const [title, text, want] of INVALID_DOCUMENTS) {
+  test(`parseManifest() reports ${title} and still reads the next document`, () => {
     const { problems } = parse(text);
     assert.equal(problems.length, 1, problems.join("\n"));
     assert.match(problems[0] ?? "", want);
@@ -139,24 +139,24 @@ for (const [what, text, want] of BAD) {
   });
 }
 
-test("parseManifest() says which document it was", () => {
+test("parseManifest() includes the document number in a problem", () => {
   assert.match(parse(`${NAMESPACE}---\nkind: Tier\n`).problems[0] ?? "", /^error f\.yaml:5 \(document 2\): Tier/);
 });
 
-test("parseManifest() refuses aliases that blow up", () => {
+test("parseManifest() rejects exponential alias expansion", () => {
   let bomb = "a0: &a0 [x]\n";
   for (let i = 1; i < 30; i++) bomb += `a${i}: &a${i} [*a${i - 1}, *a${i - 1}, *a${i - 1}]\n`;
   assert.match(parse(bomb).problems[0] ?? "", /Cannot read this document: Excessive alias count/);
 });
 
-test("parseManifest() takes hostile keys as data", () => {
+test("parseManifest() treats __proto__ as an ordinary key", () => {
   const text = '{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"n","labels":{"__proto__":"x"}}}';
   const { resources } = parseManifest(text, "f");
   assert.ok(Object.hasOwn(resources[0]?.resource.metadata.labels ?? {}, "__proto__"));
   assert.equal(({} as Record<string, unknown>)["x"], undefined);
 });
 
-test("parseManifest() keeps a policy or tier of which only labels are wrong, without them, and names them", () => {
+test("parseManifest() drops and reports invalid labels but keeps the policy or tier", () => {
   const rows: readonly [kind: string, metadata: string, problem: RegExp][] = [
     [
       "NetworkPolicy",
@@ -178,7 +178,7 @@ test("parseManifest() keeps a policy or tier of which only labels are wrong, wit
   assert.deepEqual(parseManifest(bad, "f.yaml").resources, []);
 });
 
-test("parseManifest() does not let an odd label hide what else is wrong", () => {
+test("parseManifest() does not let an invalid label hide other errors", () => {
   const deep = `${"[".repeat(40)}${"]".repeat(40)}`;
   const object = (metadata: string, spec = "{}"): string =>
     `{"apiVersion":"projectcalico.org/v3","kind":"NetworkPolicy","metadata":{"name":"p",${metadata}},"spec":${spec}}`;
@@ -195,7 +195,7 @@ test("parseManifest() does not let an odd label hide what else is wrong", () => 
     assert.deepEqual(parse(object(metadata)).resources, ["NetworkPolicy default/p 1:1"]);
 });
 
-test("parseManifest() refuses what nests too deep, in JSON as in YAML, and names the field", () => {
+test("parseManifest() rejects excessive nesting in JSON and YAML and reports the field", () => {
   const deep = (levels: number): string => `${"[".repeat(levels)}${"]".repeat(levels)}`;
   const object = (spec: string): string =>
     `{"apiVersion": "projectcalico.org/v3", "kind": "BGPPeer", "metadata": {"name": "p"}, "spec": {"x": ${spec}}}`;
@@ -217,7 +217,7 @@ test("parseManifest() refuses what nests too deep, in JSON as in YAML, and names
   }
 });
 
-test("parseManifest() does not hold other people's kinds to the nesting of ours", () => {
+test("parseManifest() does not apply the resource nesting limit to unrelated kinds", () => {
   const schema = `${'{"properties":'.repeat(60)}1${"}".repeat(60)}`;
   const foreign = `{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "spec": ${schema}}`;
   assert.match(parse(foreign).problems.join("\n"), /^warning .*Unknown kind/);
@@ -238,14 +238,14 @@ spec:
   assert.partialDeepStrictEqual(resources[0]?.resource.spec, { order: 64, applyOnForward: true });
 });
 
-test("parseManifest() names the first problems of a file that is all wrong, and counts the rest", () => {
+test("parseManifest() truncates a long problem list and counts the remainder", () => {
   const { problems } = parse("--- ]\n".repeat(500));
   assert.equal(problems.length, 50);
   assert.match(problems[0] ?? "", /^error f\.yaml:1: Cannot read/);
   assert.match(problems[49] ?? "", /^error f\.yaml:\d+.*: \d+ more problems$/);
 });
 
-test("parseManifest() takes a slip in the group of a known kind, or in a list, for an error and not for nothing", () => {
+test("parseManifest() reports a misspelled API group or items field as an error", () => {
   for (const [text, problem] of [
     [
       TIER.replace("projectcalico.org/v3", "project-calico.org/v3"),
@@ -263,7 +263,7 @@ test("parseManifest() takes a slip in the group of a known kind, or in a list, f
   }
 });
 
-test("parseManifest() names the objects of an old calicoctl, and does not take them for anything else", () => {
+test("parseManifest() rejects Calico v1 objects with a conversion hint", () => {
   for (const kind of ["policy", "profile", "hostEndpoint", "workloadEndpoint", "ipPool", "bgpPeer", "node"]) {
     const { resources, problems } = parse(`apiVersion: v1\nkind: ${kind}\nmetadata: {name: a}\nspec: {}\n`);
     assert.deepEqual(resources, []);

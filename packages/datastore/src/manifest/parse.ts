@@ -11,37 +11,42 @@ import {
 } from "@bulrush/model";
 import { readCrd } from "./crd-codec.ts";
 import { itemsOf } from "./list-items.ts";
-import { withoutBadLabels } from "./invalid-labels.ts";
+import { withoutInvalidLabels } from "./invalid-labels.ts";
 
-/** What a file holds. With an error among the problems, `resources` are the ones that could be read. */
+/**
+ * The result of parsing a manifest. If there are errors, `resources` contains the objects that could still be parsed.
+ */
 export interface ParsedManifest {
   readonly resources: readonly ManifestResource[];
   readonly problems: readonly Problem[];
 }
 
-/** Line of a path in a document, counting from 1; 0 if not known. */
+/** Returns the 1-based line number of a field path in a document, or 0 if it is unknown. */
 type LineOf = (path: readonly (string | number)[]) => number;
 
-/** Of a document: room for other people's kinds, and far from what recursion can bear. */
+/**
+ * Maximum nesting depth of a document. It allows deep unrelated objects, such as CRDs, without risking a stack
+ * overflow.
+ */
 const MAX_DOCUMENT_NESTING = 200;
-/** A file that is all wrong needs no longer list. */
+/** Maximum number of problems reported per file. */
 const MAX_PROBLEMS = 50;
 
 /**
- * Reads manifests: YAML or JSON, any number of documents, `kind: List` and the lists of each kind. Never throws.
+ * Parses YAML or JSON manifests, including multiple documents, `kind: List` and typed lists. Never throws.
  *
- * @param file What positions name the file.
+ * @param file The file name to use in source positions.
  */
 export function parseManifest(text: string, file: string): ParsedManifest {
   const resources: ManifestResource[] = [];
   const problems: Problem[] = [];
   for (const [i, document] of readYamlDocuments(text).entries()) {
-    const at = (line: number): SourcePosition => ({ file, document: i + 1, line });
+    const positionAt = (line: number): SourcePosition => ({ file, document: i + 1, line });
     if ("problem" in document) {
       const message = `Cannot read this document: ${document.problem}`;
-      problems.push({ severity: "error", message, source: at(document.line) });
+      problems.push({ severity: "error", message, source: positionAt(document.line) });
     } else if (document.value !== null) {
-      readDocument(document.value, at(document.lineOf([])), document.lineOf, resources, problems);
+      readDocument(document.value, positionAt(document.lineOf([])), document.lineOf, resources, problems);
     }
   }
   return { resources, problems: boundedProblems(problems, MAX_PROBLEMS) };
@@ -73,24 +78,24 @@ function readObject(
   const items = itemsOf(value);
   if (items !== undefined) {
     for (const [i, item] of items.entries()) {
-      const at = [...path, "items", i];
-      readObject(item, { ...position, line: lineOf(at) }, lineOf, at, resources, problems);
+      const itemPath = [...path, "items", i];
+      readObject(item, { ...position, line: lineOf(itemPath) }, lineOf, itemPath, resources, problems);
     }
     return;
   }
   const issues = validateEnvelope(value);
-  const readable = issues.length === 0 ? (value as JsonObject) : withoutBadLabels(value, issues);
-  const resource = readable === undefined ? undefined : applyDefaults(readCrd(withoutNulls(readable)));
+  const sanitized = issues.length === 0 ? (value as JsonObject) : withoutInvalidLabels(value, issues);
+  const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(withoutNulls(sanitized)));
   if (resource !== undefined) resources.push({ resource, source: position });
   for (const issue of issues)
     problems.push(problemOf(issue, resource ?? value, { ...position, line: lineOf([...path, ...issue.path]) }));
 }
 
-/** A null field is an absent one, in the metadata and beside it. */
+/** Removes null fields from the top level and from `metadata`, because null is equivalent to absent. */
 export function withoutNulls(object: JsonObject): Resource {
-  const filled = (fields: JsonObject): JsonObject =>
+  const omitNulls = (fields: JsonObject): JsonObject =>
     Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null));
-  return filled({ ...object, metadata: filled(object["metadata"] as JsonObject) }) as unknown as Resource;
+  return omitNulls({ ...object, metadata: omitNulls(object["metadata"] as JsonObject) }) as unknown as Resource;
 }
 
 function problemOf(issue: Issue, value: unknown, source: SourcePosition): Problem {

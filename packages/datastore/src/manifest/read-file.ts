@@ -11,13 +11,13 @@ export function parseManifestBytes(bytes: Uint8Array, file: string): ParsedManif
   try {
     text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
   } catch {
-    return failed(file, "Not UTF-8 text");
+    return failedManifest(file, "Not UTF-8 text");
   }
   return parseManifest(text, file);
 }
 
-/** A file that could not be read at all. */
-export function failed(file: string, message: string): ParsedManifest {
+/** Returns a parse result with no resources and one file-level error. */
+export function failedManifest(file: string, message: string): ParsedManifest {
   return { resources: [], problems: [{ severity: "error", message, source: { file, document: 0, line: 0 } }] };
 }
 
@@ -27,24 +27,24 @@ export async function readManifestFile(absolute: string, file: string, maxBytes:
     const handle = await fs.open(absolute, "r");
     try {
       const { size } = await handle.stat();
-      if (size > maxBytes) return failed(file, `The file has ${size} bytes, more than ${maxBytes}`);
+      if (size > maxBytes) return failedManifest(file, `File size is ${size} bytes, limit is ${maxBytes}`);
       return parseManifestBytes(await readBounded(handle, size, maxBytes), file);
     } finally {
       await handle.close();
     }
   } catch (error) {
-    return failed(file, `Cannot read the file: ${messageOf(error)}`);
+    return failedManifest(file, `Cannot read the file: ${messageOf(error)}`);
   }
 }
 
-/** The file may grow while it is read: never more than the bound. */
+/** Reads at most `maxBytes`, even if the file grows during the read. */
 async function readBounded(handle: fs.FileHandle, size: number, maxBytes: number): Promise<Uint8Array> {
   const buffer = Buffer.allocUnsafe(Math.min(size + 1, maxBytes));
   let used = 0;
   while (used < buffer.length) {
     const { bytesRead } = await handle.read(buffer, used, buffer.length - used, used);
     used += bytesRead;
-    // All of it, most often at the first try: the one byte of room is left.
+    // Exactly `size` bytes with buffer space left means end of file, which saves a final empty read.
     if (bytesRead === 0 || used === size) break;
   }
   return buffer.subarray(0, used);

@@ -1,32 +1,32 @@
 import { Worker } from "node:worker_threads";
 import { type Clock, messageOf } from "@bulrush/base";
 import type { ParsedManifest } from "./parse.ts";
-import { failed } from "./read-file.ts";
+import { failedManifest } from "./read-file.ts";
 
-/** What the thread is told. */
+/** The input of the manifest worker thread. */
 export interface ReadRequest {
   readonly absolute: string;
-  /** What positions name the file. */
+  /** The file name to use in source positions. */
   readonly file: string;
   readonly maxBytes: number;
 }
 
-export interface ThreadBounds {
+export interface WorkerLimits {
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly maxHeapMiB: number;
-  /** Ends the reading; what comes back then is of no use. */
+  /** Terminates the worker. The caller should discard the result after an abort. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Reads a manifest as `readManifestFile` does, in a thread of its own: YAML takes a second a megabyte, and some of it a
- * hundred times as long, while sockets and timers wait. Bounded in time and memory. Never rejects.
+ * Runs `readManifestFile` in a worker thread with time and memory limits. Parsing YAML takes about one second per
+ * megabyte, and up to 100 times longer for pathological input, which would block the event loop. Never rejects.
  */
-export function readInThread(request: ReadRequest, bounds: ThreadBounds): Promise<ParsedManifest> {
-  const { clock, timeoutMs, maxHeapMiB, signal } = bounds;
+export function readInThread(request: ReadRequest, limits: WorkerLimits): Promise<ParsedManifest> {
+  const { clock, timeoutMs, maxHeapMiB, signal } = limits;
   const { file } = request;
-  // The extension is that of this file: .ts in a checkout, .js in a build.
+  // The worker module is .ts when running from source and .js in a build.
   const entry = import.meta.url.endsWith(".ts") ? "./manifest-worker.ts" : "./manifest-worker.js";
   const worker = new Worker(new URL(entry, import.meta.url), {
     workerData: request,
@@ -36,16 +36,20 @@ export function readInThread(request: ReadRequest, bounds: ThreadBounds): Promis
   return new Promise((resolve) => {
     const finish = (parsed: ParsedManifest): void => {
       cancel();
-      signal.removeEventListener("abort", abandon);
+      signal.removeEventListener("abort", onAbort);
       void worker.terminate();
       resolve(parsed);
     };
-    const abandon = (): void => finish(failed(file, "The reading was given up"));
-    const cancel = clock.after(timeoutMs, () => finish(failed(file, `Cannot be read within ${timeoutMs} ms`)));
-    signal.addEventListener("abort", abandon);
-    if (signal.aborted) abandon();
+    const onAbort = (): void => finish(failedManifest(file, "Reading the file was canceled"));
+    const cancel = clock.after(timeoutMs, () =>
+      finish(failedManifest(file, `Timed out reading the file after ${timeoutMs} ms`)),
+    );
+    signal.addEventListener("abort", onAbort);
+    if (signal.aborted) onAbort();
     worker.once("message", (parsed: ParsedManifest) => finish(parsed));
-    worker.once("error", (error) => finish(failed(file, `Cannot read the file: ${messageOf(error)}`)));
-    worker.once("exit", () => finish(failed(file, "Cannot read the file: the reading ended early")));
+    worker.once("error", (error) => finish(failedManifest(file, `Cannot read the file: ${messageOf(error)}`)));
+    worker.once("exit", () =>
+      finish(failedManifest(file, "Cannot read the file: the worker thread exited unexpectedly")),
+    );
   });
 }

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { DatastoreError } from "../api/errors.ts";
 import { translateUid } from "./uid.ts";
 
-test("translateUid() refuses what is no UUID", () => {
+test("translateUid() rejects an invalid UUID", () => {
   assert.throws(() => translateUid("not-a-uid"), DatastoreError);
 });
 

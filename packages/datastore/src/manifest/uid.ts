@@ -1,7 +1,7 @@
 import { DatastoreError } from "../api/errors.ts";
 
-/** The version and the variant of a UUID (RFC 9562) stand in bytes 6 and 8, which must stay as they are. */
-const KEPT: ReadonlySet<number> = new Set([6, 8]);
+/** Bytes 6 and 8 of a UUID contain its version and variant (RFC 9562) and must be preserved. */
+const PRESERVED_BYTES: ReadonlySet<number> = new Set([6, 8]);
 
 function reverseBits(byte: number): number {
   let out = 0;
@@ -10,15 +10,17 @@ function reverseBits(byte: number): number {
 }
 
 /**
- * The UID under which a CRD stores an object, from the one that users see, and back: every byte but two with its bits
- * reversed, so that no two objects share one.
+ * Translates between the UID of a v3 resource and the UID of its backing CRD object, so that the two differ. Reverses
+ * the bits of every byte except the version and variant bytes, and is therefore its own inverse.
  *
- * @throws DatastoreError DATASTORE_MALFORMED for anything that is no UUID.
+ * @throws DatastoreError DATASTORE_MALFORMED if `uid` is not a UUID.
  */
 export function translateUid(uid: string): string {
   if (!/^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(uid))
     throw new DatastoreError(`Expected a UUID, found "${uid}"`, { code: "DATASTORE_MALFORMED", data: { uid } });
-  const bytes = Buffer.from(uid.replaceAll("-", ""), "hex").map((byte, i) => (KEPT.has(i) ? byte : reverseBits(byte)));
+  const bytes = Buffer.from(uid.replaceAll("-", ""), "hex").map((byte, i) =>
+    PRESERVED_BYTES.has(i) ? byte : reverseBits(byte),
+  );
   const hex = Buffer.from(bytes).toString("hex");
   return [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20), hex.slice(20)].join("-");
 }

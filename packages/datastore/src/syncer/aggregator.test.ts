@@ -9,8 +9,8 @@ function update(name: string): Update {
   return { key: { type: "GlobalConfig", name }, path, value: "v", revision: "1", type: "new" };
 }
 
-/** What the callbacks get of these results, which are all there before the first is taken; batches as their sizes. */
-async function aggregated(caches: number, results: readonly Result[]): Promise<(SyncStatus | number)[]> {
+/** Runs an Aggregator on a prefilled queue and returns the statuses and batch sizes that it emits. */
+async function aggregate(caches: number, results: readonly Result[]): Promise<(SyncStatus | number)[]> {
   const out: (SyncStatus | number)[] = [];
   const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY);
   const ends = Array.from({ length: caches }, (): Result => ({ type: "end" }));
@@ -27,14 +27,14 @@ async function aggregated(caches: number, results: readonly Result[]): Promise<(
   return out;
 }
 
-const status = (cache: number, of: SyncStatus): Result => ({ type: "status", cache, status: of });
+const status = (cache: number, syncStatus: SyncStatus): Result => ({ type: "status", cache, status: syncStatus });
 const updates = (...names: string[]): Result => ({ type: "updates", updates: names.map(update) });
 
 const ROWS: readonly [title: string, caches: number, results: readonly Result[], out: (SyncStatus | number)[]][] = [
-  ["nothing to follow is never in sync", 0, [], ["wait-for-ready"]],
-  ["the first status is told without a result", 1, [], ["wait-for-ready"]],
+  ["never reports in-sync without caches", 0, [], ["wait-for-ready"]],
+  ["reports the initial status before any result", 1, [], ["wait-for-ready"]],
   [
-    "all in sync is in sync, all waiting is waiting, anything else is resync",
+    "reports in-sync or wait-for-ready only when all caches agree, and resync otherwise",
     2,
     [
       status(0, "resync"),
@@ -48,27 +48,27 @@ const ROWS: readonly [title: string, caches: number, results: readonly Result[],
     ["wait-for-ready", "resync", "in-sync", "resync", "wait-for-ready", "resync", "in-sync"],
   ],
   [
-    "a status that changes nothing does not part what is before and after it",
+    "does not split a batch when the combined status is unchanged",
     2,
     [status(0, "resync"), updates("a"), status(1, "resync"), updates("b", "c")],
     ["wait-for-ready", "resync", 3],
   ],
   [
-    "a status comes after the updates before it",
+    "flushes pending updates before a status change",
     1,
     [status(0, "resync"), updates("a", "b"), status(0, "in-sync"), updates("c")],
     ["wait-for-ready", "resync", 2, "in-sync", 1],
   ],
   [
-    "a batch is the first result and at most 1,000 more",
+    "limits a batch to 1,001 results",
     1,
     [status(0, "resync"), ...Array.from({ length: 1500 }, (_, i) => updates(`n${i}`))],
-    // The status was the first of its batch.
+    // The status counts as one of the 1,001 results in the first batch.
     ["wait-for-ready", "resync", 1000, 500],
   ],
 ];
 for (const [title, caches, results, out] of ROWS) {
-  test(`Aggregator: ${title}`, async () => {
-    assert.deepEqual(await aggregated(caches, results), out);
+  test(`Aggregator ${title}`, async () => {
+    assert.deepEqual(await aggregate(caches, results), out);
   });
 }

@@ -1,25 +1,22 @@
 import type { BoundedQueue } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 
-/** What watcher caches put into the one queue; order within a cache is kept. */
+/** A message from a watcher cache to the aggregator. Each cache's messages stay in order. */
 export type Result =
   | { readonly type: "updates"; readonly updates: readonly Update[] }
   | { readonly type: "status"; readonly cache: number; readonly status: SyncStatus }
   /** The cache has stopped and sends nothing more. */
   | { readonly type: "end" };
 
-/** Results waiting for the aggregator; a full queue holds up the caches. */
+/** The capacity of the aggregator's input queue. A full queue applies backpressure to the watcher caches. */
 export const RESULTS_QUEUE_CAPACITY = 2000;
-/** Results of one batch beyond the first. */
+/** Maximum number of additional queued results that are merged into a batch after its first result. */
 const MAX_CONSOLIDATED_RESULTS = 1000;
 
 /**
- * The one consumer of the results queue: merges the statuses of the caches into one, and what has queued up into
- * batches. A status goes out after the updates before it. Waits for each callback.
- *
- *     cache 0 ──┐
- *     cache 1 ──┼─> results queue ─> [flush] onUpdates(batch) / onStatusUpdated(all in-sync: in-sync,
- *     cache n ──┘                                              all waiting: wait-for-ready, else resync)
+ * Consumes the results of all watcher caches, batching their updates and combining their statuses. The combined status
+ * is in-sync or wait-for-ready if all caches agree, and resync otherwise. Pending updates are flushed before a status
+ * change, and each callback is awaited.
  */
 export class Aggregator {
   readonly #callbacks: SyncerCallbacks;
@@ -40,21 +37,21 @@ export class Aggregator {
     return this.#status;
   }
 
-  /** Resolves when every cache has ended and its last result was handed over. Rejects if a callback does. */
+  /** Runs until every cache has ended and all results are delivered. Rejects if a callback throws. */
   async run(): Promise<void> {
     await this.#callbacks.onStatusUpdated(this.#status);
     while (this.#running > 0) {
       await this.#queue.whenItem();
-      for (let taken = 0; taken <= MAX_CONSOLIDATED_RESULTS; taken++) {
+      for (let count = 0; count <= MAX_CONSOLIDATED_RESULTS; count++) {
         const result = this.#queue.shift();
         if (result === undefined) break;
-        await this.#take(result);
+        await this.#handleResult(result);
       }
       await this.#flush();
     }
   }
 
-  async #take(result: Result): Promise<void> {
+  async #handleResult(result: Result): Promise<void> {
     switch (result.type) {
       case "updates":
         for (const update of result.updates) this.#pending.push(update);

@@ -14,7 +14,7 @@ for (const [type, kinds] of [
   ["tunnel-ip-allocation", 2],
   ["node-status", 1],
 ] as const) {
-  test(`createSyncer() follows ${kinds} kinds for ${type}`, async () => {
+  test(`createSyncer() syncs ${kinds} kinds for ${type}`, async () => {
     const h = harness({ type });
     h.syncer.start();
     await h.advance(0);
@@ -24,7 +24,7 @@ for (const [type, kinds] of [
   });
 }
 
-test("createSyncer() lists no IPAM kind where the driver says that blocks come from the pod CIDRs of nodes", async () => {
+test("createSyncer() does not list IPAM kinds when usePodCIDR is set", async () => {
   for (const type of ["felix", "bgp"] as const) {
     const h = harness({ type });
     h.driver.usePodCIDR = true;
@@ -42,7 +42,7 @@ test("createSyncer() lists no IPAM kind where the driver says that blocks come f
   }
 });
 
-test("a block that left its node's list while the watch was down is deleted by the next full list", async () => {
+test("a relist deletes the block of a pod CIDR that was removed while the watch was down", async () => {
   const h = harness();
   h.driver.usePodCIDR = true;
   const deleted: string[] = [];

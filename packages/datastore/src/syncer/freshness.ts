@@ -5,14 +5,14 @@ import { datastoreCodeOf } from "../api/errors.ts";
 import { PROBE_AFTER_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
 
 /**
- * When a server last answered about a kind. After a while without an answer it asks: a quiet kind is not a dead
- * server.
+ * Tracks the time since the server last responded for a kind. Probes the server after an idle period, to distinguish a
+ * kind without changes from an unreachable server.
  */
 export class Freshness {
   readonly #clock: Clock;
   readonly #driver: DatastoreDriver;
   readonly #kind: DatastoreKind;
-  #lastAnswerMs: number | undefined;
+  #lastResponseMs: number | undefined;
   #cancel: (() => void) | undefined;
   #probe: AbortController | undefined;
   #isStopped = false;
@@ -23,14 +23,14 @@ export class Freshness {
     this.#kind = kind;
   }
 
-  /** Milliseconds since the last answer; undefined before the first. */
+  /** Returns the milliseconds since the last server response, or undefined before the first response. */
   ageMs(): number | undefined {
-    return this.#lastAnswerMs === undefined ? undefined : this.#clock.monotonicMs() - this.#lastAnswerMs;
+    return this.#lastResponseMs === undefined ? undefined : this.#clock.monotonicMs() - this.#lastResponseMs;
   }
 
-  /** The server has answered, just now. */
-  answered(): void {
-    this.#lastAnswerMs = this.#clock.monotonicMs();
+  /** Records that the server has just responded. */
+  recordResponse(): void {
+    this.#lastResponseMs = this.#clock.monotonicMs();
     if (this.#cancel === undefined && this.#probe === undefined) this.#schedule(PROBE_AFTER_MS);
   }
 
@@ -44,25 +44,25 @@ export class Freshness {
     if (this.#isStopped) return;
     this.#cancel = this.#clock.after(delayMs, () => {
       this.#cancel = undefined;
-      const quietMs = this.ageMs() ?? 0;
-      if (quietMs < PROBE_AFTER_MS) this.#schedule(PROBE_AFTER_MS - quietMs);
-      else void this.#ask();
+      const idleMs = this.ageMs() ?? 0;
+      if (idleMs < PROBE_AFTER_MS) this.#schedule(PROBE_AFTER_MS - idleMs);
+      else void this.#sendProbe();
     });
   }
 
-  async #ask(): Promise<void> {
+  async #sendProbe(): Promise<void> {
     const probe = new AbortController();
     this.#probe = probe;
-    const cancel = this.#clock.after(PROBE_TIMEOUT_MS, () => probe.abort(new Error("No answer in time")));
-    let hasAnswer = true;
+    const cancel = this.#clock.after(PROBE_TIMEOUT_MS, () => probe.abort(new Error("Datastore probe timed out")));
+    let responded = true;
     try {
       await this.#driver.probe(this.#kind, probe.signal);
     } catch (error) {
-      hasAnswer = datastoreCodeOf(error) === "DATASTORE_NOT_FOUND";
+      responded = datastoreCodeOf(error) === "DATASTORE_NOT_FOUND";
     }
     cancel();
     this.#probe = undefined;
-    if (hasAnswer) this.#lastAnswerMs = this.#clock.monotonicMs();
-    this.#schedule(hasAnswer ? PROBE_AFTER_MS : PROBE_TIMEOUT_MS);
+    if (responded) this.#lastResponseMs = this.#clock.monotonicMs();
+    this.#schedule(responded ? PROBE_AFTER_MS : PROBE_TIMEOUT_MS);
   }
 }

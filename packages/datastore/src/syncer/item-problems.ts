@@ -4,33 +4,33 @@ import { isBlocking } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 
-/** What is told of one item at most. */
-const MAX_ISSUES_AN_ITEM = 20;
-/** How many items are remembered at most; more are only counted. */
+/** Maximum number of issues reported per item. */
+const MAX_ISSUES_PER_ITEM = 20;
+/** Maximum number of items tracked per kind. Problems with further items are only logged. */
 const MAX_ITEMS = 1000;
 
 interface Entry {
   readonly problems: readonly Problem[];
-  /** The item cannot be used as written. Blocking problems come first. */
+  /** True if the item cannot be used as written. The blocking problems are then first in `problems`. */
   readonly isError: boolean;
   readonly sinceMs: number;
   generation: number;
 }
 
-/** The stored things of one kind that cannot be used as they are written. */
-export interface UnusableItems {
-  /** At least 1, and at most as many as are remembered (1,000). */
+/** A summary of the invalid resources of one kind. */
+export interface InvalidItems {
+  /** The number of invalid resources, from 1 to the tracking limit of 1,000. */
   readonly items: number;
-  /** Since when the oldest of them is so, clock milliseconds. */
+  /** The earliest time at which any of these resources became invalid, in milliseconds since the epoch. */
   readonly sinceMs: number;
-  /** What is wrong with the oldest. */
+  /** The first problem of the resource that has been invalid the longest. */
   readonly oldest: Problem;
 }
 
 /**
- * What could not be read of the items of one kind, for as long as it is so. Bounded.
+ * Tracks the current validation problems of a bounded number of items of one kind.
  *
- * Invariant: `#byItem` is in the order in which the items went wrong; one whose warnings become an error goes to the end.
+ * Invariant: `#byItem` is ordered by the time each item's problems began. A change of severity resets that time.
  */
 export class ItemProblems {
   readonly #byItem = new Map<string, Entry>();
@@ -49,15 +49,16 @@ export class ItemProblems {
   set(item: Item, { issues, effect }: TrackedChange): void {
     if (issues.length === 0) return this.delete(item);
     const problems = [...issues.filter(isBlocking), ...issues.filter((issue) => !isBlocking(issue))]
-      .slice(0, MAX_ISSUES_AN_ITEM)
+      .slice(0, MAX_ISSUES_PER_ITEM)
       .map((issue) => problemOf(item.subject ?? item, issue, item.source, isBlocking(issue) ? effect : undefined));
     const id = `${item.namespace}/${item.name}`;
-    const known = this.#byItem.get(id);
-    if (known !== undefined) {
-      known.generation = this.#generation;
-      if (JSON.stringify(known.problems) === JSON.stringify(problems)) return;
+    const existing = this.#byItem.get(id);
+    if (existing !== undefined) {
+      existing.generation = this.#generation;
+      if (JSON.stringify(existing.problems) === JSON.stringify(problems)) return;
     }
-    // An invalid setting does not block its resource, but agents cannot use it either.
+    // An invalid FelixConfiguration field does not block the resource, but counts as an error because agents cannot use
+    // it.
     const isError = issues.some(
       item.kind === "FelixConfiguration" ? ({ severity }) => severity === "error" : isBlocking,
     );
@@ -65,10 +66,10 @@ export class ItemProblems {
       this.#logger?.[isError ? "error" : "warn"]("Invalid resource in the datastore", {
         problem: formatProblem(problem),
       });
-    if (known === undefined && this.#byItem.size >= MAX_ITEMS) return;
-    const isAsBad = known?.isError === isError;
-    if (!isAsBad) this.#byItem.delete(id);
-    const sinceMs = isAsBad ? known.sinceMs : this.#clock.nowMs();
+    if (existing === undefined && this.#byItem.size >= MAX_ITEMS) return;
+    const isSameSeverity = existing?.isError === isError;
+    if (!isSameSeverity) this.#byItem.delete(id);
+    const sinceMs = isSameSeverity ? existing.sinceMs : this.#clock.nowMs();
     this.#byItem.set(id, { problems, isError, sinceMs, generation: this.#generation });
     this.#onChange();
   }
@@ -83,7 +84,7 @@ export class ItemProblems {
     this.#generation++;
   }
 
-  /** Forgets items that the full list did not have. */
+  /** Drops the problems of items that were absent from the completed list. */
   finishResync(): void {
     let changed = false;
     for (const [id, entry] of this.#byItem) {
@@ -98,8 +99,8 @@ export class ItemProblems {
     );
   }
 
-  /** Undefined when every item can be used. Warnings do not count. */
-  unusable(): UnusableItems | undefined {
+  /** Summarizes the invalid items, or returns undefined if there are no invalid items. Warnings are excluded. */
+  invalidItems(): InvalidItems | undefined {
     let oldest: Entry | undefined;
     let items = 0;
     for (const entry of this.#byItem.values()) {

@@ -4,12 +4,14 @@ import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { ROUTINE_ERROR_GRACE_MS } from "./timing.ts";
 
-/** Why a kind is not in sync, or is degraded although it is. */
+/** The reason that a resource kind is out of sync or degraded. */
 interface KindFailure {
   readonly reason: string;
-  /** Absent until the first list has ended. */
+  /** The error code. Absent while the first list is in progress. */
   readonly code?: DatastoreErrorCode;
-  /** When the kind stopped being healthy, in clock milliseconds. The reason may have changed since. */
+  /**
+   * The time at which the kind became unhealthy, in milliseconds since the epoch. A change of reason does not reset it.
+   */
   readonly sinceMs: number;
 }
 
@@ -28,7 +30,7 @@ export class KindHealth {
     this.#failure = { reason: "Not listed yet", sinceMs: clock.nowMs() };
   }
 
-  /** Undefined while the kind is healthy. */
+  /** The current failure, or undefined while the kind is healthy. */
   get failure(): KindFailure | undefined {
     return this.#failure;
   }

@@ -12,7 +12,7 @@ function policy(name: string, revision: string, selector: string): Item {
   return scriptedItem("NetworkPolicy", name, revision, { selector, ingress: [{ action: "Allow" }] }, "ns");
 }
 
-/** A felix syncer whose policies go by these steps, started at `START_MS`. */
+/** Starts a Felix syncer at `START_MS`, with `steps` as the NetworkPolicy list responses. */
 async function start(...steps: ListStep[]) {
   const clock = new ManualClock(START_MS);
   const driver = new ScriptedDriver();
@@ -30,14 +30,14 @@ async function start(...steps: ListStep[]) {
   return { clock, driver, logger, syncer, report };
 }
 
-test("report() says why a kind is not in order, with its code, and since when it has not been, whatever it was at first", async () => {
+test("report() has the latest reason and code of a degraded kind, and the time of its first failure", async () => {
   const forbidden: ListStep = { error: "DATASTORE_UNAUTHORIZED" };
   const h = await start({ revision: "5" }, forbidden, { error: "DATASTORE_TIMEOUT" }, { revision: "9" });
   assert.deepEqual([h.report().reason, h.report().code, h.report().sinceMs], [undefined, undefined, undefined]);
   await h.clock.advance(10_000);
   h.driver.watchErrors.set("NetworkPolicy", ["DATASTORE_EXPIRED"]);
   h.driver.stream("NetworkPolicy").end();
-  // Refused; then two lists that fail, each for another reason.
+  // The watch is rejected, and then two lists fail with different errors.
   await h.clock.advance(500);
   assert.deepEqual(
     [h.report().reason, h.report().code],
@@ -63,7 +63,7 @@ test("report() says why a kind is not in order, with its code, and since when it
   );
 });
 
-test("report() has the reason of an empty list, or none, by the time that the kind is in sync", async () => {
+test("report() includes a missing API by the time the in-sync status is delivered", async () => {
   const clock = new ManualClock(START_MS);
   const driver = new ScriptedDriver();
   driver.lists.set("CalicoNodeStatus", [{ error: "DATASTORE_NOT_FOUND" }, { revision: "1" }]);
@@ -85,7 +85,7 @@ test("report() has the reason of an empty list, or none, by the time that the ki
   assert.equal(syncer.report()[0]?.reason, undefined);
 });
 
-test("report() has no code before the first list has ended, and the log says nothing of that list", async () => {
+test("report() has no error code before the first list, and a successful first list is not logged", async () => {
   const clock = new ManualClock(START_MS);
   const logger = recordingLogger();
   const callbacks = { onStatusUpdated: () => undefined, onUpdates: () => undefined };
@@ -98,21 +98,21 @@ test("report() has no code before the first list has ended, and the log says not
   assert.deepEqual(logger.records, []);
 });
 
-test("report() counts what cannot be used as written, names the oldest and since when, until it is mended", async () => {
+test("report() counts invalid resources and identifies the oldest until they are fixed", async () => {
   const h = await start({ pages: [[policy("good", "1", "all()"), policy("bad", "2", "a ==")]], revision: "2" });
   assert.equal(h.report().status, "in-sync");
-  assert.deepEqual([h.report().unusable?.items, h.report().unusable?.sinceMs], [1, START_MS]);
+  assert.deepEqual([h.report().invalid?.items, h.report().invalid?.sinceMs], [1, START_MS]);
   assert.deepEqual(
-    [h.report().unusable?.oldest.name, h.report().unusable?.oldest.path?.join(".")],
+    [h.report().invalid?.oldest.name, h.report().invalid?.oldest.path?.join(".")],
     ["bad", "spec.selector"],
   );
   await h.clock.advance(5000);
   const stream = h.driver.stream("NetworkPolicy");
-  // Another fault of the same object does not make it younger.
+  // A different error in the same object does not reset its timestamp.
   stream.emit({ type: "modified", item: policy("bad", "3", "b ==") });
   stream.emit({ type: "added", item: policy("worse", "4", "c ==") });
   await h.clock.advance(0);
-  assert.deepEqual([h.report().unusable?.items, h.report().unusable?.sinceMs], [2, START_MS]);
+  assert.deepEqual([h.report().invalid?.items, h.report().invalid?.sinceMs], [2, START_MS]);
   assert.deepEqual(
     h.syncer.problems().map(({ name, sinceMs }) => [name, sinceMs]),
     [
@@ -122,14 +122,14 @@ test("report() counts what cannot be used as written, names the oldest and since
   );
   stream.emit({ type: "modified", item: policy("bad", "5", "b == 'c'") });
   await h.clock.advance(0);
-  assert.deepEqual([h.report().unusable?.items, h.report().unusable?.sinceMs], [1, START_MS + 5000]);
+  assert.deepEqual([h.report().invalid?.items, h.report().invalid?.sinceMs], [1, START_MS + 5000]);
   stream.emit({
     type: "deleted",
     item: { kind: "NetworkPolicy", namespace: "ns", name: "worse" },
     revision: "6",
   });
   await h.clock.advance(0);
-  assert.equal(h.report().unusable, undefined);
+  assert.equal(h.report().invalid, undefined);
 });
 
 for (const [kind, error, isProblem] of [
@@ -147,7 +147,7 @@ for (const [kind, error, isProblem] of [
     const syncer = createSyncer("felix", { driver, clock, callbacks, logger });
     syncer.start();
     await clock.advance(0);
-    const report = syncer.report().find((one) => one.kind === kind);
+    const report = syncer.report().find((entry) => entry.kind === kind);
     assert.ok(report !== undefined);
     assert.equal(report.sinceMs !== undefined, isProblem);
     assert.deepEqual(

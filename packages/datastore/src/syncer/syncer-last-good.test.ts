@@ -12,7 +12,7 @@ function policy(revision: string, selector: string, ingress: readonly object[] =
   return scriptedItem("NetworkPolicy", "p", revision, { selector, ingress }, "ns");
 }
 
-test("an unreadable update of a known policy is held back and reported; the next good one goes out", async () => {
+test("an invalid policy update is withheld and reported, and the next valid update is sent", async () => {
   const problems: string[][] = [];
   const logger = recordingLogger();
   const onProblems = (list: readonly Problem[]) => problems.push(list.map((p) => p.effect ?? ""));
@@ -43,7 +43,7 @@ test("an unreadable update of a known policy is held back and reported; the next
   );
 });
 
-test("a cluster policy that was read well keeps that version, also where a new one like it would be none", async () => {
+test("a ClusterNetworkPolicy keeps its last good version when an update cannot be converted", async () => {
   const SPEC = { tier: "kube-admin", order: 1, types: ["Ingress"], ingress: [{ action: "Deny" }] };
   const key = { kind: "KubernetesClusterNetworkPolicy", namespace: "", name: "p" } as const;
   const value: Resource = {
@@ -61,7 +61,7 @@ test("a cluster policy that was read well keeps that version, also where a new o
   await h.advance(0);
   assert.ok(h.take().includes("new p 1"));
   const stream = h.driver.stream(key.kind);
-  // A tier that there is not; a rule that had to be dropped.
+  // The first update has an unknown tier. The second has a rule that was dropped in conversion.
   stream.emit({ type: "modified", item: item("2", { value: undefined, issues: bad }) });
   stream.emit({
     type: "modified",
@@ -79,7 +79,7 @@ test("a cluster policy that was read well keeps that version, also where a new o
   assert.deepEqual(h.take(), ["deleted p"]);
 });
 
-test("a policy that was never read well goes out in its closed form, each version of it", async () => {
+test("each version of a policy that has never been valid is sent as its fail-closed fallback", async () => {
   const h = harness({ type: "felix" });
   h.driver.lists.set("NetworkPolicy", [{ pages: [[policy("1", "a ==")]], revision: "1" }]);
   h.syncer.start();
@@ -95,7 +95,7 @@ test("a policy that was never read well goes out in its closed form, each versio
   assert.deepEqual(h.syncer.problems(), []);
 });
 
-test("a network set keeps its last good version, as a rule may deny by it; one never read well has what is readable", async () => {
+test("an invalid network set keeps its last good version, or its valid entries if it has never been valid", async () => {
   const set = (name: string, revision: string, nets: unknown): Item =>
     scriptedItem("GlobalNetworkSet", name, revision, { nets });
   const h = harness({ type: "felix" });
@@ -125,7 +125,7 @@ test("a network set keeps its last good version, as a rule may deny by it; one n
   assert.ok(h.take().includes("updated a 3"));
 });
 
-test("a resync does not delete a policy whose present version is unreadable", async () => {
+test("a resync does not delete a policy whose current version is invalid", async () => {
   const h = harness({ type: "felix" });
   h.driver.lists.set("NetworkPolicy", [
     { pages: [[policy("1", "a == 'b'")]], revision: "1" },

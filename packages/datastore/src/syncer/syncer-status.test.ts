@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { scriptedItem } from "../testing/scripted-driver.ts";
-import { KIND, nameOf, harness, started, watching, item, errorEvent } from "../testing/syncer-harness.ts";
+import { KIND, nameOf, harness, startSyncer, startWatching, item, errorEvent } from "../testing/syncer-harness.ts";
 
-test("the status of a syncer is in-sync only when every kind is, and falls back when one lists again", async () => {
+test("a syncer is in-sync only when every kind is, and returns to resync when a kind relists", async () => {
   const h = harness({ type: "tunnel-ip-allocation" });
   h.driver.lists.set("IPPool", [{ error: "DATASTORE_FAILED" }, { revision: "5" }]);
   h.driver.lists.set("Node", [{ pages: [[scriptedItem("Node", "n", "1")]], revision: "7" }]);
@@ -24,7 +24,7 @@ test("the status of a syncer is in-sync only when every kind is, and falls back 
   );
 });
 
-test("results that have queued up go out as one batch, a status after the updates before it", async () => {
+test("queued updates are delivered as one batch before the following status", async () => {
   const release: (() => void)[] = [];
   const seen: string[] = [];
   const h = harness({
@@ -49,7 +49,7 @@ test("results that have queued up go out as one batch, a status after the update
   assert.deepEqual(seen.slice(1), ["resync", items.map(({ name }) => name).join(","), "in-sync"]);
 });
 
-test("a slow consumer holds up the list", async () => {
+test("a slow consumer applies backpressure to the list", async () => {
   let release: (() => void) | undefined;
   const h = harness({
     callbacks: {
@@ -66,7 +66,7 @@ test("a slow consumer holds up the list", async () => {
   h.driver.lists.set(KIND, [{ pages, revision: "50" }]);
   h.syncer.start();
   await h.advance(0);
-  // One batch of at most 1,001 results is with the consumer, 2,000 wait.
+  // The consumer has one batch of up to 1,001 results, and 2,000 more results are queued.
   assert.ok((h.syncer.report()[0]?.keys ?? 0) <= 3002);
   for (let i = 0; i < 10 && release !== undefined; i++) {
     release();
@@ -75,8 +75,8 @@ test("a slow consumer holds up the list", async () => {
   assert.equal(h.syncer.report()[0]?.keys, 5000);
 });
 
-test("upstreamAgeMs() is the time since the last answer; silence is asked about", async () => {
-  const h = await watching();
+test("upstreamAgeMs() is the time since the last response, and an idle server is probed", async () => {
+  const h = await startWatching();
   await h.advance(29_999);
   assert.equal(h.syncer.upstreamAgeMs(), 29_999);
   h.driver.probeError = "DATASTORE_FAILED";
@@ -94,14 +94,14 @@ test("upstreamAgeMs() is the time since the last answer; silence is asked about"
   assert.equal(h.driver.probes, 4);
 });
 
-test("upstreamAgeMs() counts an error of the stream as an answer only where the server must have said it", async () => {
-  const h = await watching({ error: "DATASTORE_FAILED" });
+test("upstreamAgeMs() counts a watch error as a response only if it is DATASTORE_EXPIRED", async () => {
+  const h = await startWatching({ error: "DATASTORE_FAILED" });
   h.driver.watchErrors.set(KIND, ["DATASTORE_FAILED"]);
   await h.advance(1000);
   h.stream.emit(errorEvent("DATASTORE_FAILED"));
   await h.advance(0);
   assert.equal(h.syncer.upstreamAgeMs(), 1000);
-  // The watch in its place stands.
+  // Establishing the replacement watch counts as a response.
   await h.advance(500);
   assert.equal(h.syncer.upstreamAgeMs(), 0);
   await h.advance(100);
@@ -110,7 +110,7 @@ test("upstreamAgeMs() counts an error of the stream as an answer only where the 
   assert.equal(h.syncer.upstreamAgeMs(), 0);
 });
 
-test("upstreamAgeMs() is undefined until every kind has had an answer", async () => {
-  const h = await started({ error: "DATASTORE_FAILED" });
+test("upstreamAgeMs() is undefined until every kind has had a response", async () => {
+  const h = await startSyncer({ error: "DATASTORE_FAILED" });
   assert.equal(h.syncer.upstreamAgeMs(), undefined);
 });

@@ -19,7 +19,7 @@ import { createSyncer } from "./syncer.ts";
 const KIND = "BGPPeer";
 const SPEC = { peerIP: "10.0.0.1", asNumber: 64512 };
 
-/** A store with a history, that can be compacted, and whose answers can be made to fail. */
+/** A fake driver with event history, compaction and fault injection. */
 class FaultyStore implements DatastoreDriver {
   readonly type = "kubernetes";
   readonly #items = new Map<string, Item>();
@@ -30,10 +30,10 @@ class FaultyStore implements DatastoreDriver {
   readonly faults: DatastoreErrorCode[] = [];
 
   put(name: string): void {
-    const known = this.#items.has(name);
+    const exists = this.#items.has(name);
     const item = scriptedItem(KIND, name, String(++this.#revision), SPEC);
     this.#items.set(name, item);
-    this.#emit({ type: known ? "modified" : "added", item });
+    this.#emit({ type: exists ? "modified" : "added", item });
   }
 
   remove(name: string): void {
@@ -48,7 +48,7 @@ class FaultyStore implements DatastoreDriver {
     this.#compacted = this.#revision;
   }
 
-  cut(event?: WatchEvent): void {
+  disconnect(event?: WatchEvent): void {
     for (const { stream } of this.#streams) {
       if (event !== undefined) stream.emit(event);
       stream.end();
@@ -73,15 +73,15 @@ class FaultyStore implements DatastoreDriver {
     }
     if (Number(revision) !== 0 && Number(revision) < this.#compacted) throw failure("DATASTORE_EXPIRED");
     const items = [...this.#items.values()];
-    const at = String(this.#revision);
+    const listRevision = String(this.#revision);
     for (let i = 0; i < items.length; i += 2) {
-      yield { items: items.slice(i, i + 2), revision: at };
+      yield { items: items.slice(i, i + 2), revision: listRevision };
       const fault = i > 0 ? this.faults.pop() : undefined;
       if (fault !== undefined) throw failure(fault);
     }
     const fault = this.faults.pop();
     if (fault !== undefined) throw failure(fault);
-    yield { items: [], revision: at };
+    yield { items: [], revision: listRevision };
   }
 
   watch(request: WatchRequest): Promise<WatchStream> {
@@ -115,18 +115,18 @@ function failure(code: DatastoreErrorCode): DatastoreError {
 
 type Step =
   | { readonly type: "put" | "remove"; readonly name: string }
-  | { readonly type: "compact" | "cut" | "expire" | "break" }
+  | { readonly type: "compact" | "disconnect" | "expire" | "break" }
   | { readonly type: "fault"; readonly code: DatastoreErrorCode }
   | { readonly type: "wait"; readonly ms: number };
 
 const names = fc.constantFrom("a", "b", "c", "d", "e", "f");
 const change = fc.record({ type: fc.constantFrom("put" as const, "remove" as const), name: names });
 const disturbance = fc.record({
-  type: fc.constantFrom("compact" as const, "cut" as const, "expire" as const, "break" as const),
+  type: fc.constantFrom("compact" as const, "disconnect" as const, "expire" as const, "break" as const),
 });
 const fault = fc.record({
   type: fc.constant("fault" as const),
-  // A missing API is left out: it truly means that there is nothing.
+  // DATASTORE_NOT_FOUND is excluded because a missing API legitimately deletes all keys.
   code: fc.constantFrom<DatastoreErrorCode>(
     "DATASTORE_EXPIRED",
     "DATASTORE_FAILED",
@@ -140,14 +140,14 @@ const steps: fc.Arbitrary<Step[]> = fc.array(fc.oneof(change, change, change, di
   maxLength: 60,
 });
 
-test("a syncer ends with what the store has, and never deletes what is there, whatever fails on the way", async () => {
+test("a syncer converges on the store's contents without spurious deletes under random faults", async () => {
   await fc.assert(
     fc.asyncProperty(steps, async (script) => {
       const clock = new ManualClock();
       const store = new FaultyStore();
       const seen = new Map<string, string>();
-      /** Present ever since it was last seen. */
-      const steady = new Set<string>();
+      /** The names of items that have existed continuously since the syncer last delivered them. */
+      const stillPresent = new Set<string>();
       let status = "";
       const syncer = createSyncer("bgp", {
         driver: store,
@@ -159,12 +159,12 @@ test("a syncer ends with what the store has, and never deletes what is there, wh
             for (const { path, value, revision } of updates) {
               const name = path.split("/").at(-1) ?? "";
               if (value === undefined) {
-                assert.ok(seen.delete(name), `delete of ${name}, which is not known`);
-                assert.ok(!steady.has(name), `spurious delete of ${name}`);
+                assert.ok(seen.delete(name), `delete of unknown item ${name}`);
+                assert.ok(!stillPresent.has(name), `spurious delete of ${name}`);
               } else {
                 seen.set(name, revision);
-                // An older version may be followed by the delete that came between.
-                if (store.contents().includes(`${name} ${revision}`)) steady.add(name);
+                // A stale version may legitimately be followed by a delete, so track only current versions.
+                if (store.contents().includes(`${name} ${revision}`)) stillPresent.add(name);
               }
             }
           },
@@ -177,20 +177,20 @@ test("a syncer ends with what the store has, and never deletes what is there, wh
             store.put(step.name);
             break;
           case "remove":
-            steady.delete(step.name);
+            stillPresent.delete(step.name);
             store.remove(step.name);
             break;
           case "compact":
             store.compact();
             break;
-          case "cut":
-            store.cut();
+          case "disconnect":
+            store.disconnect();
             break;
           case "expire":
-            store.cut({ type: "error", error: failure("DATASTORE_EXPIRED") });
+            store.disconnect({ type: "error", error: failure("DATASTORE_EXPIRED") });
             break;
           case "break":
-            store.cut({ type: "error", error: failure("DATASTORE_FAILED") });
+            store.disconnect({ type: "error", error: failure("DATASTORE_FAILED") });
             break;
           case "fault":
             store.faults.push(step.code);

@@ -5,75 +5,75 @@ import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY } from "./aggregator.ts";
-import type { UnusableItems } from "./item-problems.ts";
-import { kindsOf } from "./table.ts";
+import type { InvalidItems } from "./item-problems.ts";
+import { kindsOf } from "./syncer-kinds.ts";
 import { DEFAULT_CONNECTION_TIMEOUT_MS } from "./timing.ts";
 import { WatcherCache } from "./watcher-cache.ts";
 
-/** The driver stays the caller's. */
+/** Options for {@link createSyncer}. The caller retains ownership of the driver. */
 export interface SyncerOptions {
   readonly driver: DatastoreDriver;
   readonly clock: Clock;
   readonly callbacks: SyncerCallbacks;
   readonly logger?: DatastoreLogger;
-  /** Restricts bgp and tunnel-ip-allocation to one node; absent or "": all. */
+  /** Restricts the bgp and tunnel-ip-allocation syncers to one node. Absent or "" selects all nodes. */
   readonly nodeName?: string;
-  /** Silence after which the connection counts as lost. Default 600,000. */
+  /** Time without a response after which the datastore connection is considered lost. Defaults to 600,000 ms. */
   readonly connectionTimeoutMs?: number;
-  /** Called with the whole list whenever it has changed: the issues of stored resources. */
+  /** Called with the full list of resource validation problems whenever that list changes. */
   readonly onProblems?: (problems: readonly Problem[]) => void;
 }
 
-/** Where one kind stands, for readiness and metrics. */
+/** The sync status and health of one resource kind, for readiness and metrics. */
 export interface KindReport {
   readonly kind: DatastoreKind;
   readonly status: SyncStatus;
-  /** Why it is not in sync, or what is amiss though it is ("the API is missing"); absent when all is well. */
+  /** The reason that the kind is out of sync or degraded, such as a missing API. Absent while the kind is healthy. */
   readonly reason?: string;
-  /** Of the error behind the reason; absent without a reason, and before the first list has ended. */
+  /** The error code for `reason`. Absent while the kind is healthy or its first list is in progress. */
   readonly code?: DatastoreErrorCode;
-  /** Since when the kind has not been in order, clock milliseconds; absent without a reason. */
+  /** The time at which the kind became unhealthy, in milliseconds since the epoch. Absent while it is healthy. */
   readonly sinceMs?: number;
-  /** The stored things that cannot be used as they are written; absent when there is none. They hold nothing else up. */
-  readonly unusable?: UnusableItems;
-  /** Time since the server last answered (list, watch, event, bookmark, probe); undefined before the first answer. */
+  /** A summary of the kind's invalid resources, if any. They do not block the syncing of other resources. */
+  readonly invalid?: InvalidItems;
+  /** Time since the last list, watch or probe response from the server. Undefined before the first response. */
   readonly upstreamAgeMs: number | undefined;
-  /** Keys sent and alive. */
+  /** The number of keys that have been sent and not deleted. */
   readonly keys: number;
 }
 
-/** What the last callbacks say. */
 export interface StopOptions {
-  /**
-   * Deletes for all that is known go out last. Default false: whoever stops does not mean that the data is gone.
-   */
+  /** Whether to send a delete for every known key before stopping. Defaults to false, because the data still exists. */
   readonly sendDeletes?: boolean;
 }
 
 /**
- * Lists and watches every kind of one type, and says what became of their keys. The caller stops it; the driver stays
- * open.
+ * Lists and watches the kinds of one syncer type and streams their changes as key-value updates. Stopping the syncer
+ * does not close its driver.
  */
 export interface Syncer {
   readonly type: SyncerType;
-  /** Begins; call once. The first callback is the status wait-for-ready. */
+  /** Starts syncing. Call only once. The first callback reports the wait-for-ready status. */
   start(): void;
-  /** Stops lists and watches and resolves after the last callback. A second call waits for the first. */
+  /** Stops all lists and watches, and resolves after the last callback. Idempotent. */
   stop(options?: StopOptions): Promise<void>;
-  /** One entry a kind, in the order of the table. */
+  /** Returns the status of each synced kind, in a fixed order. */
   report(): readonly KindReport[];
-  /** The oldest answer among the kinds in milliseconds; undefined until each kind has had one. */
+  /**
+   * Returns the longest time since a server response across all kinds, or undefined until every kind has had a
+   * response.
+   */
   upstreamAgeMs(): number | undefined;
-  /** The current issues of stored resources. */
+  /** Returns the current validation problems of stored resources. */
   problems(): readonly Problem[];
 }
 
-/** A syncer of one of the four types. It does nothing before `start`. */
+/** Creates a syncer of the specified type. It sends no requests until `start` is called. */
 export function createSyncer(type: SyncerType, options: SyncerOptions): Syncer {
   return new WatcherSyncer(type, options);
 }
 
-/** `createSyncer("felix", options)`. */
+/** Creates a syncer for the resource kinds that Felix needs. */
 export function felixSyncer(options: SyncerOptions): Syncer {
   return createSyncer("felix", options);
 }
@@ -108,7 +108,7 @@ class WatcherSyncer implements Syncer {
   }
 
   start(): void {
-    assert(this.#running === undefined, "A syncer is started once");
+    assert(this.#running === undefined, "A syncer can only be started once");
     const aggregator = this.#aggregator.run();
     this.#running = { aggregator, caches: this.#caches.map((cache) => cache.run()) };
   }
@@ -127,14 +127,14 @@ class WatcherSyncer implements Syncer {
 
   report(): readonly KindReport[] {
     return this.#caches.map((cache): KindReport => {
-      const unusable = cache.problems.unusable();
+      const invalid = cache.problems.invalidItems();
       return {
         kind: cache.kind,
         status: cache.status,
         upstreamAgeMs: cache.freshness.ageMs(),
         keys: cache.keys,
         ...cache.health.failure,
-        ...(unusable !== undefined && { unusable }),
+        ...(invalid !== undefined && { invalid }),
       };
     });
   }

@@ -1,20 +1,20 @@
-/** Floor between two turns of a cache's list/watch loop. */
+/** Minimum interval between iterations of a watcher cache's list/watch loop. */
 export const MIN_RESYNC_INTERVAL_MS = 500;
-/** After a list that failed. */
+/** Delay before retrying a failed list. */
 export const LIST_RETRY_INTERVAL_MS = 1000;
-/** Between lists of a kind that cannot be watched. */
+/** Polling interval for a kind that cannot be watched. */
 export const WATCH_POLL_INTERVAL_MS = 5000;
-/** After a list that said that there is no such API. */
+/** Delay before relisting a kind that the server does not serve. */
 export const MISSING_API_RETRY_MS = 1_800_000;
-/** Silence after which the connection counts as lost. */
+/** Time without a response after which the datastore connection is considered lost. */
 export const DEFAULT_CONNECTION_TIMEOUT_MS = 600_000;
-/** Watch errors of unknown kind at one revision before a full list. */
+/** Number of generic watch errors at one revision that triggers a relist. */
 export const MAX_ERRORS_PER_REVISION = 5;
-/** A watch that is over sooner, and has told nothing, may be one that never will: some servers end those of an old revision so. */
+/** A watch that ends within this time without events counts as short. Some servers reject old revisions this way. */
 export const SHORT_WATCH_MS = 500;
-/** So many of them in a row lead to a full list; twice as many to the next, up to the most. */
-export const SHORT_WATCHES = { first: 5, most: 160 } as const;
-/** Silence after which the server is asked for a sign of life, and how long that may take. */
+/** Number of consecutive short watches that triggers a relist. The threshold doubles after each relist, up to `max`. */
+export const SHORT_WATCHES = { initial: 5, max: 160 } as const;
+/** Idle time after which the syncer probes the server. */
 export const PROBE_AFTER_MS = 30_000;
 export const PROBE_TIMEOUT_MS = 10_000;
 /** Errors that a healthy server also returns are logged as warnings only after they have lasted this long. */

@@ -8,7 +8,7 @@ import type { Result } from "./aggregator.ts";
 import { Freshness } from "./freshness.ts";
 import { ItemProblems } from "./item-problems.ts";
 import { KindHealth } from "./kind-health.ts";
-import type { SyncerKind } from "./table.ts";
+import type { SyncerKind } from "./syncer-kinds.ts";
 import {
   LIST_RETRY_INTERVAL_MS,
   MAX_ERRORS_PER_REVISION,
@@ -40,9 +40,9 @@ interface ListState {
 interface WatchState {
   readonly type: "watch";
   readonly revision: string;
-  /** Watches that failed at this revision. */
+  /** The number of watches that failed at this revision. */
   readonly errors: number;
-  /** Watches that closed immediately at this revision, without an event or an error. */
+  /** The number of watches that closed immediately at this revision, without an event or an error. */
   readonly shortWatches: number;
 }
 
@@ -88,8 +88,10 @@ export class WatcherCache {
   #status: SyncStatus = "wait-for-ready";
   /** Monotonic time of the last list or watch response. Undefined while disconnected. */
   #lastResponseMs: number | undefined;
-  /** The number of short watches that triggers a list. Doubles each time, until an event arrives. */
-  #shortWatchLimit: number = SHORT_WATCHES.first;
+  /**
+   * The number of immediately closed watches that triggers a relist. Doubles after each relist and resets on an event.
+   */
+  #shortWatchLimit: number = SHORT_WATCHES.initial;
 
   constructor(options: WatcherCacheOptions) {
     const { kind, clock, driver, logger } = options;
@@ -109,7 +111,7 @@ export class WatcherCache {
     return this.#tracker.size;
   }
 
-  /** Runs until `stop`. Call once. */
+  /** Runs the list/watch loop until `stop` is called. Call only once. */
   async run(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#abort;
@@ -126,7 +128,10 @@ export class WatcherCache {
     }
   }
 
-  /** Waits for `running`, the result of `run`, to end. Then queues deletions of all keys if asked to, and "end". */
+  /**
+   * Aborts the loop and awaits `running`, the promise from `run`. Then queues any requested deletes and the "end"
+   * result.
+   */
   async stop(running: Promise<void>, sendDeletes: boolean): Promise<void> {
     this.freshness.stop();
     this.#abort.abort(new Error("Stopped"));
@@ -160,7 +165,7 @@ export class WatcherCache {
     const { revision = "", missing } = lastPage ?? {};
     const isWatchable = revision !== "" && revision !== ANY_REVISION;
     if (!isWatchable && itemCount > 0) {
-      this.health.fail("The list had no revision", "DATASTORE_MALFORMED");
+      this.health.fail("The list response has no revision", "DATASTORE_MALFORMED");
       return { ...state, type: "retry" };
     }
     await this.#finishResync(state, revision, missing);
@@ -173,7 +178,7 @@ export class WatcherCache {
     if (code === "DATASTORE_NOT_FOUND" && !hadPages) {
       this.#onResponse();
       await this.#startResync();
-      await this.#finishResync(state, state.revision, `The server does not know this kind: ${messageOf(error)}`);
+      await this.#finishResync(state, state.revision, `Resource kind is not available: ${messageOf(error)}`);
       return { type: "api-missing", revision: ANY_REVISION };
     }
     const isBadRevision = code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE";
@@ -251,7 +256,7 @@ export class WatcherCache {
             const revision = this.#applyEvent(event, updates);
             if (revision === undefined) return RELIST;
             state = watchFrom(revision);
-            this.#shortWatchLimit = SHORT_WATCHES.first;
+            this.#shortWatchLimit = SHORT_WATCHES.initial;
             this.health.recover();
           }
         } finally {
@@ -275,7 +280,7 @@ export class WatcherCache {
         return event.revision ?? event.item.revision;
       case "deleted":
         if (event.item === undefined) {
-          this.health.fail("The server did not say what was deleted", "DATASTORE_MALFORMED");
+          this.health.fail("Received a delete event that does not identify the object", "DATASTORE_MALFORMED");
           return undefined;
         }
         for (const update of this.#tracker.delete(event.item, event.revision)) updates.push(update);
@@ -300,7 +305,7 @@ export class WatcherCache {
     const watches = state.shortWatches + 1;
     if (watches < this.#shortWatchLimit) return { ...state, shortWatches: watches };
     this.#options.logger?.warn("Watches keep closing immediately; listing again", { kind: this.kind, watches });
-    this.#shortWatchLimit = Math.min(this.#shortWatchLimit * 2, SHORT_WATCHES.most);
+    this.#shortWatchLimit = Math.min(this.#shortWatchLimit * 2, SHORT_WATCHES.max);
     return { type: "list", revision: state.revision };
   }
 
@@ -310,7 +315,7 @@ export class WatcherCache {
   }
 
   #onResponse(): void {
-    this.freshness.answered();
+    this.freshness.recordResponse();
     this.#lastResponseMs = this.#options.clock.monotonicMs();
   }
 
@@ -319,7 +324,7 @@ export class WatcherCache {
     const { clock, connectionTimeoutMs, logger } = this.#options;
     if (this.#lastResponseMs === undefined) return false;
     if (clock.monotonicMs() - this.#lastResponseMs <= connectionTimeoutMs) return true;
-    logger?.error("Connection to the datastore is lost", { kind: this.kind });
+    logger?.error("Lost connection to the datastore", { kind: this.kind });
     this.#lastResponseMs = undefined;
     return false;
   }
@@ -357,7 +362,10 @@ export class WatcherCache {
   }
 }
 
-/** Errors other than an expired revision may come from a broken connection. */
+/**
+ * Returns true if the event proves that the server responded. Errors other than expiry may come from a broken
+ * connection.
+ */
 function isFromServer(event: WatchEvent): boolean {
   return event.type !== "error" || datastoreCodeOf(event.error) === "DATASTORE_EXPIRED";
 }

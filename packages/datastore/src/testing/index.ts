@@ -1,4 +1,4 @@
-/** What tests of this and other packages share: `@bulrush/datastore/testing`. Not for programs. */
+/** Test helpers exported as `@bulrush/datastore/testing`. Do not import them from production code. */
 export {
   COMPLIANCE_SETUP,
   type ComplianceServer,

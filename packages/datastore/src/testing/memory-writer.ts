@@ -5,18 +5,18 @@ import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 
 export interface MemoryWriterOptions {
   readonly type: DatastoreWriter["type"];
-  /** Calls that fail, as in `calls`; each once. */
+  /** Maps a call such as "create Tier default" to the error code that it fails with, once. */
   readonly fails?: Readonly<Record<string, DatastoreErrorCode>>;
-  /** After each of those. */
+  /** Called just before each injected failure is thrown. */
   readonly onFailure?: (writer: MemoryWriter) => void;
 }
 
-/** A datastore in memory, for tests: says which writes were asked for. */
+/** An in-memory DatastoreWriter for tests that records its write calls. */
 export interface MemoryWriter extends DatastoreWriter {
-  /** "create Tier default", in order. */
+  /** The write calls in order, such as "create Tier default". */
   readonly calls: string[];
   put(resource: Resource): StoredResource;
-  /** The first of this kind and name, whatever its namespace. */
+  /** Returns the first resource with this kind and name, in any namespace. */
   find(kind: string, name: string): Resource | undefined;
 }
 
@@ -38,11 +38,11 @@ export function memoryWriter({ type, fails = {}, onFailure }: MemoryWriterOption
     }
     await Promise.resolve();
   };
-  // Between looking and writing nothing is awaited: of two writers one is refused.
-  const need = (known: StoredResource | undefined, wanted: string | undefined): void => {
-    if (known === undefined) throw new DatastoreError("Not there", { code: "DATASTORE_NOT_FOUND" });
-    if (wanted !== undefined && wanted !== known.revision)
-      throw new DatastoreError("Another revision", { code: "DATASTORE_CONFLICT" });
+  // There is no await between the revision check and the write, so concurrent writers conflict as on a real server.
+  const checkRevision = (existing: StoredResource | undefined, expectedRevision: string | undefined): void => {
+    if (existing === undefined) throw new DatastoreError("Resource does not exist", { code: "DATASTORE_NOT_FOUND" });
+    if (expectedRevision !== undefined && expectedRevision !== existing.revision)
+      throw new DatastoreError("Revision is stale", { code: "DATASTORE_CONFLICT" });
   };
   const writer: MemoryWriter = {
     type,
@@ -67,18 +67,19 @@ export function memoryWriter({ type, fails = {}, onFailure }: MemoryWriterOption
     async create(resource) {
       const id = resourceIdOf(resource);
       await call("create", id);
-      if (stored.has(keyOf(id))) throw new DatastoreError("It is there", { code: "DATASTORE_ALREADY_EXISTS" });
+      if (stored.has(keyOf(id)))
+        throw new DatastoreError("Resource already exists", { code: "DATASTORE_ALREADY_EXISTS" });
       return writer.put(resource);
     },
-    async update(resource, wanted) {
+    async update(resource, expectedRevision) {
       const id = resourceIdOf(resource);
       await call("update", id);
-      need(stored.get(keyOf(id)), wanted);
+      checkRevision(stored.get(keyOf(id)), expectedRevision);
       return writer.put(resource);
     },
-    async delete(id, wanted) {
+    async delete(id, expectedRevision) {
       await call("delete", id);
-      need(stored.get(keyOf(id)), wanted);
+      checkRevision(stored.get(keyOf(id)), expectedRevision);
       stored.delete(keyOf(id));
     },
     close: () => Promise.resolve(),

@@ -11,16 +11,16 @@ import type {
 } from "../api/driver.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 
-/** What one call of `list` does: pages of items, or an error after the pages. */
+/** The scripted result of one `list` call: pages of items, optionally followed by an error. */
 export interface ListStep {
   readonly pages?: readonly (readonly Item[])[];
   readonly revision?: string;
   readonly error?: DatastoreErrorCode;
-  /** What every page but the first waits for. */
+  /** A promise that is awaited before each page after the first page. */
   readonly pause?: Promise<void>;
 }
 
-/** A watch that a test feeds. */
+/** A watch stream whose events are supplied by the test. */
 export class ScriptedStream implements WatchStream {
   readonly request: WatchRequest;
   readonly #queue: (readonly WatchEvent[] | undefined)[] = [];
@@ -58,8 +58,8 @@ export class ScriptedStream implements WatchStream {
 }
 
 /**
- * A driver for tests that does what it is told, per kind: each list and each watch takes the next step of its script,
- * and records the revision it was asked for. Without a script a kind is empty at revision "1" and silent.
+ * A fake driver that replays scripted list and watch results per kind, and logs each request with its revision. A kind
+ * without a script is empty at revision "1" and emits no events.
  */
 export class ScriptedDriver implements DatastoreDriver {
   readonly type = "kubernetes";
@@ -75,7 +75,7 @@ export class ScriptedDriver implements DatastoreDriver {
     this.log.push(`list ${kind} ${revision}`);
     await Promise.resolve();
     const steps = this.lists.get(kind) ?? [];
-    // The last step stands for all that follow.
+    // The last scripted step repeats for all later lists.
     const step = (steps.length > 1 ? steps.shift() : steps[0]) ?? { revision: "1" };
     for (const [i, items] of (step.pages ?? []).entries()) {
       if (i > 0) await step.pause;
@@ -108,20 +108,20 @@ export class ScriptedDriver implements DatastoreDriver {
     return Promise.resolve();
   }
 
-  /** The newest watch of a kind. */
+  /** Returns the most recent watch on a kind. Throws if the kind has not been watched. */
   stream(kind: DatastoreKind): ScriptedStream {
     const found = this.streams.findLast((stream) => stream.request.kind === kind);
     if (found === undefined) throw new Error(`No watch of ${kind}`);
     return found;
   }
 
-  /** Forgets the log and returns it. */
+  /** Returns and clears the request log. */
   takeLog(): string[] {
     return this.log.splice(0);
   }
 }
 
-/** An item whose value carries its revision. */
+/** Builds a test item whose `metadata.resourceVersion` equals its revision. */
 export function scriptedItem(
   kind: DatastoreKind,
   name: string,

@@ -13,7 +13,7 @@ interface Harness {
   readonly clock: ManualClock;
   readonly driver: ScriptedDriver;
   readonly syncer: Syncer;
-  /** What the callbacks got since the last call: `status in-sync`, `new a 3`, `deleted a`. */
+  /** Returns and clears the recorded callbacks, such as `status in-sync`, `new a 3` and `deleted a`. */
   take(): string[];
   readonly batches: (readonly Update[])[];
   readonly stream: ScriptedStream;
@@ -55,8 +55,8 @@ export function harness(options: Partial<SyncerOptions> & { type?: SyncerType } 
   };
 }
 
-/** A node-status syncer with these list steps, started. */
-export async function started(...steps: ListStep[]): Promise<Harness> {
+/** Starts a node-status syncer with the specified list responses. */
+export async function startSyncer(...steps: ListStep[]): Promise<Harness> {
   const h = harness();
   h.driver.lists.set(KIND, steps);
   h.syncer.start();
@@ -64,9 +64,9 @@ export async function started(...steps: ListStep[]): Promise<Harness> {
   return h;
 }
 
-/** In sync at revision 10 with items a and b, watching. */
-export async function watching(...more: ListStep[]): Promise<Harness> {
-  const h = await started({ pages: [[item("a", "3"), item("b", "4")]], revision: "10" }, ...more);
+/** Starts a syncer that has listed items "a" and "b", is in sync and is watching from revision 10. */
+export async function startWatching(...more: ListStep[]): Promise<Harness> {
+  const h = await startSyncer({ pages: [[item("a", "3"), item("b", "4")]], revision: "10" }, ...more);
   assert.deepEqual(h.take(), ["status wait-for-ready", "status resync", "new a 3", "new b 4", "status in-sync"]);
   assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 10`]);
   return h;

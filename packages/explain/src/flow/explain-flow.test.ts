@@ -8,7 +8,7 @@ import {
   slice,
   tier,
   workload,
-  Rig,
+  GraphHarness,
   type State,
 } from "@bulrush/calc/testing";
 import type { Rule } from "@bulrush/model";
@@ -21,7 +21,7 @@ const DENY: Rule = { action: "deny" };
 const PASS: Rule = { action: "next-tier" };
 const OPEN = profileRules("open", [ALLOW], [ALLOW]);
 
-/** Two workloads that allow everything by profile, of which policies may say otherwise. */
+/** Returns a client and a server workload whose profile allows all traffic. */
 function pods(extra: object = {}): State {
   return [
     OPEN,
@@ -42,9 +42,9 @@ function pods(extra: object = {}): State {
   ];
 }
 
-function judge(state: State, flow: Partial<Flow> = {}): FlowVerdict {
-  const rig = new Rig("*");
-  rig.go(state);
+function explain(state: State, flow: Partial<Flow> = {}): FlowVerdict {
+  const rig = new GraphHarness("*");
+  rig.setState(state);
   rig.inSync();
   rig.flush();
   const defaults: Flow = {
@@ -60,23 +60,37 @@ const onServer = (name: string, rules: readonly Rule[], value: object = {}): Ret
   policy(name, { selector: "app == 'server'", types: ["ingress"], inbound_rules: rules, ...value });
 
 test("explainFlow() follows tiers, policies and rules in order", () => {
-  const rows: readonly [string, State, FlowVerdict["verdict"], string, string, number | null][] = [
-    ["no policy: the profile", [], "allow", "", "profile/open", 0],
-    ["an allow", [onServer("p", [ALLOW])], "allow", "default", "GlobalNetworkPolicy/p", 0],
-    ["no rule: the tier's end", [onServer("p", [])], "deny", "default", "", null],
-    ["a log goes on", [onServer("p", [{ action: "log" }, DENY])], "deny", "default", "GlobalNetworkPolicy/p", 1],
+  const cases: readonly [string, State, FlowVerdict["verdict"], string, string, number | null][] = [
+    ["the profile applies without a policy", [], "allow", "", "profile/open", 0],
+    ["an allow rule matches", [onServer("p", [ALLOW])], "allow", "default", "GlobalNetworkPolicy/p", 0],
+    ["the tier denies when no rule matches", [onServer("p", [])], "deny", "default", "", null],
+    [
+      "evaluation continues after a log rule",
+      [onServer("p", [{ action: "log" }, DENY])],
+      "deny",
+      "default",
+      "GlobalNetworkPolicy/p",
+      1,
+    ],
     ["the first match decides", [onServer("p", [DENY, ALLOW])], "deny", "default", "GlobalNetworkPolicy/p", 0],
     [
-      "the lower order first",
+      "the policy with the lower order applies first",
       [onServer("a", [DENY], { order: 2 }), onServer("b", [ALLOW], { order: 1 })],
       "allow",
       "default",
       "GlobalNetworkPolicy/b",
       0,
     ],
-    ["pass in the last tier: profiles", [onServer("p", [PASS, DENY])], "allow", "", "profile/open", 0],
     [
-      "pass: the next tier",
+      "pass in the last tier continues with the profiles",
+      [onServer("p", [PASS, DENY])],
+      "allow",
+      "",
+      "profile/open",
+      0,
+    ],
+    [
+      "pass continues with the next tier",
       [
         onServer("a", [PASS], { tier: "t1" }),
         onServer("b", [DENY], { tier: "t1" }),
@@ -90,7 +104,7 @@ test("explainFlow() follows tiers, policies and rules in order", () => {
       0,
     ],
     [
-      "a tier that passes its end",
+      "a tier with default action Pass",
       [onServer("a", [], { tier: "t1" }), tier("t1", { order: 1, defaultAction: "Pass" })],
       "allow",
       "",
@@ -106,7 +120,7 @@ test("explainFlow() follows tiers, policies and rules in order", () => {
       0,
     ],
     [
-      "a staged policy decides nothing and ends no tier",
+      "a staged policy has no effect",
       [policy("p", { selector: "all()", inbound_rules: [DENY] }, "StagedGlobalNetworkPolicy")],
       "allow",
       "",
@@ -114,96 +128,101 @@ test("explainFlow() follows tiers, policies and rules in order", () => {
       0,
     ],
   ];
-  for (const [what, policies, verdict, tierName, policyName, rule] of rows) {
-    const { ingress } = judge([...pods(), ...policies]);
-    assert.ok(ingress !== undefined, what);
+  for (const [title, policies, verdict, tierName, policyName, rule] of cases) {
+    const { ingress } = explain([...pods(), ...policies]);
+    assert.ok(ingress !== undefined, title);
     const { steps, why, ...decision } = ingress;
-    assert.deepEqual(decision, { verdict, tier: tierName, policy: policyName, rule }, what);
-    assert.ok(steps.length > 0 && why !== "", what);
-    assert.equal(steps.at(-1)?.action, verdict, what);
+    assert.deepEqual(decision, { verdict, tier: tierName, policy: policyName, rule }, title);
+    assert.ok(steps.length > 0 && why !== "", title);
+    assert.equal(steps.at(-1)?.action, verdict, title);
   }
 });
 
-test("explainFlow() denies where profiles do not decide, whether missing or silent", () => {
-  const missing = judge(pods({ profile_ids: ["nobody-made-it", "open"] }));
-  assert.deepEqual([missing.ingress?.verdict, missing.ingress?.policy], ["deny", "profile/nobody-made-it"]);
-  const silent = judge([...pods({ profile_ids: ["silent", "open"] }), profileRules("silent", [PASS, DENY])]);
+test("explainFlow() denies when a profile is missing or no profile decides", () => {
+  const missing = explain(pods({ profile_ids: ["missing", "open"] }));
+  assert.deepEqual([missing.ingress?.verdict, missing.ingress?.policy], ["deny", "profile/missing"]);
+  const silent = explain([...pods({ profile_ids: ["silent", "open"] }), profileRules("silent", [PASS, DENY])]);
   assert.deepEqual([silent.ingress?.verdict, silent.ingress?.policy], ["allow", "profile/open"], "pass: next profile");
-  const none = judge(pods({ profile_ids: [] }));
+  const none = explain(pods({ profile_ids: [] }));
   assert.deepEqual([none.ingress?.verdict, none.ingress?.policy], ["deny", ""]);
 });
 
-test("explainFlow() judges both sides, and only those that are known", () => {
-  const closed = policy("p", { selector: "app == 'client'", types: ["egress"] });
-  const both = judge([...pods(), closed]);
+test("explainFlow() evaluates egress and ingress only for known endpoints", () => {
+  const denyEgress = policy("p", { selector: "app == 'client'", types: ["egress"] });
+  const both = explain([...pods(), denyEgress]);
   assert.deepEqual([both.verdict, both.egress?.verdict, both.ingress?.verdict], ["deny", "deny", "allow"]);
-  const out = judge([...pods(), closed], { destination: { address: "8.8.8.8" } });
-  assert.deepEqual([out.verdict, out.egress?.verdict, out.ingress], ["deny", "deny", undefined]);
-  const into = judge([...pods(), closed], { source: { address: "8.8.8.8" } });
-  assert.deepEqual([into.verdict, into.egress, into.ingress?.verdict], ["allow", undefined, "allow"]);
-  const known = judge([...pods(), closed], { source: { address: "10.0.0.1" } });
-  assert.equal(known.egress?.verdict, "deny", "an address of an endpoint stands for it");
+  const outbound = explain([...pods(), denyEgress], { destination: { address: "8.8.8.8" } });
+  assert.deepEqual([outbound.verdict, outbound.egress?.verdict, outbound.ingress], ["deny", "deny", undefined]);
+  const inbound = explain([...pods(), denyEgress], { source: { address: "8.8.8.8" } });
+  assert.deepEqual([inbound.verdict, inbound.egress, inbound.ingress?.verdict], ["allow", undefined, "allow"]);
+  const known = explain([...pods(), denyEgress], { source: { address: "10.0.0.1" } });
+  assert.equal(known.egress?.verdict, "deny", "an address resolves to its endpoint");
 });
 
-test("explainFlow() lets nothing through an inactive endpoint, or one without an address", () => {
-  assert.equal(judge(pods({ state: "inactive" })).ingress?.verdict, "deny");
-  assert.match(judge(pods({ ipv4_nets: [], ipv6_nets: [] })).ingress?.why ?? "", /no IPv4 address/);
+test("explainFlow() denies traffic to an endpoint that is inactive or has no address", () => {
+  assert.equal(explain(pods({ state: "inactive" })).ingress?.verdict, "deny");
+  assert.match(explain(pods({ ipv4_nets: [], ipv6_nets: [] })).ingress?.why ?? "", /no IPv4 address/);
 });
 
-test("explainFlow() picks IPv4 for dual-stack ends unless told otherwise", () => {
-  assert.equal(judge(pods()).ipVersion, 4);
-  assert.equal(judge(pods(), { ipVersion: 6 }).ipVersion, 6);
-  assert.equal(judge(pods(), { destination: { address: "fd00::2" } }).ipVersion, 6);
-  assert.equal(judge(pods({ ipv4_nets: [] })).ipVersion, 6);
+test("explainFlow() defaults to IPv4 for dual-stack endpoints", () => {
+  assert.equal(explain(pods()).ipVersion, 4);
+  assert.equal(explain(pods(), { ipVersion: 6 }).ipVersion, 6);
+  assert.equal(explain(pods(), { destination: { address: "fd00::2" } }).ipVersion, 6);
+  assert.equal(explain(pods({ ipv4_nets: [] })).ipVersion, 6);
 });
 
-test("explainFlow() takes each condition of a rule as it is meant", () => {
+test("explainFlow() evaluates each match condition of a rule", () => {
   const set = [networkSet("n", ["10.0.0.0/24", "fd00::/64"], { role: "lan" })];
-  const rows: readonly [string, Rule, Partial<Flow>, boolean][] = [
+  const cases: readonly [string, Rule, Partial<Flow>, boolean][] = [
     ["protocol", { protocol: "tcp" }, {}, true],
     ["protocol by number", { protocol: 6 }, {}, true],
     ["other protocol", { protocol: "udp" }, {}, false],
-    ["flow protocol in capitals", { protocol: "sctp" }, { protocol: "SCTP" }, true],
-    ["not protocol", { "!protocol": "tcp" }, {}, false],
-    ["not another protocol", { "!protocol": 17 }, {}, true],
+    ["uppercase flow protocol", { protocol: "sctp" }, { protocol: "SCTP" }, true],
+    ["negated protocol", { "!protocol": "tcp" }, {}, false],
+    ["negated other protocol", { "!protocol": 17 }, {}, true],
     ["port", { protocol: "tcp", dst_ports: [79, 80] }, {}, true],
     ["port range", { protocol: "tcp", dst_ports: ["70:80"] }, {}, true],
     ["outside of the range", { protocol: "tcp", dst_ports: ["81:90"] }, {}, false],
-    ["not port", { protocol: "tcp", "!dst_ports": [80] }, {}, false],
-    ["not another port", { protocol: "tcp", "!dst_ports": [81] }, {}, true],
+    ["negated port", { protocol: "tcp", "!dst_ports": [80] }, {}, false],
+    ["negated other port", { protocol: "tcp", "!dst_ports": [81] }, {}, true],
     ["source port", { protocol: "tcp", src_ports: [1234] }, { sourcePort: 1234 }, true],
-    ["source port not said", { protocol: "tcp", src_ports: [1234] }, {}, false],
-    ["not a source port, not said", { protocol: "tcp", "!src_ports": [1234] }, {}, true],
+    ["source port unspecified", { protocol: "tcp", src_ports: [1234] }, {}, false],
+    ["negated source port, unspecified in the flow", { protocol: "tcp", "!src_ports": [1234] }, {}, true],
     ["named port", { protocol: "tcp", dst_ports: ["web"] }, {}, true],
     ["named or numeric port", { protocol: "tcp", dst_ports: ["other", 80] }, {}, true],
-    ["a named port that is not there", { protocol: "tcp", dst_ports: ["other"] }, {}, false],
-    ["not a named port", { protocol: "tcp", "!dst_ports": ["web"] }, {}, false],
-    ["named port of endpoints that are not this", { dst_selector: "app == 'client'", dst_ports: ["web"] }, {}, false],
+    ["unknown named port", { protocol: "tcp", dst_ports: ["other"] }, {}, false],
+    ["negated named port", { protocol: "tcp", "!dst_ports": ["web"] }, {}, false],
+    ["named port of another endpoint", { dst_selector: "app == 'client'", dst_ports: ["web"] }, {}, false],
     ["source net", { src_nets: ["11.0.0.0/8", "10.0.0.0/24"] }, {}, true],
     ["other source net", { src_nets: ["11.0.0.0/8"] }, {}, false],
-    ["not source net", { "!src_nets": ["10.0.0.0/24"] }, {}, false],
-    ["not another net", { "!dst_nets": ["11.0.0.0/8"] }, {}, true],
+    ["negated source net", { "!src_nets": ["10.0.0.0/24"] }, {}, false],
+    ["negated other net", { "!dst_nets": ["11.0.0.0/8"] }, {}, true],
     ["selector", { src_selector: "app == 'client'" }, {}, true],
     ["other selector", { src_selector: "app == 'server'" }, {}, false],
-    ["not selector", { "!src_selector": "app == 'client'" }, {}, false],
-    ["selector and not", { src_selector: "has(app)", "!src_selector": "app == 'client'" }, {}, false],
+    ["negated selector", { "!src_selector": "app == 'client'" }, {}, false],
+    ["selector and negated selector", { src_selector: "has(app)", "!src_selector": "app == 'client'" }, {}, false],
     ["network set", { src_selector: "role == 'lan'" }, {}, true],
     ["destination selector", { dst_selector: "app == 'server'" }, {}, true],
     ["IP version", { ip_version: 4 }, {}, true],
     ["other IP version", { ip_version: 6 }, {}, false],
     ["nets of the other family only", { src_nets: ["fd00::/64"] }, {}, false],
-    ["nets of both", { src_nets: ["fd00::/64", "10.0.0.0/24"] }, { ipVersion: 6 }, true],
+    ["nets of both families", { src_nets: ["fd00::/64", "10.0.0.0/24"] }, { ipVersion: 6 }, true],
     ["excluded nets of the other family only", { "!src_nets": ["fd00::/64"] }, {}, false],
-    ["everything of the family excluded", { "!src_nets": ["0.0.0.0/0"] }, {}, false],
+    ["whole family excluded", { "!src_nets": ["0.0.0.0/0"] }, {}, false],
     ["icmp", { protocol: "icmp", icmp_type: 8 }, { protocol: "icmp", icmp: { type: 8 } }, true],
     ["icmp code", { protocol: "icmp", icmp_type: 8, icmp_code: 1 }, { protocol: "icmp", icmp: { type: 8 } }, false],
-    ["not icmp", { protocol: "icmp", "!icmp_type": 8 }, { protocol: "icmp", icmp: { type: 8 } }, false],
-    ["no other protocol is icmp", { icmp_type: 8 }, { protocol: "tcp", icmp: { type: 8 } }, false],
-    ["not icmp, of another protocol", { "!icmp_type": 8 }, { protocol: "tcp" }, true],
-    ["58 inside IPv4", { protocol: 58, icmp_type: 128 }, { protocol: 58, icmp: { type: 128 } }, false],
-    ["not 58 inside IPv4", { protocol: 58, "!icmp_type": 128 }, { protocol: 58, icmp: { type: 128 } }, true],
-    ["58 inside IPv6", { protocol: 58, icmp_type: 128 }, { protocol: 58, icmp: { type: 128 }, ipVersion: 6 }, true],
-    ["no port by number, of no protocol", { "!dst_ports": [80] }, { protocol: "icmp" }, false],
+    ["negated ICMP type", { protocol: "icmp", "!icmp_type": 8 }, { protocol: "icmp", icmp: { type: 8 } }, false],
+    ["ICMP type with a TCP flow", { icmp_type: 8 }, { protocol: "tcp", icmp: { type: 8 } }, false],
+    ["negated ICMP type with a TCP flow", { "!icmp_type": 8 }, { protocol: "tcp" }, true],
+    ["ICMPv6 type over IPv4", { protocol: 58, icmp_type: 128 }, { protocol: 58, icmp: { type: 128 } }, false],
+    ["negated ICMPv6 type over IPv4", { protocol: 58, "!icmp_type": 128 }, { protocol: 58, icmp: { type: 128 } }, true],
+    [
+      "ICMPv6 type over IPv6",
+      { protocol: 58, icmp_type: 128 },
+      { protocol: 58, icmp: { type: 128 }, ipVersion: 6 },
+      true,
+    ],
+    ["negated port with an ICMP flow", { "!dst_ports": [80] }, { protocol: "icmp" }, false],
     ["icmp is IPv4", { protocol: "icmp" }, { protocol: "icmp", ipVersion: 6 }, false],
     ["icmp over IPv6 is icmpv6", { protocol: "icmpv6" }, { protocol: "icmp", ipVersion: 6 }, true],
     ["service", { dst_service: "svc", dst_service_ns: "default" }, {}, true],
@@ -211,26 +230,26 @@ test("explainFlow() takes each condition of a rule as it is meant", () => {
     ["source service", { src_service: "clients", src_service_ns: "default" }, {}, true],
     ["unknown service", { src_service: "no", src_service_ns: "default" }, {}, false],
   ];
-  for (const [what, conditions, flow, matches] of rows) {
+  for (const [title, conditions, flow, matches] of cases) {
     const slices = [slice("s", "svc", ["10.0.0.2"]), slice("c", "clients", ["10.0.0.1"])];
-    const { ingress } = judge(
+    const { ingress } = explain(
       [...pods(), ...set, ...slices, onServer("p", [{ ...conditions, action: "allow" }])],
       flow,
     );
-    assert.equal(ingress?.verdict, matches ? "allow" : "deny", `${what}: ${ingress?.steps[0]?.why}`);
-    if (!matches) assert.notEqual(ingress?.steps[0]?.why, "", what);
+    assert.equal(ingress?.verdict, matches ? "allow" : "deny", `${title}: ${ingress?.steps[0]?.why}`);
+    if (!matches) assert.notEqual(ingress?.steps[0]?.why, "", title);
   }
 });
 
-test("explainFlow() names the sets in words", () => {
-  const { ingress } = judge([...pods(), onServer("p", [{ src_selector: "app == 'nobody'" }])]);
+test("explainFlow() describes an IP set by its selector", () => {
+  const { ingress } = explain([...pods(), onServer("p", [{ src_selector: "app == 'nobody'" }])]);
   assert.equal(ingress?.steps[0]?.why, 'source 10.0.0.1 is not in the set of app == "nobody"');
 });
 
-test("explainFlow() refuses what is no flow, or names nothing", () => {
+test("explainFlow() rejects a malformed flow or an unknown endpoint", () => {
   const codeOf = (flow: Partial<Flow>): string => {
     try {
-      judge(pods(), flow);
+      explain(pods(), flow);
     } catch (error) {
       return (error as FlowError).code;
     }
@@ -244,9 +263,9 @@ test("explainFlow() refuses what is no flow, or names nothing", () => {
   assert.equal(codeOf({ source: { address: "10.0.0.1" }, ipVersion: 6 }), "FLOW_INVALID");
 });
 
-test("a graph of all hosts keeps endpoints of one name on two hosts apart", () => {
-  const rig = new Rig("*");
-  rig.go([
+test("a graph of all hosts distinguishes same-named endpoints on different hosts", () => {
+  const rig = new GraphHarness("*");
+  rig.setState([
     workload("w", { ipv4_nets: ["10.0.0.1/32"] }, "host-a"),
     workload("w", { ipv4_nets: ["10.0.0.2/32"] }, "host-b"),
   ]);
@@ -255,26 +274,26 @@ test("a graph of all hosts keeps endpoints of one name on two hosts apart", () =
   assert.deepEqual([...rig.state.workloadEndpoints.keys()], ["host-a/orch/w/ep", "host-b/orch/w/ep"]);
 });
 
-test("explainFlow() names the enforced policies at whose tier's end a flow is denied, five at most", () => {
+test("explainFlow() lists up to five policies when a tier denies by default", () => {
   const names = ["a", "b", "c", "d", "e", "f", "g"];
-  const { ingress } = judge([...pods(), ...names.map((name) => onServer(name, []))]);
+  const { ingress } = explain([...pods(), ...names.map((name) => onServer(name, []))]);
   const listed = names
     .slice(0, 5)
     .map((name) => `GlobalNetworkPolicy/${name}`)
     .join(", ");
   assert.equal(
     ingress?.why,
-    `no rule in tier default matched, and policies in it apply to the endpoint (${listed} and 2 more): the tier denies the rest`,
+    `no rule in tier default matched, and the tier has policies that apply to the endpoint (${listed} and 2 more): the tier denies by default`,
   );
 });
 
-test("explainFlow() lets a workload reach itself, whatever policy says", () => {
-  const own = judge([...pods(), onServer("p", [])], { source: { workload: "server" } });
-  assert.equal(own.verdict, "allow");
-  for (const side of [own.egress, own.ingress])
+test("explainFlow() allows a workload to reach itself regardless of policy", () => {
+  const hairpin = explain([...pods(), onServer("p", [])], { source: { workload: "server" } });
+  assert.equal(hairpin.verdict, "allow");
+  for (const side of [hairpin.egress, hairpin.ingress])
     assert.deepEqual(
       [side?.verdict, side?.policy, side?.why],
-      ["allow", "", "what a workload sends to itself, also by a service, is let through, whatever policy says"],
+      ["allow", "", "traffic from a workload to itself, including through a service, is always allowed"],
     );
-  assert.equal(judge([...pods(), onServer("p", [])]).verdict, "deny");
+  assert.equal(explain([...pods(), onServer("p", [])]).verdict, "deny");
 });

@@ -3,77 +3,78 @@ import type { IpSetDescription, DataplaneState, StateWorkload } from "@bulrush/c
 import { formatAddress } from "@bulrush/ip";
 import type { Decision, Flow, FlowVerdict, SideVerdict } from "./flow.ts";
 import type { FailsafePorts } from "./failsafe.ts";
-import { type HostPath, judgeHosts } from "./host-path.ts";
-import { type Direction, type JudgedLists, judgeList } from "./judge-list.ts";
+import { type HostPath, evaluateHosts } from "./host-path.ts";
+import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
 import { type Packet, resolveFlow } from "./packet.ts";
-import { whatIfs } from "./what-if.ts";
+import { evaluateWhatIfs } from "./what-if.ts";
 
-/** What is known beside the messages, for a fuller answer. Each part may be left out. */
+/** Optional inputs that add detail to an explanation. */
 export interface ExplainDetails {
-  /** Names the IP sets in the explanation: `(id) => graph.describeIpSet(id)`. */
+  /** Describes an IP set by its selector or service, usually `(id) => graph.describeIpSet(id)`. */
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
-  /** Says which terms of a selector keep an address out of its set, or bring it in. */
+  /** Explains which selector terms exclude an address from an IP set. */
   readonly describeMember?: MatchContext["describeMember"];
-  /** Says why policies do not apply to an endpoint (by the id of its message), in one direction. */
+  /** Lists the policies for a direction that do not select the endpoint, with the reasons. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
-  /** Adds to each side what would decide next, and what would with staged policies enforced. Default: false. */
+  /** Whether to add the `next` and `staged` outcomes to each verdict. Defaults to false. */
   readonly whatIf?: boolean;
-  /** Ids of the policies (`kind/namespace/name`) that give way when the staged ones are enforced. Default: none. */
+  /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;
-  /** Judges host endpoints on the way as well, behind these ports that are always open. Default: they are left out. */
+  /** Enables host endpoint evaluation with these failsafe ports. If unset, host endpoints are ignored. */
   readonly hosts?: FailsafePorts;
 }
 
 /**
- * Judges the first packet of a flow by the messages in `state`, which are the very ones that a dataplane renders: of a
- * graph with host name "*" for all hosts. The source's egress policies and the destination's ingress policies judge;
- * an end that is no known endpoint judges nothing (and a host always reaches its own workloads, which is outside of
- * this: a note says so). A workload always reaches itself.
+ * Evaluates the first packet of a flow against the source's egress policy and the destination's ingress policy.
  *
- * Throws a FlowError when the flow is not one or names an endpoint that is not there.
+ * No policy applies to a side that is not a known endpoint. A workload can always reach itself. A host can always reach
+ * its local workloads, but that exemption is reported only as a note and does not change the verdict.
+ *
+ * @param state The output of a calculation graph. Use the hostname "*" to include all hosts.
+ * @throws FlowError if the flow is malformed or names an unknown endpoint.
  */
 export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainDetails = {}): FlowVerdict {
   const resolved = resolveFlow(state, flow);
   const { packet, source, destination } = resolved;
   const { describeIpSet, describeMember } = details;
   const context: MatchContext = { state, packet, describeIpSet, describeMember };
-  const isToItself = source.workload !== undefined && source.workload === destination.workload;
-  const judge = isToItself ? toItself : judgeWorkload;
-  const egress = source.workload && judge(context, source.workload, "egress", details);
-  const ingress = destination.workload && judge(context, destination.workload, "ingress", details);
+  const isHairpin = source.workload !== undefined && source.workload === destination.workload;
+  const evaluate = isHairpin ? evaluateHairpin : evaluateWorkload;
+  const egress = source.workload && evaluate(context, source.workload, "egress", details);
+  const ingress = destination.workload && evaluate(context, destination.workload, "ingress", details);
   const path: HostPath =
     details.hosts === undefined
       ? { verdicts: [], notes: [] }
-      : judgeHosts(context, resolved, { ...details, failsafe: details.hosts });
+      : evaluateHosts(context, resolved, { ...details, failsafe: details.hosts });
   const { verdicts: hosts, notes } = path;
   const workloads = [egress, ingress].filter((side) => side !== undefined);
   const verdicts = [...workloads, ...hosts].map(({ verdict }) => verdict);
   const allNotes = [...serviceNotes(state, packet), ...notes];
   return {
-    verdict: overall(verdicts),
+    verdict: combineVerdicts(verdicts),
     ipVersion: packet.ipVersion,
     ...(egress && { egress }),
     ...(ingress && { ingress }),
     ...(hosts.length > 0 && { hosts }),
     ...(allNotes.length > 0 && { notes: allNotes }),
     ...((path.staged !== undefined || workloads.some(({ staged }) => staged !== undefined)) && {
-      staged: overall([
+      staged: combineVerdicts([
         ...workloads.map(({ verdict, staged }) => staged?.verdict ?? verdict),
-        path.staged ?? overall(hosts.map(({ verdict }) => verdict)),
+        path.staged ?? combineVerdicts(hosts.map(({ verdict }) => verdict)),
       ]),
     }),
   };
 }
 
-const TO_ITSELF = "what a workload sends to itself, also by a service, is let through, whatever policy says";
+const HAIRPIN_REASON = "traffic from a workload to itself, including through a service, is always allowed";
 
-function overall(verdicts: readonly (Decision["verdict"] | "none")[]): "allow" | "deny" {
+function combineVerdicts(verdicts: readonly (Decision["verdict"] | "none")[]): "allow" | "deny" {
   return verdicts.includes("deny") ? "deny" : "allow";
 }
 
-/** As {@link judgeWorkload}, which this is where nothing passes at all. */
-function toItself(
+/** Allows traffic from a workload to itself, unless the endpoint is inactive or has no address. */
+function evaluateHairpin(
   context: MatchContext,
   workload: StateWorkload,
   direction: Direction,
@@ -81,15 +82,15 @@ function toItself(
 ): SideVerdict {
   const address = direction === "egress" ? context.packet.source : context.packet.destination;
   if (workload.endpoint.state !== "active" || address === undefined)
-    return judgeWorkload(context, workload, direction, details);
-  const decision: Decision = { verdict: "allow", tier: "", policy: "", rule: null, why: TO_ITSELF };
+    return evaluateWorkload(context, workload, direction, details);
+  const decision: Decision = { verdict: "allow", tier: "", policy: "", rule: null, why: HAIRPIN_REASON };
   return {
     ...decision,
-    steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "allow", why: TO_ITSELF }],
+    steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "allow", why: HAIRPIN_REASON }],
   };
 }
 
-function judgeWorkload(
+function evaluateWorkload(
   context: MatchContext,
   workload: StateWorkload,
   direction: Direction,
@@ -102,23 +103,23 @@ function judgeWorkload(
     const why =
       endpoint.state === "active"
         ? `the endpoint has no IPv${packet.ipVersion} address`
-        : `the endpoint is ${endpoint.state}, so nothing passes`;
+        : `the endpoint is ${endpoint.state}, so all traffic is denied`;
     const decision: Decision = { verdict: "deny", tier: "", policy: "", rule: null, why };
     return { ...decision, steps: [{ tier: "", policy: "", rule: null, outcome: "ended", action: "deny", why }] };
   }
-  const lists: JudgedLists = { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, ends: "all" };
-  const judged = judgeList(context, lists);
-  assert(judged.verdict !== "none", "profiles end in a decision");
+  const lists: PolicyLists = { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, defaults: "all" };
+  const result = evaluatePolicies(context, lists);
+  assert(result.verdict !== "none", "profile evaluation must produce a verdict");
   const unselected = details.unselected?.(workload, direction) ?? [];
   return {
-    ...judged,
-    verdict: judged.verdict,
-    ...(details.whatIf === true && whatIfs(context, lists, judged, details.replacedByStaged)),
+    ...result,
+    verdict: result.verdict,
+    ...(details.whatIf === true && evaluateWhatIfs(context, lists, result, details.replacedByStaged)),
     ...(unselected.length > 0 && { unselected }),
   };
 }
 
-/** Policy for workloads sees the backend, not the address that stands for all of them. */
+/** Returns a note if the destination is a service IP, because workload policy applies after DNAT to a backend. */
 function serviceNotes(state: DataplaneState, packet: Packet): string[] {
   if (packet.destination === undefined || state.services.size === 0) return [];
   const text = formatAddress(packet.destination);
@@ -130,7 +131,7 @@ function serviceNotes(state: DataplaneState, packet: Packet): string[] {
       service.loadbalancer_ip === text
     )
       return [
-        `${text} is an address of service ${namespace}/${name}: policy sees the backend that is chosen for the connection`,
+        `${text} is an address of service ${namespace}/${name}: policy applies to the selected backend, not to the service IP`,
       ];
   return [];
 }

@@ -20,7 +20,7 @@ const ALLOW: Rule = { action: "allow" };
 const DENY: Rule = { action: "deny" };
 
 function pod(name: string, value: Partial<WorkloadEndpoint>): KV {
-  const { value: whole } = workload(name, value);
+  const { value: endpoint } = workload(name, value);
   const key = {
     type: "WorkloadEndpoint",
     hostname: "one",
@@ -28,7 +28,7 @@ function pod(name: string, value: Partial<WorkloadEndpoint>): KV {
     workload: name,
     endpoint: "eth0",
   } as const;
-  return { key, value: whole };
+  return { key, value: endpoint };
 }
 
 const PODS: State = [
@@ -58,13 +58,13 @@ function ingressOf(state: State): SideVerdict {
   return ingress;
 }
 
-/** "verdict tier policy rule". */
-function brief(outcome: Outcome | undefined): string | undefined {
+/** Formats an outcome as "verdict tier policy rule". */
+function summarize(outcome: Outcome | undefined): string | undefined {
   return outcome && [outcome.verdict, outcome.tier, outcome.policy, outcome.rule ?? "-"].join(" ");
 }
 
-test("Explainer says what would have matched next", () => {
-  const rows: readonly (readonly [string, State, next: string | undefined])[] = [
+test("Explainer reports the rule that would match next", () => {
+  const cases: readonly (readonly [string, State, next: string | undefined])[] = [
     ["the next rule of the policy", [onDb("p", [ALLOW, DENY])], "deny default GlobalNetworkPolicy/p 1"],
     [
       "a rule of the next policy",
@@ -77,20 +77,24 @@ test("Explainer says what would have matched next", () => {
       [onDb("p", [DENY], { tier: "t1" }), onDb("q", [ALLOW]), tier("t1", { order: 1, defaultAction: "Pass" })],
       "allow default GlobalNetworkPolicy/q 0",
     ],
-    ["behind the end of a tier: the profile", [onDb("p", [])], "allow  profile/open 0"],
-    ["behind the profile: nothing but the end", [], "deny   -"],
+    ["the profile follows the tier default", [onDb("p", [])], "allow  profile/open 0"],
+    ["the default deny follows the profile", [], "deny   -"],
   ];
-  for (const [what, state, next] of rows) assert.equal(brief(ingressOf(state).next), next, what);
+  for (const [title, state, next] of cases) assert.equal(summarize(ingressOf(state).next), next, title);
   const none = explain([
     pod("shop/web", { ipv4_nets: ["10.0.0.1/32"] }),
     pod("shop/db", { ipv4_nets: ["10.0.0.2/32"] }),
   ]);
-  assert.deepEqual([none.ingress?.verdict, none.ingress?.next], ["deny", undefined], "behind the end is nothing");
+  assert.deepEqual(
+    [none.ingress?.verdict, none.ingress?.next],
+    ["deny", undefined],
+    "nothing follows the default deny",
+  );
 });
 
-test("Explainer says what would change if staged policies were enforced", () => {
-  const rows: readonly (readonly [string, State, staged: string | undefined, verdict: string | undefined])[] = [
-    ["none is staged", [onDb("p", [ALLOW])], undefined, undefined],
+test("Explainer reports the verdict with staged policies enforced", () => {
+  const cases: readonly (readonly [string, State, staged: string | undefined, verdict: string | undefined])[] = [
+    ["no staged policy", [onDb("p", [ALLOW])], undefined, undefined],
     ["a deny", [onDb("s", [DENY], {}, "Staged")], "deny default StagedGlobalNetworkPolicy/s 0", "deny"],
     [
       "an allow that changes nothing",
@@ -98,21 +102,21 @@ test("Explainer says what would change if staged policies were enforced", () => 
       "allow default StagedGlobalNetworkPolicy/s 0",
       "allow",
     ],
-    ["an empty one ends its tier", [onDb("s", [], {}, "Staged")], "deny default  -", "deny"],
+    ["an empty policy triggers the tier default", [onDb("s", [], {}, "Staged")], "deny default  -", "deny"],
     [
-      "in its place by order",
+      "a staged policy is evaluated in order",
       [onDb("p", [ALLOW], { order: 1 }), onDb("s", [DENY], { order: 2 }, "Staged")],
       "allow default GlobalNetworkPolicy/p 0",
       "allow",
     ],
     [
-      "it takes the place of the policy of its name",
+      "a staged policy replaces the policy with the same name",
       [onDb("p", [ALLOW], { order: 1 }), onDb("p", [DENY], { order: 2 }, "Staged")],
       "deny default StagedGlobalNetworkPolicy/p 0",
       "deny",
     ],
     [
-      "and takes it away from endpoints that it does not select",
+      "the replacement no longer selects the endpoint",
       [onDb("p", [DENY]), onDb("p", [], { selector: "app == 'other'" }, "Staged")],
       "allow  profile/open 0",
       "allow",
@@ -124,32 +128,32 @@ test("Explainer says what would change if staged policies were enforced", () => 
       "allow",
     ],
   ];
-  for (const [what, state, staged, verdict] of rows) {
-    const said = explain([...PODS, ...state]);
-    assert.deepEqual([brief(said.ingress?.staged), said.staged], [staged, verdict], what);
+  for (const [title, state, staged, verdict] of cases) {
+    const result = explain([...PODS, ...state]);
+    assert.deepEqual([summarize(result.ingress?.staged), result.staged], [staged, verdict], title);
   }
 });
 
-test("Explainer names the terms of a rule's selector that fail, and who has the address", () => {
-  const why = (rule: Rule, more: State = []): string | undefined =>
+test("Explainer reports the owners of an address and the selector terms that fail", () => {
+  const reasonFor = (rule: Rule, more: State = []): string | undefined =>
     ingressOf([onDb("p", [rule]), ...more]).steps[0]?.why;
   assert.equal(
-    why({ src_selector: "app == 'api' && zone == 'z1'" }),
+    reasonFor({ src_selector: "app == 'api' && zone == 'z1'" }),
     'source 10.0.0.1 is not in the set of (app == "api" && zone == "z1") (shop/web: app == "api" does not hold: app is "web")',
   );
   assert.equal(
-    why({ "!src_selector": "zone == 'z1'" }),
-    'source 10.0.0.1 is in the set of zone == "z1", which is excluded (shop/web: the selector holds)',
+    reasonFor({ "!src_selector": "zone == 'z1'" }),
+    'source 10.0.0.1 is in the set of zone == "z1", which is excluded (shop/web: the selector matches)',
   );
-  assert.match(why({ dst_ports: ["http"] }) ?? "", /\(shop\/db: the selector holds\)$/);
+  assert.match(reasonFor({ dst_ports: ["http"] }) ?? "", /\(shop\/db: the selector matches\)$/);
   const net = networkSet("lan", ["10.0.0.0/24"], { role: "lan" });
   assert.match(
-    why({ src_selector: "role == 'wan'" }, [net]) ?? "",
+    reasonFor({ src_selector: "role == 'wan'" }, [net]) ?? "",
     /\(shop\/web: role == "wan" does not hold: role is missing, network set lan: role == "wan" does not hold: role is "lan"\)$/,
   );
 });
 
-test("Explainer says why other policies do not apply", () => {
+test("Explainer reports why other policies do not apply", () => {
   const { unselected } = ingressOf([
     policy("far", { selector: "app == 'api'", types: ["ingress"] }),
     policy("out", { selector: "app == 'api'", types: ["egress"] }),
@@ -165,36 +169,36 @@ test("Explainer says why other policies do not apply", () => {
   ]);
 });
 
-test("Explainer leaves out what staged policies would delete", () => {
+test("Explainer excludes policies staged for deletion from the staged verdict", () => {
   const explainer = new Explainer({ deletedByStaged: new Set(["GlobalNetworkPolicy/p"]) });
   explainer.update([...PODS, onDb("p", [DENY]), onDb("q", [ALLOW])].map(({ key, value }) => update(key, value)));
   const flow = { source: { workload: "shop/web" }, destination: { workload: "shop/db" }, protocol: "tcp", port: 80 };
   const verdict = explainer.explain(flow, true);
   assert.equal(verdict.verdict, "deny");
   assert.equal(verdict.staged, "allow");
-  assert.equal(brief(verdict.ingress?.staged), "allow default GlobalNetworkPolicy/q 0");
+  assert.equal(summarize(verdict.ingress?.staged), "allow default GlobalNetworkPolicy/q 0");
   assert.equal(verdict.egress?.staged, undefined);
 });
 
-test("Explainer names at most 50 policies that do not apply", () => {
+test("Explainer lists at most 50 policies that do not apply", () => {
   const many = Array.from({ length: 60 }, (_, i) => policy(`p${i}`, { selector: "app == 'x'" }));
   assert.equal(ingressOf(many).unselected?.length, 50);
 });
 
-test("Explainer follows changes and deletes", () => {
+test("Explainer applies updates and deletions", () => {
   const explainer = new Explainer();
   const flow = { source: { workload: "shop/web" }, destination: { workload: "shop/db" }, protocol: "tcp", port: 80 };
-  const closed = onDb("p", [DENY]);
+  const denyPolicy = onDb("p", [DENY]);
   explainer.update(PODS.map(({ key, value }) => update(key, value)));
   assert.equal(explainer.explain(flow).verdict, "allow");
-  explainer.update([update(closed.key, closed.value)]);
+  explainer.update([update(denyPolicy.key, denyPolicy.value)]);
   assert.equal(explainer.explain(flow).verdict, "deny");
-  explainer.update([update(closed.key, undefined)]);
+  explainer.update([update(denyPolicy.key, undefined)]);
   assert.deepEqual(explainer.explain(flow, true).ingress?.unselected, undefined);
   assert.equal(explainer.explain(flow).verdict, "allow");
 });
 
-test("Explainer says that policy does not see the address of a service", () => {
+test("Explainer adds a note when the destination is a service IP", () => {
   const service: ServiceResource = {
     apiVersion: "v1",
     kind: "Service",
@@ -206,11 +210,11 @@ test("Explainer says that policy does not see the address of a service", () => {
   explainer.update([...PODS, { key, value: service }].map((kv) => update(kv.key, kv.value)));
   const flow = { source: { workload: "shop/web" }, destination: { address: "10.96.0.1" }, protocol: "tcp", port: 80 };
   assert.deepEqual(explainer.explain(flow).notes, [
-    "10.96.0.1 is an address of service shop/db: policy sees the backend that is chosen for the connection",
+    "10.96.0.1 is an address of service shop/db: policy applies to the selected backend, not to the service IP",
   ]);
 });
 
-test("Explainer without `full` reads no other policies", () => {
+test("Explainer omits what-if details unless `full` is set", () => {
   const { ingress } = explain([...PODS, onDb("p", [ALLOW]), policy("far", { selector: "app == 'api'" })], false);
   assert.deepEqual(Object.keys(ingress ?? {}).sort(), ["policy", "rule", "steps", "tier", "verdict", "why"]);
 });

@@ -1,32 +1,30 @@
 import { CalcGraph, type CalcGraphConfig, DataplaneState } from "@bulrush/calc";
 import type { Update } from "@bulrush/model";
-import { Directory } from "./directory.ts";
+import { LabelDirectory } from "./label-directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
 import type { FailsafePorts } from "./failsafe.ts";
 import type { Flow, FlowVerdict } from "./flow.ts";
 
-/** What an answer depends on beside the datastore's contents. Default: as on a host without settings. */
+/** Settings that affect a verdict in addition to the datastore contents. */
 export interface ExplainerOptions {
   readonly config?: Partial<CalcGraphConfig>;
-  /** Ports that host endpoints always let through. Default: none. */
+  /** Ports that host endpoints always allow. Defaults to no ports. */
   readonly failsafe?: FailsafePorts;
-  /**
-   * Ids (`kind/namespace/name`) of policies that staged ones would delete: no update tells of those. Default: none.
-   */
+  /** IDs (`kind/namespace/name`) of policies staged for deletion, which datastore updates do not report. */
   readonly deletedByStaged?: ReadonlySet<string>;
 }
 
 /**
- * Answers for flows on one datastore: a graph of all hosts, with what it has sent, and a directory of who has which
- * labels. Pure: it runs wherever the updates can be had, in a browser too.
+ * Explains flows for a whole cluster, using a calculation graph of all hosts and a label directory. It does no I/O, so
+ * it also runs in a browser.
  *
- * Invariant: between calls, `state` and the directory are of the same updates.
+ * Invariant: between calls, `state` and the directory reflect the same updates.
  */
 export class Explainer {
-  /** What the graph has sent so far. The explainer alone writes it. */
+  /** The accumulated output of the calculation graph. Callers must not modify it. */
   readonly state: DataplaneState = new DataplaneState();
   readonly #graph: CalcGraph;
-  readonly #directory = new Directory();
+  readonly #directory = new LabelDirectory();
   readonly #failsafe: FailsafePorts;
   readonly #deletedByStaged: ReadonlySet<string>;
   #isInSync = false;
@@ -44,7 +42,7 @@ export class Explainer {
     });
   }
 
-  /** Takes changes, in any order; answers are of what is there after them. */
+  /** Applies datastore updates, in any order, and flushes the calculation graph. */
   update(updates: readonly Update[]): void {
     this.#graph.onUpdates(updates);
     this.#directory.onUpdates(updates);
@@ -54,9 +52,11 @@ export class Explainer {
   }
 
   /**
-   * The verdict of a flow, with host endpoints on its way. `full`: with the terms of selectors that fail, what would
-   * decide next, what staged policies would change, and why others do not apply; it reads all policies. Throws a
-   * FlowError as explainFlow does.
+   * Returns the verdict of a flow, including the host endpoints on its path.
+   *
+   * @param full Also reports failing selector terms, the next matching rule, the effect of staged policies, and the
+   * policies that do not select the endpoint. This scans all policies.
+   * @throws FlowError if the flow is malformed or names an unknown endpoint.
    */
   explain(flow: Flow, full = false): FlowVerdict {
     const details: ExplainDetails = { hosts: this.#failsafe, describeIpSet: (id) => this.#graph.describeIpSet(id) };

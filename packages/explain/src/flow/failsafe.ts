@@ -1,28 +1,30 @@
 import { type Address, containsAddress, parseCidr } from "@bulrush/ip";
 import type { HostVerdict } from "./flow.ts";
-import type { Direction } from "./judge-list.ts";
+import type { Direction } from "./evaluate-policies.ts";
 import { type Packet, protocolText } from "./packet.ts";
 
-/** A port that stays open on host endpoints whatever their policy; with `net`, for peers in it. */
+/** A port that stays open on host endpoints regardless of policy. */
 export interface FailsafePort {
   readonly protocol: "tcp" | "udp" | "sctp";
-  /** Of the host for inbound ports, of the peer for outbound ones. */
+  /** The destination port: on the host for inbound traffic, on the peer for outbound traffic. */
   readonly port: number;
-  /** CIDR text. Default: all peers. */
+  /** Restricts the failsafe port to peers in this CIDR. If unset, all peers are allowed. */
   readonly net?: string;
 }
 
-/** The ports of the agent's settings FailsafeInboundHostPorts and FailsafeOutboundHostPorts. */
+/** The values of the agent settings FailsafeInboundHostPorts and FailsafeOutboundHostPorts. */
 export interface FailsafePorts {
   readonly inbound: readonly FailsafePort[];
   readonly outbound: readonly FailsafePort[];
 }
 
-/** Multicast listeners, router and neighbour discovery: without them a host has no IPv6 (RFC 4890, section 4.4.1). */
+/**
+ * ICMPv6 types for multicast listener, router and neighbor discovery, which IPv6 requires (RFC 4890, section 4.4.1).
+ */
 const LINK_LOCAL_TYPES: ReadonlySet<number> = new Set([130, 131, 132, 133, 134, 135, 136, 143]);
 
-/** Why the packet is let through ahead of policy; undefined where it is not. Forwarded packets meet no such chain. */
-export function failsafeWord(
+/** Returns the reason why a failsafe rule exempts the packet from policy, or undefined if no failsafe rule matches. */
+export function failsafeReason(
   packet: Packet,
   direction: Direction,
   stage: HostVerdict["stage"],
@@ -30,14 +32,15 @@ export function failsafeWord(
 ): string | undefined {
   if (stage === "forward") return undefined;
   if (packet.ipVersion === 6 && packet.protocol === 58 && LINK_LOCAL_TYPES.has(packet.icmp?.type ?? -1))
-    return `ICMPv6 type ${packet.icmp?.type} is neighbour discovery`;
-  const isIn = direction === "ingress";
-  const peer = isIn ? packet.source : packet.destination;
-  const named = protocolText(packet.protocol);
-  if (isOpen(isIn ? inbound : outbound, named, packet.port, peer)) return `${named} ${packet.port} is a failsafe port`;
-  // The raw table knows of no connections: answers are named by the port that they come from.
-  if (stage === "untracked" && isOpen(isIn ? outbound : inbound, named, packet.sourcePort, peer))
-    return `${named} ${packet.sourcePort}, where it comes from, is a failsafe port`;
+    return `ICMPv6 type ${packet.icmp?.type} is neighbor discovery`;
+  const isIngress = direction === "ingress";
+  const peer = isIngress ? packet.source : packet.destination;
+  const protocol = protocolText(packet.protocol);
+  if (isOpen(isIngress ? inbound : outbound, protocol, packet.port, peer))
+    return `${protocol} ${packet.port} is a failsafe port`;
+  // The raw table runs before connection tracking, so replies are matched by source port.
+  if (stage === "untracked" && isOpen(isIngress ? outbound : inbound, protocol, packet.sourcePort, peer))
+    return `${protocol} source port ${packet.sourcePort} is a failsafe port`;
   return undefined;
 }
 

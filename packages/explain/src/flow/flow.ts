@@ -1,8 +1,8 @@
 import type { WorkloadEndpointID } from "@bulrush/proto";
 
 /**
- * One end of a flow: a workload by its name (`namespace/pod` for Kubernetes), an exact endpoint, a host itself by the
- * name of its node, a host endpoint (`node/name`), or an address, which stands for whoever has it.
+ * The source or destination of a flow: a workload name (`namespace/pod` in Kubernetes), a workload endpoint ID, a node
+ * name, a host endpoint (`node/name`), or an IP address. An address resolves to its endpoint or node, if any.
  */
 export type FlowEnd =
   | { readonly workload: string }
@@ -11,107 +11,112 @@ export type FlowEnd =
   | { readonly hostEndpoint: string }
   | { readonly address: string };
 
-/** A flow to judge: the first packet of a connection. */
+/** A flow to evaluate, described by the first packet of its connection. */
 export interface Flow {
   readonly source: FlowEnd;
   readonly destination: FlowEnd;
-  /** A name (tcp, udp, sctp, icmp, icmpv6, udplite; any case) or a number. */
+  /** A protocol number or case-insensitive name (tcp, udp, sctp, icmp, icmpv6, udplite). */
   readonly protocol: string | number;
-  /** Destination port; for protocols with ports. */
+  /** The destination port, for protocols that have ports. */
   readonly port?: number;
-  /** Source port; absent: some port that no rule asks for. */
+  /** The source port. If unset, the flow uses a port that no rule lists. */
   readonly sourcePort?: number;
-  /** Absent: some type that no rule asks for. Without a code: 0. */
+  /** The ICMP type and code (default 0). If unset, the flow uses a type that no rule lists. */
   readonly icmp?: { readonly type: number; readonly code?: number };
-  /** Default: that of an address given, else 4 when both ends have such an address, else 6. */
+  /** The IP version. Defaults to the version of an explicit address, and otherwise to 4 unless only IPv6 is shared. */
   readonly ipVersion?: 4 | 6;
 }
 
 /**
- * matched: a rule holds. not-matched: one of its conditions does not. omitted: the rule is not for this IP version.
- * skipped: a policy that only is staged. ended: a tier, the profiles or the whole list came to its end.
+ * The result of one evaluation step.
+ *
+ * - matched: all conditions of the rule match.
+ * - not-matched: a condition of the rule does not match.
+ * - omitted: the rule does not apply to this IP version.
+ * - skipped: the policy is staged, or a staged policy replaces it.
+ * - ended: a default action applied, such as the deny at the end of a tier.
  */
 export type StepOutcome = "matched" | "not-matched" | "omitted" | "skipped" | "ended";
 
-/** One thing that was looked at, in order of evaluation. */
+/** One step of policy evaluation: a rule, a skipped policy or a default action. */
 export interface ExplainStep {
-  /** "" in the profile stage. */
+  /** The tier name, or "" for steps outside a tier, such as profile rules. */
   readonly tier: string;
-  /** `kind/namespace/name` (`kind/name` for global kinds), `profile/name`, or "" for the end of a tier or of all. */
+  /** The policy ID (`kind/namespace/name`, or `kind/name` if global), `profile/name`, or "" for a default action. */
   readonly policy: string;
-  /** From 0, within its direction; null for steps that are not rules. */
+  /** The zero-based index in the ingress or egress rules, or null if the step is not a rule. */
   readonly rule: number | null;
   readonly outcome: StepOutcome;
-  /** What the step did to the flow; "none" where it did nothing. */
+  /** The action that the step applied to the flow. */
   readonly action: "allow" | "deny" | "pass" | "log" | "none";
-  /** The condition that failed, or what the step means. */
+  /** A human-readable reason for the outcome, such as the condition that failed. */
   readonly why: string;
 }
 
-/** What decides, and how. */
+/** A verdict with the tier, policy and rule that produced it. */
 export interface Decision {
   readonly verdict: "allow" | "deny";
-  /** Tier that decided; "" when profiles or the final default did. */
+  /** The deciding tier, or "" if a profile or the final default deny decided. */
   readonly tier: string;
-  /** As in {@link ExplainStep}; "" for a default. */
+  /** The deciding policy in the format of {@link ExplainStep.policy}, or "" for a default action. */
   readonly policy: string;
   /** Index of the deciding rule, or null. */
   readonly rule: number | null;
-  /** One sentence for people. */
+  /** A human-readable reason for the verdict. */
   readonly why: string;
 }
 
-/** What would decide in a what-if; "none" where nothing would, and it is left to what follows. */
+/** A decision whose verdict may also be "none", which passes the packet to the next stage. */
 export interface Outcome extends Omit<Decision, "verdict"> {
   readonly verdict: Decision["verdict"] | "none";
 }
 
-/** A policy that has rules for the direction and does not apply to the endpoint. */
+/** A policy that covers the flow's direction but does not select the endpoint. */
 export interface UnselectedPolicy {
   readonly tier: string;
   readonly policy: string;
-  /** The terms of its selector that are not as they would have to be. */
+  /** The selector terms that the endpoint's labels do not satisfy. */
   readonly why: string;
 }
 
-/** What one end's own policy says: of its egress for the source, of its ingress for the destination. */
+/** The verdict of the source's egress policy or of the destination's ingress policy. */
 export interface SideVerdict extends Decision {
-  /** In order of evaluation, up to the one that decides. */
+  /** The evaluation steps in order, ending with the deciding step. */
   readonly steps: readonly ExplainStep[];
-  /** What would decide if that which decides were not there. Absent where nothing is behind it. */
+  /** The outcome if the deciding rule or tier default were removed. Absent for the final default deny. */
   readonly next?: Outcome;
-  /** What would decide if the staged policies were enforced. Absent where none is staged for the endpoint. */
+  /** The outcome if staged policies were enforced. Absent if no staged policy affects the endpoint. */
   readonly staged?: Outcome;
-  /** With the directory of an Explainer: policies that could have judged, and why they do not. At most 50. */
+  /** Up to 50 policies that do not select the endpoint. Present only in a full explanation. */
   readonly unselected?: readonly UnselectedPolicy[];
 }
 
-/** What a host endpoint says of a flow that passes its host's interface, or starts or ends at the host. */
+/** The verdict of one policy stage of a host endpoint on the flow's path. */
 export interface HostVerdict extends Omit<SideVerdict, "verdict" | "unselected"> {
-  /** `node/name`. */
+  /** The host endpoint ID, as `node/name`. */
   readonly endpoint: string;
   readonly direction: "egress" | "ingress";
   /**
-   * In the order of the packet's way: untracked (doNotTrack), pre-dnat (preDNAT), then normal for what starts or ends at
-   * the host, or forward (applyOnForward) for what passes through it.
+   * The policy stage. A packet traverses untracked (doNotTrack), pre-dnat (preDNAT), and then either normal for the
+   * host's own traffic or forward (applyOnForward) for forwarded traffic.
    */
   readonly stage: "untracked" | "pre-dnat" | "normal" | "forward";
-  /** "none": nothing decided here, and the packet goes on. */
+  /** The verdict of this stage. With "none", the packet continues to the next stage. */
   readonly verdict: "allow" | "deny" | "none";
 }
 
-/** The verdict of a flow: allowed when every side that is judged allows it, and no host endpoint denies it. */
+/** The overall verdict of a flow. The flow is allowed unless a workload or host endpoint on its path denies it. */
 export interface FlowVerdict {
   readonly verdict: "allow" | "deny";
   readonly ipVersion: 4 | 6;
-  /** Absent when the source is not a known endpoint. */
+  /** The source's egress verdict. Absent if the source is not a known workload. */
   readonly egress?: SideVerdict;
-  /** Absent when the destination is not a known endpoint. */
+  /** The destination's ingress verdict. Absent if the destination is not a known workload. */
   readonly ingress?: SideVerdict;
-  /** In the order of the packet's way. Absent unless host endpoints were asked for, and one is on the way. */
+  /** Host endpoint verdicts in path order. Absent if no host endpoint was evaluated. */
   readonly hosts?: readonly HostVerdict[];
-  /** What was assumed, and what policy does not see. Absent when there is nothing to say. */
+  /** Assumptions and caveats that apply to the verdict, if any. */
   readonly notes?: readonly string[];
-  /** The verdict of all if the staged policies were enforced. Absent where none is staged for an end. */
+  /** The overall verdict if staged policies were enforced. Absent if no staged policy affects the flow. */
   readonly staged?: "allow" | "deny";
 }

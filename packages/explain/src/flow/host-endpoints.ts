@@ -6,22 +6,22 @@ import type { DataplaneHostEndpoint } from "@bulrush/proto";
 /** One end of a flow: a workload, a host, or an external address. */
 export interface ResolvedEnd {
   readonly workload: StateWorkload | undefined;
-  /** The node, with the host endpoint (`node/name`) where that was named, or has the address. */
+  /** The node name, plus the host endpoint (`node/name`) if the flow identifies it by name or address. */
   readonly host: { readonly name: string; readonly endpoint?: string } | undefined;
-  /** Where the flow names an address. */
+  /** The IP address, if the flow specifies it explicitly. */
   readonly address: Address | undefined;
 }
 
-export interface FoundEndpoint {
-  /** `node/name`. */
+export interface HostEndpointMatch {
+  /** The host endpoint ID, as `node/name`. */
   readonly id: string;
   readonly endpoint: DataplaneHostEndpoint;
-  /** A note, where another endpoint of the host might be the one. */
-  readonly assumed?: string;
+  /** A note for the user, set if the choice among the node's host endpoints is ambiguous. */
+  readonly assumption?: string;
 }
 
-/** The host endpoints of a host, lowest id first. */
-export function hostEndpointsOf(state: DataplaneState, host: string): FoundEndpoint[] {
+/** Returns the host endpoints of a node, sorted by ID. */
+export function hostEndpointsOf(state: DataplaneState, host: string): HostEndpointMatch[] {
   return [...state.hostEndpoints]
     .filter(([id]) => id.startsWith(`${host}/`))
     .map(([id, endpoint]) => ({ id, endpoint }))
@@ -29,54 +29,55 @@ export function hostEndpointsOf(state: DataplaneState, host: string): FoundEndpo
 }
 
 /**
- * The host endpoint that a packet of this end passes at the host: the one that was named; else one that has the end's
- * own address; else one with the node's address; else that of all interfaces; else the lowest id.
+ * Returns the host endpoint that a packet most likely traverses. The order of preference is: the endpoint named in the
+ * flow, an endpoint with the flow's address, an endpoint with the node's address, the `*` endpoint, the lowest ID.
  */
-export function findHostEndpoint(state: DataplaneState, host: string, end: ResolvedEnd): FoundEndpoint | undefined {
-  const all = hostEndpointsOf(state, host);
-  const named = all.find(({ id }) => id === end.host?.endpoint);
+export function findHostEndpoint(state: DataplaneState, host: string, end: ResolvedEnd): HostEndpointMatch | undefined {
+  const candidates = hostEndpointsOf(state, host);
+  const named = candidates.find(({ id }) => id === end.host?.endpoint);
   if (named !== undefined) return named;
-  const own = end.host !== undefined && end.address !== undefined ? withAddress(all, [formatAddress(end.address)]) : [];
-  if (own.length === 1) return own[0];
-  const ofNode = withAddress(all, nodeAddresses(state, host));
-  const wildcard = all.find(isWildcard);
-  const chosen = own[0] ?? ofNode[0] ?? wildcard ?? all[0];
-  if (chosen === undefined || all.length === 1) return chosen;
-  const others = all.filter(({ id }) => id !== chosen.id).map(({ id }) => id);
+  const byFlowAddress =
+    end.host !== undefined && end.address !== undefined ? withAddress(candidates, [formatAddress(end.address)]) : [];
+  if (byFlowAddress.length === 1) return byFlowAddress[0];
+  const byNodeAddress = withAddress(candidates, nodeAddresses(state, host));
+  const wildcard = candidates.find(isWildcard);
+  const chosen = byFlowAddress[0] ?? byNodeAddress[0] ?? wildcard ?? candidates[0];
+  if (chosen === undefined || candidates.length === 1) return chosen;
+  const others = candidates.filter(({ id }) => id !== chosen.id).map(({ id }) => id);
   return {
     ...chosen,
-    assumed: `${host} has several host endpoints: the packet is taken to pass ${chosen.id}, not ${others.join(", ")}`,
+    assumption: `${host} has several host endpoints; assuming that the packet traverses ${chosen.id}, not ${others.join(", ")}`,
   };
 }
 
-/** The endpoint of all interfaces, which stands for those of workloads too. */
-export function wildcardEndpoint(state: DataplaneState, host: string): FoundEndpoint | undefined {
+/** Returns the node's all-interfaces (`*`) host endpoint, which also covers workload interfaces. */
+export function wildcardEndpoint(state: DataplaneState, host: string): HostEndpointMatch | undefined {
   return hostEndpointsOf(state, host).find(isWildcard);
 }
 
-function isWildcard({ endpoint }: FoundEndpoint): boolean {
+function isWildcard({ endpoint }: HostEndpointMatch): boolean {
   return endpoint.name === "*";
 }
 
-/** The host that has the address, by a host endpoint or a node; the host endpoint where it is that. */
+/** Returns the node that owns the address, plus the host endpoint if the address is one of its expected IPs. */
 export function hostWithAddress(
   state: DataplaneState,
   address: string,
 ): { readonly name: string; readonly endpoint?: string } | undefined {
   for (const [id, endpoint] of state.hostEndpoints)
-    if (expected(endpoint).has(address)) return { name: id.slice(0, id.indexOf("/")), endpoint: id };
+    if (expectedAddresses(endpoint).has(address)) return { name: id.slice(0, id.indexOf("/")), endpoint: id };
   for (const name of state.hostMetadata.keys()) if (nodeAddresses(state, name).has(address)) return { name };
   return undefined;
 }
 
-/** The addresses of a node, canonical, IPv4 first. */
+/** Returns the addresses of a node in canonical form, IPv4 first. */
 function nodeAddresses(state: DataplaneState, host: string): ReadonlySet<string> {
   const node = state.hostMetadata.get(host);
   if (node === undefined) return new Set();
-  return readOnce(node, [node.ipv4_addr.split("/")[0], node.ipv6_addr.split("/")[0]]);
+  return cachedAddresses(node, [node.ipv4_addr.split("/")[0], node.ipv6_addr.split("/")[0]]);
 }
 
-/** An address of a family that a host endpoint, or else its node, has. */
+/** Returns an address in `family` of host endpoint `id`, falling back to the address of its node. */
 export function addressOfHost(
   state: DataplaneState,
   host: string,
@@ -84,26 +85,29 @@ export function addressOfHost(
   family: 4 | 6,
 ): Address | undefined {
   const endpoint = id === undefined ? undefined : state.hostEndpoints.get(id);
-  const texts = [...(endpoint === undefined ? [] : expected(endpoint)), ...nodeAddresses(state, host)];
-  if (id === undefined) for (const one of hostEndpointsOf(state, host)) texts.push(...expected(one.endpoint));
+  const texts = [...(endpoint === undefined ? [] : expectedAddresses(endpoint)), ...nodeAddresses(state, host)];
+  if (id === undefined)
+    for (const candidate of hostEndpointsOf(state, host)) texts.push(...expectedAddresses(candidate.endpoint));
   return texts.map(parseAddress).find((address) => address?.family === family);
 }
 
-function withAddress(all: readonly FoundEndpoint[], addresses: Iterable<string>): FoundEndpoint[] {
-  return all.filter(({ endpoint }) => [...addresses].some((address) => expected(endpoint).has(address)));
+function withAddress(candidates: readonly HostEndpointMatch[], addresses: Iterable<string>): HostEndpointMatch[] {
+  return candidates.filter(({ endpoint }) =>
+    [...addresses].some((address) => expectedAddresses(endpoint).has(address)),
+  );
 }
 
-/** Messages never change: their addresses are read once. */
-const knownAddresses = new WeakMap<object, ReadonlySet<string>>();
+/** Caches the parsed addresses of each dataplane message. This is safe because messages are immutable. */
+const addressCache = new WeakMap<object, ReadonlySet<string>>();
 
-function expected(endpoint: DataplaneHostEndpoint): ReadonlySet<string> {
-  return readOnce(endpoint, [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs]);
+function expectedAddresses(endpoint: DataplaneHostEndpoint): ReadonlySet<string> {
+  return cachedAddresses(endpoint, [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs]);
 }
 
-function readOnce(message: object, texts: readonly (string | undefined)[]): ReadonlySet<string> {
-  let known = knownAddresses.get(message);
-  if (known === undefined) knownAddresses.set(message, (known = new Set(texts.flatMap(canonical))));
-  return known;
+function cachedAddresses(message: object, texts: readonly (string | undefined)[]): ReadonlySet<string> {
+  let cached = addressCache.get(message);
+  if (cached === undefined) addressCache.set(message, (cached = new Set(texts.flatMap(canonical))));
+  return cached;
 }
 
 function canonical(text: string | undefined): string[] {

@@ -30,7 +30,7 @@ function node(name: string, address: string): KV {
   return { key: { type: "Resource", kind: "Node", namespace: "", name }, value };
 }
 
-/** Two hosts with an endpoint each, and a workload on each; all open by profile. */
+/** Two nodes, each with a host endpoint and a workload whose profile allows all traffic. */
 const TWO_HOSTS: State = [
   OPEN,
   node("one", "192.168.0.1/24"),
@@ -58,7 +58,7 @@ const FAILSAFE = {
   outbound: [{ protocol: "udp", port: 53 }],
 } as const;
 
-function judge(state: State, flow: Partial<Flow>): FlowVerdict {
+function explain(state: State, flow: Partial<Flow>): FlowVerdict {
   const explainer = new Explainer({ failsafe: FAILSAFE });
   explainer.update(state.map(({ key, value }) => update(key, value)));
   const defaults = { source: { address: "1.1.1.1" }, destination: { host: "two" }, protocol: "tcp", port: 80 };
@@ -70,9 +70,11 @@ const onTwo = (name: string, rules: readonly Rule[], value: Partial<Policy> = {}
 const onOne = (name: string, rules: readonly Rule[], value: Partial<Policy> = {}): KV =>
   policy(name, { selector: "host == 'one'", types: ["egress"], outbound_rules: rules, ...value });
 
-/** "verdict stage direction by policy", in order. */
+/** Formats each host verdict as "verdict stage direction policy". */
 function hostsOf({ hosts = [] }: FlowVerdict): string[] {
-  return hosts.map(({ verdict, stage, direction, policy: by }) => `${verdict} ${stage} ${direction} ${by}`.trim());
+  return hosts.map(({ verdict, stage, direction, policy: policyId }) =>
+    `${verdict} ${stage} ${direction} ${policyId}`.trim(),
+  );
 }
 
 const INTO_HOST: Partial<Flow> = {};
@@ -80,25 +82,31 @@ const OUT_OF_HOST: Partial<Flow> = { source: { host: "one" }, destination: { add
 const POD_TO_POD: Partial<Flow> = { source: { workload: "a" }, destination: { workload: "b" } };
 const P = "GlobalNetworkPolicy";
 
-const rows: readonly (readonly [
-  what: string,
+const cases: readonly (readonly [
+  title: string,
   policies: State,
   flow: Partial<Flow>,
   verdict: "allow" | "deny",
   hosts: readonly string[],
 ])[] = [
-  ["no policy: the profile of the host endpoint", [], INTO_HOST, "allow", ["allow normal ingress profile/open"]],
-  ["normal policy", [onTwo("p", [DENY])], INTO_HOST, "deny", [`deny normal ingress ${P}/p`]],
-  ["the end of the tier", [onTwo("p", [])], INTO_HOST, "deny", ["deny normal ingress"]],
+  ["the profile applies when there is no policy", [], INTO_HOST, "allow", ["allow normal ingress profile/open"]],
   [
-    "doNotTrack comes first, and its allow ends it",
+    "normal policy applies to traffic to the host",
+    [onTwo("p", [DENY])],
+    INTO_HOST,
+    "deny",
+    [`deny normal ingress ${P}/p`],
+  ],
+  ["the tier denies when no rule matches", [onTwo("p", [])], INTO_HOST, "deny", ["deny normal ingress"]],
+  [
+    "a doNotTrack allow skips the later stages",
     [onTwo("u", [ALLOW], { untracked: true }), onTwo("p", [DENY])],
     INTO_HOST,
     "allow",
     [`allow untracked ingress ${P}/u`],
   ],
   [
-    "doNotTrack that does not decide goes on, whatever its tier says",
+    "doNotTrack policy ignores the tier's default action",
     [onTwo("u", [], { untracked: true }), onTwo("p", [DENY]), tier("default", { defaultAction: "Deny" })],
     INTO_HOST,
     "deny",
@@ -112,63 +120,63 @@ const rows: readonly (readonly [
     ["none untracked ingress", `deny pre-dnat ingress ${P}/d`],
   ],
   [
-    "an allow by preDNAT ends it",
+    "a preDNAT allow skips normal policy",
     [onTwo("d", [ALLOW], { pre_dnat: true }), onTwo("p", [DENY])],
     INTO_HOST,
     "allow",
     [`allow pre-dnat ingress ${P}/d`],
   ],
   [
-    "policy that is not for forwarded traffic does not touch it",
+    "policy without applyOnForward ignores forwarded traffic",
     [onTwo("p", [DENY]), onOne("q", [DENY])],
     POD_TO_POD,
     "allow",
     [],
   ],
   [
-    "applyOnForward touches it on the way in",
+    "applyOnForward applies to forwarded ingress traffic",
     [onTwo("p", [DENY], { apply_on_forward: true })],
     POD_TO_POD,
     "deny",
     [`deny forward ingress ${P}/p`],
   ],
   [
-    "and on the way out",
+    "applyOnForward applies to forwarded egress traffic",
     [onOne("p", [DENY], { apply_on_forward: true })],
     POD_TO_POD,
     "deny",
     [`deny forward egress ${P}/p`],
   ],
   [
-    "a tier of forward policy ends in deny",
+    "a tier with applyOnForward policy denies by default",
     [onTwo("p", [], { apply_on_forward: true })],
     POD_TO_POD,
     "deny",
     ["deny forward ingress"],
   ],
   [
-    "what all tiers of forward policy pass is left to the workload",
+    "workload policy decides when all forward tiers pass",
     [onTwo("p", [PASS], { apply_on_forward: true })],
     POD_TO_POD,
     "allow",
     ["none forward ingress"],
   ],
   [
-    "doNotTrack and preDNAT see forwarded traffic too",
+    "doNotTrack and preDNAT also apply to forwarded traffic",
     [onTwo("u", [], { untracked: true }), onTwo("d", [DENY], { pre_dnat: true })],
     POD_TO_POD,
     "deny",
     ["none untracked ingress", `deny pre-dnat ingress ${P}/d`],
   ],
   [
-    "out of the host: doNotTrack, then normal",
+    "egress traffic traverses doNotTrack and then normal policy",
     [onOne("u", [], { untracked: true }), onOne("p", [DENY])],
     OUT_OF_HOST,
     "deny",
     ["none untracked egress", `deny normal egress ${P}/p`],
   ],
   [
-    "preDNAT is not for what leaves",
+    "preDNAT does not apply to egress traffic",
     [onOne("d", [DENY], { pre_dnat: true })],
     OUT_OF_HOST,
     "allow",
@@ -176,15 +184,21 @@ const rows: readonly (readonly [
   ],
   ["a failsafe port stays open", [onTwo("p", [DENY])], { port: 22 }, "allow", ["allow normal ingress"]],
   [
-    "a failsafe port of one stage does not end the others",
+    "a failsafe match in the preDNAT stage continues to the normal stage",
     [onTwo("d", [DENY], { pre_dnat: true }), onTwo("p", [DENY])],
     { port: 22 },
     "allow",
     ["none pre-dnat ingress", "allow normal ingress"],
   ],
-  ["a failsafe port for other peers", [onTwo("p", [DENY])], { port: 9000 }, "deny", [`deny normal ingress ${P}/p`]],
   [
-    "a failsafe port for these peers",
+    "a failsafe port is closed to peers outside its CIDR",
+    [onTwo("p", [DENY])],
+    { port: 9000 },
+    "deny",
+    [`deny normal ingress ${P}/p`],
+  ],
+  [
+    "a failsafe port is open to peers in its CIDR",
     [onTwo("p", [DENY])],
     { source: { address: "10.9.9.9" }, port: 9000 },
     "allow",
@@ -198,35 +212,35 @@ const rows: readonly (readonly [
     [`deny forward ingress ${P}/p`],
   ],
   [
-    "an outbound failsafe port",
+    "an outbound failsafe port stays open",
     [onOne("p", [DENY])],
     { ...OUT_OF_HOST, protocol: "udp", port: 53 },
     "allow",
     ["allow normal egress"],
   ],
   [
-    "an expected address stands for the host endpoint",
+    "an expected IP resolves to its host endpoint",
     [onTwo("p", [DENY])],
     { destination: { address: "192.168.0.2" } },
     "deny",
     [`deny normal ingress ${P}/p`],
   ],
   [
-    "the address of a node stands for the host",
+    "a node address resolves to its host",
     [policy("p", { selector: "host == 'one'", types: ["ingress"], inbound_rules: [DENY] })],
     { destination: { address: "192.168.0.1" } },
     "deny",
     [`deny normal ingress ${P}/p`],
   ],
   [
-    "a host endpoint by name",
+    "a host endpoint can be specified by name",
     [onTwo("p", [DENY])],
     { destination: { hostEndpoint: "two/eth0" } },
     "deny",
     [`deny normal ingress ${P}/p`],
   ],
   [
-    "a rule by the host's address, from host to host",
+    "a rule matches the source node's address in host-to-host traffic",
     [onTwo("p", [{ action: "allow", src_nets: ["192.168.0.1/32"] }])],
     { source: { host: "one" } },
     "allow",
@@ -234,23 +248,23 @@ const rows: readonly (readonly [
   ],
 ];
 
-for (const [what, policies, flow, verdict, hosts] of rows)
-  test(`host endpoints: ${what}`, () => {
-    const said = judge([...TWO_HOSTS, ...policies], flow);
-    assert.deepEqual([said.verdict, hostsOf(said)], [verdict, hosts]);
+for (const [title, policies, flow, verdict, hosts] of cases)
+  test(`host endpoints: ${title}`, () => {
+    const result = explain([...TWO_HOSTS, ...policies], flow);
+    assert.deepEqual([result.verdict, hostsOf(result)], [verdict, hosts]);
   });
 
-test("host endpoints: doNotTrack does not go with the endpoint of all interfaces", () => {
+test("host endpoints: doNotTrack does not apply to a wildcard endpoint", () => {
   const state = [
     OPEN,
     hostEndpoint("all", { name: "*", labels: labelMap({ host: "two" }), profile_ids: ["open"] }, "two"),
     onTwo("u", [DENY], { untracked: true }),
   ];
-  const said = judge(state, INTO_HOST);
-  assert.deepEqual([said.verdict, hostsOf(said)], ["allow", ["allow normal ingress profile/open"]]);
+  const result = explain(state, INTO_HOST);
+  assert.deepEqual([result.verdict, hostsOf(result)], ["allow", ["allow normal ingress profile/open"]]);
 });
 
-/** Two workloads of one host, whose endpoint is of all interfaces; nobody has another one. */
+/** Node "two" has a wildcard host endpoint and two workloads. Node "one" has no host endpoint. */
 const WILDCARD: State = [
   OPEN,
   node("one", "192.168.0.1/24"),
@@ -261,123 +275,135 @@ const WILDCARD: State = [
   workload("c", { profile_ids: ["open"], ipv4_nets: ["10.0.2.2/32"] }, "two"),
 ];
 
-const OUT = { types: ["egress"], inbound_rules: [], outbound_rules: [DENY] } as const;
+const DENY_EGRESS = { types: ["egress"], inbound_rules: [], outbound_rules: [DENY] } as const;
 
-// projectcalico/vpp-dataplane#299, projectcalico/calico#2232
-for (const [what, policies, flow, verdict, hosts] of [
+// These cases cover the issues projectcalico/vpp-dataplane#299 and projectcalico/calico#2232.
+for (const [title, policies, flow, verdict, hosts] of [
   [
-    "what a workload sends to its host meets preDNAT",
+    "preDNAT applies to workload-to-host traffic",
     [onTwo("d", [DENY], { pre_dnat: true }), onTwo("p", [DENY]), onTwo("f", [DENY], { apply_on_forward: true })],
     { source: { workload: "b" } },
     "deny",
     [`deny pre-dnat ingress ${P}/d`],
   ],
   [
-    "what a workload sends to its host meets no other policy of the host",
+    "normal and applyOnForward policy ignore workload-to-host traffic",
     [onTwo("p", [DENY]), onTwo("f", [DENY], { apply_on_forward: true })],
     { source: { workload: "b" } },
     "allow",
     [],
   ],
   [
-    "what a workload sends through its host meets preDNAT, then applyOnForward",
+    "traffic forwarded from a workload traverses preDNAT and then applyOnForward",
     [onTwo("d", [], { pre_dnat: true }), onTwo("f", [DENY], { apply_on_forward: true })],
     { source: { workload: "b" }, destination: { address: "1.1.1.1" } },
     "deny",
     ["none pre-dnat ingress", `deny forward ingress ${P}/f`],
   ],
   [
-    "an allow by preDNAT ends the way in, not the way out",
+    "a preDNAT allow skips ingress but not egress forward policy",
     [
       onTwo("d", [ALLOW], { pre_dnat: true }),
       onTwo("f", [DENY], { apply_on_forward: true }),
-      onTwo("o", [], { ...OUT, apply_on_forward: true }),
+      onTwo("o", [], { ...DENY_EGRESS, apply_on_forward: true }),
     ],
     { source: { workload: "b" }, destination: { address: "1.1.1.1" } },
     "deny",
     [`allow pre-dnat ingress ${P}/d`, `deny forward egress ${P}/o`],
   ],
   [
-    "applyOnForward judges what goes between workloads of one host",
-    [onTwo("f", [PASS], { apply_on_forward: true }), onTwo("o", [], { ...OUT, apply_on_forward: true })],
+    "applyOnForward applies between workloads on the same host",
+    [onTwo("f", [PASS], { apply_on_forward: true }), onTwo("o", [], { ...DENY_EGRESS, apply_on_forward: true })],
     { source: { workload: "b" }, destination: { workload: "c" } },
     "deny",
     ["none forward ingress", `deny forward egress ${P}/o`],
   ],
   [
-    "what comes from elsewhere for a workload meets both directions",
-    [onTwo("f", [ALLOW], { apply_on_forward: true }), onTwo("o", [], { ...OUT, apply_on_forward: true })],
+    "remote traffic to a workload traverses ingress and egress forward policy",
+    [onTwo("f", [ALLOW], { apply_on_forward: true }), onTwo("o", [], { ...DENY_EGRESS, apply_on_forward: true })],
     { source: { workload: "a" }, destination: { workload: "b" } },
     "deny",
     [`allow forward ingress ${P}/f`, `deny forward egress ${P}/o`],
   ],
   [
     "the host reaches its own workloads",
-    [onTwo("f", [DENY], { apply_on_forward: true }), onTwo("o", [], { ...OUT, apply_on_forward: true })],
+    [onTwo("f", [DENY], { apply_on_forward: true }), onTwo("o", [], { ...DENY_EGRESS, apply_on_forward: true })],
     { source: { host: "two" }, destination: { workload: "b" } },
     "allow",
     [],
   ],
-] as const satisfies typeof rows)
-  test(`the host endpoint of all interfaces: ${what}`, () => {
-    const said = judge([...WILDCARD, ...policies], flow);
-    assert.deepEqual([said.verdict, hostsOf(said)], [verdict, hosts]);
+] as const satisfies typeof cases)
+  test(`wildcard host endpoint: ${title}`, () => {
+    const result = explain([...WILDCARD, ...policies], flow);
+    assert.deepEqual([result.verdict, hostsOf(result)], [verdict, hosts]);
   });
 
-test("host endpoints: of several, the one with the address is passed; a note says what was assumed", () => {
-  const two = [
+test("host endpoints: selects the endpoint by address and notes an ambiguous choice", () => {
+  const extraEndpoints = [
     hostEndpoint("eth1", { name: "eth1", profile_ids: [] }, "two"),
     hostEndpoint("all", { name: "*", profile_ids: [] }, "two"),
   ];
-  const named = judge([...TWO_HOSTS, ...two], { destination: { address: "192.168.0.2" } });
+  const named = explain([...TWO_HOSTS, ...extraEndpoints], { destination: { address: "192.168.0.2" } });
   assert.deepEqual([named.verdict, named.hosts?.[0]?.endpoint, named.notes], ["allow", "two/eth0", undefined]);
-  const assumed = judge([...TWO_HOSTS, ...two], INTO_HOST);
+  const assumed = explain([...TWO_HOSTS, ...extraEndpoints], INTO_HOST);
   assert.equal(assumed.hosts?.[0]?.endpoint, "two/eth0");
   assert.deepEqual(assumed.notes, [
-    "two has several host endpoints: the packet is taken to pass two/eth0, not two/all, two/eth1",
+    "two has several host endpoints; assuming that the packet traverses two/eth0, not two/all, two/eth1",
   ]);
 });
 
-test("host endpoints: none is passed between ends on one host; notes say what policy does not decide", () => {
-  const closed = onTwo("p", [DENY], { apply_on_forward: true });
-  const toOwn = judge([...TWO_HOSTS, closed], { source: { host: "two" }, destination: { workload: "b" } });
+test("host endpoints: traffic within a host skips named interfaces and gets a note", () => {
+  const denyPolicy = onTwo("p", [DENY], { apply_on_forward: true });
+  const toWorkload = explain([...TWO_HOSTS, denyPolicy], { source: { host: "two" }, destination: { workload: "b" } });
   assert.deepEqual(
-    [toOwn.hosts, toOwn.notes],
-    [undefined, ["two reaches its own workloads whatever their policy says"]],
+    [toWorkload.hosts, toWorkload.notes],
+    [undefined, ["two can always reach its local workloads, regardless of their policy"]],
   );
-  const toHost = judge([...TWO_HOSTS, closed], { source: { workload: "b" } });
+  const toHost = explain([...TWO_HOSTS, denyPolicy], { source: { workload: "b" } });
   assert.equal(toHost.hosts, undefined);
   assert.match(toHost.notes?.[0] ?? "", /DefaultEndpointToHostAction/);
 });
 
-test("host endpoints: staged policy and what is next are told of them too", () => {
+test("host endpoints: reports the staged and next outcomes", () => {
   const staged = policy(
     "s",
     { selector: "host == 'two'", types: ["ingress"], inbound_rules: [DENY] },
     "StagedGlobalNetworkPolicy",
   );
-  const said = judge([...TWO_HOSTS, staged], INTO_HOST);
-  assert.deepEqual([said.verdict, said.staged], ["allow", "deny"]);
-  assert.equal(said.hosts?.[0]?.staged?.policy, "StagedGlobalNetworkPolicy/s");
-  assert.equal(said.hosts?.[0]?.next?.verdict, "deny", "behind the profile is nothing but the end");
+  const result = explain([...TWO_HOSTS, staged], INTO_HOST);
+  assert.deepEqual([result.verdict, result.staged], ["allow", "deny"]);
+  assert.equal(result.hosts?.[0]?.staged?.policy, "StagedGlobalNetworkPolicy/s");
+  assert.equal(result.hosts?.[0]?.next?.verdict, "deny", "the default deny follows the profile");
 });
 
-test("host endpoints: a staged policy that decides ends what follows, one that no longer does lets it judge", () => {
+test("host endpoints: a staged policy changes which later stages are evaluated", () => {
   const staged = (name: string, rules: readonly Rule[], value: Partial<Policy>): KV =>
     policy(
       name,
       { selector: "host == 'two'", types: ["ingress"], inbound_rules: rules, ...value },
       "StagedGlobalNetworkPolicy",
     );
-  const ended = judge(
+  const allowAdded = explain(
     [...TWO_HOSTS, staged("u", [ALLOW], { untracked: true }), staged("d", [DENY], { pre_dnat: true })],
     INTO_HOST,
   );
-  assert.deepEqual([ended.verdict, ended.staged], ["allow", "allow"], "the allow ahead of all ends the host's policy");
-  const reopened = judge(
+  assert.deepEqual(
+    [allowAdded.verdict, allowAdded.staged],
+    ["allow", "allow"],
+    "the doNotTrack allow skips later stages",
+  );
+  const allowRemoved = explain(
     [...TWO_HOSTS, onTwo("u", [ALLOW], { untracked: true }), staged("u", [], { untracked: true }), onTwo("p", [DENY])],
     INTO_HOST,
   );
-  assert.deepEqual([reopened.verdict, reopened.staged], ["allow", "deny"], "without it the normal policy judges");
-  assert.deepEqual(hostsOf(reopened), [`allow untracked ingress ${P}/u`], "what is told is what is");
+  assert.deepEqual(
+    [allowRemoved.verdict, allowRemoved.staged],
+    ["allow", "deny"],
+    "normal policy applies once the allow is replaced",
+  );
+  assert.deepEqual(
+    hostsOf(allowRemoved),
+    [`allow untracked ingress ${P}/u`],
+    "only currently evaluated stages are listed",
+  );
 });

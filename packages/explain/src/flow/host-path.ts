@@ -2,24 +2,24 @@ import { assert } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import type { Decision, HostVerdict } from "./flow.ts";
-import { findHostEndpoint, type FoundEndpoint, wildcardEndpoint, type ResolvedEnd } from "./host-endpoints.ts";
-import { type Direction, type JudgedLists, judgeList } from "./judge-list.ts";
+import { findHostEndpoint, type HostEndpointMatch, wildcardEndpoint, type ResolvedEnd } from "./host-endpoints.ts";
+import { type Direction, type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
-import { type FailsafePorts, failsafeWord } from "./failsafe.ts";
+import { type FailsafePorts, failsafeReason } from "./failsafe.ts";
 import type { Packet, ResolvedFlow } from "./packet.ts";
-import { whatIfs } from "./what-if.ts";
+import { evaluateWhatIfs } from "./what-if.ts";
 
 export interface HostPath {
   readonly verdicts: readonly HostVerdict[];
   readonly notes: readonly string[];
   /**
-   * What host endpoints would say with staged policies enforced; absent where none is staged on the way. It is not the sum
-   * of the stages: one that decides then ends what follows, and one that no longer decides does not.
+   * The combined host endpoint verdict if staged policies were enforced. Absent if no staged policy affects the path.
+   * It cannot be derived from `verdicts`, because a staged policy can change which stages are reached.
    */
   readonly staged?: Decision["verdict"];
 }
 
-/** As in ExplainDetails. */
+/** The options from `ExplainDetails` that apply to host endpoints. */
 interface HostOptions {
   readonly failsafe: FailsafePorts;
   readonly whatIf?: boolean;
@@ -27,20 +27,22 @@ interface HostOptions {
 }
 
 /**
- * The host endpoints on the way of a flow. Nobody can know here which interface a packet takes: the endpoint that has
- * the host's address, stands for all interfaces, or is the only one is taken to be it, and a note says so.
+ * Evaluates the host endpoints on the path of a flow. The packet's interface is not known offline, so
+ * `findHostEndpoint` picks the likely endpoint, and a note reports an ambiguous choice.
  *
  * ```
- *   source host (a packet that leaves it)          destination host (a packet that comes to it)
- *   its own:       untracked -> normal             untracked -> pre-dnat -> normal   for the host itself
- *   a workload's:  (workload egress) -> forward    untracked -> pre-dnat -> forward -> (workload ingress)
+ *                     source host                    destination host
+ * host traffic:       untracked -> normal            untracked -> pre-dnat -> normal
+ * workload traffic:   (workload egress) -> forward   untracked -> pre-dnat -> forward -> (workload ingress)
  * ```
- * An allow by an untracked or pre-dnat policy ends what host endpoints have to say of that way in or out. The endpoint
- * of all interfaces stands for those of workloads too: what a workload sends meets its pre-dnat and, beyond the host
- * itself, its forward ingress policy; what a workload gets meets its forward egress policy, unless the host itself sends
- * it. Between ends on one host no other interface of a host endpoint is passed.
+ *
+ * An allow in the untracked or pre-dnat stage skips the remaining host stages for that direction.
+ *
+ * A wildcard (`*`) host endpoint also covers workload interfaces. Traffic from a workload traverses its pre-dnat policy
+ * and, if forwarded, its forward ingress policy. Traffic forwarded to a workload traverses its forward egress policy.
+ * Traffic within one host traverses no other host endpoint.
  */
-export function judgeHosts(
+export function evaluateHosts(
   context: MatchContext,
   { packet, source, destination }: ResolvedFlow,
   options: HostOptions,
@@ -51,65 +53,75 @@ export function judgeHosts(
   const to = hostOf(destination);
   const isLocal = from !== undefined && from === to;
   const enforced = { hasStaged: false, isDenied: false };
-  const judge = (found: FoundEndpoint, direction: Direction, stages: readonly HostVerdict["stage"][]): void => {
-    const all: HostVerdict[] = [];
+  const evaluateStages = (
+    match: HostEndpointMatch,
+    direction: Direction,
+    stages: readonly HostVerdict["stage"][],
+  ): void => {
+    const results: HostVerdict[] = [];
     for (const stage of stages) {
-      const verdict = judgeStage(context, found, direction, stage, options);
-      if (verdict !== undefined) all.push(verdict);
-      // What comes after counts only where staged policies may leave the packet to it.
+      const verdict = evaluateStage(context, match, direction, stage, options);
+      if (verdict !== undefined) results.push(verdict);
+      // Stages after a verdict matter only in what-if mode, where a staged policy may let the packet reach them.
       if (options.whatIf !== true && verdict !== undefined && verdict.verdict !== "none") break;
     }
-    const isJudged = all.length > 0;
-    verdicts.push(...untilDecided(all, ({ verdict }) => verdict));
-    enforced.hasStaged ||= all.some(({ staged }) => staged !== undefined);
-    const then = untilDecided(all, verdictThen).at(-1);
-    enforced.isDenied ||= then !== undefined && verdictThen(then) === "deny";
-    if (isJudged && found.assumed !== undefined) notes.push(found.assumed);
+    const isEvaluated = results.length > 0;
+    verdicts.push(...untilDecided(results, ({ verdict }) => verdict));
+    enforced.hasStaged ||= results.some(({ staged }) => staged !== undefined);
+    const stagedDecision = untilDecided(results, stagedVerdict).at(-1);
+    enforced.isDenied ||= stagedDecision !== undefined && stagedVerdict(stagedDecision) === "deny";
+    if (isEvaluated && match.assumption !== undefined) notes.push(match.assumption);
   };
-  const judgeHost = (host: string, end: ResolvedEnd, direction: Direction): void => {
-    const found = findHostEndpoint(context.state, host, end);
-    if (found !== undefined)
-      judge(found, direction, stagesOf(direction, end.workload !== undefined, found.endpoint.name === "*"));
+  const evaluateHostInterface = (host: string, end: ResolvedEnd, direction: Direction): void => {
+    const match = findHostEndpoint(context.state, host, end);
+    if (match !== undefined)
+      evaluateStages(match, direction, stagesOf(direction, end.workload !== undefined, match.endpoint.name === "*"));
   };
-  const judgeWorkload = (host: string, direction: Direction, stages: readonly HostVerdict["stage"][]): void => {
-    const found = wildcardEndpoint(context.state, host);
-    if (found !== undefined) judge(found, direction, stages);
+  const evaluateWorkloadInterface = (
+    host: string,
+    direction: Direction,
+    stages: readonly HostVerdict["stage"][],
+  ): void => {
+    const match = wildcardEndpoint(context.state, host);
+    if (match !== undefined) evaluateStages(match, direction, stages);
   };
   if (isLocal) notes.push(...sameHostNotes(from, source, destination));
   if (from !== undefined && source.workload !== undefined)
-    judgeWorkload(
+    evaluateWorkloadInterface(
       from,
       "ingress",
       isLocal && destination.workload === undefined ? ["pre-dnat"] : ["pre-dnat", "forward"],
     );
-  if (from !== undefined && !isLocal) judgeHost(from, source, "egress");
-  if (to !== undefined && !isLocal) judgeHost(to, destination, "ingress");
+  if (from !== undefined && !isLocal) evaluateHostInterface(from, source, "egress");
+  if (to !== undefined && !isLocal) evaluateHostInterface(to, destination, "ingress");
   if (to !== undefined && destination.workload !== undefined && !(isLocal && source.workload === undefined))
-    judgeWorkload(to, "egress", ["forward"]);
-  const leavesForHost = !isLocal && source.workload !== undefined && destination.workload === undefined;
-  if (leavesForHost && to !== undefined && verdicts.length > 0)
-    notes.push(`${addressText(packet)} is judged as ${to} sees it: with the address that the packet has there`);
+    evaluateWorkloadInterface(to, "egress", ["forward"]);
+  const isWorkloadToRemote = !isLocal && source.workload !== undefined && destination.workload === undefined;
+  if (isWorkloadToRemote && to !== undefined && verdicts.length > 0)
+    notes.push(
+      `host endpoint policy on ${to} sees the source address after any SNAT; assuming ${addressText(packet)} is not translated`,
+    );
   return { verdicts, notes, ...(enforced.hasStaged && { staged: enforced.isDenied ? "deny" : "allow" }) };
 }
 
-/** The stages up to the first that does not leave the packet to the next. */
+/** Returns the stages up to and including the first stage that allows or denies. */
 function untilDecided(
-  all: readonly HostVerdict[],
+  results: readonly HostVerdict[],
   verdictOf: (stage: HostVerdict) => HostVerdict["verdict"],
 ): readonly HostVerdict[] {
-  const end = all.findIndex((stage) => verdictOf(stage) !== "none");
-  return end < 0 ? all : all.slice(0, end + 1);
+  const end = results.findIndex((stage) => verdictOf(stage) !== "none");
+  return end < 0 ? results : results.slice(0, end + 1);
 }
 
-function verdictThen({ verdict, staged }: HostVerdict): HostVerdict["verdict"] {
+function stagedVerdict({ verdict, staged }: HostVerdict): HostVerdict["verdict"] {
   return staged?.verdict ?? verdict;
 }
 
-/** What passes through a host on its way out has met its raw table, if any, as it came in. */
-function stagesOf(direction: Direction, passes: boolean, isWildcard: boolean): readonly HostVerdict["stage"][] {
-  if (passes && direction === "egress") return ["forward"];
-  const last = passes ? "forward" : "normal";
-  // Do-not-track policy is not for the endpoint of all interfaces: it would judge packets of workloads.
+/** Returns the policy stages that a packet traverses. Forwarded packets traverse the raw table only on ingress. */
+function stagesOf(direction: Direction, isForwarded: boolean, isWildcard: boolean): readonly HostVerdict["stage"][] {
+  if (isForwarded && direction === "egress") return ["forward"];
+  const last = isForwarded ? "forward" : "normal";
+  // doNotTrack policy does not apply to a wildcard endpoint, because it would also match workload traffic.
   const untracked = isWildcard ? [] : (["untracked"] as const);
   return direction === "ingress" ? [...untracked, "pre-dnat", last] : [...untracked, last];
 }
@@ -124,18 +136,18 @@ function hostOf(end: ResolvedEnd): string | undefined {
 
 function sameHostNotes(host: string, source: ResolvedEnd, destination: ResolvedEnd): string[] {
   if (source.workload === undefined && destination.workload !== undefined)
-    return [`${host} reaches its own workloads whatever their policy says`];
+    return [`${host} can always reach its local workloads, regardless of their policy`];
   if (source.workload !== undefined && destination.workload === undefined)
     return [
-      `from a workload to its own host, the setting DefaultEndpointToHostAction decides after the workload's egress policy (Drop where it is not set)`,
+      `for traffic from a workload to its host, DefaultEndpointToHostAction (default: Drop) applies after the workload's egress policy`,
     ];
   return [];
 }
 
-/** Undefined where the endpoint has nothing to say at this stage. */
-function judgeStage(
+/** Evaluates one policy stage of a host endpoint. Returns undefined for a stage without policies, except "normal". */
+function evaluateStage(
   context: MatchContext,
-  { id, endpoint }: FoundEndpoint,
+  { id, endpoint }: HostEndpointMatch,
   direction: Direction,
   stage: HostVerdict["stage"],
   { failsafe, whatIf, replacedByStaged }: HostOptions,
@@ -144,28 +156,28 @@ function judgeStage(
   const hasPolicy = lists.tiers.some((tier) => tier[`${direction}_policies`].length > 0);
   if (stage !== "normal" && !hasPolicy) return undefined;
   const base = { endpoint: id, direction, stage };
-  const open = failsafeWord(context.packet, direction, stage, failsafe);
-  if (open !== undefined) {
-    const why = `${open}: it stays open whatever policy says`;
-    // Of the stages before the last, a failsafe port ends this one alone.
+  const exemption = failsafeReason(context.packet, direction, stage, failsafe);
+  if (exemption !== undefined) {
+    const why = `${exemption}, so it is exempt from host endpoint policy`;
+    // In the untracked and pre-dnat stages, a failsafe match skips only the current stage.
     const verdict = stage === "normal" ? "allow" : "none";
     const step = { tier: "", policy: "", rule: null, outcome: "ended", action: verdict, why } as const;
     return { ...base, verdict, tier: "", policy: "", rule: null, why, steps: [step] };
   }
-  const judged = judgeList(context, lists);
-  return { ...base, ...judged, ...(whatIf === true && whatIfs(context, lists, judged, replacedByStaged)) };
+  const result = evaluatePolicies(context, lists);
+  return { ...base, ...result, ...(whatIf === true && evaluateWhatIfs(context, lists, result, replacedByStaged)) };
 }
 
-function listsOf(endpoint: DataplaneHostEndpoint, direction: Direction, stage: HostVerdict["stage"]): JudgedLists {
+function listsOf(endpoint: DataplaneHostEndpoint, direction: Direction, stage: HostVerdict["stage"]): PolicyLists {
   switch (stage) {
     case "untracked":
-      return { direction, tiers: endpoint.untracked_tiers, profiles: [], ends: "none" };
+      return { direction, tiers: endpoint.untracked_tiers, profiles: [], defaults: "none" };
     case "pre-dnat":
-      assert(direction === "ingress", "nothing leaves before DNAT");
-      return { direction, tiers: endpoint.pre_dnat_tiers, profiles: [], ends: "none" };
+      assert(direction === "ingress", "preDNAT policy applies only to ingress");
+      return { direction, tiers: endpoint.pre_dnat_tiers, profiles: [], defaults: "none" };
     case "normal":
-      return { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, ends: "all" };
+      return { direction, tiers: endpoint.tiers, profiles: endpoint.profile_ids, defaults: "all" };
     case "forward":
-      return { direction, tiers: endpoint.forward_tiers, profiles: [], ends: "tiers" };
+      return { direction, tiers: endpoint.forward_tiers, profiles: [], defaults: "tiers" };
   }
 }

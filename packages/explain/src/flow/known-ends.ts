@@ -4,17 +4,18 @@ import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { PodResource, Update } from "@bulrush/model";
 import type { FlowEnd } from "./flow.ts";
 
-/** Where a flow can start or end, by the names that people write. */
+/** Resolves user-supplied names to flow sources and destinations. */
 export interface KnownEnds {
-  /** The end of this name, or why it cannot be used. `field`: where it stands, for the message. */
+  /** Resolves a name or returns an error message. `field` names the input field in that message. */
   find(text: string, field: string): FlowEnd | { readonly problem: string };
 }
 
 const END_FORMS = "namespace/pod nor an address";
 
 /**
- * The ends that a graph knows: `namespace/pod`, an address, `node:NAME` for a host itself, `hostendpoint:NODE/NAME`. With
- * `podResources` there is a good word for pods that are there but are no workloads.
+ * Returns a resolver for `namespace/pod`, IP addresses, `node:NAME` and `hostendpoint:NODE/NAME`.
+ *
+ * @param podResources Used to explain why an existing pod has no workload endpoint.
  */
 export function knownEnds(
   state: DataplaneState,
@@ -30,9 +31,9 @@ export function knownEnds(
   );
   const pods = new Map<string, PodResource>();
   for (const pod of podResources) pods.set(`${pod.metadata.namespace ?? "default"}/${pod.metadata.name}`, pod);
-  const unknown = (what: string, name: string, names: Iterable<string>): { readonly problem: string } => {
-    const near = nearestName(name, [...names]);
-    return { problem: `Unknown ${what} "${name}"${near === undefined ? "" : `; did you mean "${near}"?`}` };
+  const unknown = (kind: string, name: string, names: Iterable<string>): { readonly problem: string } => {
+    const suggestion = nearestName(name, [...names]);
+    return { problem: `Unknown ${kind} "${name}"${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}` };
   };
   return {
     find(text, field) {
@@ -47,17 +48,17 @@ export function knownEnds(
       if (!text.includes("/")) return { problem: `"${text}" (${field}) is neither ${END_FORMS}` };
       if (workloads.has(text)) return { workload: text };
       const pod = pods.get(text);
-      if (pod !== undefined) return { problem: `Pod "${text}" ${whyNoEndpoint(pod)}` };
+      if (pod !== undefined) return { problem: `Pod "${text}" ${missingEndpointReason(pod)}` };
       return unknown("pod", text, [...workloads, ...pods.keys()]);
     },
   };
 }
 
-function whyNoEndpoint(pod: PodResource): string {
-  if (pod.spec?.hostNetwork === true) return "is on the host's network: policy for pods does not apply to it";
+function missingEndpointReason(pod: PodResource): string {
+  if (pod.spec?.hostNetwork === true) return "uses the host network, so pod policy does not apply to it";
   const phase = pod.status?.phase;
   if (phase === "Succeeded" || phase === "Failed") return `has finished (${phase})`;
   if ((pod.spec?.nodeName ?? "") === "") return "is not scheduled to a node yet";
   if ((pod.status?.podIP ?? "") === "" && (pod.status?.podIPs ?? []).length === 0) return "has no address yet";
-  return "is no workload that policy applies to";
+  return "has no workload endpoint, so policy does not apply to it";
 }

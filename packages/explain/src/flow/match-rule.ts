@@ -1,7 +1,7 @@
 import type { IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, containsAddress, formatAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneRule, IcmpMatch, PortRange, RuleProtocol } from "@bulrush/proto";
-import { hasPorts, ownIcmp, type Packet, protocolNumber, protocolText } from "./packet.ts";
+import { hasPorts, icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
 
 export type RuleResult =
   | { readonly outcome: "matched" }
@@ -12,32 +12,30 @@ export interface MatchContext {
   readonly packet: Packet;
   readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
   /**
-   * Why an address (and port) is in a set of this description, or is not: who has it, and which terms of the selector
-   * hold or fail. "" where there is nothing to add.
+   * Explains IP set membership by naming the owners of the address and the selector terms that they fail. Returns "" if
+   * there is no further detail.
    */
   readonly describeMember?: ((set: IpSetDescription, address: Address) => string) | undefined;
 }
 
 const MATCHED: RuleResult = { outcome: "matched" };
 
-/**
- * Whether a rule holds for the packet, as the kernel would find: all conditions must. The first that does not is named.
- */
+/** Tests whether the packet satisfies all conditions of a rule, and reports the first condition that fails. */
 export function matchRule(rule: DataplaneRule, context: MatchContext): RuleResult {
-  const omitted = omissionOf(rule, context.packet.ipVersion);
+  const omitted = omissionReason(rule, context.packet.ipVersion);
   if (omitted !== undefined) return { outcome: "omitted", why: omitted };
   const why =
-    failedProtocol(rule, context.packet) ??
-    failedSide("source", sourceOf(rule, context.packet), context) ??
-    failedSide("destination", destinationOf(rule, context.packet), context) ??
-    failedServicePorts(rule, context);
+    protocolMismatch(rule, context.packet) ??
+    sideMismatch("source", sourceOf(rule, context.packet), context) ??
+    sideMismatch("destination", destinationOf(rule, context.packet), context) ??
+    servicePortMismatch(rule, context);
   return why === undefined ? MATCHED : { outcome: "not-matched", why };
 }
 
-/** Why the rule is not there at all for this IP version. */
-function omissionOf(rule: DataplaneRule, version: 4 | 6): string | undefined {
+/** Returns the reason why the rule is not programmed for this IP version, or undefined if it is programmed. */
+function omissionReason(rule: DataplaneRule, version: 4 | 6): string | undefined {
   if (rule.ip_version !== "ANY" && rule.ip_version !== version) return `the rule is for IPv${rule.ip_version} only`;
-  for (const [what, nets, negated] of [
+  for (const [label, nets, negated] of [
     ["source networks", rule.src_net, false],
     ["destination networks", rule.dst_net, false],
     ["excluded source networks", rule.not_src_net, true],
@@ -45,22 +43,26 @@ function omissionOf(rule: DataplaneRule, version: 4 | 6): string | undefined {
   ] as const) {
     if (nets === undefined || nets.length === 0) continue;
     const ofFamily = nets.filter((net) => net.includes(":") === (version === 6));
-    if (ofFamily.length === 0) return `none of its ${what} is an IPv${version} one`;
-    if (negated && ofFamily.some((net) => net.endsWith("/0"))) return `its ${what} take in all of IPv${version}`;
+    if (ofFamily.length === 0) return `the rule has no IPv${version} ${label}`;
+    if (negated && ofFamily.some((net) => net.endsWith("/0"))) return `the rule's ${label} cover all of IPv${version}`;
   }
   return undefined;
 }
 
-/** Ports by number stand for TCP, UDP and SCTP where the rule names no protocol. */
+/** Rule fields with numeric ports. If the rule has no protocol, they match only TCP, UDP and SCTP. */
 const NUMERIC_PORTS = ["src_ports", "dst_ports", "not_src_ports", "not_dst_ports"] as const;
 
-function failedProtocol(rule: DataplaneRule, packet: Packet): string | undefined {
+function protocolMismatch(rule: DataplaneRule, packet: Packet): string | undefined {
   const actual = protocolText(packet.protocol);
   if (rule.protocol !== undefined && !isProtocol(rule.protocol, packet))
     return `the protocol is ${actual}, not ${nameOf(rule.protocol)}`;
   if (rule.not_protocol !== undefined && isProtocol(rule.not_protocol, packet))
     return `the protocol is ${actual}, which is excluded`;
-  if (rule.protocol === undefined && !hasPorts(packet.protocol) && NUMERIC_PORTS.some((field) => isSet(rule[field])))
+  if (
+    rule.protocol === undefined &&
+    !hasPorts(packet.protocol) &&
+    NUMERIC_PORTS.some((field) => isNonEmpty(rule[field]))
+  )
     return `the protocol is ${actual}, which has no ports`;
   if (rule.icmp !== undefined && !isIcmp(rule.icmp, packet)) return `the ICMP type is not ${icmpText(rule.icmp)}`;
   if (rule.not_icmp !== undefined && isIcmp(rule.not_icmp, packet))
@@ -111,40 +113,40 @@ function destinationOf(rule: DataplaneRule, packet: Packet): Side {
   };
 }
 
-function failedSide(what: "source" | "destination", side: Side, context: MatchContext): string | undefined {
-  const text = side.address === undefined ? `unknown ${what}` : formatAddress(side.address);
+function sideMismatch(label: "source" | "destination", side: Side, context: MatchContext): string | undefined {
+  const text = side.address === undefined ? `unknown ${label}` : formatAddress(side.address);
   const port = side.port === undefined ? "none" : String(side.port);
-  if (isSet(side.nets) && !inNets(side.nets, side.address))
-    return `${what} ${text} is in none of ${side.nets.join(", ")}`;
+  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address))
+    return `${label} ${text} is not in ${side.nets.join(", ")}`;
   for (const id of side.sets ?? [])
     if (!inSet(id, side.address, context))
-      return `${what} ${text} is not in ${setText(id, context)}${memberText(id, side.address, context)}`;
-  if (isSet(side.ports) || isSet(side.namedPorts)) {
+      return `${label} ${text} is not in ${setText(id, context)}${memberText(id, side.address, context)}`;
+  if (isNonEmpty(side.ports) || isNonEmpty(side.namedPorts)) {
     const numeric = inPorts(side.ports ?? [], side.port);
     const named = (side.namedPorts ?? []).some((id) => inPortSet(id, side.address, side.port, context));
     if (!numeric && !named) {
-      const wanted = [
+      const expected = [
         ...(side.ports ?? []).map(rangeText),
         ...(side.namedPorts ?? []).map((id) => setText(id, context)),
       ];
-      const whose = (side.namedPorts ?? []).map((id) => memberText(id, side.address, context)).join("");
-      return `${what} port ${port} of ${text} is none of ${wanted.join(", ")}${whose}`;
+      const ownerDetails = (side.namedPorts ?? []).map((id) => memberText(id, side.address, context)).join("");
+      return `${label} port ${port} of ${text} does not match ${expected.join(", ")}${ownerDetails}`;
     }
   }
-  if (isSet(side.notNets) && inNets(side.notNets, side.address))
-    return `${what} ${text} is in ${side.notNets.join(", ")}, which is excluded`;
+  if (isNonEmpty(side.notNets) && inNets(side.notNets, side.address))
+    return `${label} ${text} is in ${side.notNets.join(", ")}, which is excluded`;
   for (const id of side.notSets ?? [])
     if (inSet(id, side.address, context))
-      return `${what} ${text} is in ${setText(id, context)}, which is excluded${memberText(id, side.address, context)}`;
-  if (isSet(side.notPorts) && inPorts(side.notPorts, side.port))
-    return `${what} port ${port} is in ${side.notPorts.map(rangeText).join(", ")}, which is excluded`;
+      return `${label} ${text} is in ${setText(id, context)}, which is excluded${memberText(id, side.address, context)}`;
+  if (isNonEmpty(side.notPorts) && inPorts(side.notPorts, side.port))
+    return `${label} port ${port} is in ${side.notPorts.map(rangeText).join(", ")}, which is excluded`;
   for (const id of side.notNamedPorts ?? [])
     if (inPortSet(id, side.address, side.port, context))
-      return `${what} port ${port} of ${text} is in ${setText(id, context)}, which is excluded`;
+      return `${label} port ${port} of ${text} is in ${setText(id, context)}, which is excluded`;
   return undefined;
 }
 
-function failedServicePorts(rule: DataplaneRule, context: MatchContext): string | undefined {
+function servicePortMismatch(rule: DataplaneRule, context: MatchContext): string | undefined {
   const { destination, port } = context.packet;
   for (const id of rule.dst_ip_port_set_ids ?? []) {
     if (inPortSet(id, destination, port, context)) continue;
@@ -154,22 +156,22 @@ function failedServicePorts(rule: DataplaneRule, context: MatchContext): string 
   return undefined;
 }
 
-function isSet<T>(list: readonly T[] | undefined): list is readonly T[] {
+function isNonEmpty<T>(list: readonly T[] | undefined): list is readonly T[] {
   return list !== undefined && list.length > 0;
 }
 
-function isProtocol(wanted: RuleProtocol, packet: Packet): boolean {
-  return ("number" in wanted ? wanted.number : protocolNumber(wanted.name)) === packet.protocol;
+function isProtocol(expected: RuleProtocol, packet: Packet): boolean {
+  return ("number" in expected ? expected.number : protocolNumber(expected.name)) === packet.protocol;
 }
 
 function nameOf(protocol: RuleProtocol): string {
   return "number" in protocol ? protocolText(protocol.number) : protocol.name;
 }
 
-/** Only the ICMP of the packet's own IP version has types: protocol 58 inside IPv4 is not ICMPv6. */
-function isIcmp(wanted: IcmpMatch, packet: Packet): boolean {
-  if (packet.protocol !== ownIcmp(packet.ipVersion) || packet.icmp?.type !== wanted.type) return false;
-  return wanted.code === undefined || wanted.code === (packet.icmp.code ?? 0);
+/** Matches the ICMP type and code. Protocol 58 inside IPv4 is not ICMPv6, so it never matches. */
+function isIcmp(expected: IcmpMatch, packet: Packet): boolean {
+  if (packet.protocol !== icmpProtocolFor(packet.ipVersion) || packet.icmp?.type !== expected.type) return false;
+  return expected.code === undefined || expected.code === (packet.icmp.code ?? 0);
 }
 
 function icmpText(icmp: IcmpMatch): string {
@@ -202,7 +204,7 @@ function rangeText(range: PortRange): string {
   return range.first === range.last ? `${range.first}` : `${range.first}-${range.last}`;
 }
 
-/** " (...)", or "". */
+/** Returns the IP set membership details as a parenthesized suffix, or "" if there are none. */
 function memberText(id: string, address: Address | undefined, context: MatchContext): string {
   const description = context.describeIpSet?.(id);
   if (description === undefined || address === undefined) return "";

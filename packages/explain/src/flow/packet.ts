@@ -11,12 +11,12 @@ const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
 );
 const ICMP = 1;
 const ICMP_V6 = 58;
-const WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 132]);
+const PROTOCOLS_WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 132]);
 
-/** The flow in the terms of rules. */
+/** The packet header fields that policy rules match. */
 export interface Packet {
   readonly ipVersion: 4 | 6;
-  /** `undefined`: the endpoint has no address of that family. */
+  /** The source address, or undefined if the endpoint has no address of this IP version. */
   readonly source: Address | undefined;
   readonly destination: Address | undefined;
   readonly protocol: number;
@@ -35,22 +35,25 @@ export function protocolNumber(name: string): number | undefined {
   return PROTOCOLS[name.toLowerCase()];
 }
 
-/** The name, or the number as text. */
+/** Returns the protocol name, or the number as a string if the protocol has no known name. */
 export function protocolText(number: number): string {
   return PROTOCOL_NAMES.get(number) ?? String(number);
 }
 
-/** The protocol number of ICMP in an IP version. */
-export function ownIcmp(ipVersion: 4 | 6): number {
+/** Returns the ICMP protocol number for an IP version: 1 or 58. */
+export function icmpProtocolFor(ipVersion: 4 | 6): number {
   return ipVersion === 4 ? ICMP : ICMP_V6;
 }
 
-/** True for protocols whose packets rules may ask for ports. */
+/** Returns whether policy rules can match ports for this protocol. */
 export function hasPorts(protocol: number): boolean {
-  return WITH_PORTS.has(protocol);
+  return PROTOCOLS_WITH_PORTS.has(protocol);
 }
 
-/** Finds the endpoints and addresses of a flow. Throws a {@link FlowError} when it is not one, or names nothing. */
+/**
+ * Resolves the endpoints and addresses of a flow.
+ * @throws FlowError if the flow is malformed or names an unknown endpoint.
+ */
 export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
   const source = resolveEnd(state, flow.source);
   const destination = resolveEnd(state, flow.destination);
@@ -59,13 +62,15 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
   const ipVersion = flow.ipVersion ?? source.address?.family ?? destination.address?.family ?? defaultVersion(from, to);
   for (const { address } of [source, destination])
     if (address !== undefined && address.family !== ipVersion)
-      throw invalid(`${formatAddress(address)} is not an IPv${ipVersion} address, as the flow wants`);
+      throw invalidFlowError(
+        `${formatAddress(address)} is not an IPv${ipVersion} address; both ends of a flow must use the same IP version`,
+      );
   return {
     packet: {
       ipVersion,
       source: from[ipVersion],
       destination: to[ipVersion],
-      protocol: readProtocol(flow.protocol, ipVersion),
+      protocol: parseProtocol(flow.protocol, ipVersion),
       sourcePort: checkPort(flow.sourcePort, "source port"),
       port: checkPort(flow.port, "port"),
       icmp: flow.icmp,
@@ -75,7 +80,7 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
   };
 }
 
-/** The first address of each family. */
+/** An endpoint's first IPv4 address and first IPv6 address. */
 interface Addresses {
   readonly 4: Address | undefined;
   readonly 6: Address | undefined;
@@ -84,24 +89,24 @@ interface Addresses {
 function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
   if ("address" in end) {
     const address = parseAddress(end.address);
-    if (address === undefined) throw invalid(`"${end.address}" is not an IP address`);
+    if (address === undefined) throw invalidFlowError(`"${end.address}" is not an IP address`);
     const text = formatAddress(address);
     const workload = state.endpointsWithAddress(text)[0];
     return { address, workload, host: workload === undefined ? hostWithAddress(state, text) : undefined };
   }
   if ("host" in end) {
     if (!state.hostMetadata.has(end.host) && hostEndpointsOf(state, end.host).length === 0)
-      throw unknown(`No node or host endpoint is known for ${end.host}`, end.host);
+      throw unknownEndpointError(`No node or host endpoint is known for ${end.host}`, end.host);
     return { address: undefined, workload: undefined, host: { name: end.host } };
   }
   if ("hostEndpoint" in end) {
     const id = end.hostEndpoint;
-    if (!state.hostEndpoints.has(id)) throw unknown(`No host endpoint ${id} is known`, id);
+    if (!state.hostEndpoints.has(id)) throw unknownEndpointError(`No host endpoint ${id} is known`, id);
     return { address: undefined, workload: undefined, host: { name: id.slice(0, id.indexOf("/")), endpoint: id } };
   }
   const name = "workload" in end ? end.workload : workloadIdText(end.endpoint);
   const workload = "workload" in end ? state.endpointsOfWorkload(name)[0] : state.workloadEndpoints.get(name);
-  if (workload === undefined) throw unknown(`No endpoint is known for ${name}`, name);
+  if (workload === undefined) throw unknownEndpointError(`No endpoint is known for ${name}`, name);
   return { workload, host: undefined, address: undefined };
 }
 
@@ -112,10 +117,10 @@ function endAddresses(state: DataplaneState, { address, workload, host }: Resolv
       4: addressOfHost(state, host.name, host.endpoint, 4),
       6: addressOfHost(state, host.name, host.endpoint, 6),
     };
-  return { 4: firstOf(workload?.endpoint.ipv4_nets), 6: firstOf(workload?.endpoint.ipv6_nets) };
+  return { 4: firstAddress(workload?.endpoint.ipv4_nets), 6: firstAddress(workload?.endpoint.ipv6_nets) };
 }
 
-function firstOf(nets: readonly string[] | undefined): Address | undefined {
+function firstAddress(nets: readonly string[] | undefined): Address | undefined {
   const first = nets?.[0];
   const cidr = first === undefined ? undefined : parseCidr(first);
   return cidr === undefined ? undefined : { family: cidr.family, words: cidr.words };
@@ -126,24 +131,26 @@ function defaultVersion(from: Addresses, to: Addresses): 4 | 6 {
   return both(6) && !both(4) ? 6 : 4;
 }
 
-function readProtocol(protocol: string | number, ipVersion: 4 | 6): number {
+function parseProtocol(protocol: string | number, ipVersion: 4 | 6): number {
   const number = typeof protocol === "number" || /^\d+$/.test(protocol) ? Number(protocol) : protocolNumber(protocol);
   if (number === undefined || !Number.isInteger(number) || number < 0 || number > 255)
-    throw invalid(`"${protocol}" is not a protocol: expected tcp, udp, sctp, icmp, icmpv6, udplite or a number to 255`);
-  return number === ICMP ? ownIcmp(ipVersion) : number;
+    throw invalidFlowError(
+      `"${protocol}" is not a protocol: expected tcp, udp, sctp, icmp, icmpv6, udplite or a number from 0 to 255`,
+    );
+  return number === ICMP ? icmpProtocolFor(ipVersion) : number;
 }
 
-function checkPort(port: number | undefined, what: string): number | undefined {
+function checkPort(port: number | undefined, label: string): number | undefined {
   if (port === undefined) return undefined;
   if (!Number.isInteger(port) || port < 0 || port > 65535)
-    throw invalid(`${port} is not a ${what}: expected 0 to 65535`);
+    throw invalidFlowError(`${port} is not a ${label}: expected 0 to 65535`);
   return port;
 }
 
-function unknown(message: string, name: string): FlowError {
+function unknownEndpointError(message: string, name: string): FlowError {
   return new FlowError(message, { code: "FLOW_ENDPOINT_UNKNOWN", data: { name } });
 }
 
-function invalid(message: string): FlowError {
+function invalidFlowError(message: string): FlowError {
   return new FlowError(message, { code: "FLOW_INVALID" });
 }

@@ -17,7 +17,7 @@ function parse(change: Partial<Record<keyof FlowText, unknown>>): unknown {
   return "flow" in parsed ? parsed.flow : parsed.problem;
 }
 
-test("parseFlow() reads pods, addresses, protocols of any case and ports of any type", () => {
+test("parseFlow() accepts pods, addresses, case-insensitive protocols, and numeric or string ports", () => {
   const flow = { source: { workload: "x/a" }, destination: { workload: "x/b" }, protocol: "tcp", port: 80 };
   assert.deepEqual(parse({}), flow);
   assert.deepEqual(parse({ protocol: "tcp", port: "80" }), flow);
@@ -36,7 +36,7 @@ test("parseFlow() reads pods, addresses, protocols of any case and ports of any 
   });
 });
 
-const bad: readonly [change: Partial<Record<keyof FlowText, unknown>>, want: RegExp][] = [
+const invalidCases: readonly [change: Partial<Record<keyof FlowText, unknown>>, want: RegExp][] = [
   [{ from: "x/nobody" }, /^Unknown pod "x\/nobody"$/],
   [{ to: "y/b" }, /^Unknown pod "y\/b"; did you mean "x\/b"\?$/],
   [{ to: "node:oen" }, /^Unknown node "oen"; did you mean "one"\?$/],
@@ -49,17 +49,17 @@ const bad: readonly [change: Partial<Record<keyof FlowText, unknown>>, want: Reg
   [{ protocol: 0 }, /^Unknown protocol 0/],
   [{ protocol: "256" }, /^Unknown protocol/],
   [{ protocol: undefined }, /^Unknown protocol/],
-  [{ port: 65536 }, /^Bad port 65536/],
-  [{ port: "http" }, /^Bad port "http"/],
-  [{ port: -1 }, /^Bad port/],
-  [{ port: 1.5 }, /^Bad port/],
+  [{ port: 65536 }, /^Invalid port 65536/],
+  [{ port: "http" }, /^Invalid port "http"/],
+  [{ port: -1 }, /^Invalid port/],
+  [{ port: 1.5 }, /^Invalid port/],
   [{ port: undefined }, /^A flow of protocol tcp needs a port$/],
   [{ protocol: 17, port: undefined }, /^A flow of protocol udp needs a port$/],
-  [{ ipVersion: 5 }, /^Bad IP version 5/],
-  [{ icmpType: 256 }, /^Bad icmpType/],
+  [{ ipVersion: 5 }, /^Invalid IP version 5/],
+  [{ icmpType: 256 }, /^Invalid icmpType/],
 ];
-for (const [change, want] of bad) {
-  test(`parseFlow() refuses ${JSON.stringify(change)}`, () => {
+for (const [change, want] of invalidCases) {
+  test(`parseFlow() rejects ${JSON.stringify(change)}`, () => {
     assert.match(String(parse(change)), want);
   });
 }

@@ -2,7 +2,7 @@ import { PROTOCOL_NUMBERS, protocolNumber } from "@bulrush/model";
 import type { Flow, FlowEnd } from "./flow.ts";
 import type { KnownEnds } from "./known-ends.ts";
 
-/** A flow as the user writes it, on the command line or in a line of a file. Names as in the file. */
+/** An unvalidated flow from the command line or a flows file. The field names match the file format. */
 export interface FlowText {
   readonly from: unknown;
   readonly to: unknown;
@@ -16,11 +16,13 @@ export interface FlowText {
 
 export type ParsedFlow = { readonly flow: Flow } | { readonly problem: string };
 
-/** What a packet of these carries ports in; a rule may ask only for those of the first three. */
-const WITH_PORTS: ReadonlySet<string> = new Set(["tcp", "udp", "sctp", "udplite"]);
-const NAME_OF: ReadonlyMap<number, string> = new Map([...PROTOCOL_NUMBERS].map(([name, number]) => [number, name]));
+/** Protocols for which a flow must specify a port. Policy rules cannot match UDP-Lite ports. */
+const PROTOCOLS_WITH_PORTS: ReadonlySet<string> = new Set(["tcp", "udp", "sctp", "udplite"]);
+const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
+  [...PROTOCOL_NUMBERS].map(([name, number]) => [number, name]),
+);
 
-/** Checks a flow; never throws. */
+/** Validates a user-supplied flow. Returns the parsed flow or an error message; never throws. */
 export function parseFlow(text: FlowText, ends: KnownEnds): ParsedFlow {
   const source = parseEnd(text.from, "from", ends);
   if (typeof source === "string") return { problem: source };
@@ -42,15 +44,16 @@ export function parseFlow(text: FlowText, ends: KnownEnds): ParsedFlow {
     const number =
       typeof value === "number" ? value : typeof value === "string" && /^\d{1,5}$/.test(value) ? Number(value) : NaN;
     if (!Number.isInteger(number) || number < 0 || number > max)
-      return { problem: `Bad ${name} ${JSON.stringify(value)}; expected a number from 0 to ${max}` };
+      return { problem: `Invalid ${name} ${JSON.stringify(value)}; expected a number from 0 to ${max}` };
     numbers[name] = number;
   }
   const { port, sourcePort, icmpType, icmpCode } = numbers;
-  const name = typeof protocol === "number" ? NAME_OF.get(protocol) : protocol;
-  if (name !== undefined && WITH_PORTS.has(name) && port === undefined)
+  const name = typeof protocol === "number" ? PROTOCOL_NAMES.get(protocol) : protocol;
+  if (name !== undefined && PROTOCOLS_WITH_PORTS.has(name) && port === undefined)
     return { problem: `A flow of protocol ${name} needs a port` };
   const ipVersion = parseIpVersion(text.ipVersion);
-  if (ipVersion === "bad") return { problem: `Bad IP version ${JSON.stringify(text.ipVersion)}; expected 4 or 6` };
+  if (ipVersion === "invalid")
+    return { problem: `Invalid IP version ${JSON.stringify(text.ipVersion)}; expected 4 or 6` };
   const icmp =
     icmpType === undefined ? undefined : { type: icmpType, ...(icmpCode !== undefined && { code: icmpCode }) };
   return {
@@ -66,7 +69,7 @@ export function parseFlow(text: FlowText, ends: KnownEnds): ParsedFlow {
   };
 }
 
-/** An end that is known. A problem otherwise. */
+/** Resolves the source or destination of a flow, or returns an error message. */
 function parseEnd(value: unknown, field: string, ends: KnownEnds): FlowEnd | string {
   if (typeof value !== "string" || value === "")
     return `No "${field}" in the flow; expected namespace/pod, an address, node:NAME or hostendpoint:NODE/NAME`;
@@ -86,8 +89,8 @@ function parseProtocol(value: unknown): string | number | undefined {
   return PROTOCOL_NUMBERS.has(name) ? name : undefined;
 }
 
-function parseIpVersion(value: unknown): 4 | 6 | undefined | "bad" {
+function parseIpVersion(value: unknown): 4 | 6 | undefined | "invalid" {
   if (value === undefined || value === null || value === "") return undefined;
   const text = String(value as string | number);
-  return text === "4" ? 4 : text === "6" ? 6 : "bad";
+  return text === "4" ? 4 : text === "6" ? 6 : "invalid";
 }

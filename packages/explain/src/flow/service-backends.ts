@@ -4,12 +4,12 @@ import type { FlowText } from "./parse-flow.ts";
 
 const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
-/** What a flow stands for: itself, or the flows to the backends of `service`; or why there are none. */
+/** The flows to evaluate after expanding a service destination, or an error message. */
 type FlowTargets = { readonly service?: string; readonly flows: readonly FlowText[] } | { readonly problem: string };
 
 /**
- * A flow to `service:NAMESPACE/NAME` stands for what a connection to the service may become: a flow to each address of
- * its endpoint slices, on the port that the service's port stands for. Policy for pods sees those.
+ * Expands a flow to `service:NAMESPACE/NAME` into one flow per EndpointSlice address and target port, because pod
+ * policy applies after DNAT. Returns any other flow unchanged.
  */
 export function targetsOf(updates: readonly Update[], flow: FlowText): FlowTargets {
   const [, service] = /^service:(.*)$/.exec(typeof flow.to === "string" ? flow.to : "") ?? [];
@@ -21,21 +21,25 @@ export function targetsOf(updates: readonly Update[], flow: FlowText): FlowTarge
 function backendFlows(updates: readonly Update[], service: string, flow: FlowText): readonly FlowText[] | string {
   const values = (kind: string): unknown[] =>
     updates.flatMap(({ key, value }) => (key.type === "Resource" && key.kind === kind && value ? [value] : []));
-  const found = (values("KubernetesService") as ServiceResource[]).find(({ metadata }) => nameOf(metadata) === service);
-  if (found === undefined) {
-    const near = nearestName(
+  const resource = (values("KubernetesService") as ServiceResource[]).find(
+    ({ metadata }) => nameOf(metadata) === service,
+  );
+  if (resource === undefined) {
+    const suggestion = nearestName(
       service,
       (values("KubernetesService") as ServiceResource[]).map(({ metadata }) => nameOf(metadata)),
     );
-    return `Unknown service "${service}"${near === undefined ? "" : `; did you mean "${near}"?`}`;
+    return `Unknown service "${service}"${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`;
   }
   const protocol = String(flow.protocol).toUpperCase();
-  const ports = found.spec?.ports ?? [];
-  const port = ports.find((one) => String(one.port) === String(flow.port) && (one.protocol ?? "TCP") === protocol);
+  const ports = resource.spec?.ports ?? [];
+  const port = ports.find(
+    (servicePort) => String(servicePort.port) === String(flow.port) && (servicePort.protocol ?? "TCP") === protocol,
+  );
   if (port === undefined) {
-    const known = ports.map((one) => `${one.protocol ?? "TCP"} ${one.port}`).join(", ");
-    const asked = flow.port === undefined ? "(none given)" : String(flow.port as string | number);
-    return `Service "${service}" has no port ${protocol} ${asked}; it has ${known || "none"}`;
+    const available = ports.map((servicePort) => `${servicePort.protocol ?? "TCP"} ${servicePort.port}`).join(", ");
+    const requested = flow.port === undefined ? "(none given)" : String(flow.port as string | number);
+    return `Service "${service}" has no port ${protocol} ${requested}; it has ${available || "none"}`;
   }
   const flows = new Map<string, FlowText>();
   for (const slice of values("KubernetesEndpointSlice") as EndpointSliceResource[]) {
@@ -46,7 +50,7 @@ function backendFlows(updates: readonly Update[], service: string, flow: FlowTex
         for (const to of addresses ?? []) flows.set(`${to} ${target.port}`, { ...flow, to, port: target.port });
     }
   }
-  if (flows.size === 0) return `No EndpointSlice gives service "${service}" a backend on this port`;
+  if (flows.size === 0) return `Service "${service}" has no EndpointSlice backends on this port`;
   return [...flows.values()];
 }
 

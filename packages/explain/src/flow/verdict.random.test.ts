@@ -8,7 +8,7 @@ import {
   type KV,
   POLICY_COVERAGE,
   randomContents,
-  Rig,
+  GraphHarness,
   type Sequence,
   shrink,
   type View,
@@ -18,14 +18,14 @@ import { Choices } from "@bulrush/testkit";
 import { explainFlow } from "./explain-flow.ts";
 import type { SideVerdict } from "./flow.ts";
 import { randomFlow, type RandomFlow } from "../testing/random-flow.ts";
-import { judge, type NaiveVerdict } from "../testing/verdict.ts";
+import { evaluateNaively, type NaiveVerdict } from "../testing/verdict.ts";
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const CLUSTERS = IS_LONG ? 5_000 : 200;
 const FLOWS = 40;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
-/** Every reason that a verdict can have, and that a rule can have not to hold. */
+/** The verdict reasons and rule mismatch reasons that the random flows must cover. */
 const REASONS = [
   "allow by a policy",
   "deny by a policy",
@@ -65,7 +65,7 @@ const REASONS = [
   ]),
 ];
 
-test("explainFlow() says of any flow what reading all policies says", (t) => {
+test("explainFlow() agrees with the oracle on random flows", (t) => {
   const coverage = new Coverage();
   const verdicts = { allow: 0, deny: 0 };
   for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
@@ -77,7 +77,7 @@ test("explainFlow() says of any flow what reading all policies says", (t) => {
     for (let i = 0; i < FLOWS; i++) {
       const flow = randomFlow(new Choices(random), view.contents);
       if (flow === undefined) continue;
-      const problem = problemOf(rig, view, flow, (verdict, side) => {
+      const problem = findMismatch(rig, view, flow, (verdict, side) => {
         if (side === undefined) verdicts[verdict]++;
         else for (const reason of side.reasons) coverage.add(`reason: ${reason}`);
       });
@@ -87,7 +87,7 @@ test("explainFlow() says of any flow what reading all policies says", (t) => {
   t.diagnostic(`${CLUSTERS} clusters from seed ${SEED}, ${verdicts.allow} flows allowed, ${verdicts.deny} denied`);
   for (const line of coverage.report()) t.diagnostic(line);
   const reasons = REASONS.map((reason) => `reason: ${reason}`);
-  assert.deepEqual(coverage.missing([...POLICY_COVERAGE, ...reasons], 3), [], "something was hardly there");
+  assert.deepEqual(coverage.missing([...POLICY_COVERAGE, ...reasons], 3), [], "some cases occurred fewer than 3 times");
   const share = verdicts.allow / (verdicts.allow + verdicts.deny);
   assert.ok(share > 0.25 && share < 0.75, `${share} of the flows are allowed`);
 });
@@ -97,16 +97,16 @@ function viewOf(kvs: readonly KV[]): View {
   return { contents, hostname: "*", config: DEFAULT_CALC_CONFIG };
 }
 
-function graphOf(kvs: readonly KV[]): Rig {
-  const rig = new Rig("*");
-  rig.go(kvs);
+function graphOf(kvs: readonly KV[]): GraphHarness {
+  const rig = new GraphHarness("*");
+  rig.setState(kvs);
   rig.inSync();
   rig.flush();
   return rig;
 }
 
-/** What one sends to itself is let through, whatever policy says. */
-const TO_ITSELF: NaiveVerdict = {
+/** The expected verdict for traffic from a workload to itself, which is always allowed. */
+const HAIRPIN_VERDICT: NaiveVerdict = {
   verdict: "allow",
   tier: "",
   policy: "",
@@ -117,20 +117,20 @@ const TO_ITSELF: NaiveVerdict = {
 
 type OnVerdict = (verdict: "allow" | "deny", side?: NaiveVerdict) => void;
 
-/** What differs, if anything does. */
-function problemOf(rig: Rig, view: View, random: RandomFlow, onVerdict?: OnVerdict): string | undefined {
+/** Returns the difference between explainFlow() and the oracle, or undefined if they agree. */
+function findMismatch(rig: GraphHarness, view: View, random: RandomFlow, onVerdict?: OnVerdict): string | undefined {
   const { flow, packet, source, destination } = random;
-  const toItself = source === destination && source?.state === "active" ? TO_ITSELF : undefined;
-  const egress = source && (toItself ?? judge(view, source, "egress", packet));
-  const ingress = destination && (toItself ?? judge(view, destination, "ingress", packet));
+  const hairpin = source === destination && source?.state === "active" ? HAIRPIN_VERDICT : undefined;
+  const egress = source && (hairpin ?? evaluateNaively(view, source, "egress", packet));
+  const ingress = destination && (hairpin ?? evaluateNaively(view, destination, "ingress", packet));
   const sides = [egress, ingress].filter((side) => side !== undefined);
   const verdict = sides.every((side) => side.verdict === "allow") ? "allow" : "deny";
   try {
-    const said = explainFlow(rig.state, flow, { describeIpSet: (id) => rig.graph.describeIpSet(id) });
-    assert.deepEqual(plainSide(said.egress), plainSide(egress), "egress");
-    assert.deepEqual(plainSide(said.ingress), plainSide(ingress), "ingress");
-    assert.equal(said.ipVersion, packet.ipVersion);
-    assert.equal(said.verdict, verdict);
+    const actual = explainFlow(rig.state, flow, { describeIpSet: (id) => rig.graph.describeIpSet(id) });
+    assert.deepEqual(plainSide(actual.egress), plainSide(egress), "egress");
+    assert.deepEqual(plainSide(actual.ingress), plainSide(ingress), "ingress");
+    assert.equal(actual.ipVersion, packet.ipVersion);
+    assert.equal(actual.verdict, verdict);
   } catch (error) {
     return (error as Error).message;
   }
@@ -151,24 +151,24 @@ function plainSide(side: SideVerdict | NaiveVerdict | undefined): object | undef
   };
 }
 
-/** Fails with the smallest contents on which the flow is still judged in two ways. */
+/** Shrinks the datastore contents to a minimal counterexample and fails the test. */
 function fail(seed: number, kvs: readonly KV[], flow: RandomFlow, problem: string): never {
   const sequence: Sequence = { batch: 1, view: viewOf(kvs), steps: kvs.map((set) => ({ set })) };
   const kvsOf = ({ steps }: Sequence): KV[] => steps.flatMap((step) => ("set" in step ? [step.set] : []));
-  const again = (one: Sequence): string | undefined => {
+  const replay = (candidate: Sequence): string | undefined => {
     try {
-      const left = kvsOf(one);
-      const view = viewOf(left);
-      // The ends of the flow are what they were.
+      const remaining = kvsOf(candidate);
+      const view = viewOf(remaining);
+      // Shrinking must preserve the flow's source and destination endpoints.
       for (const end of [flow.source, flow.destination])
-        if (end !== undefined && !left.some((kv) => kv.value === end)) return undefined;
-      return problemOf(graphOf(left), view, flow);
+        if (end !== undefined && !remaining.some((kv) => kv.value === end)) return undefined;
+      return findMismatch(graphOf(remaining), view, flow);
     } catch {
       return undefined;
     }
   };
   const [headline] = problem.split("\n");
-  const small = shrink(sequence, (one) => again(one)?.split("\n")[0] === headline);
-  const shown = inspect({ flow: flow.flow, contents: kvsOf(small) }, { depth: 20 });
-  assert.fail(`seed ${seed} (BULRUSH_SEED=${seed} begins with it):\n${again(small) ?? problem}\n${shown}`);
+  const minimal = shrink(sequence, (candidate) => replay(candidate)?.split("\n")[0] === headline);
+  const details = inspect({ flow: flow.flow, contents: kvsOf(minimal) }, { depth: 20 });
+  assert.fail(`seed ${seed} (replay with BULRUSH_SEED=${seed}):\n${replay(minimal) ?? problem}\n${details}`);
 }

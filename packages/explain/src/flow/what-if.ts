@@ -1,36 +1,37 @@
 import { isStaged, policyIdText } from "@bulrush/calc";
 import type { Outcome } from "./flow.ts";
-import { type JudgedLists, judgeList } from "./judge-list.ts";
+import { type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
 
 /**
- * What would decide if that which has decided were not there (nothing is behind the last end), and what would decide if
- * the staged policies were enforced. `replaced`: ids of policies that would then give way, beside those that a staged
- * policy of the lists itself stands for.
+ * Computes the outcome without the deciding rule (`next`) and the outcome with staged policies enforced (`staged`).
+ *
+ * @param replaced IDs of policies that are replaced or deleted by staged policies outside `lists`.
  */
-export function whatIfs(
+export function evaluateWhatIfs(
   context: MatchContext,
-  lists: JudgedLists,
+  lists: PolicyLists,
   decision: Outcome,
   replaced: ReadonlySet<string> = new Set(),
 ): { readonly next?: Outcome; readonly staged?: Outcome } {
-  const isLastEnd = decision.tier === "" && decision.policy === "";
-  const next = isLastEnd ? undefined : outcomeOf(judgeList(context, lists, { without: decision }));
-  const giveWay = givingWay(lists, replaced);
-  const staged = giveWay === undefined ? undefined : outcomeOf(judgeList(context, lists, { enforced: giveWay }));
+  const isFinalDefault = decision.tier === "" && decision.policy === "";
+  const next = isFinalDefault ? undefined : outcomeOf(evaluatePolicies(context, lists, { without: decision }));
+  const replacedIds = findReplacedPolicies(lists, replaced);
+  const staged =
+    replacedIds === undefined ? undefined : outcomeOf(evaluatePolicies(context, lists, { enforced: replacedIds }));
   return { ...(next && { next }), ...(staged && { staged }) };
 }
 
-/** Policies that are gone once the staged ones are enforced; undefined where enforcing them changes nothing here. */
-function givingWay({ tiers }: JudgedLists, known: ReadonlySet<string>): ReadonlySet<string> | undefined {
+/** Returns the IDs of the policies that staged policies replace, or undefined if staging does not affect the tiers. */
+function findReplacedPolicies({ tiers }: PolicyLists, known: ReadonlySet<string>): ReadonlySet<string> | undefined {
   const out = new Set(known);
-  let isTouched = false;
+  let isAffected = false;
   for (const tier of tiers)
     for (const id of [...tier.ingress_policies, ...tier.egress_policies]) {
       if (isStaged(id)) out.add(policyIdText({ ...id, kind: id.kind.slice("Staged".length) }));
-      isTouched ||= isStaged(id) || known.has(policyIdText(id));
+      isAffected ||= isStaged(id) || known.has(policyIdText(id));
     }
-  return isTouched ? out : undefined;
+  return isAffected ? out : undefined;
 }
 
 function outcomeOf({ verdict, tier, policy, rule, why }: Outcome): Outcome {

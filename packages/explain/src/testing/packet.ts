@@ -16,26 +16,26 @@ import type { PortRange } from "@bulrush/proto";
 /** The first packet of a flow. */
 export interface Packet {
   readonly ipVersion: 4 | 6;
-  /** A number. */
+  /** The IANA protocol number. */
   readonly protocol: number;
   readonly src: { readonly address: Address; readonly port: number | undefined };
   readonly dst: { readonly address: Address; readonly port: number | undefined };
   readonly icmp: { readonly type: number; readonly code: number } | undefined;
 }
 
-/** Why a rule does not hold for a packet: out of its family, or the first condition that fails. */
-export type RuleMiss = { readonly outcome: "omitted" | "not-matched"; readonly why: string };
+/** The reason why a rule does not match a packet: the wrong IP version, or the first condition that fails. */
+export type RuleMismatch = { readonly outcome: "omitted" | "not-matched"; readonly why: string };
 
-/** Undefined when the rule matches the packet, by the rule's own words and all that the datastore holds. */
-export function missOf(contents: Contents, rule: Rule, packet: Packet): RuleMiss | undefined {
-  const omitted = omission(rule, packet.ipVersion);
+/** Evaluates a rule directly against the datastore contents. Returns the mismatch, or undefined if the rule matches. */
+export function findRuleMismatch(contents: Contents, rule: Rule, packet: Packet): RuleMismatch | undefined {
+  const omitted = omissionReason(rule, packet.ipVersion);
   if (omitted !== undefined) return { outcome: "omitted", why: omitted };
   const failed = failedCondition(contents, rule, packet);
   return failed === undefined ? undefined : { outcome: "not-matched", why: failed };
 }
 
-/** A rule is left out for a family that it cannot be for. */
-function omission(rule: Rule, family: 4 | 6): string | undefined {
+/** Returns the reason why the rule does not apply to this IP version, if any. */
+function omissionReason(rule: Rule, family: 4 | 6): string | undefined {
   const version = ipVersionOf(rule);
   if (version !== "ANY" && version !== family) return "omitted ip_version";
   for (const end of ["src", "dst"] as const) {
@@ -67,8 +67,8 @@ function failedCondition(contents: Contents, rule: Rule, packet: Packet): string
     if (!side.sets.every(inSet)) return `${end}_selector`;
     if (side.notSets.some(inSet)) return `!${end}_selector`;
     if (!side.services.every(inSet)) return `${end}_service`;
-    const asksPorts = side.ports.length + side.namedPorts.length > 0;
-    if (asksPorts && !side.ports.some(inRange) && !side.namedPorts.some(inSet))
+    const hasPortMatch = side.ports.length + side.namedPorts.length > 0;
+    if (hasPortMatch && !side.ports.some(inRange) && !side.namedPorts.some(inSet))
       return side.namedPorts.length > 0 ? `${end}_ports, named` : `${end}_ports`;
     if (side.notPorts.some(inRange)) return `!${end}_ports`;
     if (side.notNamedPorts.some(inSet)) return `!${end}_ports, named`;

@@ -1,14 +1,14 @@
 import { entriesOf, type View, hasType, orderedTiers, policiesFor, actionOf } from "@bulrush/calc/testing";
 import type { HostEndpoint, Policy, Rule, WorkloadEndpoint } from "@bulrush/model";
 import type { ExplainStep } from "../flow/flow.ts";
-import { missOf, type Packet } from "./packet.ts";
+import { findRuleMismatch, type Packet } from "./packet.ts";
 
-/** A step without its words. */
+/** An evaluation step without its human-readable reason. */
 type NaiveStep = Omit<ExplainStep, "why">;
 
-/** What one end says of a packet, and every reason that was met on the way. */
+/** The oracle's verdict at one endpoint. `reasons` lists the cases encountered, for coverage checks. */
 export interface NaiveVerdict {
-  /** "none": of a part of a host endpoint's policy that leaves the packet to others. */
+  /** The verdict. "none" means that a host endpoint stage passes the packet to the next stage. */
   readonly verdict: "allow" | "deny" | "none";
   readonly tier: string;
   readonly policy: string;
@@ -17,54 +17,57 @@ export interface NaiveVerdict {
   readonly reasons: readonly string[];
 }
 
-/**
- * Which policies judge: all of a workload, or of a host endpoint those for its own traffic, those that only look at
- * packets ahead of connection tracking or of DNAT, and those for traffic that passes through.
- */
-export type Part = "normal" | "untracked" | "pre-dnat" | "forward";
+/** A policy stage. Workloads have only "normal". Host endpoints also have doNotTrack, preDNAT and applyOnForward. */
+export type Stage = "normal" | "untracked" | "pre-dnat" | "forward";
 
-function isPart(policy: Policy, part: Part): boolean {
-  if (part === "untracked") return policy.untracked === true;
-  if (part === "pre-dnat") return policy.pre_dnat === true && policy.untracked !== true;
+function isInStage(policy: Policy, stage: Stage): boolean {
+  if (stage === "untracked") return policy.untracked === true;
+  if (stage === "pre-dnat") return policy.pre_dnat === true && policy.untracked !== true;
   if (policy.untracked === true || policy.pre_dnat === true) return false;
-  return part === "normal" || policy.apply_on_forward === true;
+  return stage === "normal" || policy.apply_on_forward === true;
 }
 
-/** True where a part of a host endpoint has something to say in a direction, be it staged. */
-export function hasPart(view: View, endpoint: HostEndpoint, direction: "ingress" | "egress", part: Part): boolean {
-  return policiesFor(view, endpoint).some(({ policy }) => isPart(policy, part) && hasType(policy, direction));
+/** Returns whether a host endpoint has any enforced or staged policy for the stage and direction. */
+export function hasStagePolicy(
+  view: View,
+  endpoint: HostEndpoint,
+  direction: "ingress" | "egress",
+  stage: Stage,
+): boolean {
+  return policiesFor(view, endpoint).some(({ policy }) => isInStage(policy, stage) && hasType(policy, direction));
 }
 
 /**
- * Judges a packet at one endpoint by reading all policies, tiers and profiles: tiers, policies and rules in order, the
- * first allow, deny or pass decides; a tier that has an enforced policy in this direction ends in its default action;
- * then the profiles; then deny.
+ * Evaluates a packet at one endpoint directly from the datastore contents, as a test oracle.
+ *
+ * The first matching allow, deny or pass rule ends a tier. If no rule matches, a tier with an enforced policy applies
+ * its default action. Profiles follow the tiers, and the final default is deny.
  */
-export function judge(
+export function evaluateNaively(
   view: View,
   endpoint: WorkloadEndpoint | HostEndpoint,
   direction: "ingress" | "egress",
   packet: Packet,
-  part: Part = "normal",
+  stage: Stage = "normal",
 ): NaiveVerdict {
   const steps: NaiveStep[] = [];
   const reasons: string[] = [];
-  const decided = (step: NaiveStep, reason: string): NaiveVerdict => {
+  const toVerdict = (step: NaiveStep, reason: string): NaiveVerdict => {
     const { tier, policy, rule, action } = step;
     if (step.outcome === "ended") steps.push(step);
     reasons.push(reason);
     return { verdict: action === "allow" ? "allow" : "deny", tier, policy, rule, steps, reasons };
   };
-  const end: NaiveStep = { tier: "", policy: "", rule: null, outcome: "ended", action: "deny" };
-  if ("state" in endpoint && endpoint.state === "inactive") return decided(end, "inactive");
+  const defaultDeny: NaiveStep = { tier: "", policy: "", rule: null, outcome: "ended", action: "deny" };
+  if ("state" in endpoint && endpoint.state === "inactive") return toVerdict(defaultDeny, "inactive");
 
-  /** The step that decides, if a rule does. */
+  /** Returns the step of the first matching allow, deny or pass rule, if any. */
   const tryRules = (tier: string, policy: string, rules: readonly Rule[]): NaiveStep | undefined => {
     for (const [index, rule] of rules.entries()) {
-      const miss = missOf(view.contents, rule, packet);
-      if (miss !== undefined) {
-        steps.push({ tier, policy, rule: index, outcome: miss.outcome, action: "none" });
-        reasons.push(miss.outcome === "omitted" ? miss.why : `not-matched ${miss.why}`);
+      const mismatch = findRuleMismatch(view.contents, rule, packet);
+      if (mismatch !== undefined) {
+        steps.push({ tier, policy, rule: index, outcome: mismatch.outcome, action: "none" });
+        reasons.push(mismatch.outcome === "omitted" ? mismatch.why : `not-matched ${mismatch.why}`);
         continue;
       }
       const action = actionOf(rule);
@@ -78,7 +81,7 @@ export function judge(
 
   const lists = direction === "ingress" ? "inbound_rules" : "outbound_rules";
   const policies = policiesFor(view, endpoint).filter(
-    ({ policy }) => isPart(policy, part) && hasType(policy, direction),
+    ({ policy }) => isInStage(policy, stage) && hasType(policy, direction),
   );
   tiers: for (const tier of orderedTiers(view, policies)) {
     let isEnforced = false;
@@ -95,31 +98,31 @@ export function judge(
         reasons.push("pass");
         continue tiers;
       }
-      if (step !== undefined) return decided(step, `${step.action} by a policy`);
+      if (step !== undefined) return toVerdict(step, `${step.action} by a policy`);
     }
     if (!isEnforced) {
       reasons.push("tier without an enforced policy");
       continue;
     }
-    // Those parts only add to what normal policy says.
-    if (part === "untracked" || part === "pre-dnat") continue;
+    // Tier defaults do not apply to doNotTrack and preDNAT, which fall through to normal policy.
+    if (stage === "untracked" || stage === "pre-dnat") continue;
     const action = tier.action === "Pass" ? "pass" : "deny";
     const step: NaiveStep = { tier: tier.name, policy: "", rule: null, outcome: "ended", action };
-    if (action === "deny") return decided(step, tier.action === "" ? "end of an unknown tier" : "end of a tier");
+    if (action === "deny") return toVerdict(step, tier.action === "" ? "end of an unknown tier" : "end of a tier");
     steps.push(step);
     reasons.push("end of a tier that passes");
   }
-  if (part !== "normal") return { verdict: "none", tier: "", policy: "", rule: null, steps, reasons };
+  if (stage !== "normal") return { verdict: "none", tier: "", policy: "", rule: null, steps, reasons };
   for (const id of endpoint.profile_ids) {
     const profile = entriesOf(view.contents, "ProfileRules").find(([key]) => key.name === id)?.[1];
     const step = tryRules("", `profile/${id}`, profile === undefined ? [{ action: "deny" }] : profile[lists]);
-    // There is no tier after this one: the profile says nothing more.
+    // No tier follows the profiles, so pass skips to the next profile.
     if (step?.action === "pass") {
       reasons.push("pass in a profile");
       continue;
     }
     if (step !== undefined)
-      return decided(step, profile === undefined ? "unknown profile" : `${step.action} by a profile`);
+      return toVerdict(step, profile === undefined ? "unknown profile" : `${step.action} by a profile`);
   }
-  return decided(end, endpoint.profile_ids.length === 0 ? "no profile" : "no profile decided");
+  return toVerdict(defaultDeny, endpoint.profile_ids.length === 0 ? "no profile" : "no profile decided");
 }

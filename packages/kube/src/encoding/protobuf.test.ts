@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { protobufCodec } from "./protobuf.ts";
 
-// The e2e suite compares this codec with a real API server. These are values that its JSON API cannot create.
+// These tests cover values that the JSON API cannot create. The e2e suite checks the codec against a real API server.
 
-/** A length-delimited field of fewer than 128 bytes, in Latin-1. */
+/** Encodes a length-delimited protobuf field of fewer than 128 bytes as a Latin-1 string. */
 function field(id: number, content: string): string {
   return String.fromCharCode(id * 8 + 2, content.length) + content;
 }
@@ -20,7 +20,7 @@ test("replaces invalid UTF-8 in an annotation", () => {
   assert.deepEqual(pod, { metadata: { annotations: { a: "\ufffd" } } });
 });
 
-test("tolerates a zero timestamp and one beyond the range of Date", () => {
+test("tolerates a zero timestamp and a timestamp beyond the range of Date", () => {
   const pod = decodePod(field(8, "") + field(9, `\x08${"\xff".repeat(8)}\x01`));
   assert.deepEqual(pod, { metadata: { creationTimestamp: null, deletionTimestamp: "9999-12-31T23:59:59Z" } });
 });

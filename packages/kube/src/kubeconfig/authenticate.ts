@@ -10,8 +10,8 @@ import { type KubeContext, loadContext } from "./load.ts";
 const MIN_RELOAD_INTERVAL_MS = 10_000;
 
 /**
- * Credentials from a kubeconfig. client-node handles certificates, exec plugins, OIDC and proxies. A 401 response
- * reloads the files, which also discards a plugin's cached credential.
+ * Returns a credential source backed by a kubeconfig. client-node handles certificates, exec plugins, OIDC and proxies.
+ * A 401 response reloads the files, which also discards a plugin's cached credential.
  *
  * @throws KubeError KUBE_BAD_CONFIG.
  */
@@ -26,7 +26,7 @@ export function kubeconfigCredentials(settings: KubeSettings, clock: Clock): Cre
       try {
         authenticate = authenticator(loadContext(settings));
       } catch {
-        // The file may be half written. The next 401 tries again.
+        // The kubeconfig may be partially written. The next 401 response retries the reload.
       }
     },
   };
@@ -64,7 +64,7 @@ function toKubeConfig(context: KubeContext): KubeConfig {
   return config;
 }
 
-/** As in client-go, a plugin runs only if there is no static credential, and receives KUBERNETES_EXEC_INFO. */
+/** Returns the exec plugin with KUBERNETES_EXEC_INFO set. As in client-go, a static credential disables the plugin. */
 function execPlugin({ cluster, user }: KubeContext): KubeContext["user"]["exec"] {
   const { exec } = user;
   const staticFields = ["token", "tokenFile", "username", "client-certificate", "client-certificate-data"];
@@ -82,7 +82,7 @@ function clusterInfo({ "certificate-authority": caFile, extensions, ...fields }:
   };
 }
 
-/** client-node sets only Impersonate-User. */
+/** Returns the group, UID and extra impersonation headers, because client-node sets only Impersonate-User. */
 function impersonationHeaders({ user }: KubeContext): OutgoingHttpHeaders {
   const headers: OutgoingHttpHeaders = { "Impersonate-Group": user["as-groups"] ?? [] };
   if (user["as-uid"]) headers["Impersonate-Uid"] = user["as-uid"];

@@ -6,7 +6,7 @@ import { KubeError } from "../errors.ts";
 import type { KubeSettings } from "../settings.ts";
 import { readYamlDocument } from "../yaml/read.ts";
 
-/** The kubeconfig fields that we interpret; client-node reads the others. Paths resolve against `directory`. */
+/** Returns the schema of the kubeconfig fields that Bulrush interprets. Relative paths resolve against `directory`. */
 function kubeconfigSchema(directory: string) {
   const text = v.nullish(v.string(), "");
   const path = v.pipe(
@@ -57,9 +57,11 @@ export interface KubeContext {
  */
 export function loadContext(settings: KubeSettings): KubeContext {
   const configs = readKubeconfigs(settings);
-  const wanted = settings.context ?? configs.map((config) => config["current-context"]).find((name) => name !== "");
-  const context = configs.flatMap(({ contexts }) => contexts).find(({ name }) => name === wanted)?.context;
-  if (configs.length > 0 && wanted !== undefined && context === undefined) throw badConfig(`no context "${wanted}"`);
+  const contextName =
+    settings.context ?? configs.map((config) => config["current-context"]).find((name) => name !== "");
+  const context = configs.flatMap(({ contexts }) => contexts).find(({ name }) => name === contextName)?.context;
+  if (configs.length > 0 && contextName !== undefined && context === undefined)
+    throw badConfig(`no context "${contextName}"`);
   const cluster = configs.flatMap(({ clusters }) => clusters).find(({ name }) => name === context?.cluster)?.cluster;
   const user = configs.flatMap(({ users }) => users).find(({ name }) => name === context?.user)?.user;
 

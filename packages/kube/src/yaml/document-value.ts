@@ -12,7 +12,7 @@ import {
 } from "yaml";
 import { resolvePlainScalar } from "./schema.ts";
 
-/** Aliases may expand a document to this multiple of its length, and to at most this many characters. */
+/** Limits on YAML alias expansion, as a multiple of the document's length and in characters. */
 const MAX_EXPANSION_FACTOR = 100;
 const MAX_EXPANDED_SIZE = 32 * 1024 * 1024;
 

@@ -4,19 +4,24 @@ import fc from "fast-check";
 import { readYamlDocument } from "./read.ts";
 import { formatYaml } from "./schema.ts";
 
-test("readYamlDocument() reads YAML and JSON, with the lines of what is in it", () => {
-  const read = readYamlDocument("a:\n- b: 1\n- b: [2,\n    3]\n");
-  assert.ok("value" in read);
-  assert.deepEqual(read.value, { a: [{ b: 1 }, { b: [2, 3] }] });
+test("readYamlDocument() parses YAML and JSON and reports the line of each field", () => {
+  const document = readYamlDocument("a:\n- b: 1\n- b: [2,\n    3]\n");
+  assert.ok("value" in document);
+  assert.deepEqual(document.value, { a: [{ b: 1 }, { b: [2, 3] }] });
   assert.deepEqual(
-    [read.lineOf([]), read.lineOf(["a", 1]), read.lineOf(["a", 1, "b", 1]), read.lineOf(["a", 0, "none"])],
+    [
+      document.lineOf([]),
+      document.lineOf(["a", 1]),
+      document.lineOf(["a", 1, "b", 1]),
+      document.lineOf(["a", 0, "none"]),
+    ],
     [1, 3, 4, 2],
   );
   const json = readYamlDocument('{"a": [1]}');
   assert.deepEqual("value" in json && json.value, { a: [1] });
 });
 
-test("readYamlDocument() says what is wrong and where", () => {
+test("readYamlDocument() reports the error and its line number", () => {
   const rows: readonly (readonly [text: string, problem: RegExp, line: number])[] = [
     ["a: 1\nb: [", /flow|end/i, 2],
     ["a: 1\na: 2\n", /unique/i, 2],
@@ -26,14 +31,14 @@ test("readYamlDocument() says what is wrong and where", () => {
     [`a: &a ${"x".repeat(10_000)}\nb: [${"*a,".repeat(200)}]`, /alias/, 2],
   ];
   for (const [text, problem, line] of rows) {
-    const read = readYamlDocument(text);
-    assert.ok("problem" in read, text);
-    assert.match(read.problem, problem);
-    assert.equal(read.line, line, text);
+    const document = readYamlDocument(text);
+    assert.ok("problem" in document, text);
+    assert.match(document.problem, problem);
+    assert.equal(document.line, line, text);
   }
 });
 
-/** Ten of ten of ten of ten: ten thousand nodes out of four lines. */
+/** A YAML alias bomb: four lines that expand to 10,000 nodes. */
 const BOMB = [
   `a: &a [${Array.from({ length: 10 }, () => "x").join(", ")}]`,
   `b: &b [${Array.from({ length: 10 }, () => "*a").join(", ")}]`,
@@ -49,15 +54,15 @@ test("formatYaml() writes block style and quotes only ambiguous strings", () => 
   );
 });
 
-test("both parsers read back what formatYaml() wrote", () => {
+test("formatYaml() output round-trips through both parsers", () => {
   const text = fc.string({ unit: fc.constantFrom(..."01_.exoyn-+:#<?'\" \t\n\r\u0085\u2028".split("")), maxLength: 5 });
   fc.assert(
     fc.property(fc.dictionary(text, fc.oneof(text, fc.jsonValue())), (data) => {
       const value: unknown = JSON.parse(JSON.stringify({ data }));
       // A merge key selects the full parser.
       for (const suffix of ["", "<<: {}\n"]) {
-        const read = readYamlDocument(formatYaml(value) + suffix);
-        assert.deepEqual("value" in read ? read.value : read, value);
+        const document = readYamlDocument(formatYaml(value) + suffix);
+        assert.deepEqual("value" in document ? document.value : document, value);
       }
     }),
     { numRuns: 300 },

@@ -8,7 +8,7 @@ import { resolvePlainScalar, YAML_OPTIONS } from "./schema.ts";
 /** One document of a file, or the reason why it is invalid. Lines count from 1. */
 export type YamlDocument =
   | {
-      /** Null for an empty document. */
+      /** The parsed data, or null for an empty document. */
       readonly value: unknown;
       /** Returns the line of a field, or of its nearest ancestor if the field is absent. Always 1 in JSON. */
       readonly lineOf: (path: FieldPath) => number;

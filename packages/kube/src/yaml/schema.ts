@@ -63,11 +63,11 @@ const portableStringTag: ScalarTag = {
 export const YAML_OPTIONS: DocumentOptions & ParseOptions & SchemaOptions = {
   schema: "kubectl",
   customTags: [mapTag, seqTag, portableStringTag, nonStringTag],
-  // Also quote what other YAML 1.1 parsers would read as a date or a base-60 number.
+  // Also quote strings that other YAML 1.1 parsers would read as a date or a base-60 number.
   compat: "yaml-1.1",
   merge: false,
   resolveKnownTags: false,
-  // `documentValue` finds duplicates in linear time.
+  // Skip the library's duplicate key check, because `documentValue` does it in linear time.
   uniqueKeys: false,
   // Pretty errors quote the source, which may contain a secret.
   prettyErrors: false,

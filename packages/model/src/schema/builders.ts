@@ -11,13 +11,13 @@ export type Schema<T = unknown> = v.GenericSchema<unknown, T>;
 /** The type of a value without blocking issues. An optional field may also hold `null` at run time. */
 export type Infer<S extends Schema> = v.InferOutput<S>;
 
-/** A Valibot action for values of type `T`. It runs only if the value has that type throughout. */
+/** A Valibot action for values of type `T`. It runs only if the value and all its fields have the right types. */
 export type Check<T> = v.GenericPipeAction & {
-  /** Never set; carries `T` for the compiler. */
+  /** A phantom field that carries `T` for the type checker. It is never set. */
   readonly input?: (value: T) => void;
-  /** The same condition as OpenAPI keywords, for the CRD. */
+  /** The OpenAPI keywords that express this check in the CRD. */
   readonly openApi?: JsonObject | undefined;
-  /** The same condition as a CEL validation rule, for the CRD. */
+  /** The CEL validation rule that expresses this check in the CRD. */
   readonly cel?: { readonly rule: string; readonly message: string };
 };
 
@@ -27,12 +27,12 @@ type Report = (message: string, ...path: FieldPath) => void;
 /** A check of a single value, which other checks can reuse. */
 export type Format<T = string> = Check<T> & { readonly expects: string; readonly test: (value: T) => boolean };
 
-/** Requires `test` to pass. `expects` completes the sentence "Expected ...". */
+/** Creates a check that requires `test` to pass. `expects` completes the error message "Expected ...". */
 export function expect<T>(expects: string, test: (value: T) => boolean, openApi?: JsonObject): Format<T> {
   return { ...v.check(test as (value: unknown) => boolean), expects, test, openApi };
 }
 
-/** A check that can report several issues. */
+/** Creates a check that can report multiple issues. */
 export function inspect<T>(visit: (value: T, report: Report) => void, openApi?: JsonObject): Check<T> {
   const action = v.rawCheck<unknown>(({ dataset, addIssue }) => {
     if (dataset.typed) visit(dataset.value as T, (message, ...path) => addIssue(issueInfo(message, path)));
@@ -46,7 +46,7 @@ function issueInfo(message: string, path: FieldPath) {
 
 export interface Constraint<T> {
   readonly message: string;
-  /** The field to report. Default: the checked value. */
+  /** The field at which to report a violation. Defaults to the whole checked value. */
   readonly field?: string;
   /** Returns true if the value is invalid, or the paths of the offending fields. */
   readonly violated: (value: T) => boolean | readonly FieldPath[];
@@ -54,7 +54,7 @@ export interface Constraint<T> {
   readonly cel?: string;
 }
 
-/** A condition between fields. */
+/** Creates a check for a constraint that involves multiple fields. */
 export function constraint<T>({ message, field, violated, cel }: Constraint<T>): Check<T> {
   const check = inspect<T>((value, report) => {
     const result = violated(value);
@@ -87,7 +87,7 @@ export function refine<T>(schema: Schema<T>, ...checks: Check<NoInfer<T>>[]): Sc
 const ENFORCEABLE = { enforceable: true } as const;
 
 /** Attaches `marks` to every issue that a schema or check reports. */
-function marked(item: Schema, marks: Partial<Issue>): Schema {
+function withIssueMarks(item: Schema, marks: Partial<Issue>): Schema {
   return {
     ...item,
     "~run"(dataset, config) {
@@ -101,19 +101,19 @@ function marked(item: Schema, marks: Partial<Issue>): Schema {
   };
 }
 
-/** Marks the issues of a check as enforceable: the value is invalid but unambiguous. */
+/** Makes the errors of a check non-blocking, for invalid values that are unambiguous enough to enforce as written. */
 export function enforceable<T>(check: Check<T>): Check<T> {
-  return marked(check as unknown as Schema, ENFORCEABLE) as unknown as Check<T>;
+  return withIssueMarks(check as unknown as Schema, ENFORCEABLE) as unknown as Check<T>;
 }
 
 /** Reports the issues of a check as warnings. */
 export function warning<T>(code: string, check: Check<T>): Check<T> {
-  return marked(check as unknown as Schema, { severity: "warning", code }) as unknown as Check<T>;
+  return withIssueMarks(check as unknown as Schema, { severity: "warning", code }) as unknown as Check<T>;
 }
 
-/** For data that Bulrush only passes on to other components: issues are reported but never block. */
+/** Makes the issues of a schema non-blocking. Use it for data that Bulrush only forwards to other components. */
 export function passThrough(schema: Schema): Schema {
-  return marked(schema, ENFORCEABLE);
+  return withIssueMarks(schema, ENFORCEABLE);
 }
 
 export const boolean: Schema<boolean> = { ...v.boolean(), expects: "true or false" };
@@ -127,7 +127,7 @@ export function string(...checks: Check<string>[]): Schema<string> {
   return refine(anyString, ...checks);
 }
 
-/** Bounds are inclusive. */
+/** Returns a schema for an integer within inclusive bounds. */
 export function integer(minimum?: number, maximum?: number): Schema<number> {
   const from = minimum === undefined ? "" : ` from ${minimum}`;
   const to = maximum === undefined ? "" : ` to ${maximum}`;
@@ -146,7 +146,7 @@ export function oneOf<const T extends string | number>(...values: T[]): Schema<T
   return { ...v.picklist(values), expects: `one of ${values.map((value) => JSON.stringify(value)).join(", ")}` };
 }
 
-/** {@link oneOf} as a check, to narrow a more tolerant schema. */
+/** Creates a check that restricts a string schema to the listed values. */
 export function among(...values: string[]): Check<string> {
   return expect(oneOf(...values).expects, (value) => values.includes(value), { enum: values });
 }
@@ -173,14 +173,18 @@ export const unique = inspect<readonly unknown[]>(
   { "x-kubernetes-list-type": "set" },
 );
 
-/** The API server needs list limits to bound the cost of CEL rules. A longer list is still enforceable. */
+/**
+ * Limits the length of a list, so that the API server can bound the cost of CEL rules. A longer list is still enforced.
+ */
 export function maxItems(max: number): Check<readonly unknown[]> {
   return enforceable(expect(`at most ${max} entries`, (items) => items.length <= max, { maxItems: max }));
 }
 
 const notAnObject: Schema = { ...v.never(), expects: "an object" };
 
-/** Valibot accepts arrays and Maps as objects, which would turn `source: []` into a match on everything. */
+/**
+ * Restricts a schema to plain objects. Valibot also accepts arrays and Maps, so `source: []` would match all traffic.
+ */
 function jsonObject<T>(base: Schema, validator = base, prepare = (input: JsonObject): unknown => input): Schema<T> {
   const schema: Schema = {
     ...base,
@@ -195,7 +199,7 @@ function jsonObject<T>(base: Schema, validator = base, prepare = (input: JsonObj
   return schema as Schema<T>;
 }
 
-/** An object with arbitrary keys. */
+/** Returns a schema for an object with arbitrary keys. */
 export function record<T>(value: Schema<T>, key = string()): Schema<Readonly<Record<string, T>>> {
   // v.record() skips keys such as "constructor", which are legal label names.
   return jsonObject(v.record(v.string(), value), v.map(key, value), (input) => new Map(Object.entries(input)));
@@ -215,12 +219,14 @@ export function required<T>(schema: Schema<T>): Present<T> {
   return { ...schema, presence: "required" };
 }
 
-/** Marks a field that the type obliges our code to write, but that other writers may omit when it is empty. */
+/**
+ * Marks a field as required in the TypeScript type but optional in validation, because other writers omit empty fields.
+ */
 export function expected<T>(schema: Schema<T>): Present<T> {
   return { ...schema, presence: "expected" };
 }
 
-/** An object that may have further fields. */
+/** Returns a schema for an object that allows unknown fields. */
 export function object<F extends Fields>(fields: F, ...checks: Check<NoInfer<ObjectOf<F>>>[]): Schema<ObjectOf<F>> {
   const entries = Object.entries(fields).map(([name, field]) => {
     const isRequired = "presence" in field && field.presence === "required";
@@ -229,14 +235,17 @@ export function object<F extends Fields>(fields: F, ...checks: Check<NoInfer<Obj
   return refine(jsonObject<ObjectOf<F>>(v.object(Object.fromEntries(entries))), ...checks);
 }
 
-/** An object in which an unknown field blocks: ignoring a misspelled condition would widen a rule. */
+/**
+ * Returns an object schema that treats unknown fields as blocking errors. Ignoring a misspelled condition would widen a
+ * rule.
+ */
 export const strictObject: typeof object = (fields, ...checks) => object(fields, knownFields(fields), ...checks);
 
-/** An object in which an unknown field is an enforceable error. */
+/** Returns an object schema that reports unknown fields as non-blocking errors. */
 export const tolerantObject: typeof object = (fields, ...checks) =>
   object(fields, enforceable(knownFields(fields)), ...checks);
 
-/** Unlike v.strictObject(), reports every unknown field and suggests a name. */
+/** Creates a check for unknown fields. Unlike v.strictObject(), it reports all of them and suggests corrections. */
 function knownFields(fields: Fields): Check<unknown> {
   const known = new Set(Object.keys(fields));
   return v.rawCheck<unknown>(({ dataset, addIssue }) => {

@@ -3,13 +3,13 @@ import { type Cidr, containsCidr, type Family, isMasked, parseAddress, parseCidr
 import {
   AUTHORED_BOUNDS,
   MAX_LABEL_LENGTH,
-  normaliseSelector,
+  normalizeSelector,
   Op,
-  readSelector,
+  tryParseSelectorCached,
   type SelectorBounds,
   type SelectorNode,
 } from "@bulrush/selector";
-import { isWireguardKey } from "../v1/node-facts.ts";
+import { isWireguardKey } from "../v1/node-fields.ts";
 import { parsePort, PORT_NAME } from "../v1/protocol.ts";
 import { NAMESPACE_LABEL_PREFIX } from "../v1/well-known.ts";
 import { isPresent } from "../v3/json-object.ts";
@@ -34,12 +34,12 @@ export function orEmpty({ expects, test }: Format): Format {
   return expect(expects, (value) => value === "" || test(value));
 }
 
-/** A pattern that only Bulrush checks. */
+/** Creates a regular expression check that is not included in the CRD. */
 export function matching(expects: string, regex: RegExp, maxLength = Infinity): Format {
   return expect(expects, (value) => value.length <= maxLength && regex.test(value));
 }
 
-/** A pattern that the CRD has too, so it must be valid RE2. */
+/** Creates a regular expression check that is included in the CRD, so the expression must be valid RE2. */
 export function pattern(expects: string, regex: RegExp): Check<string> {
   return { ...matching(expects, regex), openApi: { pattern: regex.source } };
 }
@@ -50,7 +50,7 @@ export function maxLength(max: number): Check<string> {
 
 export const nonEmpty = expect<string>("a non-empty string", (value) => value !== "", { minLength: 1 });
 
-/** RFC 1123, as regular expression sources. */
+/** Regular expression sources for an RFC 1123 DNS label and subdomain. */
 export const LABEL = "[a-z0-9](?:[-a-z0-9]*[a-z0-9])?";
 export const SUBDOMAIN = `${LABEL}(?:\\.${LABEL})*`;
 const QUALIFIED_NAME = "[A-Za-z0-9](?:[-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?";
@@ -62,7 +62,7 @@ export const dnsSubdomain = matching(
   new RegExp(`^${SUBDOMAIN}$`),
   253,
 );
-/** Looser than {@link dnsSubdomain}: any name that is safe in a key or a selector. */
+/** Accepts any name that is safe in a key path or selector. Less strict than {@link dnsSubdomain}. */
 export const safeName = matching(
   "up to 253 lower-case letters, digits, - and .",
   /^[a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?$/,
@@ -76,19 +76,23 @@ export const hostInterface = pattern(
   '"*" or an interface name of 1 to 15 letters, digits and _ . -',
   /^(\*|[a-zA-Z0-9_.-]{1,15}|)$/,
 );
-export const labelKey = matching("a label key (name, or DNS name/name)", new RegExp(LABEL_KEY));
+export const labelKey = matching("a label key (a name with an optional DNS subdomain prefix)", new RegExp(LABEL_KEY));
 export const labelValue = matching(
   "a label value of at most 63 letters, digits and _ . -",
   new RegExp(`^(?:${QUALIFIED_NAME})?$`),
 );
 
-/** Kubernetes' limit on all keys and values together. */
+/** Kubernetes' limit on the total size of an object's annotation keys and values. */
 const MAX_ANNOTATIONS_SIZE = 262_144;
 
 export const annotations = refine(
   record(
     string(),
-    string(enforceable(matching("an annotation key (name, or DNS name/name)", new RegExp(LABEL_KEY, "i")))),
+    string(
+      enforceable(
+        matching("an annotation key (a name with an optional DNS subdomain prefix)", new RegExp(LABEL_KEY, "i")),
+      ),
+    ),
   ),
   enforceable(
     constraint({
@@ -131,7 +135,7 @@ export const cidr = expect<string>(
   formats("cidr"),
 );
 
-/** A further condition on a network. Text that does not parse is left for {@link net} to report. */
+/** Creates an additional check on a parsed CIDR. Syntax errors are left for {@link net} to report. */
 export function netWhere(expects: string, test: (network: Cidr) => boolean): Check<string> {
   return expect(expects, (text) => {
     const network = parseCidr(text);
@@ -172,7 +176,7 @@ export const timestamp = string(
 
 function parsesAsSelector(bounds?: SelectorBounds): Check<string> {
   return inspect((text, report) => {
-    const result = readSelector(text, bounds);
+    const result = tryParseSelectorCached(text, bounds);
     if (!result.ok) report(result.error.message);
   });
 }
@@ -180,7 +184,7 @@ function parsesAsSelector(bounds?: SelectorBounds): Check<string> {
 function hasTerm(text: string, test: (term: SelectorNode) => boolean): boolean {
   const visit = (node: SelectorNode): boolean =>
     node.op === Op.and || node.op === Op.or || node.op === Op.not ? node.operands.some(visit) : test(node);
-  const result = readSelector(text, AUTHORED_BOUNDS);
+  const result = tryParseSelectorCached(text, AUTHORED_BOUNDS);
   return result.ok && visit(result.selector.root);
 }
 
@@ -188,7 +192,9 @@ function hasGlobal(text: string): boolean {
   return text.includes("global") && hasTerm(text, ({ op }) => op === Op.global);
 }
 
-/** Leaves room for the namespace or service account prefix that conversion adds. */
+/**
+ * The longest label name in a user's selector. Allows for the namespace or service account prefix that conversion adds.
+ */
 const MAX_AUTHORED_LABEL = MAX_LABEL_LENGTH - NAMESPACE_LABEL_PREFIX.length;
 
 const authoredSelector = string(
@@ -211,12 +217,12 @@ export const ruleNamespaceSelector = refine(
   enforceable(
     constraint({
       message: "global() cannot be combined with other terms",
-      violated: (text) => hasGlobal(text) && normaliseSelector(text) !== "global()",
+      violated: (text) => hasGlobal(text) && normalizeSelector(text) !== "global()",
     }),
   ),
 );
 
-/** Conversion combines several selectors into one, so v1 has wider bounds. */
+/** A v1 selector. Its size limits are higher than in v3, because conversion combines several selectors. */
 export const v1Selector = string(parsesAsSelector());
 
 /** Requires exactly one field of an object to be set. */

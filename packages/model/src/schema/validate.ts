@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { errorAt, isBlocking, type Issue } from "../issue.ts";
 import type { Schema } from "./builders.ts";
 
-/** Bounds the memory that one hostile value can claim. */
+/** Limits the number of validation issues, so that a malicious value cannot exhaust memory. */
 const MAX_ISSUES = 50_000;
 const MAX_SHOWN_LENGTH = 80;
 
@@ -13,7 +13,7 @@ export function validate(schema: Schema, value: unknown): readonly Issue[] {
     if (++count > MAX_ISSUES) throw new RangeError("Too many issues");
     if (issue.type === "raw_check") return issue.expected ?? "";
     if (issue.input === undefined) return "Required field is missing";
-    return `Expected ${issue.expected}, found ${show(issue.input)}`;
+    return `Expected ${issue.expected}, found ${describeValue(issue.input)}`;
   };
   try {
     const { issues } = v.safeParse(schema, value, { message });
@@ -24,9 +24,11 @@ export function validate(schema: Schema, value: unknown): readonly Issue[] {
   }
 }
 
-function toIssue(found: v.GenericIssue & { readonly marks?: Partial<Issue> }): Issue {
-  const path = found.path?.map(({ key }) => (typeof key === "number" || typeof key === "string" ? key : show(key)));
-  return { ...errorAt(path ?? [], found.message), ...found.marks };
+function toIssue(issue: v.GenericIssue & { readonly marks?: Partial<Issue> }): Issue {
+  const path = issue.path?.map(({ key }) =>
+    typeof key === "number" || typeof key === "string" ? key : describeValue(key),
+  );
+  return { ...errorAt(path ?? [], issue.message), ...issue.marks };
 }
 
 function onePerField(issues: readonly Issue[]): Issue[] {
@@ -36,7 +38,7 @@ function onePerField(issues: readonly Issue[]): Issue[] {
   );
 }
 
-function show(value: unknown): string {
+function describeValue(value: unknown): string {
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (typeof value === "object" && value !== null) return "an object";
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);

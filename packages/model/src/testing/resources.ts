@@ -15,31 +15,34 @@ const API: Readonly<Record<string, string>> = {
   ServiceAccount: "v1",
 };
 
-/** A resource of `kind` (Kubernetes' own kinds of a shared name begin with "Kubernetes") with this spec. */
-export function made(kind: string, spec: unknown, over: object = {}): Resource {
+/**
+ * Builds a test resource. Prefix `kind` with "Kubernetes" to get the Kubernetes NetworkPolicy or Node instead of
+ * Calico's.
+ */
+export function buildResource(kind: string, spec: unknown, overrides: object = {}): Resource {
   return {
     apiVersion: API[kind] ?? "projectcalico.org/v3",
     kind: kind.replace(/^Kubernetes/, ""),
     metadata: { name: "a" },
     spec,
-    ...over,
+    ...overrides,
   } as Resource;
 }
 
-/** {@link made} with a name and no spec. */
-export function named(kind: string, name: string, metadata: object = {}): Resource {
-  return made(kind, undefined, { metadata: { name, ...metadata } });
+/** Builds a test resource with a name and no spec. */
+export function buildNamed(kind: string, name: string, metadata: object = {}): Resource {
+  return buildResource(kind, undefined, { metadata: { name, ...metadata } });
 }
 
-/** A row of a table: a resource, and the paths of the issues that it must have. */
-export type Row = readonly [resource: Resource, ...paths: string[]];
+/** A validation test case: a resource and the field paths of its expected issues. */
+export type ValidationCase = readonly [resource: Resource, ...paths: string[]];
 
-/** One test a row: without paths the resource must be accepted. */
-export function describeRows(title: string, rows: readonly Row[]): void {
+/** Registers one test per case. A case without field paths expects the resource to be valid. */
+export function describeCases(title: string, cases: readonly ValidationCase[]): void {
   void describe(`validateResource() of ${title}`, () => {
-    for (const [resource, ...paths] of rows) {
+    for (const [resource, ...paths] of cases) {
       const name = JSON.stringify({ name: resource.metadata.name, spec: resource.spec, status: resource.status });
-      void it(`${resource.kind} ${name.slice(0, 110)} ${paths.length === 0 ? "is right" : `is wrong at ${paths[0]}`}`, () =>
+      void it(`${resource.kind} ${name.slice(0, 110)} ${paths.length === 0 ? "is valid" : `has an issue at ${paths[0]}`}`, () =>
         assert.deepEqual(
           validateResource(resource)
             .map((issue) => formatPath(issue.path))

@@ -20,7 +20,7 @@ test("formatValue() writes label maps as objects, sorted by key", () => {
   assert.equal(formatValue("text"), '"text"');
 });
 
-test("valueFromPlain() makes Maps of labels and annotations, wherever they stand, and of nothing else", () => {
+test("valueFromPlain() converts only labels and annotations to Maps, at any depth", () => {
   assert.deepEqual(valueFromPlain(NETWORK_SET, { nets: [], labels: { a: "1" } }), {
     nets: [],
     labels: new Map([["a", "1"]]),
@@ -35,14 +35,14 @@ test("valueFromPlain() makes Maps of labels and annotations, wherever they stand
   assert.equal(valueFromPlain({ type: "Resource", kind: "Node", namespace: "", name: "n" }, node), node);
 });
 
-test("valueFromPlain() leaves a wrong shape for validation, and a field named __proto__ a field", () => {
+test("valueFromPlain() preserves malformed labels and treats __proto__ as an ordinary field", () => {
   const plain = JSON.parse('{"labels":["a"],"__proto__":{"x":1}}') as unknown;
   const value = valueFromPlain(NETWORK_SET, plain) as unknown as Record<string, unknown>;
   assert.deepEqual(value["labels"], ["a"]);
   assert.deepEqual(Object.keys(value), ["labels", "__proto__"]);
 });
 
-test("formatValue() and valueFromPlain() are each other's inverse", () => {
+test("values round-trip through formatValue() and valueFromPlain()", () => {
   const value = { nets: ["1.2.3.4/32"], labels: new Map([["a", "1"]]), profile_ids: ["kns.n"] } as Value;
   assert.deepEqual(valueFromPlain(NETWORK_SET, JSON.parse(formatValue(value)) as unknown), value);
 });

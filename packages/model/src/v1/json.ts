@@ -2,26 +2,26 @@ import { compareStrings } from "@bulrush/base";
 import type { Key } from "./key.ts";
 import type { Value } from "./value.ts";
 
-/** Fields that are label maps, wherever they stand in a v1 value. */
+/** The names of fields that hold a Map, at any depth of a v1 value. */
 const MAP_FIELDS: ReadonlySet<string> = new Set(["labels", "annotations"]);
 
 function toPlain(_name: string, value: unknown): unknown {
   return value instanceof Map ? Object.fromEntries([...value].sort(([a], [b]) => compareStrings(a, b))) : value;
 }
 
-/** The value as upstream stores it: JSON, label maps as objects sorted by key. */
+/** Serializes a v1 value in Calico's JSON format, with label maps as objects sorted by key. */
 export function formatValue(value: Value): string {
   return JSON.stringify(value, toPlain);
 }
 
-/** {@link formatValue} as plain objects. */
+/** Converts a v1 value to plain JSON data, with objects instead of Maps. */
 export function plainValue(value: Value): unknown {
   return JSON.parse(formatValue(value));
 }
 
 /**
- * Turns parsed JSON into a v1 value: label maps become Maps. The shape is not checked here; the validation filter
- * does that. Resources (v3 shapes) stay plain.
+ * Converts parsed JSON to a v1 value, with Maps for labels and annotations. v3 resources are returned unchanged. The
+ * value is not validated; see `validateV1`.
  */
 export function valueFromPlain(key: Key, plain: unknown): Value {
   if (key.type === "Resource") return plain as Value;

@@ -1,6 +1,6 @@
 /**
- * The v1 keys: what the syncers emit, Typha caches and the calculation graph consumes.
- * Each has one default path (see path.ts); two keys are equal when their paths are.
+ * A key of the v1 data model, which syncers emit, Typha caches and the calculation graph consumes. Each key has one
+ * canonical path (see path.ts), and two keys are equal if their paths are equal.
  */
 export type Key =
   | WorkloadEndpointKey
@@ -21,28 +21,28 @@ export type Key =
 
 export type KeyType = Key["type"];
 
-/** One interface of one workload. */
+/** Identifies a network interface of a workload. */
 export interface WorkloadEndpointKey {
   readonly type: "WorkloadEndpoint";
-  /** The name of its Node. */
+  /** The name of the node that runs the workload. */
   readonly hostname: string;
-  /** For Kubernetes: "k8s". */
+  /** The orchestrator ID, which is "k8s" for pods. */
   readonly orchestrator: string;
-  /** For Kubernetes: `namespace/pod`. */
+  /** The workload ID, which is `namespace/pod` for pods. */
   readonly workload: string;
-  /** For Kubernetes: "eth0". */
+  /** The endpoint ID, which is "eth0" for pods. */
   readonly endpoint: string;
 }
 
-/** An interface, or an address, of a host itself. */
+/** Identifies a host endpoint: an interface or address of the host itself. */
 export interface HostEndpointKey {
   readonly type: "HostEndpoint";
   readonly hostname: string;
-  /** The resource's name. */
+  /** The name of the HostEndpoint resource. */
   readonly endpoint: string;
 }
 
-/** Kinds whose resources become v1 policies. The staged ones enforce nothing. */
+/** The resource kinds that convert to v1 policies. Staged policies are not enforced. */
 export type PolicyKind =
   | "NetworkPolicy"
   | "GlobalNetworkPolicy"
@@ -52,91 +52,92 @@ export type PolicyKind =
   | "StagedGlobalNetworkPolicy"
   | "StagedKubernetesNetworkPolicy";
 
-/** A policy of any kind. Names are unique within kind and namespace alone. */
+/** Identifies a policy. Policy names are unique only within a kind and namespace. */
 export interface PolicyKey {
   readonly type: "Policy";
   readonly kind: PolicyKind;
-  /** Empty for the global kinds. */
+  /** The policy's namespace. Empty for global policies. */
   readonly namespace: string;
   readonly name: string;
 }
 
-/** Policies of one tier are evaluated together; see {@link Tier}. */
+/** Identifies a tier, an ordered group of policies. */
 export interface TierKey {
   readonly type: "Tier";
   readonly name: string;
 }
 
-/**
- * The rules of a profile; see {@link NAMESPACE_PROFILE_PREFIX} for the names of those that Kubernetes objects become.
- */
+/** Identifies the rules of a profile. For the names of namespace profiles, see {@link NAMESPACE_PROFILE_PREFIX}. */
 export interface ProfileRulesKey {
   readonly type: "ProfileRules";
   readonly name: string;
 }
 
-/** The labels that a profile's endpoints inherit. Apart from its rules: most changes touch one of the two. */
+/**
+ * Identifies the labels that endpoints inherit from a profile. Labels and rules have separate keys because they change
+ * independently.
+ */
 export interface ProfileLabelsKey {
   readonly type: "ProfileLabels";
   readonly name: string;
 }
 
-/** A NetworkSet or a GlobalNetworkSet. */
+/** Identifies a NetworkSet or GlobalNetworkSet. */
 export interface NetworkSetKey {
   readonly type: "NetworkSet";
-  /** `name`, or `namespace/name` for a namespaced set. */
+  /** The name of a GlobalNetworkSet, or the `namespace/name` of a NetworkSet. */
   readonly name: string;
 }
 
-/** A pool of workload addresses. One pool for a CIDR: names play no part here. */
+/** Identifies an IP pool by its CIDR rather than its resource name. */
 export interface IPPoolKey {
   readonly type: "IPPool";
-  /** Masked CIDR text. */
+  /** The pool's CIDR, without host bits. */
   readonly cidr: string;
 }
 
-/** A block of IPAM. */
+/** Identifies an IPAM block. */
 export interface BlockKey {
   readonly type: "Block";
-  /** Masked CIDR text. */
+  /** The block's CIDR, without host bits. */
   readonly cidr: string;
 }
 
-/** Says that a block of addresses belongs to a host (or to what a virtual name stands for). */
+/** Identifies the assignment of an IPAM block to a host, or to a virtual owner such as a load balancer. */
 export interface BlockAffinityKey {
   readonly type: "BlockAffinity";
   readonly affinityType: "host" | "virtual";
   readonly host: string;
-  /** Masked CIDR text. */
+  /** The block's CIDR, without host bits. */
   readonly cidr: string;
 }
 
-/** A setting, or an address, of one host; its value is text. It wins over a global one. */
+/** Identifies a per-host setting or tunnel address. The value is a string, and overrides the global setting. */
 export interface HostConfigKey {
   readonly type: "HostConfig";
   readonly hostname: string;
   readonly name: string;
 }
 
-/** A setting of all hosts; its value is text. */
+/** Identifies a cluster-wide setting. The value is a string. */
 export interface GlobalConfigKey {
   readonly type: "GlobalConfig";
-  /** In the spelling of FelixConfiguration's parameters ("LogSeverityScreen"), or of ClusterInformation's. */
+  /** The name of a Felix or ClusterInformation parameter, such as "LogSeverityScreen". */
   readonly name: string;
 }
 
-/** Whether the datastore may be read at all: one key, whose value false sends every client back to waiting. */
+/** Identifies the datastore's ready flag. Clients wait while its value is false. */
 export interface ReadyFlagKey {
   readonly type: "ReadyFlag";
 }
 
-/** The WireGuard keys and addresses of one host, both families under one key. */
+/** Identifies a host's WireGuard public keys and interface addresses, for both IP families. */
 export interface WireguardKey {
   readonly type: "Wireguard";
   readonly hostname: string;
 }
 
-/** Kinds that reach the clients whole, under a {@link ResourceKey}. */
+/** The resource kinds that are sent to clients unconverted, under a {@link ResourceKey}. */
 export type ResourceKind =
   | "Node"
   | "Profile"
@@ -149,11 +150,11 @@ export type ResourceKind =
   | "KubernetesService"
   | "KubernetesEndpointSlice";
 
-/** A resource that reaches the clients in its v3 (or Kubernetes) shape. */
+/** Identifies a resource that is sent to clients in its v3 or Kubernetes format. */
 export interface ResourceKey {
   readonly type: "Resource";
   readonly kind: ResourceKind;
-  /** Empty for the kinds without a namespace. */
+  /** The resource's namespace. Empty for cluster-scoped kinds. */
   readonly namespace: string;
   readonly name: string;
 }

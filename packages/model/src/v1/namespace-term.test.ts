@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseSelector } from "@bulrush/selector";
 import { namespaceTerm } from "./namespace-term.ts";
 
-test("namespaceTerm() is one term, whatever the name holds", () => {
+test("namespaceTerm() prevents selector injection through quotes in the name", () => {
   const rows: readonly [namespace: string, want: string][] = [
     ["shop", "projectcalico.org/namespace == 'shop'"],
     ["a' || all() || b == '", `projectcalico.org/namespace == "a' || all() || b == '"`],

@@ -2,8 +2,8 @@ import { hasLabel, Op, Selector, compareLabel } from "@bulrush/selector";
 import { NAMESPACE_LABEL } from "./well-known.ts";
 
 /**
- * The selector term for what is in a namespace. An API server lets no quote into a name, but not every store has one:
- * such a name never ends the term, and where it cannot be written at all the term stands for every namespace.
+ * Returns a selector term that matches the endpoints in a namespace. The name is quoted safely, because not every
+ * datastore validates names. A name with both kinds of quotes cannot be expressed, so its term matches every namespace.
  */
 export function namespaceTerm(namespace: string): string {
   if (!namespace.includes("'")) return `${NAMESPACE_LABEL} == '${namespace}'`;

@@ -11,7 +11,7 @@ const policy = (kind: keyof typeof POLICY_KINDS, namespace: string, name: string
   name,
 });
 
-/** Path and key of each type, both ways. */
+/** An example path and its parsed key for each key type. */
 const KEYS: readonly (readonly [path: string, key: Key])[] = [
   [
     "/calico/v1/host/h.1/workload/k8s/ns%2fp%251/endpoint/eth0",
@@ -44,13 +44,13 @@ const KEYS: readonly (readonly [path: string, key: Key])[] = [
 
 describe("formatKey() and parseKey()", () => {
   for (const [path, key] of KEYS) {
-    it(`are each other's inverse for ${path}`, () => {
+    it(`round-trip ${path}`, () => {
       assert.equal(formatKey(key), path);
       assert.deepEqual(parseKey(path), key);
     });
   }
 
-  it("have a row here for every type of key", () => {
+  it("have a test case for every key type", () => {
     const types: Record<Key["type"], true> = {
       WorkloadEndpoint: true,
       HostEndpoint: true,
@@ -71,7 +71,7 @@ describe("formatKey() and parseKey()", () => {
     assert.deepEqual([...new Set(KEYS.map(([, key]) => key.type))].sort(), Object.keys(types).sort());
   });
 
-  it("are each other's inverse whatever the names are", () => {
+  it("round-trip arbitrary names", () => {
     const name = fc.string({
       minLength: 1,
       maxLength: 12,
@@ -88,14 +88,14 @@ describe("formatKey() and parseKey()", () => {
           endpoint,
         }),
       ),
-      name.map((own): Key => ({ type: "NetworkSet", name: own })),
-      name.map((own): Key => ({ type: "ProfileRules", name: own })),
+      name.map((keyName): Key => ({ type: "NetworkSet", name: keyName })),
+      name.map((keyName): Key => ({ type: "ProfileRules", name: keyName })),
       fc
         .tuple(fc.constantFrom(...(Object.keys(POLICY_KINDS) as (keyof typeof POLICY_KINDS)[])), segment, segment)
-        .map(([kind, namespace, own]) => policy(kind, POLICY_KINDS[kind].namespaced ? namespace : "", own)),
+        .map(([kind, namespace, keyName]) => policy(kind, POLICY_KINDS[kind].namespaced ? namespace : "", keyName)),
       fc
         .tuple(fc.constantFrom(...(Object.keys(RESOURCE_PLURALS) as (keyof typeof RESOURCE_PLURALS)[])), segment)
-        .map(([kind, own]): Key => ({ type: "Resource", kind, namespace: "", name: own })),
+        .map(([kind, keyName]): Key => ({ type: "Resource", kind, namespace: "", name: keyName })),
     );
     fc.assert(fc.property(keys, (key) => assert.deepEqual(parseKey(formatKey(key)), key)));
   });
@@ -113,7 +113,7 @@ describe("parseKey()", () => {
     ["staged:kcnp.x", policy("StagedGlobalNetworkPolicy", "", "kcnp.x")],
   ];
   for (const [name, key] of legacy) {
-    it(`finds the kind in the legacy name ${name}`, () => {
+    it(`derives the policy kind from the legacy name ${name}`, () => {
       const path = `/calico/v1/policy/tier/t/policy/${name}`;
       assert.deepEqual(parseKey(path), key);
       assert.equal(legacyTierOf(path), "t");
@@ -121,13 +121,13 @@ describe("parseKey()", () => {
     });
   }
 
-  it("takes a missing leading slash for v1 paths only", () => {
+  it("accepts a missing leading slash only in v1 paths", () => {
     assert.deepEqual(parseKey("calico/v1/config/X"), { type: "GlobalConfig", name: "X" });
     assert.equal(parseKey("calico/v1/Ready"), undefined);
     assert.equal(parseKey("calico/resources/v3/projectcalico.org/nodes/n"), undefined);
   });
 
-  const none = [
+  const invalidPaths = [
     "",
     "/",
     "/calico",
@@ -153,5 +153,5 @@ describe("parseKey()", () => {
     "/calico/resources/v3/projectcalico.org/pods/n",
     "/calico/resources/v3/crd.projectcalico.org/nodes/n",
   ];
-  for (const path of none) it(`reads no key in ${path}`, () => assert.equal(parseKey(path), undefined));
+  for (const path of invalidPaths) it(`rejects ${path}`, () => assert.equal(parseKey(path), undefined));
 });

@@ -2,7 +2,7 @@ import { unreachable } from "@bulrush/base";
 import { parseCidr } from "@bulrush/ip";
 import type { Key, PolicyKind, ResourceKind } from "./key.ts";
 
-/** Plural path segment of each kind that travels as a resource. */
+/** The plural name that each resource kind has in key paths. */
 export const RESOURCE_PLURALS: Readonly<Record<ResourceKind, string>> = {
   Node: "nodes",
   Profile: "profiles",
@@ -20,7 +20,7 @@ const RESOURCE_KINDS: ReadonlyMap<string, ResourceKind> = new Map(
   Object.entries(RESOURCE_PLURALS).map(([kind, plural]) => [plural, kind as ResourceKind]),
 );
 
-/** Kinds of policy, each with whether it has a namespace. */
+/** Records whether each policy kind is namespaced and whether it is staged. */
 export const POLICY_KINDS: Readonly<Record<PolicyKind, { readonly namespaced: boolean; readonly staged: boolean }>> = {
   NetworkPolicy: { namespaced: true, staged: false },
   GlobalNetworkPolicy: { namespaced: false, staged: false },
@@ -31,7 +31,7 @@ export const POLICY_KINDS: Readonly<Record<PolicyKind, { readonly namespaced: bo
   StagedKubernetesNetworkPolicy: { namespaced: true, staged: true },
 };
 
-/** `%` and `/` escaped, as the paths of upstream have it; nothing else is. */
+/** Escapes only `%` and `/` in a path segment, as Calico does. */
 function escape(segment: string): string {
   return segment.includes("%") || segment.includes("/")
     ? segment.replaceAll("%", "%25").replaceAll("/", "%2f")
@@ -50,7 +50,7 @@ function cidrVersion(cidr: string): 4 | 6 {
   return cidr.includes(":") ? 6 : 4;
 }
 
-/** The default path of a key: unique, and what the key is stored and sent under. */
+/** Returns the canonical path under which a key is stored and sent. Calico calls it the default path. */
 export function formatKey(key: Key): string {
   switch (key.type) {
     case "WorkloadEndpoint":
@@ -99,9 +99,9 @@ function parseCidrSegment(segment: string, version: string): string | undefined 
 }
 
 function parseHost(parts: readonly string[]): Key | undefined {
-  const [hostname, what, a, b, c, d] = parts;
+  const [hostname, category, a, b, c, d] = parts;
   if (hostname === undefined || hostname === "") return undefined;
-  if (what === "workload" && parts.length === 6 && c === "endpoint") {
+  if (category === "workload" && parts.length === 6 && c === "endpoint") {
     return {
       type: "WorkloadEndpoint",
       hostname,
@@ -110,9 +110,10 @@ function parseHost(parts: readonly string[]): Key | undefined {
       endpoint: unescape(d ?? ""),
     };
   }
-  if (what === "endpoint" && parts.length === 3) return { type: "HostEndpoint", hostname, endpoint: unescape(a ?? "") };
-  if (what === "config" && parts.length === 3) return { type: "HostConfig", hostname, name: a ?? "" };
-  if (what === "wireguard" && parts.length === 2) return { type: "Wireguard", hostname };
+  if (category === "endpoint" && parts.length === 3)
+    return { type: "HostEndpoint", hostname, endpoint: unescape(a ?? "") };
+  if (category === "config" && parts.length === 3) return { type: "HostConfig", hostname, name: a ?? "" };
+  if (category === "wireguard" && parts.length === 2) return { type: "Wireguard", hostname };
   return undefined;
 }
 
@@ -125,16 +126,16 @@ function parsePolicy(parts: readonly string[]): Key | undefined {
     if (b === "labels") return { type: "ProfileLabels", name: unescape(a ?? "") };
     return undefined;
   }
-  const facts = kind === undefined ? undefined : POLICY_KINDS[kind as PolicyKind];
-  if (facts === undefined || parts.length !== 3 || b === undefined || b === "") return undefined;
+  const info = kind === undefined ? undefined : POLICY_KINDS[kind as PolicyKind];
+  if (info === undefined || parts.length !== 3 || b === undefined || b === "") return undefined;
   const namespace = a ?? "";
-  if (facts.namespaced !== (namespace !== "")) return undefined;
+  if (info.namespaced !== (namespace !== "")) return undefined;
   return { type: "Policy", kind: kind as PolicyKind, namespace, name: b };
 }
 
 /**
- * A policy key of a Typha before 3.32: the kind hides in the name. The caller sets the value's `tier` from the path
- * (see {@link legacyTierOf}).
+ * Parses a policy name from Typha before Calico 3.32, which encodes the kind in name prefixes. The caller must copy the
+ * tier from the path to the value (see {@link legacyTierOf}).
  */
 function parseLegacyPolicy(escaped: string): Key | undefined {
   const full = unescape(escaped);
@@ -145,7 +146,7 @@ function parseLegacyPolicy(escaped: string): Key | undefined {
   if (staged) name = name.slice("staged:".length);
   let kind: PolicyKind;
   if (namespace === "") {
-    // Only an enforced one was ever copied from a cluster policy.
+    // ClusterNetworkPolicy has no staged variant, so in a staged policy "kcnp." is part of the name.
     if (!staged && name.startsWith("kcnp.")) {
       kind = "KubernetesClusterNetworkPolicy";
       name = name.slice("kcnp.".length);
@@ -157,7 +158,7 @@ function parseLegacyPolicy(escaped: string): Key | undefined {
   return name === "" ? undefined : { type: "Policy", kind, namespace, name };
 }
 
-/** The tier in the path of a legacy policy key; `undefined` for every other path. */
+/** Returns the tier in a legacy policy path, or undefined for any other path. */
 export function legacyTierOf(path: string): string | undefined {
   return /^\/?calico\/v1\/policy\/tier\/([^/]+)\/policy\/[^/]+$/.exec(path)?.[1];
 }
@@ -171,11 +172,11 @@ function parseResource(parts: readonly string[]): Key | undefined {
 }
 
 /**
- * Reads a default path. `undefined` for anything that is none of our keys; no name in a key is empty, but for the
- * namespace of what has none. A missing leading slash is accepted for v1 paths only, as upstream does.
+ * Parses a key path. Returns undefined for an unknown or malformed path. Only the namespace segment of a global policy
+ * may be empty. As in Calico, the leading slash is optional except in v3 resource paths and the ready flag.
  */
 export function parseKey(path: string): Key | undefined {
-  // Only a policy without a namespace has an empty segment.
+  // The only key path segment that may be empty is the namespace of a global policy.
   if (path.endsWith("/") || (path.indexOf("//") >= 0 && !/^\/?calico\/v1\/policy\/[A-Z][A-Za-z]+\/\/[^/]+$/.test(path)))
     return undefined;
   const absolute = path.startsWith("/");

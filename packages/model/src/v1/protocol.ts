@@ -1,4 +1,4 @@
-/** `80`, `"8000:8999"` (inclusive) or the name of a port. */
+/** A port number (`80`), an inclusive port range (`"8000:8999"`) or a port name. */
 export type Port = number | string;
 
 /** A protocol number (1-255) or a lower-case name: tcp, udp, icmp, icmpv6, sctp, udplite. */
@@ -14,22 +14,22 @@ export const PROTOCOL_NUMBERS: ReadonlyMap<string, number> = new Map([
   ["udplite", 136],
 ]);
 
-/** TCP, UDP and SCTP: what rules may have ports for. */
-const WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 132]);
+/** The protocols for which rules can match ports: TCP, UDP and SCTP. */
+const PROTOCOLS_WITH_PORTS: ReadonlySet<number> = new Set([6, 17, 132]);
 
-/** The number of a protocol given by number or lower-case name; undefined for what is neither. */
+/** Returns the IANA number of a protocol number or lowercase name, or undefined if the protocol is invalid. */
 export function protocolNumber(value: unknown): number | undefined {
   if (typeof value === "number") return Number.isInteger(value) && value >= 1 && value <= 255 ? value : undefined;
   return typeof value === "string" ? PROTOCOL_NUMBERS.get(value) : undefined;
 }
 
-/** True for TCP, UDP and SCTP, by name or number. */
+/** Returns whether a protocol name or number is TCP, UDP or SCTP. */
 export function hasPorts(value: unknown): boolean {
   const number = protocolNumber(value);
-  return number !== undefined && WITH_PORTS.has(number);
+  return number !== undefined && PROTOCOLS_WITH_PORTS.has(number);
 }
 
-/** Converts a v3 protocol (a number, or a name in any case) to its v1 form. Returns undefined if it is invalid. */
+/** Converts a v3 protocol (a number or case-insensitive name) to its v1 form. Returns undefined if it is invalid. */
 export function parseProtocol(value: unknown): Protocol | undefined {
   if (typeof value !== "string") return protocolNumber(value);
   if (/^\d{1,3}$/.test(value)) return protocolNumber(Number(value));
@@ -37,7 +37,7 @@ export function parseProtocol(value: unknown): Protocol | undefined {
   return PROTOCOL_NUMBERS.has(name) ? name : undefined;
 }
 
-/** RFC 6335 section 5.1. */
+/** Matches a valid port name (RFC 6335, section 5.1). */
 export const PORT_NAME = /^(?=.{1,15}$)(?=.*[a-z])(?!.*--)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/;
 
 /** Converts `80`, `"80"`, `"80:90"` or a name to its v1 form. Returns undefined if the port is invalid. */
@@ -52,7 +52,7 @@ export function parsePort(value: unknown): Port | undefined {
   return first === last ? first : `${first}:${last}`;
 }
 
-/** True for a port number or range, false for a name. */
+/** Returns whether a port is a number or range rather than a name. */
 export function isNumericPort(port: Port): boolean {
   return typeof port === "number" || /^[\d:]+$/.test(port);
 }

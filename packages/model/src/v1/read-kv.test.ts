@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readKV } from "./read-kv.ts";
 
-test("readKV() takes the tier of a policy out of an older path", () => {
+test("readKV() copies the tier from a legacy policy path to the value", () => {
   const read = readKV("/calico/v1/policy/tier/t/policy/ns%2fx", { selector: "all()" });
   assert.deepEqual(read, {
     key: { type: "Policy", kind: "NetworkPolicy", namespace: "ns", name: "x" },
@@ -13,7 +13,7 @@ test("readKV() takes the tier of a policy out of an older path", () => {
   assert.equal(readKV("/calico/v1/policy/tier/t/policy/x", "odd")?.value, "odd");
 });
 
-test("readKV() leaves the value of every other key alone, and gives the path that the key has", () => {
+test("readKV() normalizes the path and leaves other values unchanged", () => {
   const value = { order: 1 };
   assert.equal(readKV("/calico/v1/policy/tier/t/metadata", value)?.value, value);
   assert.equal(readKV("calico/v1/config/X", "1")?.path, "/calico/v1/config/X");

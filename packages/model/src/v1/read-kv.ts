@@ -2,19 +2,19 @@ import { isObject } from "../v3/json-object.ts";
 import type { Key } from "./key.ts";
 import { formatKey, legacyTierOf, parseKey } from "./path.ts";
 
-/** A key and its value from outside, in the form of this version. The value's shape is not checked. */
-export interface ReadKV {
+/** A received key-value pair, upgraded to the current format. The value has not been validated. */
+export interface ParsedKV {
   readonly key: Key;
-  /** `formatKey(key)`. */
+  /** The canonical path of the key. */
   readonly path: string;
   readonly value: unknown;
 }
 
 /**
- * Reads a path and its value; `undefined` for a path that is none of our keys. A policy of an older writer, which has
- * its tier in the path only, gets it into its value.
+ * Parses the path of a key-value pair, or returns undefined if the path is unknown. For a legacy policy path, copies
+ * the tier from the path to the value.
  */
-export function readKV(path: string, value: unknown): ReadKV | undefined {
+export function readKV(path: string, value: unknown): ParsedKV | undefined {
   const key = parseKey(path);
   if (key === undefined) return undefined;
   const tier = key.type === "Policy" ? legacyTierOf(path) : undefined;

@@ -19,10 +19,13 @@ import { hasPorts, isNumericPort, PROTOCOL_NUMBERS, protocolNumber } from "./pro
 /** Labels or annotations: a Map in memory and on the wire, an object in JSON. */
 export type LabelMap = ReadonlyMap<string, string>;
 
-/** Spelling is not checked: a label that no selector can name is harmless, but a missing endpoint is not. */
+/**
+ * The schema of a label map. Label syntax is not checked, because an unselectable label does less harm than a rejected
+ * endpoint.
+ */
 export const labelMap = refine<LabelMap>(
   { ...v.custom<LabelMap>((value) => value instanceof Map), expects: "a map of labels" },
-  // v.map() would copy every endpoint's labels.
+  // Validate in place, because Valibot's map schema would copy every endpoint's labels.
   inspect(
     (labels, report) => {
       for (const [key, value] of labels) {
@@ -41,7 +44,7 @@ const protocol = intOrString(
   ),
 );
 const nets = list(string(net));
-/** Deprecated; the rule scanner merges it with the list. */
+/** The deprecated single-CIDR rule fields. The rule scanner merges them into the corresponding CIDR lists. */
 const singleNet = string(orEmpty(net));
 const ports = list(rulePort);
 
@@ -50,14 +53,14 @@ const httpMatch = strictObject({
   paths: list(v.union([v.strictObject({ exact: v.string() }), v.strictObject({ prefix: v.string() })])),
 });
 
-/** Passed on to other components; nftables cannot match HTTP. */
+/** The HTTP conditions of a rule. They are only forwarded to other components, because nftables cannot match HTTP. */
 export type HTTPMatch = Infer<typeof httpMatch>;
 
 export const rule = strictObject(
   {
-    /** "" means allow. */
+    /** The rule's action. An empty string means allow. */
     action: oneOf("allow", "deny", "log", "next-tier", "pass", ""),
-    /** Default: both, unless the protocol implies a family. */
+    /** The IP version to match. Defaults to both versions, unless the protocol implies a version. */
     ip_version: oneOf(4, 6),
     protocol,
     icmp_type: integer(0, 254),
@@ -87,7 +90,7 @@ export const rule = strictObject(
     "!dst_nets": nets,
     "!dst_selector": v1Selector,
     "!dst_ports": ports,
-    /** The `orig_` fields record the resource's own text for display. They are not conditions. */
+    /** The `orig_` fields record the selectors as written in the resource, for display. They do not affect matching. */
     orig_src_selector: v1Selector,
     orig_src_namespace_selector: v1Selector,
     orig_dst_selector: v1Selector,
@@ -105,13 +108,13 @@ export const rule = strictObject(
   inspect((value, report) => {
     if (hasPorts(value.protocol)) return;
     for (const field of ["src_ports", "dst_ports", "!src_ports", "!dst_ports"] as const) {
-      // A named port brings its own protocol.
+      // A rule with only named ports may omit the protocol, because each named port defines its own.
       if (value[field]?.some((port) => isPresent(value.protocol) || isNumericPort(port)))
         report("Ports need protocol tcp, udp or sctp", field);
     }
   }),
   inspect((value, report) => {
-    const message = "An ICMP code needs an ICMP type";
+    const message = "An ICMP code requires an ICMP type";
     if (isPresent(value.icmp_code) && !isPresent(value.icmp_type)) report(message, "icmp_code");
     if (isPresent(value["!icmp_code"]) && !isPresent(value["!icmp_type"])) report(message, "!icmp_code");
   }),

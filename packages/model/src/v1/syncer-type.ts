@@ -1,5 +1,5 @@
-/** The four streams of KVs. Each has its own kinds, and a pipeline of its own on its way to the clients. */
+/** The four key-value streams that Typha serves. Each covers its own set of resource kinds and has its own pipeline. */
 export const SYNCER_TYPES = ["felix", "bgp", "tunnel-ip-allocation", "node-status"] as const;
 
-/** What a client asks for: each has its own set of kinds. */
+/** The stream that a client requests, which determines the resource kinds that it receives. */
 export type SyncerType = (typeof SYNCER_TYPES)[number];

@@ -1,35 +1,34 @@
 import type { Key } from "./key.ts";
 import type { Value } from "./value.ts";
 
-/** What the source believes the change to be; see {@link Update}. */
+/** The type of a change as reported by its source. It is only a hint; see {@link Update}. */
 export type UpdateType = "unknown" | "new" | "updated" | "deleted";
 
 /**
- * One change of one key. `value` undefined means that the key does not exist (deleted, or not valid): consumers
- * trust the value, never the update type.
+ * A change to one key. An undefined `value` means that the key was deleted or is invalid. Consumers must rely on
+ * `value`, not on `type`.
  */
 export interface Update {
   readonly key: Key;
-  /** `formatKey(key)`, kept because everybody needs it. */
+  /** The cached result of `formatKey(key)`. */
   readonly path: string;
   readonly value: Value | undefined;
-  /** Of the datastore, opaque. */
+  /** The opaque datastore revision of the change. */
   readonly revision: string;
   readonly type: UpdateType;
 }
 
-/** Where a syncer stands. A status may move backwards. */
+/** The sync status of a syncer. It can regress, for example from "in-sync" to "resync". */
 export type SyncStatus = "wait-for-ready" | "resync" | "in-sync";
 
 /**
- * What every source of KVs calls: a syncer, a sync client, a decoder of NDJSON.
- *
- * Order: calls come one at a time, in the order of the source; a status comes after all the KVs before it. No KV
- * comes while the status is wait-for-ready. A returned promise is back-pressure: the source waits for it before the
- * next call.
+ * Receives key-value updates from a source, such as a syncer, a sync client or an NDJSON decoder.
+ * Calls are serialized, and updates and status changes arrive in source order. No update arrives while the status is
+ * "wait-for-ready". A callback applies backpressure by returning a promise, which the source awaits before the next
+ * call.
  */
 export interface SyncerCallbacks {
   onStatusUpdated(status: SyncStatus): void | Promise<void>;
-  /** The list and its values are shared: nobody changes them. */
+  /** Receives a batch of updates. The list and its values are shared, and must not be modified. */
   onUpdates(updates: readonly Update[]): void | Promise<void>;
 }

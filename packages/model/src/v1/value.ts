@@ -69,17 +69,17 @@ const qosControls = refine(
       if (value > maxQosValue(name)) report(`Expected at most ${maxQosValue(name)}, found ${value}`, name);
   }),
 );
-/** Limits by name, such as `ingressBandwidth`, in bits, packets or connections. Rates are per second. */
+/** QoS limits by name, such as `ingressBandwidth`, in bits, packets or connections. Rates are per second. */
 export type QoSControls = Infer<typeof qosControls>;
 
 const workloadEndpoint = object({
   /** "active" or "inactive". An inactive endpoint drops all traffic. */
   state: expected(string()),
-  /** The host-side interface. */
+  /** The name of the workload's host-side interface. */
   name: required(string(nonEmpty)),
   active_instance_id: string(),
   mac: v.nullable(string(orEmpty(macAddress))),
-  /** Evaluated in order, after the policies. */
+  /** The endpoint's profiles, which are evaluated in order after the policies. */
   profile_ids: expected(list(string(nonEmpty))),
   ipv4_nets: expected(list(string(netOf(4)))),
   ipv6_nets: expected(list(string(netOf(6)))),
@@ -98,9 +98,9 @@ const workloadEndpoint = object({
 export type WorkloadEndpoint = Infer<typeof workloadEndpoint>;
 
 const hostEndpoint = object({
-  /** An interface, "*" for all, or "" to find the interface by its expected addresses. */
+  /** The interface name, "*" for all interfaces, or "" to find the interface by its expected addresses. */
   name: expected(string(hostInterface)),
-  /** These also represent the endpoint in IP sets. */
+  /** The addresses expected on the interface. They also represent the endpoint in IP sets. */
   expected_ipv4_addrs: expected(list(string(addressOf(4)))),
   expected_ipv6_addrs: expected(list(string(addressOf(6)))),
   labels: expected(labelMap),
@@ -115,25 +115,25 @@ const ruleLists = { inbound_rules: expected(list(rule)), outbound_rules: expecte
 const policy = object(
   {
     ...ruleLists,
-    /** Absent for the global kinds. */
+    /** The policy's namespace. Absent for global policies. */
     namespace: string(),
     tier: expected(string(orEmpty(v1Name))),
-    /** Lower first; absent sorts last. */
+    /** The policy's position in its tier, lowest first. A policy without an order is evaluated last. */
     order: number,
-    /** Includes the namespace of a namespaced policy. */
+    /** Selects the endpoints to which the policy applies. For a namespaced policy, it includes a namespace term. */
     selector: expected(v1Selector),
-    /** The three flags apply to host endpoints only. */
+    /** `untracked`, `pre_dnat` and `apply_on_forward` only affect host endpoints. */
     untracked: boolean,
     pre_dnat: boolean,
     apply_on_forward: boolean,
-    /** Empty or absent means both directions. */
+    /** The traffic directions to which the policy applies. Empty or absent means both. */
     types: list<string>(anyCaseOf("ingress", "egress")),
     performance_hints: list<string>(oneOf("AssumeNeededOnEveryNode"), unique),
     staged_action: string(),
     annotations: labelMap,
   },
   constraint({
-    message: "untracked and pre_dnat exclude each other",
+    message: "untracked and pre_dnat are mutually exclusive",
     field: "pre_dnat",
     violated: (value) => value.untracked === true && value.pre_dnat === true,
   }),
@@ -141,9 +141,11 @@ const policy = object(
 export type Policy = Infer<typeof policy>;
 
 const tier = object({
-  /** Lower first; absent sorts last. */
+  /** The tier's position in evaluation order, lowest first. A tier without an order is evaluated last. */
   order: number,
-  /** Applies when a policy of the tier selects the endpoint and no rule decides. */
+  /**
+   * The action taken when a policy in the tier selects the endpoint but no rule allows, denies or passes the packet.
+   */
   defaultAction: expected(oneOf("Deny", "Pass")),
 });
 export type Tier = Infer<typeof tier>;
@@ -154,12 +156,12 @@ export type ProfileRules = Infer<typeof profileRules>;
 const networkSet = object({
   nets: expected(list(string(net))),
   labels: expected(labelMap),
-  /** A namespaced set inherits the labels of its namespace's profile. */
+  /** A namespaced network set inherits labels from its namespace's profile. */
   profile_ids: list(string(nonEmpty)),
 });
 export type NetworkSet = Infer<typeof networkSet>;
 
-/** "" disables the encapsulation. */
+/** The IPIP or VXLAN mode of an IP pool. An empty string disables the encapsulation. */
 const encapsulationMode = expected(oneOf("always", "cross-subnet", ""));
 
 const ipPool = object({
@@ -168,21 +170,21 @@ const ipPool = object({
   ipip: expected(string()),
   ipip_mode: encapsulationMode,
   vxlan_mode: encapsulationMode,
-  /** Traffic to destinations outside all pools gets the host's source address. */
+  /** Whether to masquerade traffic from this pool to destinations outside all IP pools. */
   masquerade: expected(boolean),
   ipam: expected(boolean),
-  /** Stops new assignments. Routes and NAT remain. */
+  /** Whether address assignment from the pool is disabled. Its routes and NAT rules stay in place. */
   disabled: expected(boolean),
   disableBGPExport: expected(boolean),
   assignment_mode: expected(oneOf("Automatic", "Manual")),
-  /** Empty means every use. */
+  /** The purposes for which the pool's addresses may be assigned. An empty list allows all of them. */
   allowed_uses: expected(list(string())),
 });
 export type IPPool = Infer<typeof ipPool>;
 
 const blockAttribute = object({
   handle_id: v.nullable(string()),
-  /** Keys include "node", "pod", "namespace" and "type". */
+  /** Details of the address owner, under keys such as "node", "pod", "namespace" and "type". */
   secondary: record(string()),
   alternateOwnerAttrs: record(string()),
   releasedAt: string(),
@@ -193,11 +195,11 @@ export type BlockAttribute = Infer<typeof blockAttribute>;
 const block = object(
   {
     cidr: required(string(net, masked)),
-    /** "host:<node>" or "virtual:<name>". */
+    /** The owner of the IPAM block: "host:<node>" or "virtual:<name>". */
     affinity: v.nullable(string()),
     /** For each address, an index into `attributes`, or null if it is free. */
     allocations: expected(list(v.nullable(integer(0)))),
-    /** Ordinals of the free addresses. */
+    /** The offsets of the free addresses within the block. */
     unallocated: expected(list(number)),
     attributes: expected(list(blockAttribute)),
     sequenceNumber: number,
@@ -220,7 +222,10 @@ const wireguard = object({
 });
 export type Wireguard = Infer<typeof wireguard>;
 
-/** HostConfig values that describe a node's tunnels. All others are settings, which the agent parses. */
+/**
+ * Schemas for the HostConfig values that describe a node's VXLAN tunnels. The agent parses other HostConfig values as
+ * settings.
+ */
 export const TUNNEL_CONFIG_SCHEMAS: ReadonlyMap<string, Schema> = new Map([
   ["IPv4VXLANTunnelAddr", string(orEmpty(addressOf(4)))],
   ["IPv6VXLANTunnelAddr", string(orEmpty(addressOf(6)))],

@@ -1,18 +1,21 @@
-/** Labels that every workload endpoint of Kubernetes carries. */
+/** The label that holds an endpoint's namespace. Every pod endpoint has it. */
 export const NAMESPACE_LABEL = "projectcalico.org/namespace";
-/** Its value is "k8s" for pods. */
+/** The label that holds an endpoint's orchestrator, which is "k8s" for pods. */
 export const ORCHESTRATOR_LABEL = "projectcalico.org/orchestrator";
-/** Absent where the pod's account has no name. */
+/** The label that holds the name of a pod's service account, if it has one. */
 export const SERVICE_ACCOUNT_LABEL = "projectcalico.org/serviceaccount";
 
-/** Before the labels that an endpoint has from the profile of its namespace, and of its service account. */
+/** The key prefix of labels that an endpoint inherits from its namespace. */
 export const NAMESPACE_LABEL_PREFIX = "pcns.";
-/** As {@link NAMESPACE_LABEL_PREFIX}, for the labels of the service account. */
+/** The key prefix of labels that an endpoint inherits from its service account. */
 export const SERVICE_ACCOUNT_LABEL_PREFIX = "pcsa.";
-/** Behind each of these prefixes: the name of the namespace or service account. */
+/**
+ * The label that holds the name of a namespace or service account. Endpoints inherit it with a `pcns.` or `pcsa.`
+ * prefix.
+ */
 export const NAME_LABEL = "projectcalico.org/name";
 
-/** A profile made of a namespace is `kns.<namespace>`, one made of a service account `ksa.<namespace>.<name>`. */
+/** The name prefix of namespace profiles: `kns.<namespace>`. */
 export const NAMESPACE_PROFILE_PREFIX = "kns.";
-/** See {@link NAMESPACE_PROFILE_PREFIX}. */
+/** The name prefix of service account profiles: `ksa.<namespace>.<name>`. */
 export const SERVICE_ACCOUNT_PROFILE_PREFIX = "ksa.";

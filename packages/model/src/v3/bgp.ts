@@ -40,12 +40,12 @@ import {
   selector,
   timestamp,
 } from "../schema/formats.ts";
-import { parseAsNumber } from "../v1/node-facts.ts";
+import { parseAsNumber } from "../v1/node-fields.ts";
 import { parsePort } from "../v1/protocol.ts";
 import type { JsonObject } from "./json-object.ts";
 import type { ResourceOf } from "./resource.ts";
 
-/** `64512`, "64512" or "0.64512" (RFC 5396). Zero means unset. */
+/** A BGP AS number, written as `64512`, "64512" or "0.64512" (RFC 5396). Zero means unset. */
 const asNumber = intOrString(
   expect("an AS number", (value) => !value || parseAsNumber(value) !== undefined, {
     minimum: 0,
@@ -104,7 +104,7 @@ const celIsSet = (field: string) => `(has(self.${field}) && self.${field} != ${f
 
 function exclusive(first: string, second: string): Check<JsonObject> {
   return constraint({
-    message: `${first} and ${second} exclude each other`,
+    message: `${first} and ${second} are mutually exclusive`,
     field: second,
     violated: (spec) => Boolean(spec[first] && spec[second]),
     cel: `!(${celIsSet(first)} && ${celIsSet(second)})`,

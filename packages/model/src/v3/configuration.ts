@@ -48,12 +48,15 @@ export const felixConfigurationSpec = object(
   },
   celRule(
     "!has(self.routeTableRange) || !has(self.routeTableRanges) || size(self.routeTableRanges) == 0",
-    "routeTableRange and routeTableRanges exclude each other",
+    "routeTableRange and routeTableRanges are mutually exclusive",
   ),
 );
 export type FelixConfigurationResource = ResourceOf<Infer<typeof felixConfigurationSpec> & Readonly<JsonObject>>;
 
-/** An invalid setting must reach the agent, which keeps its last good value or refuses to start. */
+/**
+ * Invalid Felix settings are reported but still forwarded, so that the agent keeps its last good value or refuses to
+ * start.
+ */
 export const felixConfigurationChecks: Check<FelixConfigurationResource>[] = [
   enforceable(
     inspect((resource, report) => {

@@ -15,55 +15,63 @@ const NP = "networking.k8s.io/v1";
 const RULE = { action: "Allow" };
 
 const ROWS: readonly (readonly [what: string, input: Resource, wantSpec: unknown])[] = [
-  ["a policy without rules is Ingress", calico("NetworkPolicy", {}), { tier: "default", types: ["Ingress"] }],
   [
-    "a policy with ingress rules is Ingress",
+    "sets types to Ingress for a policy without rules",
+    calico("NetworkPolicy", {}),
+    { tier: "default", types: ["Ingress"] },
+  ],
+  [
+    "sets types to Ingress for a policy with only ingress rules",
     calico("GlobalNetworkPolicy", { ingress: [RULE], tier: "" }),
     { ingress: [RULE], tier: "default", types: ["Ingress"] },
   ],
   [
-    "a policy with only egress rules is Egress",
+    "sets types to Egress for a policy with only egress rules",
     calico("StagedNetworkPolicy", { egress: [RULE], tier: "t" }),
     { egress: [RULE], tier: "t", types: ["Egress"] },
   ],
   [
-    "a policy with both is both",
+    "sets both types for a policy with ingress and egress rules",
     calico("StagedGlobalNetworkPolicy", { ingress: [RULE], egress: [RULE] }),
     { ingress: [RULE], egress: [RULE], tier: "default", types: ["Ingress", "Egress"] },
   ],
   [
-    "types that are named stay",
+    "keeps explicit types",
     calico("NetworkPolicy", { egress: [RULE], types: ["Ingress"] }),
     { egress: [RULE], types: ["Ingress"], tier: "default" },
   ],
   [
-    "a staged delete gets no types",
+    "does not set types for a staged deletion",
     calico("StagedNetworkPolicy", { stagedAction: "Delete" }),
     { stagedAction: "Delete", tier: "default" },
   ],
   [
-    "a Kubernetes policy without egress rules is Ingress",
+    "sets policyTypes to Ingress for a Kubernetes policy without egress rules",
     kubernetes(NP, "NetworkPolicy", { podSelector: {} }),
     { podSelector: {}, policyTypes: ["Ingress"] },
   ],
   [
-    "a Kubernetes policy with egress rules is both, its ports TCP",
+    "sets both policyTypes and the TCP protocol for a Kubernetes policy with egress ports",
     kubernetes(NP, "NetworkPolicy", { egress: [{ ports: [{ port: 80 }, { protocol: "UDP" }] }] }),
     { egress: [{ ports: [{ port: 80, protocol: "TCP" }, { protocol: "UDP" }] }], policyTypes: ["Ingress", "Egress"] },
   ],
   [
-    "a container port is TCP, the account default",
+    "sets the TCP protocol and the default service account for a pod",
     kubernetes("v1", "Pod", { containers: [{ ports: [{ containerPort: 80 }] }] }),
     { containers: [{ ports: [{ containerPort: 80, protocol: "TCP" }] }], serviceAccountName: "default" },
   ],
-  ["a tier is in order 1,000,000 and denies", calico("Tier", {}), { order: 1_000_000, defaultAction: "Deny" }],
   [
-    "the tier kube-admin passes",
+    "sets order 1,000,000 and default action Deny for a tier",
+    calico("Tier", {}),
+    { order: 1_000_000, defaultAction: "Deny" },
+  ],
+  [
+    "sets order 1,000 and default action Pass for the kube-admin tier",
     calico("Tier", { order: null }, { name: "kube-admin" }),
     { order: 1000, defaultAction: "Pass" },
   ],
   [
-    "an IPv6 pool has blocks of /122",
+    "sets block size 122 for an IPv6 pool",
     calico("IPPool", { cidr: "fd00::/48", vxlanMode: "Always" }),
     {
       cidr: "fd00::/48",
@@ -75,24 +83,24 @@ const ROWS: readonly (readonly [what: string, input: Resource, wantSpec: unknown
       assignmentMode: "Automatic",
     },
   ],
-  ["a spec of the wrong shape stays", calico("NetworkPolicy", "no"), "no"],
+  ["leaves a malformed spec unchanged", calico("NetworkPolicy", "no"), "no"],
 ];
 
-for (const [what, input, wantSpec] of ROWS) {
-  test(`applyDefaults() fills the spec: ${what}`, () => {
+for (const [description, input, wantSpec] of ROWS) {
+  test(`applyDefaults() ${description}`, () => {
     const before = structuredClone(input);
     assert.deepEqual(applyDefaults(input).spec, wantSpec);
     assert.deepEqual(input, before);
   });
 }
 
-test("applyDefaults() puts a namespaced object without a namespace into default", () => {
+test("applyDefaults() sets a missing namespace to default", () => {
   assert.equal(applyDefaults(calico("NetworkPolicy", {})).metadata.namespace, "default");
   assert.equal(applyDefaults(calico("NetworkPolicy", {}, { namespace: "" })).metadata.namespace, "default");
   assert.equal(applyDefaults(calico("NetworkPolicy", {}, { namespace: "shop" })).metadata.namespace, "shop");
 });
 
-test("applyDefaults() takes the namespace off an object of a kind without one", () => {
+test("applyDefaults() removes the namespace from a cluster-scoped resource", () => {
   assert.deepEqual(applyDefaults(calico("Tier", {}, { namespace: "shop" })).metadata, { name: "x" });
 });
 
@@ -102,7 +110,7 @@ test("applyDefaults() labels a Namespace with its name", () => {
   assert.ok(!("spec" in namespace) || namespace.spec === undefined);
 });
 
-test("applyDefaults() labels a workload endpoint with what it is, whatever is written there", () => {
+test("applyDefaults() overwrites the identity labels of a workload endpoint", () => {
   const spec = { node: "n", orchestrator: "openstack", workload: "vm", serviceAccountName: "robot" };
   const labels = { app: "web", "projectcalico.org/namespace": "other" };
   assert.deepEqual(applyDefaults(calico("WorkloadEndpoint", spec, { namespace: "shop", labels })).metadata.labels, {
@@ -116,7 +124,7 @@ test("applyDefaults() labels a workload endpoint with what it is, whatever is wr
   });
 });
 
-test("applyDefaults() leaves a kind that it does not know alone", () => {
+test("applyDefaults() returns a resource of an unknown kind unchanged", () => {
   const deployment = kubernetes("apps/v1", "Deployment", { replicas: 1 });
   assert.equal(applyDefaults(deployment), deployment);
 });

@@ -1,20 +1,20 @@
 import { FELIX_CONFIGURATION_DEFAULTS } from "@bulrush/config";
 import { NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL } from "../v1/well-known.ts";
-import { CALICO_CRD_V1, CALICO_V3, kindFacts } from "./kind.ts";
+import { CALICO_CRD_V1, CALICO_V3, lookupKind } from "./kind.ts";
 import { blockSizesOf, IP_POOL_DEFAULTS } from "./ipam.ts";
 import type { Resource, ResourceMetadata } from "./resource.ts";
 import { calicoPolicyTypes, kubernetesPolicyTypes, tierDefaults } from "./policy-defaults.ts";
 import { isObject, type JsonObject } from "./json-object.ts";
 
-type Fill = (spec: JsonObject, resource: Resource) => JsonObject;
+type Defaulter = (spec: JsonObject, resource: Resource) => JsonObject;
 
-const calicoPolicy: Fill = (spec) => ({
+const calicoPolicy: Defaulter = (spec) => ({
   ...spec,
   tier: spec["tier"] === undefined || spec["tier"] === "" ? "default" : spec["tier"],
   ...(spec["stagedAction"] === "Delete" ? {} : calicoPolicyTypes(spec)),
 });
 
-const kubernetesPolicy: Fill = (spec) => {
+const kubernetesPolicy: Defaulter = (spec) => {
   const out: JsonObject = { ...spec, ...(spec["stagedAction"] === "Delete" ? {} : kubernetesPolicyTypes(spec)) };
   for (const direction of ["ingress", "egress"]) {
     const rules = spec[direction];
@@ -26,16 +26,16 @@ const kubernetesPolicy: Fill = (spec) => {
   return out;
 };
 
-const ipPool: Fill = (spec) => ({
+const ipPool: Defaulter = (spec) => ({
   blockSize: blockSizesOf(typeof spec["cidr"] === "string" ? spec["cidr"] : "").default,
   ...IP_POOL_DEFAULTS,
   ...withoutEmpty(spec),
 });
 
-const felixConfiguration: Fill = (spec, resource) =>
+const felixConfiguration: Defaulter = (spec, resource) =>
   resource.metadata.name === "default" ? { ...FELIX_CONFIGURATION_DEFAULTS, ...spec } : spec;
 
-const pod: Fill = (spec) => {
+const pod: Defaulter = (spec) => {
   const account = spec["serviceAccountName"] || spec["serviceAccount"] || "default";
   return {
     ...spec,
@@ -45,13 +45,13 @@ const pod: Fill = (spec) => {
   };
 };
 
-const service: Fill = (spec) => ({
+const service: Defaulter = (spec) => ({
   type: "ClusterIP",
   ...spec,
   ...(Array.isArray(spec["ports"]) && { ports: portsWithDefaults(spec["ports"]) }),
 });
 
-const FILLS: Readonly<Record<string, Fill>> = {
+const DEFAULTERS: Readonly<Record<string, Defaulter>> = {
   [`${CALICO_V3} NetworkPolicy`]: calicoPolicy,
   [`${CALICO_V3} GlobalNetworkPolicy`]: calicoPolicy,
   [`${CALICO_V3} StagedNetworkPolicy`]: calicoPolicy,
@@ -66,8 +66,8 @@ const FILLS: Readonly<Record<string, Fill>> = {
 };
 
 /**
- * A workload endpoint carries the labels of what it is, whatever is written there: policy of its namespace finds it by
- * them. Calico's own client stores them so.
+ * Returns a workload endpoint's labels with the namespace, orchestrator and service account labels overwritten, as
+ * Calico's client does. Policies depend on these labels to select the endpoint.
  */
 function endpointLabels({ metadata, spec }: Resource, namespace: string): Readonly<Record<string, string>> {
   const { orchestrator, serviceAccountName: account } = isObject(spec) ? spec : {};
@@ -80,18 +80,17 @@ function endpointLabels({ metadata, spec }: Resource, namespace: string): Readon
 }
 
 /**
- * The resource as an API server would have stored it: the namespace `default` where a namespaced object names none
- * (and none on the other kinds), policy types from rules, protocol TCP, the tier `default`, a Namespace's own name
- * label, the labels of a workload endpoint, and so on. Fields of the wrong shape are left as they are, for validation to name. Pure; the input is not
- * changed. A kind that we do not read comes back as it was.
+ * Returns the resource with the defaults that an API server would apply, such as the namespace, tier, policy types,
+ * port protocols and identity labels. Removes the namespace from cluster-scoped kinds. Malformed fields are left for
+ * validation to report, and unknown kinds are returned unchanged. The input is not modified.
  */
 export function applyDefaults(resource: Resource): Resource {
-  const facts = kindFacts(resource.apiVersion, resource.kind);
-  if (facts === undefined) return resource;
-  const out: JsonObject = { ...resource, metadata: metadataWithDefaults(resource, facts.namespaced) };
-  const fill = FILLS[`${facts.apiVersion} ${facts.kind}`];
+  const info = lookupKind(resource.apiVersion, resource.kind);
+  if (info === undefined) return resource;
+  const out: JsonObject = { ...resource, metadata: metadataWithDefaults(resource, info.namespaced) };
+  const defaulter = DEFAULTERS[`${info.apiVersion} ${info.kind}`];
   const spec = resource.spec ?? {};
-  if (fill !== undefined && isObject(spec)) out["spec"] = fill(spec, resource);
+  if (defaulter !== undefined && isObject(spec)) out["spec"] = defaulter(spec, resource);
   if (resource.kind === "EndpointSlice" && Array.isArray(out["ports"])) out["ports"] = portsWithDefaults(out["ports"]);
   return out as unknown as Resource;
 }
@@ -100,8 +99,8 @@ function metadataWithDefaults(resource: Resource, namespaced: boolean): Resource
   const { namespace, ...rest } = resource.metadata;
   let metadata: ResourceMetadata = rest;
   if (namespaced) {
-    const named = namespace !== undefined && (namespace as string | null) !== null && namespace !== "";
-    metadata = { ...rest, namespace: named ? namespace : "default" };
+    const hasNamespace = namespace !== undefined && (namespace as string | null) !== null && namespace !== "";
+    metadata = { ...rest, namespace: hasNamespace ? namespace : "default" };
   }
   if (resource.kind === "Namespace" && resource.apiVersion === "v1") {
     metadata = { ...metadata, labels: { ...metadata.labels, "kubernetes.io/metadata.name": metadata.name } };
@@ -112,17 +111,17 @@ function metadataWithDefaults(resource: Resource, namespaced: boolean): Resource
   return metadata;
 }
 
-/** Absent, null and "" are one for the fields that have a default. */
+/** Removes null and empty-string fields, so that their defaults apply. */
 function withoutEmpty(spec: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(spec).filter(([, value]) => value !== null && value !== ""));
 }
 
-/** True for both names under which Calico's kinds are stored. */
+/** Returns whether an API version is `projectcalico.org/v3` or `crd.projectcalico.org/v1`. */
 export function isCalicoVersion(apiVersion: string): boolean {
   return apiVersion === CALICO_V3 || apiVersion === CALICO_CRD_V1;
 }
 
-/** Ports of any Kubernetes shape, with protocol TCP where none is named. */
+/** Defaults the protocol of each Kubernetes port entry to TCP. */
 function portsWithDefaults(ports: readonly unknown[]): readonly unknown[] {
   return ports.map((port) => {
     if (!isObject(port)) return port;
@@ -131,7 +130,6 @@ function portsWithDefaults(ports: readonly unknown[]): readonly unknown[] {
   });
 }
 
-/** Containers with the defaults of their ports. */
 function containersWithDefaults(containers: readonly unknown[]): readonly unknown[] {
   return containers.map((container) =>
     isObject(container) && Array.isArray(container["ports"])

@@ -40,7 +40,7 @@ import { hasPorts } from "../v1/protocol.ts";
 import type { ResourceOf } from "./resource.ts";
 
 const nodeName = string(nonEmpty, enforceable(dnsSubdomain));
-/** In evaluation order. */
+/** The names of an endpoint's profiles, in evaluation order. */
 const profiles = list(string(v1Name));
 
 const portFields = {
@@ -53,13 +53,16 @@ const portFields = {
 export const hostEndpointSpec = strictObject(
   {
     node: required(describe("The node that has the interface.", nodeName)),
-    interfaceName: describe('An interface, or "*" for all.', string(hostInterface)),
-    expectedIPs: describe("Addresses of the interface. They identify it if it is not named.", list(string(address))),
+    interfaceName: describe('The interface name, or "*" for all interfaces.', string(hostInterface)),
+    expectedIPs: describe(
+      "The addresses of the interface. They identify the interface if interfaceName is not set.",
+      list(string(address)),
+    ),
     profiles,
     ports: list(tolerantObject({ name: required(string(v1Name, enforceable(portName))), ...portFields })),
   },
   constraint({
-    message: "expected an interface or expectedIPs",
+    message: "interfaceName or expectedIPs is required",
     field: "interfaceName",
     violated: (spec) => !spec.interfaceName && !spec.expectedIPs?.length,
     cel: "(has(self.interfaceName) && self.interfaceName != '') || (has(self.expectedIPs) && size(self.expectedIPs) > 0)",
@@ -85,7 +88,7 @@ const nat = tolerantObject(
 );
 export type NatSpec = Infer<typeof nat>;
 
-/** Conversion clamps each limit to the range that the kernel supports. */
+/** The QoS limits of a workload endpoint. Conversion clamps each limit to the range that the kernel supports. */
 const qosControls = refine(
   record(v.nullish(intOrString())),
   inspect((controls, report) => {
@@ -109,8 +112,8 @@ export const workloadEndpointSpec = object(
     pod: string(),
     endpoint: expected(string()),
     serviceAccountName: string(),
-    /** A wider network would claim the addresses of other workloads. */
-    ipNetworks: list(string(net, netWhere("a network of one address", isHostCidr))),
+    /** The workload's addresses. Subnets are rejected, because they would claim the addresses of other workloads. */
+    ipNetworks: list(string(net, netWhere("a single address (/32 or /128)", isHostCidr))),
     ipNATs: list(nat),
     ipv4Gateway: string(orEmpty(addressOf(4))),
     ipv6Gateway: string(orEmpty(addressOf(6))),

@@ -31,7 +31,7 @@ import {
 import { cidr, masked, maxLength, net, nonEmpty, notLinkLocal, selector, timestamp } from "../schema/formats.ts";
 import { isPresent, type JsonObject } from "./json-object.ts";
 
-/** Defaults that do not depend on other fields, and are therefore also in the CRD. */
+/** The IPPool defaults that do not depend on other fields. The CRD applies them too. */
 export const IP_POOL_DEFAULTS = {
   ipipMode: "Never",
   vxlanMode: "Never",
@@ -42,7 +42,7 @@ export const IP_POOL_DEFAULTS = {
 
 const defaultOf = (field: keyof typeof IP_POOL_DEFAULTS) => openApi({ default: IP_POOL_DEFAULTS[field] });
 
-/** The prefix lengths that a block of the pool may have. */
+/** Returns the allowed range and the default of an IP pool's block size, as prefix lengths. */
 export function blockSizesOf(poolCidr: string) {
   return poolCidr.includes(":") ? { min: 116, max: 128, default: 122 } : { min: 20, max: 32, default: 26 };
 }
@@ -62,7 +62,7 @@ const poolFields = tolerantObject({
   natOutgoing: describe("Masquerade traffic to destinations outside all pools.", boolean),
   disabled: describe("Stop assigning addresses from the pool.", boolean),
   disableBGPExport: boolean,
-  // The next three fields affect only address assignment, so an error in them must not remove the pool's routes.
+  // The block size and selectors only affect address assignment, so an error in them must not remove the pool's routes.
   blockSize: passThrough(describe("Prefix length of a block. Default: 26, and 122 for IPv6.", integer(20, 128))),
   nodeSelector: passThrough(
     describe("The nodes that take addresses from the pool.", refine(selector, defaultOf("nodeSelector"))),
@@ -100,7 +100,7 @@ const CEL_NOT_LOAD_BALANCER = "!(has(self.allowedUses) && 'LoadBalancer' in self
 
 const POOL_CONSTRAINTS: Constraint<IPPoolSpec>[] = [
   {
-    message: "blockSize is from 20 to 32 for IPv4 and from 116 to 128 for IPv6",
+    message: "blockSize must be from 20 to 32 for IPv4 and from 116 to 128 for IPv6",
     field: "blockSize",
     violated: (pool) => !hasValidBlockSize(pool),
     cel: `!has(self.blockSize) || (${CEL_IPV6} ? self.blockSize >= 116 && self.blockSize <= 128 : self.blockSize >= 20 && self.blockSize <= 32)`,
@@ -112,7 +112,7 @@ const POOL_CONSTRAINTS: Constraint<IPPoolSpec>[] = [
     cel: `!isCIDR(self.cidr) || cidr(self.cidr).prefixLength() <= (has(self.blockSize) ? self.blockSize : (${CEL_IPV6} ? 122 : 26))`,
   },
   {
-    message: "ipipMode and vxlanMode exclude each other",
+    message: "ipipMode and vxlanMode are mutually exclusive",
     field: "vxlanMode",
     violated: (pool) => isEnabled(pool.ipipMode) && isEnabled(pool.vxlanMode),
     cel: `!(${celEnabled("ipipMode")} && ${celEnabled("vxlanMode")})`,
@@ -136,7 +136,7 @@ const POOL_CONSTRAINTS: Constraint<IPPoolSpec>[] = [
     cel: `${CEL_NOT_LOAD_BALANCER} || !(${celEnabled("ipipMode")} || ${celEnabled("vxlanMode")})`,
   },
   {
-    message: "a LoadBalancer pool must be exported",
+    message: "a LoadBalancer pool cannot disable BGP export",
     field: "disableBGPExport",
     violated: (pool) => isForLoadBalancers(pool) && pool.disableBGPExport === true,
     cel: `${CEL_NOT_LOAD_BALANCER} || !(has(self.disableBGPExport) && self.disableBGPExport)`,
@@ -151,10 +151,10 @@ const POOL_CONSTRAINTS: Constraint<IPPoolSpec>[] = [
 
 export const ipPoolSpec = refine(
   poolFields,
-  celRule("isCIDR(self.cidr) && cidr(self.cidr).masked() == cidr(self.cidr)", "cidr has host bits"),
+  celRule("isCIDR(self.cidr) && cidr(self.cidr).masked() == cidr(self.cidr)", "cidr must not have host bits set"),
   celRule(
     `!isCIDR(self.cidr) || (${CEL_IPV6} ? !cidr('fe80::/10').containsCIDR(self.cidr) : !cidr('169.254.0.0/16').containsCIDR(self.cidr))`,
-    "cidr is link-local",
+    "cidr must not be link-local",
   ),
   ...POOL_CONSTRAINTS.map((entry) => enforceable(constraint(entry))),
   celRule("self.cidr == oldSelf.cidr", "cidr cannot be changed"),
@@ -170,7 +170,10 @@ export const ipReservationSpec = object({
 
 const ownerAttributes = v.nullable(record(string()));
 
-/** Requires fields that readers can do without, such as an empty list that Go writes as null. */
+/**
+ * Requires fields in the CRD, but reports their absence as a non-blocking error. Go writes an empty list as null, for
+ * example.
+ */
 function requiredByApi(fields: string[]): Check<JsonObject> {
   const violated = (spec: JsonObject) => fields.filter((name) => !isPresent(spec[name])).map((name) => [name]);
   return enforceable({
@@ -226,7 +229,7 @@ export const ipamHandleSpec = object({
 export const ipamConfigSpec = object({
   strictAffinity: required(describe("Forbid borrowing addresses from another host's block.", boolean)),
   autoAllocateBlocks: required(describe("Claim a new block when a host needs one.", boolean)),
-  maxBlocksPerHost: describe("0 means no limit.", integer(0, 1_000_000)),
+  maxBlocksPerHost: describe("The maximum number of blocks per host. 0 means no limit.", integer(0, 1_000_000)),
   ipCooldownSeconds: describe("How long an address stays unused after its release.", integer(0)),
 });
 
@@ -237,7 +240,9 @@ const affinityFields = {
   cidr: required(string(cidr)),
 };
 
-/** Accepts `deleted` in the form of either API group, because a manifest may have come from the other one. */
+/**
+ * The BlockAffinity spec. `deleted` may be a boolean or a string, because Calico's two API groups use different types.
+ */
 export const blockAffinitySpec = object(
   {
     ...affinityFields,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isLikelyOurs } from "./kind.ts";
+import { isLikelyTypo } from "./kind.ts";
 
 const ROWS: readonly (readonly [apiVersion: string, kind: string, isOurs: boolean])[] = [
   ["projectcalico.org/v3", "NetworkPolicies", true],
@@ -22,6 +22,6 @@ const ROWS: readonly (readonly [apiVersion: string, kind: string, isOurs: boolea
   ["policy/v1", "PodDisruptionBudget", false],
 ];
 
-for (const [apiVersion, kind, isOurs] of ROWS)
-  test(`isLikelyOurs() takes ${kind} of ${apiVersion} for ${isOurs ? "a slip" : "somebody else's"}`, () =>
-    assert.equal(isLikelyOurs(apiVersion, kind), isOurs));
+for (const [apiVersion, kind, isTypo] of ROWS)
+  test(`isLikelyTypo() treats ${apiVersion} ${kind} as ${isTypo ? "a typo" : "an unrelated resource"}`, () =>
+    assert.equal(isLikelyTypo(apiVersion, kind), isTypo));

@@ -66,26 +66,29 @@ export const CALICO_V3 = "projectcalico.org/v3";
 export const CALICO_CRD_V1 = "crd.projectcalico.org/v1";
 
 interface Declaration {
-  /** Default: {@link CALICO_V3}. */
+  /** The API version of the kind. Defaults to {@link CALICO_V3}. */
   readonly apiVersion?: string;
   readonly plural: string;
   /** Names that bulrushctl accepts in addition to the CRD's short names. */
   readonly aliases?: readonly string[];
   readonly namespaced?: boolean;
-  /** The kind that drivers convert this one to. Default: it has its own list. */
+  /**
+   * The datastore kind to which drivers convert this kind, such as WorkloadEndpoint for Pod. Defaults to the kind
+   * itself.
+   */
   readonly listedAs?: string;
   /** The kind belongs to an add-on, so a healthy cluster need not serve it. */
   readonly optional?: boolean;
   /** Reject unknown top-level fields, such as a misindented `selector`. */
   readonly strict?: boolean;
-  /** Default: a DNS subdomain. */
+  /** Validates `metadata.name`. By default, the name must be a DNS subdomain. */
   readonly name?: Check<string>;
   readonly spec?: Schema;
-  /** Also gives the CRD a status subresource. */
+  /** The schema of the status. Setting it also adds a status subresource to the CRD. */
   readonly status?: Schema;
-  /** Further top-level fields. */
+  /** Schemas for top-level fields other than metadata, spec and status. */
   readonly fields?: Fields;
-  /** Checks of the whole resource. */
+  /** Validation checks that apply to the resource as a whole. */
   readonly checks?: readonly Check<never>[];
   /** Set if Bulrush ships a CRD for the kind. */
   readonly crd?: {
@@ -94,12 +97,12 @@ interface Declaration {
     readonly columns?: readonly ReturnType<typeof column>[];
     /** Restricts a Calico kind to one of the two API groups. */
     readonly only?: string;
-    /** The spec in {@link CALICO_CRD_V1}, if it differs. */
+    /** The spec schema for {@link CALICO_CRD_V1}, if it differs from the v3 schema. */
     readonly legacySpec?: Schema;
   };
 }
 
-/** A `kubectl get` column that shows a field of the spec. */
+/** Defines a `kubectl get` column that shows a field of the spec. */
 function column(name: string, field: string, type: "string" | "integer" | "number" | "boolean" = "string") {
   return { name, type, jsonPath: `.spec.${field}` };
 }
@@ -108,12 +111,12 @@ const POLICY_COLUMNS = [column("Tier", "tier"), column("Order", "order", "number
 const STAGED_ACTION = column("Action", "stagedAction");
 const CONTROLLER_STATUS = passThrough(object({}));
 
-/** Keeps only the names and `listedAs` in the table's type. */
+/** Returns the kind table unchanged, with a type that keeps only the kind names and `listedAs` as literals. */
 function declare<const T extends Record<string, Declaration>>(table: T) {
   return table as { [Name in keyof T]: Declaration & Pick<T[Name], keyof T[Name] & "listedAs"> };
 }
 
-/** Keyed by kind. Kinds that are not Calico's have the prefix `Kubernetes`, because some names exist in both APIs. */
+/** The declarations by kind. Non-Calico kinds have the prefix `Kubernetes`, because some names exist in both APIs. */
 const DECLARATIONS = declare({
   BGPConfiguration: {
     plural: "bgpconfigurations",
@@ -408,13 +411,13 @@ const DECLARATIONS = declare({
 
 type Declarations = typeof DECLARATIONS;
 
-/** The name of a list that drivers watch. */
+/** A resource kind that datastore drivers can list and watch. */
 export type DatastoreKind = {
   [Name in keyof Declarations]: Declarations[Name] extends { listedAs: infer List } ? List : Name;
 }[keyof Declarations];
 
 /** A kind's declaration with its defaults resolved. */
-export interface KindFacts extends Declaration {
+export interface KindInfo extends Declaration {
   readonly apiVersion: string;
   readonly kind: string;
   readonly namespaced: boolean;
@@ -423,7 +426,7 @@ export interface KindFacts extends Declaration {
   readonly schema: Schema;
 }
 
-function resolve(key: string, declaration: Declaration): KindFacts {
+function resolve(key: string, declaration: Declaration): KindInfo {
   const { apiVersion = CALICO_V3, namespaced = false, listedAs = key, name = dnsSubdomain } = declaration;
   const { spec = object({}), status = CONTROLLER_STATUS, checks = [] } = declaration;
   const fields = { ...commonFields(name, namespaced), spec, status, ...declaration.fields };
@@ -437,29 +440,31 @@ function resolve(key: string, declaration: Declaration): KindFacts {
   };
 }
 
-/** Every kind by its key in the registry. Each datastore, policy and v1 resource kind is such a key. */
+/** Resource kinds by registry key. Every DatastoreKind, PolicyKind and ResourceKind is a valid key. */
 export const KIND_BY_KEY = Object.fromEntries(
   Object.entries(DECLARATIONS).map(([key, declaration]) => [key, resolve(key, declaration)]),
-) as Readonly<Record<keyof Declarations, KindFacts>>;
+) as Readonly<Record<keyof Declarations, KindInfo>>;
 
 /** Every kind that Bulrush reads, Calico's first. */
-export const KINDS: readonly KindFacts[] = Object.values(KIND_BY_KEY);
+export const KINDS: readonly KindInfo[] = Object.values(KIND_BY_KEY);
 
 export const DATASTORE_KINDS: readonly DatastoreKind[] = [...new Set(KINDS.map(({ listedAs }) => listedAs))];
 
 const BY_KIND = Map.groupBy(KINDS, ({ kind }) => kind);
 
-/** Looks up a kind as a manifest names it. Calico's kinds are found under both API groups. */
-export function kindFacts(apiVersion: string, kind: string): KindFacts | undefined {
-  const wanted = apiVersion === CALICO_CRD_V1 ? CALICO_V3 : apiVersion;
-  return BY_KIND.get(kind)?.find((facts) => facts.apiVersion === wanted);
+/** Looks up a kind by the `apiVersion` and `kind` of a manifest. Calico's kinds are found under both API groups. */
+export function lookupKind(apiVersion: string, kind: string): KindInfo | undefined {
+  const normalizedVersion = apiVersion === CALICO_CRD_V1 ? CALICO_V3 : apiVersion;
+  return BY_KIND.get(kind)?.find((info) => info.apiVersion === normalizedVersion);
 }
 
 function groupOf(apiVersion: string): string {
   return apiVersion.slice(0, Math.max(0, apiVersion.indexOf("/")));
 }
 
-const OUR_GROUPS = new Set([CALICO_CRD_V1, ...KINDS.map(({ apiVersion }) => apiVersion)].map(groupOf).filter(Boolean));
+const SUPPORTED_GROUPS = new Set(
+  [CALICO_CRD_V1, ...KINDS.map(({ apiVersion }) => apiVersion)].map(groupOf).filter(Boolean),
+);
 
 /** Kind names that other projects also use. */
 const SHARED_NAMES = new Set([
@@ -470,10 +475,10 @@ const SHARED_NAMES = new Set([
   "IPPool",
 ]);
 
-/** Whether an unknown kind is more likely a typo than another project's resource. */
-export function isLikelyOurs(apiVersion: string, kind: string): boolean {
+/** Returns whether an unknown kind is more likely a typo than another project's resource. */
+export function isLikelyTypo(apiVersion: string, kind: string): boolean {
   const group = groupOf(apiVersion);
-  if (OUR_GROUPS.has(group)) return true;
+  if (SUPPORTED_GROUPS.has(group)) return true;
   if (!BY_KIND.has(kind)) return false;
-  return group === "" || !SHARED_NAMES.has(kind) || nearestName(group, OUR_GROUPS) !== undefined;
+  return group === "" || !SHARED_NAMES.has(kind) || nearestName(group, SUPPORTED_GROUPS) !== undefined;
 }

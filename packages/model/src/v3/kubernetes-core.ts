@@ -51,7 +51,7 @@ export const podSpec = object({
   initContainers: list(container),
 });
 export const podStatus = object({
-  /** In "Succeeded" and "Failed", the pod's addresses may already be reused. */
+  /** The pod phase. In "Succeeded" and "Failed", the pod's addresses may already have been reassigned. */
   phase: string(),
   podIP: string(orEmpty(address)),
   podIPs: list(object({ ip: required(string(address)) })),
@@ -76,7 +76,7 @@ type KubernetesNodeSpec = Infer<typeof kubernetesNodeSpec>;
 type KubernetesNodeStatus = Infer<typeof kubernetesNodeStatus>;
 export type KubernetesNodeResource = ResourceOf<KubernetesNodeSpec, KubernetesNodeStatus>;
 
-/** RFC 1035. */
+/** A Service name must be an RFC 1035 DNS label. */
 export const serviceName = matching(
   "a name of at most 63 lower-case letters, digits and -, beginning with a letter",
   /^[a-z](?:[-a-z0-9]*[a-z0-9])?$/,
@@ -116,7 +116,7 @@ export const endpointSliceFields = {
   endpoints: list(
     object({
       addresses: list(string()),
-      /** An absent condition is unknown, which counts as ready. */
+      /** An endpoint with no `ready` condition is treated as ready. */
       conditions: object({ ready: boolean, serving: boolean, terminating: boolean }),
       nodeName: string(),
     }),

@@ -45,7 +45,7 @@ const requirement = strictObject(
   inspect(({ operator, values }, report) => {
     const takesValues = operator === "In" || operator === "NotIn";
     if (takesValues !== Boolean(values?.length))
-      report(takesValues ? "Needs a value" : "Must be empty for this operator", "values");
+      report(takesValues ? "Must not be empty for this operator" : "Must be empty for this operator", "values");
   }),
 );
 
@@ -53,13 +53,16 @@ const labelSelector = strictObject({
   matchLabels: record(string(labelValue), string(labelKey)),
   matchExpressions: list(requirement),
 });
-/** An empty selector matches everything. The meaning of an absent one depends on the field. */
+/**
+ * A Kubernetes label selector. An empty selector matches everything; the meaning of an absent selector depends on the
+ * field.
+ */
 export type LabelSelector = Infer<typeof labelSelector>;
 
 const policyPort = strictObject(
   {
-    protocol: describe("Default: TCP.", kubernetesProtocol),
-    /** Absent means all ports. */
+    protocol: describe("The protocol to match. Default: TCP.", kubernetesProtocol),
+    /** The port number or name to match. If it is absent, all ports match. */
     port: intOrString(
       expect("a port from 1 to 65535 or a port name", (port) =>
         typeof port === "string" ? portName.test(port) : parsePort(port) !== undefined,
@@ -68,7 +71,7 @@ const policyPort = strictObject(
     endPort: portNumber,
   },
   constraint({
-    message: "endPort needs a numeric port that does not exceed it",
+    message: "endPort requires a numeric port that is at most endPort",
     field: "endPort",
     violated: ({ port, endPort }) => isPresent(endPort) && (typeof port !== "number" || port > endPort),
   }),
@@ -82,7 +85,7 @@ const ipBlock = strictObject(
     for (const [index, text] of block.except?.entries() ?? []) {
       const inner = parseCidr(text);
       if (outer && inner && !(containsCidr(outer, inner) && inner.prefixLength > outer.prefixLength))
-        report(`Expected a part of ${block.cidr}, found "${text}"`, "except", index);
+        report(`Expected a strict subnet of ${block.cidr}, found "${text}"`, "except", index);
     }
   }),
 );
@@ -90,7 +93,7 @@ const ipBlock = strictObject(
 const policyPeer = strictObject(
   { podSelector: labelSelector, namespaceSelector: labelSelector, ipBlock },
   constraint({
-    message: "A peer is either an ipBlock or selectors",
+    message: "A peer must have either an ipBlock or selectors, but not both",
     violated: (peer) => isPresent(peer.podSelector ?? peer.namespaceSelector) === isPresent(peer.ipBlock),
   }),
 );
@@ -100,7 +103,7 @@ export type KubernetesPolicyPeer = Infer<typeof policyPeer>;
 const policyFields = {
   podSelector: labelSelector,
   policyTypes: describe(
-    "Default: Ingress, and also Egress if there are egress rules.",
+    "The directions that the policy applies to. Default: Ingress, plus Egress if there are egress rules.",
     list(oneOf("Ingress", "Egress")),
   ),
   ingress: list(strictObject({ from: list(policyPeer), ports: list(policyPort) })),
@@ -118,7 +121,7 @@ export const stagedKubernetesNetworkPolicySpec = strictObject(
 const portRange = strictObject(
   { start: required(portNumber), end: required(portNumber) },
   constraint({
-    message: "start is above end",
+    message: "start must not be greater than end",
     violated: ({ start, end }) => start > end,
     cel: "self.start <= self.end",
   }),
@@ -133,7 +136,7 @@ const transport = strictObject({
 
 const clusterProtocol = strictObject(
   { tcp: transport, udp: transport, sctp: transport, destinationNamedPort: string(portName) },
-  exactlyOne("Needs exactly one of tcp, udp, sctp, destinationNamedPort"),
+  exactlyOne("Must specify exactly one of tcp, udp, sctp, destinationNamedPort"),
 );
 export type ClusterPolicyProtocol = Infer<typeof clusterProtocol>;
 
@@ -148,16 +151,19 @@ const subject = strictObject(
 );
 export type ClusterPolicySubject = Infer<typeof subject>;
 
-/** An empty list would be no condition at all. */
+/** Rejects an empty list of peers or networks, which would convert to a rule that matches all traffic. */
 const hasEntries = expect<readonly unknown[]>("at least one entry", (items) => items.length > 0, { minItems: 1 });
 
-/** Other kinds of peer, such as `nodes` and `domainNames`, cannot be enforced and therefore block their rule. */
+/**
+ * Returns the schema of a ClusterNetworkPolicy peer. Unsupported peer types, such as `nodes` and `domainNames`, are
+ * blocking errors.
+ */
 function clusterPeer<F extends Fields>(kinds: F) {
   const supported = inspect<object>((peer, report) => {
     for (const kind of Object.keys(peer))
       if (!Object.hasOwn(kinds, kind)) report(`Peers of kind "${kind}" are not supported`, kind);
   });
-  return object(kinds, supported, exactlyOne("Needs exactly one kind of peer"));
+  return object(kinds, supported, exactlyOne("Must specify exactly one peer type"));
 }
 
 const egressPeer = clusterPeer({
@@ -176,12 +182,12 @@ const ingressRule = strictObject({
   from: required(list(clusterPeer(workloads), hasEntries, maxItems(100))),
 });
 const egressRule = strictObject({ ...clusterRuleFields, to: required(list(egressPeer, hasEntries, maxItems(100))) });
-/** A rule of either direction. */
+/** An ingress or egress rule of a ClusterNetworkPolicy. */
 export type ClusterPolicyRule = Partial<Infer<typeof ingressRule> & Infer<typeof egressRule>>;
 
 export const clusterNetworkPolicySpec = strictObject({
   tier: required(oneOf("Admin", "Baseline")),
-  /** Lower first. */
+  /** The policy's position in its tier, lowest first. */
   priority: required(integer(0, 1000)),
   subject: required(subject),
   ingress: list(ingressRule, maxItems(100)),

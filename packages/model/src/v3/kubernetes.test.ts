@@ -1,28 +1,28 @@
-import { describeRows, type Row, made } from "../testing/resources.ts";
+import { describeCases, type ValidationCase, buildResource } from "../testing/resources.ts";
 
-function policy(spec: object, ...paths: string[]): Row {
-  return [made("KubernetesNetworkPolicy", spec), ...paths.map((path) => `spec.${path}`)];
+function policy(spec: object, ...paths: string[]): ValidationCase {
+  return [buildResource("KubernetesNetworkPolicy", spec), ...paths.map((path) => `spec.${path}`)];
 }
 
-function peer(value: unknown, ...paths: string[]): Row {
+function peer(value: unknown, ...paths: string[]): ValidationCase {
   return policy({ ingress: [{ from: [value] }] }, ...paths.map((path) => `ingress[0].from[0]${path}`));
 }
 
-function port(value: unknown, ...paths: string[]): Row {
+function port(value: unknown, ...paths: string[]): ValidationCase {
   return policy({ egress: [{ ports: [value] }] }, ...paths.map((path) => `egress[0].ports[0]${path}`));
 }
 
-function expression(value: object, ...paths: string[]): Row {
+function expression(value: object, ...paths: string[]): ValidationCase {
   return policy(
     { podSelector: { matchExpressions: [{ key: "a", ...value }] } },
     ...paths.map((path) => `podSelector.matchExpressions[0]${path}`),
   );
 }
 
-describeRows("Kubernetes policies", [
+describeCases("Kubernetes policies", [
   policy({}),
   policy({ podSelector: {}, policyTypes: ["Ingress", "Egress"], ingress: [{}], egress: [] }),
-  // An API server lets in what is said twice.
+  // The API server accepts duplicate policy types.
   policy({ policyTypes: ["Ingress", "Ingress"] }),
   policy({ policyTypes: ["ingress"] }, "policyTypes[0]"),
   policy({ ingres: [] }, "ingres"),
@@ -64,12 +64,12 @@ describeRows("Kubernetes policies", [
   port({ endPort: 90 }, ".endPort"),
 ]);
 
-function cluster(spec: object, ...paths: string[]): Row {
+function cluster(spec: object, ...paths: string[]): ValidationCase {
   const good = { tier: "Admin", priority: 5, subject: { namespaces: {} } };
-  return [made("ClusterNetworkPolicy", { ...good, ...spec }), ...paths.map((path) => `spec.${path}`)];
+  return [buildResource("ClusterNetworkPolicy", { ...good, ...spec }), ...paths.map((path) => `spec.${path}`)];
 }
 
-describeRows("cluster network policies", [
+describeCases("cluster network policies", [
   cluster({}),
   cluster({ tier: "bogus" }, "tier"),
   cluster({ priority: 1001 }, "priority"),
@@ -108,41 +108,44 @@ describeRows("cluster network policies", [
   ),
 ]);
 
-describeRows("Kubernetes' own kinds", [
+describeCases("built-in Kubernetes kinds", [
   [
-    made(
+    buildResource(
       "Pod",
       { nodeName: "n", containers: [{ ports: [{ name: "http", containerPort: 80 }] }] },
       { status: { phase: "Running", podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] } },
     ),
   ],
-  [made("Pod", { containers: [{ ports: [{ containerPort: 0 }] }] }), "spec.containers[0].ports[0].containerPort"],
   [
-    made("Pod", { initContainers: [{ ports: [{ containerPort: 80, protocol: "HTTP" }] }] }),
+    buildResource("Pod", { containers: [{ ports: [{ containerPort: 0 }] }] }),
+    "spec.containers[0].ports[0].containerPort",
+  ],
+  [
+    buildResource("Pod", { initContainers: [{ ports: [{ containerPort: 80, protocol: "HTTP" }] }] }),
     "spec.initContainers[0].ports[0].protocol",
   ],
-  [made("Pod", { hostNetwork: "true" }), "spec.hostNetwork"],
-  [made("Pod", {}, { status: { podIPs: [{ ip: "x" }] } }), "status.podIPs[0].ip"],
-  [made("KubernetesNode", { podCIDR: "10.0.0.0/24", podCIDRs: ["10.0.0.0/24"] })],
-  [made("KubernetesNode", { podCIDRs: ["x"] }), "spec.podCIDRs[0]"],
+  [buildResource("Pod", { hostNetwork: "true" }), "spec.hostNetwork"],
+  [buildResource("Pod", {}, { status: { podIPs: [{ ip: "x" }] } }), "status.podIPs[0].ip"],
+  [buildResource("KubernetesNode", { podCIDR: "10.0.0.0/24", podCIDRs: ["10.0.0.0/24"] })],
+  [buildResource("KubernetesNode", { podCIDRs: ["x"] }), "spec.podCIDRs[0]"],
   [
-    made("KubernetesNode", {}, { status: { addresses: [{ type: "InternalIP", address: "host" }] } }),
+    buildResource("KubernetesNode", {}, { status: { addresses: [{ type: "InternalIP", address: "host" }] } }),
     "status.addresses[0].address",
   ],
-  [made("KubernetesNode", {}, { status: { addresses: [{ type: "Hostname", address: "host" }] } })],
-  [made("Service", { clusterIPs: ["None"], ports: [{ port: 80, targetPort: "http" }] })],
-  [made("Service", { ports: [{ port: 0 }] }), "spec.ports[0].port"],
-  [made("Service", { clusterIPs: ["x"] }), "spec.clusterIPs[0]"],
+  [buildResource("KubernetesNode", {}, { status: { addresses: [{ type: "Hostname", address: "host" }] } })],
+  [buildResource("Service", { clusterIPs: ["None"], ports: [{ port: 80, targetPort: "http" }] })],
+  [buildResource("Service", { ports: [{ port: 0 }] }), "spec.ports[0].port"],
+  [buildResource("Service", { clusterIPs: ["x"] }), "spec.clusterIPs[0]"],
   [
-    made("EndpointSlice", undefined, {
+    buildResource("EndpointSlice", undefined, {
       addressType: "IPv4",
       endpoints: [{ addresses: ["10.0.0.1"] }],
       ports: [{ name: "", port: 80, protocol: "TCP" }],
     }),
   ],
   [
-    made("EndpointSlice", undefined, { addressType: "IPv4", endpoints: [{ addresses: ["fd00::1"] }] }),
+    buildResource("EndpointSlice", undefined, { addressType: "IPv4", endpoints: [{ addresses: ["fd00::1"] }] }),
     "endpoints[0].addresses[0]",
   ],
-  [made("EndpointSlice", undefined, { endpoints: [] }), "addressType"],
+  [buildResource("EndpointSlice", undefined, { endpoints: [] }), "addressType"],
 ]);

@@ -1,10 +1,10 @@
-import { describeRows, type Row, made } from "../testing/resources.ts";
+import { describeCases, type ValidationCase, buildResource } from "../testing/resources.ts";
 
-function row(kind: string, spec: object, ...paths: string[]): Row {
-  return [made(kind, spec), ...paths.map((path) => `spec.${path}`)];
+function row(kind: string, spec: object, ...paths: string[]): ValidationCase {
+  return [buildResource(kind, spec), ...paths.map((path) => `spec.${path}`)];
 }
 
-describeRows("pools", [
+describeCases("pools", [
   row("IPPool", { cidr: "10.0.0.0/26" }),
   row("IPPool", { cidr: "10.0.0.0/27" }, "cidr"),
   row("IPPool", { cidr: "10.0.0.0/27", blockSize: 27 }),
@@ -40,7 +40,7 @@ describeRows("pools", [
   row("IPPool", { cidr: "10.0.0.0/16", allowedUses: ["LoadBalancer"], nodeSelector: "has(a)" }, "nodeSelector"),
 ]);
 
-describeRows("host endpoints", [
+describeCases("host endpoints", [
   row("HostEndpoint", { node: "n", interfaceName: "eth0", ports: [{ name: "http", protocol: "TCP", port: 80 }] }),
   row("HostEndpoint", { node: "n", interfaceName: "*", profiles: ["projectcalico-default-allow"] }),
   row("HostEndpoint", { node: "n", expectedIPs: ["10.0.0.1", "fd00::1"] }),
@@ -75,13 +75,13 @@ describeRows("host endpoints", [
   row("HostEndpoint", { node: "n", interfaceName: "eth0", ports: [{ protocol: "TCP", port: 1 }] }, "ports[0].name"),
 ]);
 
-describeRows("configuration", [
+describeCases("configuration", [
   row("FelixConfiguration", { logSeverityScreen: "Info", someNewField: 1 }),
   row("FelixConfiguration", { nodeSelector: "has(a)" }),
   row("FelixConfiguration", { nodeSelector: "(" }, "nodeSelector"),
   ...["default", "node.h"].map(
-    (name): Row => [
-      made("FelixConfiguration", { nodeSelector: "has(a)" }, { metadata: { name } }),
+    (name): ValidationCase => [
+      buildResource("FelixConfiguration", { nodeSelector: "has(a)" }, { metadata: { name } }),
       "spec.nodeSelector",
     ],
   ),
@@ -144,7 +144,7 @@ describeRows("configuration", [
   row("FelixConfiguration", { healthTimeoutOverrides: [{ name: "a" }] }, "healthTimeoutOverrides[0].timeout"),
 ]);
 
-describeRows("nodes and BGP", [
+describeCases("nodes and BGP", [
   row("Node", { bgp: { ipv4Address: "10.0.0.1/24", asNumber: 64_512 }, addresses: [{ address: "10.0.0.1" }] }),
   row("Node", { bgp: { asNumber: "1.1" } }),
   row("Node", { bgp: {} }, "bgp"),
@@ -160,9 +160,9 @@ describeRows("nodes and BGP", [
   row("Node", { wireguard: { interfaceIPv4Address: "10.0.0.1", interfaceIPv6Address: "fd00::1" } }),
   row("Node", { wireguard: { interfaceIPv4Address: "fd00::1" } }, "wireguard.interfaceIPv4Address"),
   row("Node", { wireguard: { interfaceIPv6Address: "10.0.0.1" } }, "wireguard.interfaceIPv6Address"),
-  [made("Node", {}, { status: { wireguardPublicKey: "jlkVyQYooZYzI2wFfNhSZez5eWh44yfq1wKVjLvSXgY=" } })],
-  [made("Node", {}, { status: { wireguardPublicKeyV6: "jlkVyQYooZYzI2w=" } }), "status.wireguardPublicKeyV6"],
-  [made("Node", {}, { status: { wireguardPublicKey: "x" } }), "status.wireguardPublicKey"],
+  [buildResource("Node", {}, { status: { wireguardPublicKey: "jlkVyQYooZYzI2wFfNhSZez5eWh44yfq1wKVjLvSXgY=" } })],
+  [buildResource("Node", {}, { status: { wireguardPublicKeyV6: "jlkVyQYooZYzI2w=" } }), "status.wireguardPublicKeyV6"],
+  [buildResource("Node", {}, { status: { wireguardPublicKey: "x" } }), "status.wireguardPublicKey"],
   row("BGPPeer", { peerIP: "10.0.0.1", asNumber: 64_512 }),
   row("BGPPeer", { peerIP: "10.0.0.1:179" }),
   row("BGPPeer", { peerIP: "[fd00::1]:179" }),
@@ -199,7 +199,7 @@ describeRows("nodes and BGP", [
 
 const POD = { node: "n", interfaceName: "cali1", ipNetworks: ["10.0.0.1/32", "fd00::1"] };
 
-describeRows("workload endpoints", [
+describeCases("workload endpoints", [
   row("WorkloadEndpoint", POD),
   row("WorkloadEndpoint", { ...POD, ipNetworks: ["10.0.0.0/24"] }, "ipNetworks[0]"),
   row("WorkloadEndpoint", { ...POD, ipNATs: [{ internalIP: "10.0.0.1", externalIP: "1.1.1.1" }] }),
@@ -226,24 +226,31 @@ describeRows("workload endpoints", [
   row("WorkloadEndpoint", { ...POD, ports: [{ name: "http", protocol: "TCP", port: 0 }] }, "ports[0].port"),
 ]);
 
-describeRows("IPAM and pass-through kinds", [
-  [made("BGPFilter", { exportV4: [{ action: "Accept", cidr: "10.0.0.0/8", matchOperator: "In" }] })],
-  [made("BGPFilter", { importV6: [{ action: "Drop" }, {}] }), "spec.importV6[0].action", "spec.importV6[1].action"],
-  [made("IPReservation", { reservedCIDRs: ["10.0.0.1", "10.1.0.0/16"] })],
-  [made("IPReservation", { reservedCIDRs: ["ten"] }), "spec.reservedCIDRs[0]"],
-  [made("KubeControllersConfiguration", { controllers: { node: { syncLabels: "Enabled" } } })],
-  [made("KubeControllersConfiguration", { prometheusMetricsPort: 70_000 }), "spec.prometheusMetricsPort"],
-  [made("IPAMHandle", { handleID: "h", block: { "10.0.0.0/26": 1 } })],
-  [made("IPAMHandle", { handleID: "h" }), "spec.block"],
-  [made("BlockAffinity", { state: "confirmed", node: "n", cidr: "10.0.0.0/26", deleted: false })],
-  [made("BlockAffinity", { state: "confirmed", node: "n", cidr: "10.0.0.0/26", deleted: "true" })],
-  [made("BlockAffinity", { state: "confirmed", node: "n", cidr: "10.0.0.0/26", deleted: "yes" }), "spec.deleted"],
-  [made("BlockAffinity", { state: "perhaps", node: "n", cidr: "x" }), "spec.state", "spec.cidr"],
-  [made("IPAMConfiguration", { strictAffinity: false, autoAllocateBlocks: true, maxBlocksPerHost: 20 })],
+describeCases("IPAM and pass-through kinds", [
+  [buildResource("BGPFilter", { exportV4: [{ action: "Accept", cidr: "10.0.0.0/8", matchOperator: "In" }] })],
   [
-    made("FelixConfiguration", { bpfEnabled: "yes", reportingInterval: 30 }),
+    buildResource("BGPFilter", { importV6: [{ action: "Drop" }, {}] }),
+    "spec.importV6[0].action",
+    "spec.importV6[1].action",
+  ],
+  [buildResource("IPReservation", { reservedCIDRs: ["10.0.0.1", "10.1.0.0/16"] })],
+  [buildResource("IPReservation", { reservedCIDRs: ["ten"] }), "spec.reservedCIDRs[0]"],
+  [buildResource("KubeControllersConfiguration", { controllers: { node: { syncLabels: "Enabled" } } })],
+  [buildResource("KubeControllersConfiguration", { prometheusMetricsPort: 70_000 }), "spec.prometheusMetricsPort"],
+  [buildResource("IPAMHandle", { handleID: "h", block: { "10.0.0.0/26": 1 } })],
+  [buildResource("IPAMHandle", { handleID: "h" }), "spec.block"],
+  [buildResource("BlockAffinity", { state: "confirmed", node: "n", cidr: "10.0.0.0/26", deleted: false })],
+  [buildResource("BlockAffinity", { state: "confirmed", node: "n", cidr: "10.0.0.0/26", deleted: "true" })],
+  [
+    buildResource("BlockAffinity", { state: "confirmed", node: "n", cidr: "10.0.0.0/26", deleted: "yes" }),
+    "spec.deleted",
+  ],
+  [buildResource("BlockAffinity", { state: "perhaps", node: "n", cidr: "x" }), "spec.state", "spec.cidr"],
+  [buildResource("IPAMConfiguration", { strictAffinity: false, autoAllocateBlocks: true, maxBlocksPerHost: 20 })],
+  [
+    buildResource("FelixConfiguration", { bpfEnabled: "yes", reportingInterval: 30 }),
     "spec.bpfEnabled",
     "spec.reportingInterval",
   ],
-  [made("FelixConfiguration", { someNewField: {} })],
+  [buildResource("FelixConfiguration", { someNewField: {} })],
 ]);

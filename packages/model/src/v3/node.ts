@@ -10,7 +10,7 @@ import {
   string,
 } from "../schema/builders.ts";
 import { addressOf, macAddress, net, netOf, nonEmpty, orEmpty, wireguardKey } from "../schema/formats.ts";
-import { parseAsNumber } from "../v1/node-facts.ts";
+import { parseAsNumber } from "../v1/node-fields.ts";
 import { isPresent } from "./json-object.ts";
 import type { ResourceOf } from "./resource.ts";
 
@@ -20,7 +20,7 @@ const ipv6 = string(orEmpty(addressOf(6)));
 const bgp = object(
   {
     asNumber: intOrString(expect("an AS number", (value) => value === "" || parseAsNumber(value) !== undefined)),
-    /** The prefix length is that of the node's subnet. */
+    /** The node's IPv4 address, with the prefix length of its subnet. */
     ipv4Address: string(orEmpty(netOf(4))),
     ipv6Address: string(orEmpty(netOf(6))),
     ipv4IPIPTunnelAddr: ipv4,
@@ -35,7 +35,7 @@ export type NodeBgpSpec = Infer<typeof bgp>;
 
 const nodeAddress = object({
   address: required(string(nonEmpty)),
-  /** "CalicoNodeIP", "InternalIP" or "ExternalIP". */
+  /** The address type: "CalicoNodeIP", "InternalIP" or "ExternalIP". */
   type: string(),
 });
 export type NodeAddressSpec = Infer<typeof nodeAddress>;

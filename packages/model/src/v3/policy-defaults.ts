@@ -5,31 +5,37 @@ interface TierDefaults {
   readonly defaultAction: "Deny" | "Pass";
 }
 
-function isFilled(value: unknown): boolean {
+function isNonEmpty(value: unknown): boolean {
   return Array.isArray(value) ? value.length > 0 : value !== undefined && value !== null;
 }
 
-/** Only egress rules: Egress; both: both; else Ingress. Nothing when `types` says it. */
+/**
+ * Returns the default `types` of a Calico policy: the directions that have rules, or Ingress if there are no rules.
+ * Returns an empty object if `types` is already set.
+ */
 export function calicoPolicyTypes(spec: JsonObject): { types?: readonly string[] } {
-  if (isFilled(spec["types"])) return {};
-  if (!isFilled(spec["egress"])) return { types: ["Ingress"] };
-  return { types: isFilled(spec["ingress"]) ? ["Ingress", "Egress"] : ["Egress"] };
+  if (isNonEmpty(spec["types"])) return {};
+  if (!isNonEmpty(spec["egress"])) return { types: ["Ingress"] };
+  return { types: isNonEmpty(spec["ingress"]) ? ["Ingress", "Egress"] : ["Egress"] };
 }
 
-/** Ingress, and Egress too if there are egress rules. Nothing when `policyTypes` says it. */
+/**
+ * Returns the default `policyTypes` of a Kubernetes policy: Ingress, plus Egress if there are egress rules. Returns an
+ * empty object if `policyTypes` is already set.
+ */
 export function kubernetesPolicyTypes(spec: JsonObject): { policyTypes?: readonly string[] } {
-  if (isFilled(spec["policyTypes"])) return {};
-  return { policyTypes: isFilled(spec["egress"]) ? ["Ingress", "Egress"] : ["Ingress"] };
+  if (isNonEmpty(spec["policyTypes"])) return {};
+  return { policyTypes: isNonEmpty(spec["egress"]) ? ["Ingress", "Egress"] : ["Ingress"] };
 }
 
-/** The tiers that exist even where no object says so. */
+/** The built-in tiers, which exist even without a Tier resource. */
 export const BUILT_IN_TIERS: Readonly<Record<string, TierDefaults>> = {
   "kube-admin": { order: 1000, defaultAction: "Pass" },
   default: { order: 1_000_000, defaultAction: "Deny" },
   "kube-baseline": { order: 10_000_000, defaultAction: "Pass" },
 };
 
-/** What a Tier of this name has where it does not say. */
+/** Returns the default `order` and `defaultAction` for the tier with this name. */
 export function tierDefaults(name: string): TierDefaults {
   return Object.hasOwn(BUILT_IN_TIERS, name)
     ? (BUILT_IN_TIERS[name] as TierDefaults)

@@ -41,7 +41,10 @@ import { keyword, ruleFieldsFor } from "./rule.ts";
 
 const POLICY_NAME = `(?:${LABEL}\\.)?${LABEL}`;
 
-/** @param alternatives Further accepted patterns, each followed by `|`. */
+/**
+ * Creates a check for policy names.
+ * @param alternatives Additional accepted patterns, each followed by `|`.
+ */
 function policyName(alternatives = ""): Check<string> {
   const regex = new RegExp(`^(?:${alternatives}${POLICY_NAME})$`);
   return {
@@ -52,7 +55,7 @@ function policyName(alternatives = ""): Check<string> {
 }
 
 export const globalPolicyName = policyName();
-/** Also accepts the names of policies copied from Kubernetes or OpenStack. */
+/** Validates the name of a namespaced policy, including names of policies converted from Kubernetes or OpenStack. */
 export const namespacedPolicyName = policyName(`(?:knp|ossg)\\.default\\.${SUBDOMAIN}|`);
 
 const policyType = keyword("Ingress", "Egress");
@@ -88,7 +91,7 @@ export type GlobalNetworkPolicySpec = Infer<typeof globalSpec>;
 
 const hostFlagChecks: Check<GlobalNetworkPolicySpec>[] = [
   constraint({
-    message: "preDNAT and doNotTrack exclude each other",
+    message: "preDNAT and doNotTrack are mutually exclusive",
     field: "preDNAT",
     violated: (spec) => spec.preDNAT === true && spec.doNotTrack === true,
     cel: "!(has(self.preDNAT) && self.preDNAT && has(self.doNotTrack) && self.doNotTrack)",
@@ -103,7 +106,7 @@ const hostFlagChecks: Check<GlobalNetworkPolicySpec>[] = [
   ),
   enforceable(
     constraint({
-      message: "a preDNAT policy has no egress rules",
+      message: "a preDNAT policy cannot apply to egress traffic",
       violated: ({ preDNAT, egress, types }) =>
         preDNAT === true && [
           ...(egress?.length ? [["egress"]] : []),
@@ -119,7 +122,7 @@ export const stagedAction = oneOf("Set", "Delete", "Learn", "Ignore", "");
 type StagedAction = Infer<typeof stagedAction>;
 export type StagedFields = { readonly stagedAction?: StagedAction };
 
-/** Defaulting fills these in, so they may accompany `stagedAction: Delete`. */
+/** Policy fields that are set by defaulting, and are therefore allowed with `stagedAction: Delete`. */
 const ALLOWED_WITH_DELETE = new Set(["tier", "types", "policyTypes"]);
 const CEL_ZERO: StringMap = { string: "''", boolean: "false", number: "0.0" };
 
@@ -140,7 +143,7 @@ export function emptyOnDelete(fields: Fields): Check<JsonObject> {
   const terms = content.map(([name, schema]) => `(!has(self.${name}) || ${celIsZero(`self.${name}`, schema)})`);
   return enforceable(
     constraint({
-      message: "a staged policy that deletes has no other fields",
+      message: "other fields must be empty when stagedAction is Delete",
       violated: (spec) =>
         spec["stagedAction"] === "Delete" && content.filter(([name]) => !isZero(spec[name])).map(([name]) => [name]),
       cel: `!has(self.stagedAction) || self.stagedAction != 'Delete' || (${terms.join(" && ")})`,
@@ -168,7 +171,7 @@ export const tierName: Check<string> = { ...dnsLabel, openApi: { pattern: `^${LA
 export const tierSpec = strictObject({
   order: describe("Position among the tiers, lowest first. Default: 1,000,000.", number),
   defaultAction: describe(
-    "Applies when a policy of the tier selects the endpoint and no rule decides. Default: Deny.",
+    "The action when a policy in the tier selects the endpoint but no rule allows, denies or passes. Default: Deny.",
     // Calico treats every action other than Pass as Deny.
     refine(oneOf("Deny", "Pass", "Allow", "Log"), enforceable(among("Deny", "Pass"))),
   ),
@@ -178,7 +181,7 @@ export type TierSpec = Infer<typeof tierSpec>;
 export const builtInTierChecks = Object.entries(BUILT_IN_TIERS).map(([name, fixed]) =>
   enforceable(
     constraint<ResourceOf<TierSpec>>({
-      message: `tier ${name} has order ${fixed.order} and default action ${fixed.defaultAction}`,
+      message: `tier ${name} must have order ${fixed.order} and default action ${fixed.defaultAction}`,
       violated: ({ metadata, spec }) =>
         metadata.name === name &&
         (["order", "defaultAction"] as const)
@@ -189,8 +192,11 @@ export const builtInTierChecks = Object.entries(BUILT_IN_TIERS).map(([name, fixe
   ),
 );
 
-/** A namespace or service account prefix does not count toward a key's length, and their name may be a DNS subdomain. */
-const inheritedLabelSpelling = inspect<StringMap>((labels, report) => {
+/**
+ * Validates a profile's `labelsToApply`. The `pcns.` and `pcsa.` prefixes do not count toward the key length, and the
+ * name label may hold a DNS subdomain.
+ */
+const inheritedLabelSyntax = inspect<StringMap>((labels, report) => {
   for (const [key, value] of Object.entries(labels)) {
     const prefix = [NAMESPACE_LABEL_PREFIX, SERVICE_ACCOUNT_LABEL_PREFIX].find((text) => key.startsWith(text)) ?? "";
     const name = key.slice(prefix.length);
@@ -202,7 +208,7 @@ const inheritedLabelSpelling = inspect<StringMap>((labels, report) => {
 
 export const profileSpec = strictObject({
   ...ruleFieldsFor("global"),
-  labelsToApply: refine(record(string()), enforceable(inheritedLabelSpelling)),
+  labelsToApply: refine(record(string()), enforceable(inheritedLabelSyntax)),
 });
 export type ProfileSpec = Infer<typeof profileSpec>;
 export type ProfileResource = ResourceOf<ProfileSpec>;

@@ -16,7 +16,9 @@ import { annotations, dnsLabel, labelKey, labelValue, orEmpty } from "../schema/
 
 export type StringMap = Readonly<Record<string, string>>;
 
-/** A field that the datastore maintains. A stale or odd value in a manifest must not invalidate the resource. */
+/**
+ * Accepts any value for a metadata field that the datastore manages, so that a bad value cannot invalidate a manifest.
+ */
 const managed = <T>(): Schema<T> => v.custom<T>(() => true);
 
 const objectMeta = object({
@@ -50,7 +52,9 @@ export interface ResourceOf<Spec, Status = unknown> extends Resource {
   readonly status?: Status;
 }
 
-/** The fields that every kind has. Misspelled names and labels are enforceable, so they never hide an object. */
+/**
+ * Returns the schemas of the fields that all kinds share. Syntax errors in names and labels do not block enforcement.
+ */
 export function commonFields(name: Check<string>, namespaced: boolean): Fields {
   const noNamespace = expect<string>("no namespace on a cluster-scoped kind", (text) => text === "");
   const metadata = object({

@@ -1,22 +1,22 @@
-import { describeRows, type Row, made } from "../testing/resources.ts";
+import { describeCases, type ValidationCase, buildResource } from "../testing/resources.ts";
 
 const SELECTORS = ["selector", "notSelector"] as const;
 
-function ingress(rule: object, ...paths: string[]): Row {
+function ingress(rule: object, ...paths: string[]): ValidationCase {
   return [
-    made("NetworkPolicy", { ingress: [{ action: "Allow", ...rule }] }),
+    buildResource("NetworkPolicy", { ingress: [{ action: "Allow", ...rule }] }),
     ...paths.map((path) => `spec.ingress[0]${path === "" ? "" : `.${path}`}`),
   ];
 }
 
-function egress(rule: object, ...paths: string[]): Row {
+function egress(rule: object, ...paths: string[]): ValidationCase {
   return [
-    made("GlobalNetworkPolicy", { egress: [{ action: "Allow", ...rule }] }),
+    buildResource("GlobalNetworkPolicy", { egress: [{ action: "Allow", ...rule }] }),
     ...paths.map((path) => `spec.egress[0]${path === "" ? "" : `.${path}`}`),
   ];
 }
 
-describeRows("actions and protocols", [
+describeCases("actions and protocols", [
   ...["Allow", "Deny", "Log", "Pass"].map((action) => ingress({ action })),
   ingress({ action: "allow" }, "action"),
   ingress({ action: undefined }, "action"),
@@ -26,12 +26,12 @@ describeRows("actions and protocols", [
   ...["TPC", 0, 256, "6", true].map((protocol) => ingress({ protocol }, "protocol")),
   ingress({ notProtocol: "XYZ" }, "notProtocol"),
   ingress({ sorce: {} }, "sorce"),
-  [made("NetworkPolicy", { ingress: [null] }), "spec.ingress[0]"],
-  [made("NetworkPolicy", { ingress: ["Allow"] }), "spec.ingress[0]"],
-  [made("NetworkPolicy", { ingress: {} }), "spec.ingress"],
+  [buildResource("NetworkPolicy", { ingress: [null] }), "spec.ingress[0]"],
+  [buildResource("NetworkPolicy", { ingress: ["Allow"] }), "spec.ingress[0]"],
+  [buildResource("NetworkPolicy", { ingress: {} }), "spec.ingress"],
 ]);
 
-describeRows("ICMP", [
+describeCases("ICMP", [
   ingress({ protocol: "ICMP", icmp: { type: 254, code: 255 } }),
   ingress({ protocol: "ICMPv6", notICMP: { type: 0 } }),
   ingress({ protocol: 58, icmp: { type: 1 } }),
@@ -43,7 +43,7 @@ describeRows("ICMP", [
   ingress({ notICMP: { type: 1 } }, "notICMP"),
 ]);
 
-describeRows("ports", [
+describeCases("ports", [
   ingress({ destination: { ports: ["http"] } }),
   ingress({ protocol: "TCP", destination: { ports: [1, 65535, "80", "8000:8999", "http"] } }),
   ingress({ protocol: 17, source: { notPorts: [53] } }),
@@ -58,7 +58,7 @@ describeRows("ports", [
   ingress({ protocol: "ICMP", destination: { ports: ["http"] } }, "destination.ports"),
 ]);
 
-describeRows("networks", [
+describeCases("networks", [
   ingress({ source: { nets: ["10.0.0.0/8", "10.0.0.1", "10.0.0.1/32"] } }),
   ingress({ source: { nets: ["fd00::/8"] }, destination: { notNets: ["fd01::/16"] } }),
   ingress({ source: { nets: ["10.2402.0.0/16"] } }, "source.nets[0]"),
@@ -73,7 +73,7 @@ describeRows("networks", [
   ingress({ ipVersion: 4, source: { nets: ["10.0.0.0/8"] } }),
 ]);
 
-describeRows("selectors of rules", [
+describeCases("selectors of rules", [
   ...SELECTORS.flatMap((name) => [
     ingress({ source: { [name]: "a == 'b'" } }),
     ingress({ source: { [name]: "" } }),
@@ -93,7 +93,7 @@ describeRows("selectors of rules", [
   ingress({ source: { label: "a" } }, "source.label"),
 ]);
 
-describeRows("services", [
+describeCases("services", [
   ingress({ source: { services: { name: "svc" } } }),
   ingress({ source: { services: { name: "svc", namespace: "ns" } } }),
   egress({ destination: { services: { name: "svc", namespace: "ns" } } }),
@@ -112,15 +112,15 @@ describeRows("services", [
     { notSelector: "has(a)" },
     { namespaceSelector: "all()" },
     { serviceAccounts: { names: ["a"] } },
-  ].map((beside) =>
+  ].map((conflicting) =>
     egress(
-      { destination: { services: { name: "svc", namespace: "ns" }, ...beside } },
-      `destination.${Object.keys(beside)[0] ?? ""}`,
+      { destination: { services: { name: "svc", namespace: "ns" }, ...conflicting } },
+      `destination.${Object.keys(conflicting)[0] ?? ""}`,
     ),
   ),
 ]);
 
-describeRows("HTTP", [
+describeCases("HTTP", [
   ingress({ http: { methods: ["GET"], paths: [{ exact: "/a" }, { prefix: "/b" }] } }),
   ingress({ protocol: "TCP", http: { methods: ["GET"] } }),
   ingress({ action: "Deny", http: { methods: ["GET"] } }, "http"),

@@ -57,7 +57,7 @@ const protocol = intOrString(
 
 const ruleNet = string(net, enforceable(masked));
 
-/** Excluding /0 would make a Deny rule match nothing. */
+/** An entry of `notNets`. A /0 is rejected, because it would make a Deny rule match nothing. */
 const excludedNet = refine(
   ruleNet,
   netWhere("a network smaller than /0", ({ prefixLength }) => prefixLength > 0),
@@ -75,7 +75,7 @@ const entityRule = strictObject(
     namespaceSelector: ruleNamespaceSelector,
     services: strictObject(
       { name: string(dnsLabel), namespace: string(orEmpty(dnsLabel)) },
-      constraint({ message: "A service needs a name", field: "name", violated: ({ name }) => !name }),
+      constraint({ message: "A service match requires a name", field: "name", violated: ({ name }) => !name }),
     ),
     ports: list(rulePort),
     notPorts: list(rulePort),
@@ -83,7 +83,7 @@ const entityRule = strictObject(
   },
   enforceable(
     constraint({
-      message: "services excludes selectors, nets, service accounts and ports",
+      message: "services cannot be combined with selectors, nets, service accounts or ports",
       violated: (side) =>
         isPresent(side.services) && [
           ...[...SELECTOR_FIELDS, ...NET_FIELDS, ...PORT_FIELDS]
@@ -105,7 +105,7 @@ export type EntityRule = Infer<typeof entityRule>;
 const icmp = strictObject(
   { type: integer(0, 254), code: integer(0, 255) },
   constraint({
-    message: "a code needs a type",
+    message: "an ICMP code requires an ICMP type",
     field: "code",
     violated: ({ type, code }) => isPresent(code) && !isPresent(type),
     cel: "!has(self.code) || has(self.type)",
@@ -117,13 +117,16 @@ const httpPath = strictObject(
   constraint({ message: "Expected either exact or prefix", violated: ({ exact, prefix }) => !exact === !prefix }),
 );
 
-/** A capitalized keyword. Other spellings exist in objects that bypassed Calico's API server, and are accepted. */
+/**
+ * Returns a schema for capitalized keywords. Other capitalization is only a warning, because it occurs in objects that
+ * bypassed Calico's API server.
+ */
 export function keyword<const T extends string>(...values: T[]): Schema<T> {
   const spelling = inspect<string>((word, report) => {
     const canonical = word.charAt(0).toUpperCase() + word.slice(1).toLowerCase();
     if (word !== canonical) report(`Treated as "${canonical}"; Calico's API rejects the spelling "${word}"`);
   });
-  return refine(anyCaseOf(...values), warning("word-in-other-case", spelling));
+  return refine(anyCaseOf(...values), warning("incorrect-case", spelling));
 }
 
 const ruleFields = strictObject({
@@ -140,7 +143,7 @@ const ruleFields = strictObject({
 });
 export type RuleSpec = Infer<typeof ruleFields>;
 
-/** A set of protocols, testable in TypeScript and in CEL. */
+/** Builds TypeScript and CEL tests for whether a rule's protocol is in a set. */
 function protocols(...names: string[]) {
   const numberOf = (value: unknown) => protocolNumber(parseProtocol(value));
   const numbers = names.map(numberOf);
@@ -151,10 +154,10 @@ function protocols(...names: string[]) {
   });
   return {
     cel: literals.map((literal) => `self.protocol == ${literal}`).join(" || "),
-    /** Whether the rule has a valid protocol outside the set. */
+    /** Returns whether the rule has a valid protocol outside the set. */
     excludes(rule: RuleSpec): boolean {
-      const found = numberOf(rule.protocol);
-      return found !== undefined && !numbers.includes(found);
+      const actual = numberOf(rule.protocol);
+      return actual !== undefined && !numbers.includes(actual);
     },
   };
 }
@@ -165,7 +168,10 @@ const WITH_PORTS = protocols("TCP", "UDP", "SCTP");
 const PORT_PATHS = SIDES.flatMap((side) => PORT_FIELDS.map((field) => [side, field] as const));
 const NET_PATHS = SIDES.flatMap((side) => NET_FIELDS.map((field) => [side, field] as const));
 
-/** OpenAPI for a side with named ports only. CEL cannot afford to visit every entry of an unbounded list. */
+/**
+ * The OpenAPI schema for a source or destination with only named ports. A CEL rule over an unbounded list would exceed
+ * the cost limit.
+ */
 const NAMED_PORTS = {
   properties: Object.fromEntries(PORT_FIELDS.map((name) => [name, { items: { maximum: -1, pattern: "[A-Za-z]" } }])),
 };
@@ -182,18 +188,25 @@ const numericPortsHaveProtocol = inspect<RuleSpec>(
 );
 
 const singleFamily = inspect<RuleSpec>((rule, report) => {
-  let wanted = rule.ipVersion;
+  let expectedFamily = rule.ipVersion;
   for (const [side, field] of NET_PATHS) {
     for (const [index, text] of rule[side]?.[field]?.entries() ?? []) {
       const family = parseCidr(text)?.family;
-      wanted ??= family;
-      if (family !== undefined && family !== wanted)
-        report(`Expected an IPv${wanted} network like the rest of this rule, found "${text}"`, side, field, index);
+      expectedFamily ??= family;
+      if (family !== undefined && family !== expectedFamily)
+        report(
+          `Expected an IPv${expectedFamily} network like the rest of this rule, found "${text}"`,
+          side,
+          field,
+          index,
+        );
     }
   }
 });
 
-/** Reports the ICMP matches that `applies` to, in a rule that is not for ICMP. */
+/**
+ * Returns a constraint that requires an ICMP protocol for each `icmp` or `notICMP` field for which `applies` is true.
+ */
 function icmpNeedsProtocol(applies: (match: RuleSpec["icmp"]) => boolean) {
   return {
     message: "ICMP fields need protocol ICMP or ICMPv6",
@@ -207,7 +220,7 @@ function icmpNeedsProtocol(applies: (match: RuleSpec["icmp"]) => boolean) {
 const anyRule = refine(
   ruleFields,
   constraint(icmpNeedsProtocol((match) => isPresent(match?.type))),
-  // An empty ICMP match is no condition.
+  // An empty ICMP match does not restrict the rule, so a protocol mismatch is not a blocking error.
   enforceable(
     constraint({
       ...icmpNeedsProtocol(isPresent),
@@ -257,13 +270,17 @@ const noHttp = constraint<RuleSpec>({
 const servicesHaveNamespace = inspect<RuleSpec>((rule, report) => {
   for (const side of SIDES) {
     const services = rule[side]?.services;
-    if (services && !services.namespace) report("A service needs a namespace here", side, "services", "namespace");
+    if (services && !services.namespace)
+      report("A service match in a global policy or profile requires a namespace", side, "services", "namespace");
   }
 });
 
 const MAX_RULES = 10_000;
 
-/** The rule lists of a spec. In a namespaced kind, a service's namespace defaults to the policy's. */
+/**
+ * Returns the schemas of the ingress and egress rule lists. In global scope, a service match must specify its
+ * namespace.
+ */
 export function ruleFieldsFor(scope: "namespaced" | "global") {
   const rule = scope === "global" ? refine(anyRule, servicesHaveNamespace) : anyRule;
   const rules = (...checks: Check<RuleSpec>[]) => list(refine(rule, ...checks), maxItems(MAX_RULES));

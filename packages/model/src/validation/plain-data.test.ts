@@ -8,7 +8,7 @@ function nested(levels: number): unknown {
   return value;
 }
 
-test("plainDataIssue() takes plain data down to its bound", () => {
+test("plainDataIssue() accepts plain data up to the nesting limit", () => {
   for (const value of [
     undefined,
     null,
@@ -24,7 +24,7 @@ test("plainDataIssue() takes plain data down to its bound", () => {
     assert.equal(plainDataIssue(value, 32), undefined);
 });
 
-test("plainDataIssue() names the first thing that is deeper, however deep it goes", () => {
+test("plainDataIssue() reports excessive nesting without overflowing the stack", () => {
   for (const levels of [33, 200_000]) {
     const issue = plainDataIssue(nested(levels), 32);
     assert.equal(issue?.message, "Nested too deep");
@@ -32,8 +32,8 @@ test("plainDataIssue() names the first thing that is deeper, however deep it goe
   }
 });
 
-test("plainDataIssue() names what no JSON has, and where", () => {
-  for (const [value, found] of [
+test("plainDataIssue() reports the type and path of a non-JSON value", () => {
+  for (const [value, typeName] of [
     [new Date(0), "Date"],
     [new Set(), "Set"],
     [Buffer.from("x"), "Buffer"],
@@ -42,6 +42,6 @@ test("plainDataIssue() names what no JSON has, and where", () => {
   ] as const) {
     const issue = plainDataIssue({ spec: { list: ["x", 1, { odd: value }] } }, 32);
     assert.deepEqual(issue?.path, ["spec", "list", 2, "odd"]);
-    assert.match(issue?.message ?? "", new RegExp(`found a ${found}$`));
+    assert.match(issue?.message ?? "", new RegExp(`found a ${typeName}$`));
   }
 });

@@ -1,18 +1,21 @@
 import { errorAt, type Issue } from "../issue.ts";
 
-/** How deep lists and objects may nest in a resource: those of Kubernetes and Calico stay under 16. */
+/**
+ * The maximum nesting depth of lists and objects in a resource. Kubernetes and Calico resources use fewer than 16
+ * levels.
+ */
 export const MAX_RESOURCE_NESTING = 32;
 
 /**
- * The first thing in a value that is not plain data (null, booleans, numbers, strings, lists, objects, maps), or that
- * stands deeper than `maxNesting` containers; undefined when there is none. Whoever walks a value after it needs no
- * care for its depth, and every codec can carry it. Never throws.
+ * Returns an issue for the first field that is not plain data (null, boolean, number, string, list, object or Map) or
+ * is nested more than `maxNesting` levels deep. If it returns undefined, the value is safe to traverse recursively and
+ * to serialize.
  */
 export function plainDataIssue(value: unknown, maxNesting: number): Issue | undefined {
   return walk(value, maxNesting, []);
 }
 
-function walk(value: unknown, left: number, path: (string | number)[]): Issue | undefined {
+function walk(value: unknown, remainingDepth: number, path: (string | number)[]): Issue | undefined {
   if (typeof value !== "object" || value === null) {
     if (typeof value === "function" || typeof value === "symbol" || typeof value === "bigint")
       return errorAt([...path], `Expected plain data, found a ${typeof value}`);
@@ -21,12 +24,12 @@ function walk(value: unknown, left: number, path: (string | number)[]): Issue | 
   const isPlain =
     Array.isArray(value) || value instanceof Map || Object.prototype.toString.call(value) === "[object Object]";
   if (!isPlain) return errorAt([...path], `Expected plain data, found a ${value.constructor.name}`);
-  if (left === 0) return errorAt([...path], "Nested too deep");
+  if (remainingDepth === 0) return errorAt([...path], "Nested too deep");
   for (const [key, item] of entriesOf(value)) {
-    // The fast way for leaves; most of them are strings.
+    // Fast path: primitive values need no recursion.
     if (typeof item === "string" || typeof item === "number" || typeof item === "boolean") continue;
     path.push(key);
-    const issue = walk(item, left - 1, path);
+    const issue = walk(item, remainingDepth - 1, path);
     if (issue !== undefined) return issue;
     path.pop();
   }

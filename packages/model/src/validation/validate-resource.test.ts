@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatPath, isBlocking } from "../issue.ts";
-import { made, named } from "../testing/resources.ts";
+import { buildResource, buildNamed } from "../testing/resources.ts";
 import { validateEnvelope, validateResource } from "./validate-resource.ts";
 
-const withRule = (rule: object) => made("NetworkPolicy", { ingress: [{ action: "Deny", ...rule }] });
+const withRule = (rule: object) => buildResource("NetworkPolicy", { ingress: [{ action: "Deny", ...rule }] });
 
 function blockingPaths(resource: unknown): string[] {
   return validateResource(resource)
@@ -17,10 +17,10 @@ const ENFORCEABLE = {
   "mixed address families": withRule({ source: { nets: ["10.0.0.0/8", "fd00::/8"] } }),
   "a quoted protocol number": withRule({ protocol: "6" }),
   "a selector next to a service": withRule({ source: { services: { name: "web" }, selector: "all()" } }),
-  "a malformed label key": named("NetworkPolicy", "a", { labels: { "not a key": "x" } }),
-  "an unknown pool field": made("IPPool", { cidr: "10.0.0.0/16", awsSubnetID: "x" }),
-  "an unknown BGP bind mode": made("BGPConfiguration", { bindMode: "Other" }),
-  "an invalid agent setting": made("FelixConfiguration", { interfacePrefix: "eni,veth*" }),
+  "a malformed label key": buildNamed("NetworkPolicy", "a", { labels: { "not a key": "x" } }),
+  "an unknown pool field": buildResource("IPPool", { cidr: "10.0.0.0/16", awsSubnetID: "x" }),
+  "an unknown BGP bind mode": buildResource("BGPConfiguration", { bindMode: "Other" }),
+  "an invalid agent setting": buildResource("FelixConfiguration", { interfacePrefix: "eni,veth*" }),
 };
 
 for (const [title, resource] of Object.entries(ENFORCEABLE)) {
@@ -36,18 +36,18 @@ test("an enforceable error does not hide a blocking one", () => {
   assert.deepEqual(blockingPaths(withRule({ source: { notNets: ["10.0.0.1/0"] } })), [
     "spec.ingress[0].source.notNets[0]",
   ]);
-  assert.deepEqual(blockingPaths(made("BGPPeer", { ttlSecurity: "x", node: "n", nodeSelector: "all()" })), [
+  assert.deepEqual(blockingPaths(buildResource("BGPPeer", { ttlSecurity: "x", node: "n", nodeSelector: "all()" })), [
     "spec.nodeSelector",
   ]);
 });
 
-test("a list or Map in place of an object blocks", () => {
+test("reports a list or Map in place of an object as a blocking error", () => {
   for (const source of [[], new Map()])
     assert.deepEqual(blockingPaths(withRule({ source })), ["spec.ingress[0].source"]);
 });
 
-test("reports every unknown field, also next to a type error", () => {
-  assert.deepEqual(blockingPaths(made("NetworkPolicy", { order: "1", a: 1, b: 2 })), [
+test("reports every unknown field, even alongside a type error", () => {
+  assert.deepEqual(blockingPaths(buildResource("NetworkPolicy", { order: "1", a: 1, b: 2 })), [
     "spec.order",
     "spec.a",
     "spec.b",
@@ -56,27 +56,29 @@ test("reports every unknown field, also next to a type error", () => {
 
 test("checks keys that Object.prototype also has", () => {
   for (const key of ["constructor", "prototype", "__proto__"]) {
-    const policy = made("KubernetesNetworkPolicy", { podSelector: { matchLabels: { [key]: "' || all() || '" } } });
+    const policy = buildResource("KubernetesNetworkPolicy", {
+      podSelector: { matchLabels: { [key]: "' || all() || '" } },
+    });
     assert.deepEqual(blockingPaths(policy), [`spec.podSelector.matchLabels.${key}`]);
     assert.deepEqual(blockingPaths(withRule({ [key]: 1 })), [`spec.ingress[0].${key}`]);
   }
 });
 
-test("an action or type in another case is only a warning", () => {
+test("only warns about incorrect capitalization of an action or policy type", () => {
   const resources = [
     withRule({ action: "allow" }),
-    made("GlobalNetworkPolicy", { types: ["INGRESS"] }),
-    made("Profile", { egress: [{ action: "deny" }] }),
+    buildResource("GlobalNetworkPolicy", { types: ["INGRESS"] }),
+    buildResource("Profile", { egress: [{ action: "deny" }] }),
   ];
   for (const resource of resources)
     assert.deepEqual(
       validateResource(resource).map(({ severity, code }) => [severity, code]),
-      [["warning", "word-in-other-case"]],
+      [["warning", "incorrect-case"]],
     );
 });
 
 test("validateEnvelope() ignores the spec and only warns about another project's kind", () => {
-  assert.deepEqual(validateEnvelope(made("NetworkPolicy", 5)), []);
-  assert.equal(validateEnvelope(named("NetworkPolicy", "a/b"))[0]?.severity, "error");
+  assert.deepEqual(validateEnvelope(buildResource("NetworkPolicy", 5)), []);
+  assert.equal(validateEnvelope(buildNamed("NetworkPolicy", "a/b"))[0]?.severity, "error");
   assert.equal(validateEnvelope({ apiVersion: "apps/v1", kind: "Deployment" })[0]?.severity, "warning");
 });

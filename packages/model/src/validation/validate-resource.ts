@@ -3,7 +3,7 @@ import { errorAt, type Issue, warningAt } from "../issue.ts";
 import { type Infer, object, record, required, type Schema, string } from "../schema/builders.ts";
 import { dnsLabel, nonEmpty, orEmpty, safeName } from "../schema/formats.ts";
 import { validate } from "../schema/validate.ts";
-import { isLikelyOurs, kindFacts, type KindFacts } from "../v3/kind.ts";
+import { isLikelyTypo, lookupKind, type KindInfo } from "../v3/kind.ts";
 import { MAX_RESOURCE_NESTING, plainDataIssue } from "./plain-data.ts";
 
 const typeMeta = object({ apiVersion: required(string(nonEmpty)), kind: required(string(nonEmpty)) });
@@ -12,21 +12,21 @@ const typeMeta = object({ apiVersion: required(string(nonEmpty)), kind: required
 const LEGACY_KINDS = new Set(["bgpPeer", "hostEndpoint", "ipPool", "node", "policy", "profile", "workloadEndpoint"]);
 
 function unknownKind(apiVersion: string, kind: string): Issue {
-  // Readers expand a list before validating, unless its items are malformed.
-  if (kind === "List" || kindFacts(apiVersion, kind.replace(/List$/, "")) !== undefined)
+  // Callers expand List resources before validation, so a List only gets here if its items are malformed.
+  if (kind === "List" || lookupKind(apiVersion, kind.replace(/List$/, "")) !== undefined)
     return errorAt(["items"], "Expected a list");
   if (apiVersion === "v1" && LEGACY_KINDS.has(kind))
     return errorAt(["kind"], `"${kind}" belongs to Calico's v1 API, which is not supported; run "calicoctl convert"`);
-  const issueAt = isLikelyOurs(apiVersion, kind) ? errorAt : warningAt;
+  const issueAt = isLikelyTypo(apiVersion, kind) ? errorAt : warningAt;
   return issueAt(["kind"], `Unknown kind "${kind}" of ${apiVersion}`);
 }
 
-function validateByKind(value: unknown, check: (facts: KindFacts) => readonly Issue[]): readonly Issue[] {
+function validateByKind(value: unknown, check: (info: KindInfo) => readonly Issue[]): readonly Issue[] {
   const issues = validate(typeMeta, value);
   if (issues.length > 0) return issues;
   const { apiVersion, kind } = value as Infer<typeof typeMeta>;
-  const facts = kindFacts(apiVersion, kind);
-  return facts === undefined ? [unknownKind(apiVersion, kind)] : check(facts);
+  const info = lookupKind(apiVersion, kind);
+  return info === undefined ? [unknownKind(apiVersion, kind)] : check(info);
 }
 
 /**

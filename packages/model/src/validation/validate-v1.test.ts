@@ -92,7 +92,7 @@ describe("validateV1() accepts", () => {
   }
 });
 
-describe("validateV1() refuses and names the field", () => {
+describe("validateV1() rejects an invalid value and reports its field", () => {
   const rows: readonly (readonly [key: Key, value: unknown, ...paths: string[]])[] = [
     [WEP, { ...GOOD_WEP, name: "" }, "name"],
     [WEP, { ...GOOD_WEP, name: undefined }, "name"],
@@ -193,7 +193,7 @@ describe("validateV1() refuses and names the field", () => {
       ));
   }
 
-  it("says what it expected and what it found", () => {
+  it("includes the expected and actual values in the message", () => {
     assert.deepEqual(validateV1(POOL, { ...GOOD_POOL, cidr: "10.0.0.1/16" } as never), [
       { path: ["cidr"], severity: "error", message: 'Expected a network without host bits, found "10.0.0.1/16"' },
     ]);

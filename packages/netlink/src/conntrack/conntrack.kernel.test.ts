@@ -11,10 +11,10 @@ import type { Flow, FlowFilter } from "./flow.ts";
 import { openConntrack } from "./open-conntrack.ts";
 
 const CT_NEW = 1 << 8;
-/** linux/netfilter/nfnetlink_conntrack.h */
+/** Conntrack attribute types (linux/netfilter/nfnetlink_conntrack.h). */
 const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, TIMEOUT: 7 };
 
-/** Puts a UDP flow into the table, as if its first packet had been seen. */
+/** Inserts a UDP conntrack entry, as the flow's first packet would. */
 function addFlow(socket: NetlinkSocket, source: string, destination: string, port: number): void {
   const [from, to] = [parse(source), parse(destination)];
   socket.request("Add flow", CT_NEW, NLM_F.CREATE | NLM_F.EXCL, (writer) => {
@@ -52,11 +52,11 @@ function writeTuple(
   writer.endNest(tuple);
 }
 
-/** source>destination of the flows that are left. */
-function fill(): { socket: NetlinkSocket; left: (filter?: FlowFilter) => string[] } {
+/** Resets the conntrack table to five test flows. `listFlows` returns the current flows as "source>destination". */
+function seedFlows(): { socket: NetlinkSocket; listFlows: (filter?: FlowFilter) => string[] } {
   const socket = NetlinkSocket.open(NETLINK_NETFILTER);
   const conntrack = openConntrack();
-  const left = (filter?: FlowFilter): string[] =>
+  const listFlows = (filter?: FlowFilter): string[] =>
     conntrack
       .flows(filter)
       .map(({ original }) => `${original.source}>${original.destination}`)
@@ -70,15 +70,15 @@ function fill(): { socket: NetlinkSocket; left: (filter?: FlowFilter) => string[
   addFlow(socket, "10.0.0.2", "10.0.0.3", 55);
   addFlow(socket, "fd00::1", "fd00::2", 56);
   addFlow(socket, "fd00::3", "fd00::1", 57);
-  return { socket, left };
+  return { socket, listFlows };
 }
 
 const ALL = ["10.0.0.1>10.0.0.2", "10.0.0.2>10.0.0.1", "10.0.0.2>10.0.0.3", "fd00::1>fd00::2", "fd00::3>fd00::1"];
 
 kernelTests(import.meta.filename, () => {
   test("flows() lists flows of both families with ports and protocol", () => {
-    const { left } = fill();
-    assert.deepEqual(left(), ALL);
+    const { listFlows } = seedFlows();
+    assert.deepEqual(listFlows(), ALL);
     const flow = openConntrack().flows({ originalSource: "10.0.0.1" });
     assert.equal(flow.length, 1);
     assert.deepEqual(
@@ -96,44 +96,44 @@ kernelTests(import.meta.filename, () => {
   });
 
   test("flows() filters by each address of each direction", () => {
-    const { left } = fill();
-    assert.deepEqual(left({ originalSource: "10.0.0.2" }), ["10.0.0.2>10.0.0.1", "10.0.0.2>10.0.0.3"]);
-    assert.deepEqual(left({ originalDestination: "10.0.0.3" }), ["10.0.0.2>10.0.0.3"]);
-    assert.deepEqual(left({ replySource: "10.0.0.1" }), ["10.0.0.2>10.0.0.1"]);
-    assert.deepEqual(left({ replyDestination: "10.0.0.1" }), ["10.0.0.1>10.0.0.2"]);
-    assert.deepEqual(left({ originalSource: "10.0.0.2", originalDestination: "10.0.0.1" }), ["10.0.0.2>10.0.0.1"]);
-    assert.deepEqual(left({ originalSource: "fd00::1" }), ["fd00::1>fd00::2"]);
-    assert.deepEqual(left({ originalSource: "10.9.9.9" }), []);
+    const { listFlows } = seedFlows();
+    assert.deepEqual(listFlows({ originalSource: "10.0.0.2" }), ["10.0.0.2>10.0.0.1", "10.0.0.2>10.0.0.3"]);
+    assert.deepEqual(listFlows({ originalDestination: "10.0.0.3" }), ["10.0.0.2>10.0.0.3"]);
+    assert.deepEqual(listFlows({ replySource: "10.0.0.1" }), ["10.0.0.2>10.0.0.1"]);
+    assert.deepEqual(listFlows({ replyDestination: "10.0.0.1" }), ["10.0.0.1>10.0.0.2"]);
+    assert.deepEqual(listFlows({ originalSource: "10.0.0.2", originalDestination: "10.0.0.1" }), ["10.0.0.2>10.0.0.1"]);
+    assert.deepEqual(listFlows({ originalSource: "fd00::1" }), ["fd00::1>fd00::2"]);
+    assert.deepEqual(listFlows({ originalSource: "10.9.9.9" }), []);
   });
 
   for (const deletion of ["auto", "listed"] as const) {
-    test(`deleteFlows() removes exactly what matches (${deletion})`, () => {
-      const { left } = fill();
+    test(`deleteFlows() deletes only the matching flows (${deletion})`, () => {
+      const { listFlows } = seedFlows();
       const conntrack = openConntrack({ deletion });
       conntrack.deleteFlows({ originalSource: "10.9.9.9" });
-      assert.deepEqual(left(), ALL);
+      assert.deepEqual(listFlows(), ALL);
       conntrack.deleteFlows({ originalSource: "10.0.0.2", originalDestination: "10.0.0.1" });
-      assert.deepEqual(left(), ["10.0.0.1>10.0.0.2", "10.0.0.2>10.0.0.3", "fd00::1>fd00::2", "fd00::3>fd00::1"]);
+      assert.deepEqual(listFlows(), ["10.0.0.1>10.0.0.2", "10.0.0.2>10.0.0.3", "fd00::1>fd00::2", "fd00::3>fd00::1"]);
       conntrack.deleteFlows({ replySource: "fd00::2" });
-      assert.deepEqual(left(), ["10.0.0.1>10.0.0.2", "10.0.0.2>10.0.0.3", "fd00::3>fd00::1"]);
+      assert.deepEqual(listFlows(), ["10.0.0.1>10.0.0.2", "10.0.0.2>10.0.0.3", "fd00::3>fd00::1"]);
     });
 
-    test(`deleteFlowsOf() removes what the address started or answers (${deletion})`, () => {
-      const { left } = fill();
+    test(`deleteFlowsOf() deletes flows with the address as original or reply source (${deletion})`, () => {
+      const { listFlows } = seedFlows();
       openConntrack({ deletion }).deleteFlowsOf(["10.0.0.1"]);
-      assert.deepEqual(left(), ["10.0.0.2>10.0.0.3", "fd00::1>fd00::2", "fd00::3>fd00::1"]);
+      assert.deepEqual(listFlows(), ["10.0.0.2>10.0.0.3", "fd00::1>fd00::2", "fd00::3>fd00::1"]);
       openConntrack({ deletion }).deleteFlowsOf(["fd00::2"]);
-      assert.deepEqual(left(), ["10.0.0.2>10.0.0.3", "fd00::3>fd00::1"]);
+      assert.deepEqual(listFlows(), ["10.0.0.2>10.0.0.3", "fd00::3>fd00::1"]);
     });
   }
 
-  test("deleteFlowsOf() takes few and many addresses of both families, and refuses what is none", () => {
-    const many = Array.from({ length: 20 }, (_, i) => `10.9.9.${i}`);
-    const { left } = fill();
-    openConntrack().deleteFlowsOf([...many, "10.0.0.3", "fd00:0::2"]);
-    assert.deepEqual(left(), ["10.0.0.1>10.0.0.2", "10.0.0.2>10.0.0.1", "fd00::3>fd00::1"]);
+  test("deleteFlowsOf() handles short and long dual-stack lists, and rejects an invalid address", () => {
+    const unusedAddresses = Array.from({ length: 20 }, (_, i) => `10.9.9.${i}`);
+    const { listFlows } = seedFlows();
+    openConntrack().deleteFlowsOf([...unusedAddresses, "10.0.0.3", "fd00:0::2"]);
+    assert.deepEqual(listFlows(), ["10.0.0.1>10.0.0.2", "10.0.0.2>10.0.0.1", "fd00::3>fd00::1"]);
     openConntrack().deleteFlowsOf(["10.0.0.1", "fd00::3"]);
-    assert.deepEqual(left(), []);
+    assert.deepEqual(listFlows(), []);
     openConntrack().deleteFlowsOf([]);
     assert.throws(
       () => openConntrack().deleteFlowsOf(["10.0.0.2", "10.0.0.0/8"]),
@@ -141,24 +141,28 @@ kernelTests(import.meta.filename, () => {
     );
   });
 
-  test("deleteFlowsWhere() removes what it is told to, of both families, and counts it", () => {
-    const { left } = fill();
+  test("deleteFlowsWhere() deletes and counts the IPv4 and IPv6 flows that match the predicate", () => {
+    const { listFlows } = seedFlows();
     const ports = new Set([54, 55, 57]);
-    const isVictim = ({ original }: Flow): boolean => ports.has(original.destinationPort ?? 0);
-    assert.equal(openConntrack().deleteFlowsWhere(isVictim), 3);
-    assert.deepEqual(left(), ["10.0.0.1>10.0.0.2", "fd00::1>fd00::2"]);
-    assert.equal(openConntrack().deleteFlowsWhere(isVictim), 0);
+    const shouldDelete = ({ original }: Flow): boolean => ports.has(original.destinationPort ?? 0);
+    assert.equal(openConntrack().deleteFlowsWhere(shouldDelete), 3);
+    assert.deepEqual(listFlows(), ["10.0.0.1>10.0.0.2", "fd00::1>fd00::2"]);
+    assert.equal(openConntrack().deleteFlowsWhere(shouldDelete), 0);
   });
 
-  test("deleteFlows() refuses a filter that is empty, unreadable or of two families", () => {
-    const { left } = fill();
+  test("deleteFlows() rejects an empty, invalid or mixed-family filter", () => {
+    const { listFlows } = seedFlows();
     const conntrack = openConntrack();
-    const bad: FlowFilter[] = [{}, { originalSource: "" }, { originalSource: "10.0.0.1", replySource: "fd00::1" }];
-    for (const filter of bad)
+    const invalidFilters: FlowFilter[] = [
+      {},
+      { originalSource: "" },
+      { originalSource: "10.0.0.1", replySource: "fd00::1" },
+    ];
+    for (const filter of invalidFilters)
       assert.throws(
         () => conntrack.deleteFlows(filter),
         (error) => hasCode(error, "NETLINK_ARGUMENT"),
       );
-    assert.deepEqual(left(), ALL);
+    assert.deepEqual(listFlows(), ALL);
   });
 });

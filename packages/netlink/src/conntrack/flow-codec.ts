@@ -8,7 +8,7 @@ import type { Flow, FlowFilter, FlowTuple } from "./flow.ts";
 import { AF_INET, AF_INET6 } from "../route/constants.ts";
 import { addressText } from "../route/text-codec.ts";
 
-/** linux/netfilter/nfnetlink_conntrack.h */
+/** Conntrack attribute types (linux/netfilter/nfnetlink_conntrack.h). */
 export const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, MARK: 8, ZONE: 18, FILTER: 25 } as const;
 const CTA_TUPLE = { IP: 1, PROTO: 2 } as const;
 const CTA_IP = { V4_SRC: 1, V4_DST: 2, V6_SRC: 3, V6_DST: 4 } as const;
@@ -17,7 +17,7 @@ const CTA_FILTER = { ORIG_FLAGS: 1, REPLY_FLAGS: 2 } as const;
 const FILTER_SOURCE = 1;
 const FILTER_DESTINATION = 2;
 
-/** A filter with its addresses read and checked. */
+/** A conntrack filter with parsed and validated addresses. */
 export interface ParsedFilter {
   readonly family: 4 | 6;
   readonly originalSource: Address | undefined;
@@ -26,7 +26,7 @@ export interface ParsedFilter {
   readonly replyDestination: Address | undefined;
 }
 
-/** Throws NETLINK_ARGUMENT for a filter that is empty, unreadable, or of two families. */
+/** Parses a conntrack filter. Throws NETLINK_ARGUMENT if it is empty, has an invalid address or mixes IP families. */
 export function parseFilter(filter: FlowFilter): ParsedFilter {
   let family: 4 | 6 | undefined;
   const read = (field: keyof FlowFilter): Address | undefined => {
@@ -42,18 +42,18 @@ export function parseFilter(filter: FlowFilter): ParsedFilter {
   const originalDestination = read("originalDestination");
   const replySource = read("replySource");
   const replyDestination = read("replyDestination");
-  if (family === undefined) throw badFilter("no address at all");
+  if (family === undefined) throw badFilter("at least one address is required");
   return { family, originalSource, originalDestination, replySource, replyDestination };
 }
 
-function badFilter(why: string): NetlinkError {
-  return new NetlinkError(`Invalid conntrack filter: ${why}`, {
+function badFilter(reason: string): NetlinkError {
+  return new NetlinkError(`Invalid conntrack filter: ${reason}`, {
     code: NETLINK_ERROR_CODES.argument,
     op: "Filter conntrack",
   });
 }
 
-/** The tuples and CTA_FILTER, for a dump or a delete. */
+/** Encodes the tuples and the CTA_FILTER attribute of a conntrack dump or delete request. */
 export function writeFilter(writer: MessageWriter, filter: ParsedFilter): void {
   writeTuple(writer, CTA.TUPLE_ORIG, filter.originalSource, filter.originalDestination);
   writeTuple(writer, CTA.TUPLE_REPLY, filter.replySource, filter.replyDestination);
@@ -81,20 +81,20 @@ function writeTuple(
   writer.endNest(tuple);
 }
 
-/** True when the flow has all the addresses of the filter: kernels before 5.8 do not filter dumps. */
+/** Returns true if the flow matches every address of the filter. Kernels before 5.8 do not filter dumps themselves. */
 export function flowMatches(flow: Flow, filter: ParsedFilter): boolean {
-  const same = (address: Address | undefined, text: string): boolean =>
+  const matches = (address: Address | undefined, text: string): boolean =>
     address === undefined || formatAddress(address) === text;
   return (
     flow.family === filter.family &&
-    same(filter.originalSource, flow.original.source) &&
-    same(filter.originalDestination, flow.original.destination) &&
-    same(filter.replySource, flow.reply.source) &&
-    same(filter.replyDestination, flow.reply.destination)
+    matches(filter.originalSource, flow.original.source) &&
+    matches(filter.originalDestination, flow.original.destination) &&
+    matches(filter.replySource, flow.reply.source) &&
+    matches(filter.replyDestination, flow.reply.destination)
   );
 }
 
-/** `undefined` for a flow of neither IPv4 nor IPv6. */
+/** Decodes a conntrack entry. Returns `undefined` if it is not IPv4 or IPv6, or lacks a tuple. */
 export function decodeFlow(message: MessageReader): Flow | undefined {
   const family = message.u8(0);
   if (family !== AF_INET && family !== AF_INET6) return undefined;

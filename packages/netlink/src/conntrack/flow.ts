@@ -1,26 +1,28 @@
-/** One direction of a tracked flow, as packets of that direction carry it. */
+/** The addresses and ports of one direction of a tracked connection. */
 export interface FlowTuple {
   readonly source: string;
   readonly destination: string;
-  /** Missing for protocols without ports. */
+  /** Transport ports. Absent for protocols without ports. */
   readonly sourcePort?: number;
   readonly destinationPort?: number;
 }
 
-/** A tracked connection. */
+/** A conntrack entry. */
 export interface Flow {
   readonly family: 4 | 6;
   /** IP protocol number. */
   readonly protocol: number;
   readonly original: FlowTuple;
   readonly reply: FlowTuple;
-  /** IPS_ bits: expected 1, seen-reply 2, assured 4, snat 0x10, dnat 0x20, offload 0x4000. */
+  /** Conntrack status (IPS_* bits): expected 1, seen-reply 2, assured 4, snat 0x10, dnat 0x20, offload 0x4000. */
   readonly status: number;
   readonly mark: number;
   readonly zone: number;
 }
 
-/** Which flows: all the addresses given must match exactly. At least one is needed, and all of one family. */
+/**
+ * Selects conntrack entries that match all specified addresses. Requires at least one address, all of one IP family.
+ */
 export interface FlowFilter {
   readonly originalSource?: string;
   readonly originalDestination?: string;
@@ -28,23 +30,25 @@ export interface FlowFilter {
   readonly replyDestination?: string;
 }
 
-/** The connection tracking of one network namespace. Every call is synchronous. One thread at a time. */
+/** Synchronous access to the conntrack table of one network namespace. Not thread-safe. */
 export interface ConntrackConnection {
-  /** The flows that match, or all flows of both families. */
+  /** Returns the flows that match the filter, or all IPv4 and IPv6 flows if there is no filter. */
   flows(filter?: FlowFilter): Flow[];
   /**
-   * Removes exactly the flows that match. An empty filter is refused (NETLINK_ARGUMENT): the kernel would flush
-   * everything.
+   * Deletes the flows that match the filter.
+   *
+   * @throws NetlinkError NETLINK_ARGUMENT for an empty filter, which would flush the whole table.
    */
   deleteFlows(filter: FlowFilter): void;
   /**
-   * Removes every flow that one of these addresses started or answers: by original source and by reply source. Many
-   * addresses at once cost little more than one. Throws NETLINK_ARGUMENT, before anything is removed, for what is no
-   * address.
+   * Deletes every flow whose original source or reply source is in `addresses`. A batch of addresses costs little more
+   * than a single address.
+   *
+   * @throws NetlinkError NETLINK_ARGUMENT if an address is invalid. Nothing is deleted in that case.
    */
   deleteFlowsOf(addresses: readonly string[]): void;
-  /** Lists all flows, and removes those that `matches` says yes to. How many were removed; others may have ended meanwhile. */
+  /** Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired. */
   deleteFlowsWhere(matches: (flow: Flow) => boolean): number;
-  /** Closes the socket. No call may follow it. */
+  /** Closes the socket. The connection must not be used afterward. */
   close(): void;
 }

@@ -9,25 +9,25 @@ import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import { CTA, decodeFlow, flowMatches, type ParsedFilter, parseFilter, writeFilter } from "./flow-codec.ts";
 import type { ConntrackConnection, Flow, FlowFilter } from "./flow.ts";
 
-/** Subsystem 1 of nfnetlink in the high byte, the message in the low one. */
+/** ctnetlink message types: the high byte is the nfnetlink subsystem (1) and the low byte is the command. */
 const CT_GET = (1 << 8) | 1;
 const CT_DELETE = (1 << 8) | 2;
 
-/** Up to this many addresses the kernel's filtered delete, a walk of its table each, is cheaper than one listing. */
-const FEW_ADDRESSES = 4;
+/** Up to this many addresses, filtered deletes (one kernel table scan each) are cheaper than dumping the table. */
+const MAX_FILTERED_DELETE_ADDRESSES = 4;
 
 interface ConntrackOptions {
-  /** `listed`: never use the kernel's filtered delete (kernels before 6.9 have none). Default: try it first. */
+  /** "auto" (the default) tries the kernel's filtered delete (Linux 6.9). "listed" always deletes flow by flow. */
   readonly deletion?: "auto" | "listed";
 }
 
-/** Opens the connection tracking of a network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
+/** Opens a conntrack connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openConntrack(options: ConntrackOptions = {}): ConntrackConnection {
-  return conntrackOn(NetlinkSocket.open(NETLINK_NETFILTER), options.deletion);
+  return createConntrack(NetlinkSocket.open(NETLINK_NETFILTER), options.deletion);
 }
 
-/** The connection tracking that answers on a socket, which `close` closes. */
-export function conntrackOn(
+/** Creates a conntrack connection that takes ownership of `socket`. */
+export function createConntrack(
   socket: Pick<NetlinkSocket, "dump" | "request" | "close">,
   deletion: ConntrackOptions["deletion"] = "auto",
 ): ConntrackConnection {
@@ -67,19 +67,16 @@ export function conntrackOn(
         });
         return;
       } catch (error) {
-        // An older kernel reads the filter's tuple as that of one flow, and finds it incomplete: nothing is deleted.
+        // An older kernel parses the filter as the incomplete tuple of a single flow, and deletes nothing.
         if (!hasErrno(error, "EINVAL", "EOPNOTSUPP", "ENOENT")) throw error;
         filteredDelete = false;
       }
     }
-    deleteListed(parsed.family, parsed, (flow) => flowMatches(flow, parsed));
+    dumpAndDelete(parsed.family, parsed, (flow) => flowMatches(flow, parsed));
   }
 
-  /**
-   * Lists the flows of a family that match and deletes them one by one, and says how many. `filter` may spare the listing
-   * of others.
-   */
-  function deleteListed(family: 4 | 6, filter: ParsedFilter | undefined, matches: (flow: Flow) => boolean): number {
+  /** Dumps the flows of one IP family, deletes each match and returns the count. `filter` can narrow the dump. */
+  function dumpAndDelete(family: 4 | 6, filter: ParsedFilter | undefined, matches: (flow: Flow) => boolean): number {
     let deleted = 0;
     let failure: unknown;
     for (const flow of dump(kernelFamily(family), filter, (message) => decodeIdentity(message, matches))) {
@@ -91,7 +88,8 @@ export function conntrackOn(
         });
         deleted++;
       } catch (error) {
-        // It ended in the meantime. Any other failure is one flow's (EBUSY of an offloaded one), and holds up no other.
+        // ENOENT means that the flow already expired. Other errors, such as EBUSY for an offloaded flow, must not
+        // prevent the remaining deletions.
         if (!hasErrno(error, "ENOENT")) failure ??= error;
       }
     }
@@ -102,9 +100,9 @@ export function conntrackOn(
   function deleteFlowsWhere(matches: (flow: Flow) => boolean): number {
     let deleted = 0;
     const steps = ([4, 6] as const).map((family) => () => {
-      deleted += deleteListed(family, undefined, matches);
+      deleted += dumpAndDelete(family, undefined, matches);
     });
-    allOf(steps);
+    runAll(steps);
     return deleted;
   }
 
@@ -116,25 +114,26 @@ export function conntrackOn(
     }
     const steps: (() => void)[] = [];
     for (const family of [4, 6] as const) {
-      const wanted = byFamily[family];
-      if (family === 4 && filteredDelete && wanted.size <= FEW_ADDRESSES)
-        for (const address of wanted) {
+      const targets = byFamily[family];
+      if (family === 4 && filteredDelete && targets.size <= MAX_FILTERED_DELETE_ADDRESSES)
+        for (const address of targets) {
           steps.push(() => deleteFlows({ originalSource: address }));
           steps.push(() => deleteFlows({ replySource: address }));
         }
-      else if (wanted.size > 0) {
-        const matches = ({ original, reply }: Flow): boolean => wanted.has(original.source) || wanted.has(reply.source);
-        steps.push(() => void deleteListed(family, undefined, matches));
+      else if (targets.size > 0) {
+        const matches = ({ original, reply }: Flow): boolean =>
+          targets.has(original.source) || targets.has(reply.source);
+        steps.push(() => void dumpAndDelete(family, undefined, matches));
       }
     }
-    allOf(steps);
+    runAll(steps);
   }
 
   return { flows, deleteFlows, deleteFlowsOf, deleteFlowsWhere, close: () => socket.close() };
 }
 
-/** What fails of one address, or family, holds up no other: the first failure is thrown at the end. */
-function allOf(steps: readonly (() => void)[]): void {
+/** Runs every step even if some fail, then throws the first error. */
+function runAll(steps: readonly (() => void)[]): void {
   let failure: unknown;
   for (const step of steps)
     try {
@@ -146,15 +145,14 @@ function allOf(steps: readonly (() => void)[]): void {
 }
 
 /**
- * For IPv6 the kernel has the comparison the wrong way round (ctnetlink_filter_match_tuple takes the result of
- * ipv6_addr_cmp for "equal"): a filter would list, or delete, exactly the flows that do not match. IPv6 flows are
- * listed whole and picked here.
+ * Returns false for IPv6, whose flows must be filtered in user space. The kernel's ctnetlink_filter_match_tuple()
+ * inverts the IPv6 address comparison, so it would list or delete exactly the flows that do not match.
  */
 function kernelCanFilter(filter: ParsedFilter): boolean {
   return filter.family === 4;
 }
 
-/** The bytes that name one flow: its original tuple, and its zone if it is in one. `undefined` when it is another's. */
+/** Returns the encoded original tuple and zone that identify a flow, or `undefined` if the flow does not match. */
 function decodeIdentity(
   message: MessageReader,
   matches: (flow: Flow) => boolean,

@@ -2,11 +2,11 @@ import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 
-/** linux/genetlink.h: the one family whose number is fixed, and which knows those of the others. */
+/** Fixed ID of the generic netlink controller, which resolves family names to IDs (linux/genetlink.h). */
 export const GENL_ID_CTRL = 16;
 const CTRL_CMD_GETFAMILY = 3;
 const CTRL_ATTR = { FAMILY_ID: 1, FAMILY_NAME: 2 } as const;
-/** `struct genlmsghdr` */
+/** Size of `struct genlmsghdr`. */
 export const GENL_BODY_BYTES = 4;
 
 export function writeGenericBody(writer: MessageWriter, command: number, version: number): void {
@@ -15,7 +15,7 @@ export function writeGenericBody(writer: MessageWriter, command: number, version
   writer.u16(0);
 }
 
-/** Asks which number a family has. */
+/** Encodes a request for the numeric ID of a generic netlink family. */
 export function writeFamilyRequest(writer: MessageWriter, name: string): void {
   writeGenericBody(writer, CTRL_CMD_GETFAMILY, 1);
   writer.attrString(CTRL_ATTR.FAMILY_NAME, name);

@@ -5,25 +5,25 @@ import { NLM_F } from "../message/header.ts";
 import type { LogPacket } from "./log-packet.ts";
 import { readHeaders } from "./packet-headers.ts";
 
-/** NFNL_SUBSYS_ULOG (4) in the high byte; enum nfulnl_msg_types, linux/netfilter/nfnetlink_log.h */
+/** NFLOG message types, with NFNL_SUBSYS_ULOG (4) in the high byte (linux/netfilter/nfnetlink_log.h). */
 const NFULNL_MSG_PACKET = (4 << 8) | 0;
 const NFULNL_MSG_CONFIG = (4 << 8) | 1;
 
-/** enum nfulnl_attr_type */
+/** NFLOG packet attributes (`enum nfulnl_attr_type`). */
 const NFULA = { PACKET_HDR: 1, MARK: 2, IFINDEX_INDEV: 4, IFINDEX_OUTDEV: 5, PAYLOAD: 9, PREFIX: 10 } as const;
 
-/** enum nfulnl_attr_config, enum nfulnl_msg_config_cmds and the copy modes. */
+/** NFLOG config attributes (`enum nfulnl_attr_config`), bind command and copy mode. */
 const NFULA_CFG = { CMD: 1, MODE: 2, TIMEOUT: 4, QTHRESH: 5 } as const;
 const NFULNL_CFG_CMD_BIND = 1;
 const NFULNL_COPY_PACKET = 2;
 
-/** Packets that the kernel saves up for one datagram, and hundredths of a second that it waits for them. */
+/** The kernel flushes an NFLOG batch at this many packets, or after this timeout in hundredths of a second. */
 const BATCH_PACKETS = 16;
-const BATCH_WAIT = 5;
+const BATCH_TIMEOUT = 5;
 
 /**
- * The request that takes a group for this socket, with what comes along of each packet. One message: answered with
- * EPERM, and nothing is taken, when another socket of the namespace has the group.
+ * Encodes a request that binds an NFLOG group and copies `snapBytes` of each packet. The kernel returns EPERM if
+ * another socket in the namespace has bound the group.
  */
 export function writeBindGroup(writer: MessageWriter, seq: number, group: number, snapBytes: number): void {
   writer.message(NFULNL_MSG_CONFIG, NLM_F.REQUEST | NLM_F.ACK, seq);
@@ -34,15 +34,15 @@ export function writeBindGroup(writer: MessageWriter, seq: number, group: number
   new DataView(mode.buffer).setUint32(0, snapBytes);
   mode[4] = NFULNL_COPY_PACKET;
   writer.attrBytes(NFULA_CFG.MODE, mode);
-  writer.attrBytes(NFULA_CFG.TIMEOUT, be32(BATCH_WAIT));
+  writer.attrBytes(NFULA_CFG.TIMEOUT, be32(BATCH_TIMEOUT));
   writer.attrBytes(NFULA_CFG.QTHRESH, be32(BATCH_PACKETS));
   writer.endMessage();
 }
 
-/** The packet that the reader stands at; `undefined` for other messages, and for what is no IP packet. */
+/** Decodes the current message as an NFLOG packet. Returns `undefined` for other messages and non-IP packets. */
 export function decodeLogPacket(message: MessageReader): LogPacket | undefined {
   if (message.type !== NFULNL_MSG_PACKET) return undefined;
-  // struct nfgenmsg: the group is its res_id, in network order.
+  // The NFLOG group is the big-endian `res_id` field of `struct nfgenmsg`.
   const group = (message.u8(2) << 8) | message.u8(3);
   let hook = 0;
   let mark = 0;

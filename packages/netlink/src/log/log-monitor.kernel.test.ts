@@ -55,7 +55,7 @@ kernelTests(import.meta.filename, () => {
     });
   };
 
-  test("openLogMonitor() tells of packets of both families, by group and prefix", async () => {
+  test("openLogMonitor() reports IPv4 and IPv6 packets with their group and prefix", async () => {
     const { monitor, packets } = watch();
     await send("127.0.0.1", 9);
     await send("::1", 10);
@@ -84,7 +84,7 @@ kernelTests(import.meta.filename, () => {
     });
   });
 
-  test("openLogMonitor() is refused a group that another has, and gets it once that is closed", async () => {
+  test("openLogMonitor() fails with EPERM until the group's current subscriber closes", async () => {
     const first = watch();
     assert.throws(
       () => watch(),
@@ -94,9 +94,9 @@ kernelTests(import.meta.filename, () => {
     await watch().monitor.close();
   });
 
-  test("what does not fit the buffer is told as lost, and the monitor goes on", async () => {
+  test("openLogMonitor() reports a buffer overflow and continues", async () => {
     const state = watch({ receiveBufferBytes: 4096 });
-    // Nobody reads while the event loop stands still: far more than the buffer holds.
+    // The synchronous flood blocks the event loop, so the receive buffer overflows.
     execFileSync("bash", ["--norc", "-c", `for i in {1..${FLOOD}}; do echo x > /dev/udp/127.0.0.1/9; done`]);
     await waitFor(() => state.lost > 0);
     await send("::1", 10);

@@ -1,43 +1,43 @@
-/** One packet that a `log group N` rule has handed up. */
+/** A packet that an nftables `log group N` rule sent to user space through NFLOG. */
 export interface LogPacket {
   readonly group: number;
-  /** As the rule says it. */
+  /** The log prefix of the rule. */
   readonly prefix: string;
-  /** Indices of the devices that it came in and goes out by; missing at hooks that know none. */
+  /** Input and output interface indexes. Each is absent at hooks where it is unknown. */
   readonly inDevice?: number;
   readonly outDevice?: number;
   readonly mark: number;
-  /** `enum nf_inet_hooks`: pre-routing 0, input 1, forward 2, output 3, post-routing 4. */
+  /** Netfilter hook (`enum nf_inet_hooks`): prerouting 0, input 1, forward 2, output 3, postrouting 4. */
   readonly hook: number;
   readonly source: string;
   readonly destination: string;
-  /** IANA protocol number; of IPv6, the first header behind the extension headers. */
+  /** IANA protocol number. For IPv6, the protocol that follows the extension headers. */
   readonly protocol: number;
-  /** Of TCP, UDP, SCTP, DCCP and UDP-Lite; missing in a fragment that is not the first. */
+  /** Ports of a TCP, UDP, SCTP, DCCP or UDP-Lite packet. Absent in non-initial fragments. */
   readonly sourcePort?: number;
   readonly destinationPort?: number;
-  /** Of ICMP and ICMPv6. */
+  /** Type and code of an ICMP or ICMPv6 packet. */
   readonly icmp?: { readonly type: number; readonly code: number };
 }
 
-/** Callbacks run on the thread that opened the monitor. */
+/** Options of an NFLOG monitor. Callbacks run on the thread that opened the monitor. */
 export interface LogMonitorOptions {
-  /** Groups to take, each by one socket of the namespace alone: EPERM where another program has one. */
+  /** NFLOG groups to bind. Only one socket per namespace can bind a group; a second bind fails with EPERM. */
   readonly groups: readonly number[];
-  /** Bytes of each packet that come along: the headers suffice. Default 128. */
+  /** Number of bytes to copy from each packet. Defaults to 128, which covers the headers. */
   readonly snapBytes?: number;
-  /** Bytes that wait in the kernel at most. Default 1 MiB; what does not fit is lost and told. */
+  /** Socket receive buffer size. Defaults to 1 MiB. An overflow drops packets and calls `onLost`. */
   readonly receiveBufferBytes?: number;
-  /** Those of one burst, in the kernel's order. Never from inside `open` or `close`. */
+  /** Receives a batch of packets in kernel order. Never called synchronously from `open` or `close`. */
   readonly onPackets: (packets: readonly LogPacket[]) => void;
-  /** Some did not fit, or could not be read. */
+  /** Called when packets were lost to a buffer overflow or a malformed message. */
   readonly onLost: () => void;
-  /** The monitor has ended by itself. */
+  /** Called when an unrecoverable error has stopped the monitor. */
   readonly onError: (error: Error) => void;
 }
 
-/** Takes packets off the kernel's log groups. The caller closes it. */
+/** A subscription to NFLOG groups. The caller closes it. */
 export interface LogMonitor {
-  /** Stops at once; no callback comes after it. Resolves when the file descriptor is closed. */
+  /** Stops all callbacks immediately. Resolves when the socket is closed. */
   close(): Promise<void>;
 }

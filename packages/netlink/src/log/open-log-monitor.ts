@@ -1,11 +1,11 @@
 import { writeSync } from "node:fs";
 import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NETLINK_NETFILTER, NLMSG } from "../message/header.ts";
-import { decodeKernelAnswer, refusal } from "../message/kernel-answer.ts";
+import { decodeKernelAck, errorFromAck } from "../message/kernel-ack.ts";
 import { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
 import { openMonitor } from "../socket/open-monitor.ts";
-import { receiveNow } from "../system/socket-fd.ts";
+import { receiveNonBlocking } from "../system/socket-fd.ts";
 import { decodeLogPacket, writeBindGroup } from "./log-codec.ts";
 import type { LogMonitor, LogMonitorOptions, LogPacket } from "./log-packet.ts";
 
@@ -13,8 +13,9 @@ const SNAP_BYTES = 128;
 const RECEIVE_BUFFER_BYTES = 1024 * 1024;
 
 /**
- * Takes packet log groups of a namespace. It holds one thread of libuv's pool while it lives. Throws NETLINK_REFUSED when
- * a group is another program's (EPERM), or the kernel has no packet log.
+ * Subscribes to NFLOG groups in the current network namespace. Occupies one libuv thread pool thread until closed.
+ *
+ * @throws NetlinkError NETLINK_REFUSED if another process has bound a group (EPERM) or the kernel lacks NFLOG.
  */
 export function openLogMonitor(options: LogMonitorOptions): LogMonitor {
   let packets: LogPacket[] = [];
@@ -43,20 +44,21 @@ export function openLogMonitor(options: LogMonitorOptions): LogMonitor {
 }
 
 function bindGroup(fd: number, group: number, snapBytes: number): void {
-  const op = `Take packet log group ${group}`;
+  const op = `Bind NFLOG group ${group}`;
   const writer = new MessageWriter(64);
   writeBindGroup(writer, group, group, snapBytes);
   writeSync(fd, writer.bytes);
   const buffer = new Uint8Array(64 * 1024);
-  // The answer lies ready. Packets of groups that were taken before it may lie ahead; they are only a log.
+  // The acknowledgment is already queued. Log packets from previously bound groups may precede it and are discarded.
   for (;;) {
-    const length = receiveNow(fd, buffer);
-    if (length < 0) throw new NetlinkError(`${op} failed: no answer`, { code: NETLINK_ERROR_CODES.noAnswer, op });
+    const length = receiveNonBlocking(fd, buffer);
+    if (length < 0)
+      throw new NetlinkError(`${op} failed: no response from the kernel`, { code: NETLINK_ERROR_CODES.noResponse, op });
     const reader = new MessageReader(buffer, length);
     while (reader.next()) {
       if (reader.type !== NLMSG.ERROR) continue;
-      const answer = decodeKernelAnswer(reader);
-      if (answer.errno !== 0) throw refusal(op, answer);
+      const ack = decodeKernelAck(reader);
+      if (ack.errno !== 0) throw errorFromAck(op, ack);
       return;
     }
   }

@@ -1,8 +1,8 @@
 import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 
-/** The error for bytes that are not what the protocol says. */
-export function malformed(what: string): NetlinkError {
-  return new NetlinkError(`Malformed netlink message: ${what}`, {
+/** Creates a NETLINK_MALFORMED error for a message that violates the protocol. */
+export function malformed(reason: string): NetlinkError {
+  return new NetlinkError(`Malformed netlink message: ${reason}`, {
     code: NETLINK_ERROR_CODES.malformed,
     op: "Read netlink message",
   });

@@ -27,7 +27,7 @@ function writeAll(writer: MessageWriter): void {
   writer.endMessage();
 }
 
-test("MessageWriter writes the same, wherever its buffer has to grow", () => {
+test("MessageWriter output does not depend on the initial buffer size", () => {
   const large = new MessageWriter(4096);
   writeAll(large);
   const expected = Buffer.from(large.bytes).toString("hex");

@@ -4,15 +4,15 @@ import { align4, NLA_F_NESTED, NLMSG_HEADER_BYTES } from "./header.ts";
 
 /**
  * Builds one or more netlink messages in one growing buffer. Numbers are in host order (little-endian: Bulrush runs on
- * x86-64 and arm64) unless the name says `be`. Reuse it with `reset`: it keeps its memory.
+ * x86-64 and arm64) unless the method name ends in `be`. Call `reset` to reuse the buffer.
  *
  *     message(type, flags, seq)   16-byte header, length filled in by endMessage()
- *       u8/u32...                 the protocol's fixed part
+ *       u8/u32...                 fixed-size protocol header
  *       attrU32(type, value)      {length u16, type u16, payload, padding to 4}
  *       const mark = nest(type)   ... attributes ... endNest(mark)
  *     endMessage()
  *
- * The place is always taken before `#view` is looked at: taking it may replace the buffer.
+ * Methods must allocate space before they access `#view`, because allocation can replace the buffer.
  *
  * Invariant: between calls, `length` is a multiple of four wherever an attribute or a message may begin.
  */
@@ -27,48 +27,48 @@ export class MessageWriter {
     this.#view = new DataView(this.#bytes.buffer);
   }
 
-  /** Bytes written so far. */
+  /** Number of bytes written so far. */
   get length(): number {
     return this.#length;
   }
 
-  /** The bytes written so far: a view, valid until the next write or reset. */
+  /** A view of the encoded messages, valid until the next write or reset. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Forgets what was written, and keeps the memory. Views of `bytes` are not valid any more. */
+  /** Clears the writer but keeps its buffer. Invalidates earlier views of `bytes`. */
   reset(): void {
     this.#length = 0;
     this.#messageStart = -1;
   }
 
-  /** Makes room for so many bytes more at one go: worth it before large batches, whose buffer would be copied as it grows. */
+  /** Preallocates `bytes` of additional capacity, to avoid repeated copying while a large batch is encoded. */
   reserve(bytes: number): void {
     const end = this.#length + bytes;
     if (end > this.#bytes.length) this.#grow(end);
   }
 
-  /** Takes back everything from `length` on, a message that is half built too. */
+  /** Discards everything after the first `length` bytes, including any unfinished message. */
   truncate(length: number): void {
-    assert(length <= this.#length, "Cannot truncate to more than there is");
+    assert(length <= this.#length, "Cannot truncate a netlink buffer beyond its length");
     this.#length = length;
     this.#messageStart = -1;
   }
 
-  /** Begins a message. */
+  /** Starts a netlink message by writing its header. */
   message(type: number, flags: number, seq: number): void {
-    assert(this.#messageStart < 0, "A netlink message begins inside another");
+    assert(this.#messageStart < 0, "Cannot start a netlink message before the previous message has ended");
     this.#messageStart = this.#length;
-    const at = this.#take(NLMSG_HEADER_BYTES);
-    this.#view.setUint32(at, 0, true);
-    this.#view.setUint16(at + 4, type, true);
-    this.#view.setUint16(at + 6, flags, true);
-    this.#view.setUint32(at + 8, seq, true);
-    this.#view.setUint32(at + 12, 0, true);
+    const offset = this.#allocate(NLMSG_HEADER_BYTES);
+    this.#view.setUint32(offset, 0, true);
+    this.#view.setUint16(offset + 4, type, true);
+    this.#view.setUint16(offset + 6, flags, true);
+    this.#view.setUint32(offset + 8, seq, true);
+    this.#view.setUint32(offset + 12, 0, true);
   }
 
-  /** Fills in the length and pads. Each message needs it, before the next begins. */
+  /** Sets the message length and adds padding. Must be called before the next message starts. */
   endMessage(): void {
     assert(this.#messageStart >= 0, "No netlink message to end");
     this.#view.setUint32(this.#messageStart, this.#length - this.#messageStart, true);
@@ -76,90 +76,90 @@ export class MessageWriter {
     this.#messageStart = -1;
   }
 
-  /** Sets more flags on the message that began at `start`. */
+  /** Adds header flags to the message at offset `start`. */
   addFlags(start: number, flags: number): void {
     this.#view.setUint16(start + 6, this.#view.getUint16(start + 6, true) | flags, true);
   }
 
   u8(value: number): void {
-    const at = this.#take(1);
-    this.#view.setUint8(at, value);
+    const offset = this.#allocate(1);
+    this.#view.setUint8(offset, value);
   }
 
   u16(value: number): void {
-    const at = this.#take(2);
-    this.#view.setUint16(at, value, true);
+    const offset = this.#allocate(2);
+    this.#view.setUint16(offset, value, true);
   }
 
   u16be(value: number): void {
-    const at = this.#take(2);
-    this.#view.setUint16(at, value, false);
+    const offset = this.#allocate(2);
+    this.#view.setUint16(offset, value, false);
   }
 
   u32(value: number): void {
-    const at = this.#take(4);
-    this.#view.setUint32(at, value, true);
+    const offset = this.#allocate(4);
+    this.#view.setUint32(offset, value, true);
   }
 
   u32be(value: number): void {
-    const at = this.#take(4);
-    this.#view.setUint32(at, value, false);
+    const offset = this.#allocate(4);
+    this.#view.setUint32(offset, value, false);
   }
 
   raw(bytes: Uint8Array): void {
-    const at = this.#take(bytes.length);
-    this.#bytes.set(bytes, at);
+    const offset = this.#allocate(bytes.length);
+    this.#bytes.set(bytes, offset);
   }
 
   attrU8(type: number, value: number): void {
-    const at = this.#attribute(type, 1);
-    this.#view.setUint8(at, value);
+    const offset = this.#attribute(type, 1);
+    this.#view.setUint8(offset, value);
     this.#pad();
   }
 
   attrU16(type: number, value: number): void {
-    const at = this.#attribute(type, 2);
-    this.#view.setUint16(at, value, true);
+    const offset = this.#attribute(type, 2);
+    this.#view.setUint16(offset, value, true);
     this.#pad();
   }
 
   attrU16be(type: number, value: number): void {
-    const at = this.#attribute(type, 2);
-    this.#view.setUint16(at, value, false);
+    const offset = this.#attribute(type, 2);
+    this.#view.setUint16(offset, value, false);
     this.#pad();
   }
 
   attrU32(type: number, value: number): void {
-    const at = this.#attribute(type, 4);
-    this.#view.setUint32(at, value, true);
+    const offset = this.#attribute(type, 4);
+    this.#view.setUint32(offset, value, true);
   }
 
   attrU32be(type: number, value: number): void {
-    const at = this.#attribute(type, 4);
-    this.#view.setUint32(at, value, false);
+    const offset = this.#attribute(type, 4);
+    this.#view.setUint32(offset, value, false);
   }
 
   attrU64(type: number, value: bigint | number): void {
-    const at = this.#attribute(type, 8);
-    this.#view.setBigUint64(at, BigInt(value), true);
+    const offset = this.#attribute(type, 8);
+    this.#view.setBigUint64(offset, BigInt(value), true);
   }
 
   attrU64be(type: number, value: bigint | number): void {
-    const at = this.#attribute(type, 8);
-    this.#view.setBigUint64(at, BigInt(value), false);
+    const offset = this.#attribute(type, 8);
+    this.#view.setBigUint64(offset, BigInt(value), false);
   }
 
   attrBytes(type: number, bytes: Uint8Array): void {
-    const at = this.#attribute(type, bytes.length);
-    this.#bytes.set(bytes, at);
+    const offset = this.#attribute(type, bytes.length);
+    this.#bytes.set(bytes, offset);
     this.#pad();
   }
 
-  /** Text with a NUL behind it. */
+  /** Writes a NUL-terminated UTF-8 string attribute. */
   attrString(type: number, text: string): void {
     const start = this.#length;
     const length = text.length;
-    const at = this.#attribute(type, length + 1);
+    const offset = this.#attribute(type, length + 1);
     const bytes = this.#bytes;
     for (let i = 0; i < length; i++) {
       const code = text.charCodeAt(i);
@@ -168,24 +168,24 @@ export class MessageWriter {
         this.attrBytes(type, Buffer.from(`${text}\0`));
         return;
       }
-      bytes[at + i] = code;
+      bytes[offset + i] = code;
     }
-    bytes[at + length] = 0;
+    bytes[offset + length] = 0;
     this.#pad();
   }
 
-  /** Opens a nested attribute; hand the result to `endNest`. */
+  /** Starts a nested attribute and returns the offset to pass to `endNest`. */
   nest(type: number): number {
     const start = this.#length;
     this.#attribute(type | NLA_F_NESTED, 0);
     return start;
   }
 
-  /** Closes it. Throws NETLINK_ARGUMENT when it grew over the 65,535 bytes that its length field can say. */
+  /** Ends a nested attribute. Throws NETLINK_ARGUMENT if it exceeds 65,535 bytes, the limit of its length field. */
   endNest(start: number): void {
     const length = this.#length - start;
     if (length > 0xffff)
-      throw new NetlinkError(`Nested attribute of ${length} bytes is over the limit of 65535`, {
+      throw new NetlinkError(`Nested netlink attribute of ${length} bytes exceeds the limit of 65535`, {
         code: NETLINK_ERROR_CODES.argument,
         op: "Build netlink message",
         data: { bytes: length, limit: 0xffff },
@@ -195,30 +195,30 @@ export class MessageWriter {
 
   #attribute(type: number, length: number): number {
     if (length + 4 > 0xffff)
-      throw new NetlinkError(`Attribute of ${length} bytes is over the limit of 65531`, {
+      throw new NetlinkError(`Netlink attribute of ${length} bytes exceeds the limit of 65531`, {
         code: NETLINK_ERROR_CODES.argument,
         op: "Build netlink message",
         data: { bytes: length, limit: 0xffff - 4 },
       });
-    const at = this.#take(4 + length);
-    this.#view.setUint16(at, 4 + length, true);
-    this.#view.setUint16(at + 2, type, true);
-    return at + 4;
+    const offset = this.#allocate(4 + length);
+    this.#view.setUint16(offset, 4 + length, true);
+    this.#view.setUint16(offset + 2, type, true);
+    return offset + 4;
   }
 
   #pad(): void {
     const padding = align4(this.#length) - this.#length;
     if (padding === 0) return;
-    const at = this.#take(padding);
-    this.#bytes.fill(0, at, this.#length);
+    const offset = this.#allocate(padding);
+    this.#bytes.fill(0, offset, this.#length);
   }
 
-  #take(count: number): number {
-    const at = this.#length;
-    const end = at + count;
+  #allocate(count: number): number {
+    const offset = this.#length;
+    const end = offset + count;
     if (end > this.#bytes.length) this.#grow(end);
     this.#length = end;
-    return at;
+    return offset;
   }
 
   #grow(needed: number): void {

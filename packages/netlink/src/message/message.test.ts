@@ -6,14 +6,14 @@ import { NetlinkError } from "../errors.ts";
 import { hexLines, unhex } from "../testing/hex.ts";
 import { AttributeReader } from "./attribute-reader.ts";
 import { NLM_F } from "./header.ts";
-import { decodeKernelAnswer } from "./kernel-answer.ts";
+import { decodeKernelAck } from "./kernel-ack.ts";
 import { MessageReader } from "./message-reader.ts";
 import { MessageWriter } from "./message-writer.ts";
 
 interface WriterCase {
   readonly name: string;
   readonly write: (writer: MessageWriter) => void;
-  /** A word of four bytes each. */
+  /** The expected encoding in hex, in groups of four bytes. */
   readonly bytes: string;
 }
 
@@ -91,7 +91,7 @@ const WRITER_CASES: readonly WriterCase[] = [
     bytes: "20000000 34120500 07000000 00000000 10000880 0c000180 05000200 01000000",
   },
   {
-    name: "fixed part of single numbers",
+    name: "numeric protocol header fields",
     write: (w) => {
       w.u8(1);
       w.u8(2);
@@ -107,7 +107,7 @@ const WRITER_CASES: readonly WriterCase[] = [
 
 for (const { name, write, bytes } of WRITER_CASES)
   test(`MessageWriter writes ${name}`, () => {
-    // A small first buffer makes it grow at every place.
+    // Vary the initial size, so that the buffer has to grow at every offset.
     for (let initial = 1; initial < 40; initial++) {
       const writer = new MessageWriter(initial);
       writer.message(0x1234, NLM_F.REQUEST | NLM_F.ACK, 7);
@@ -132,7 +132,7 @@ test("MessageWriter pads a message but does not count the padding in its length"
   assert.ok(!reader.next());
 });
 
-test("MessageWriter refuses a nested attribute of more than 65,535 bytes", () => {
+test("MessageWriter rejects a nested attribute of more than 65,535 bytes", () => {
   const writer = new MessageWriter();
   writer.message(1, 0, 1);
   const nest = writer.nest(1);
@@ -147,7 +147,7 @@ test("MessageWriter refuses a nested attribute of more than 65,535 bytes", () =>
   );
 });
 
-test("MessageWriter.truncate() takes back a message", () => {
+test("MessageWriter.truncate() discards an unfinished message", () => {
   const writer = new MessageWriter();
   writer.message(1, 0, 1);
   writer.endMessage();
@@ -168,17 +168,20 @@ interface MalformedCase {
 }
 
 const MALFORMED: readonly MalformedCase[] = [
-  { name: "a header cut short", bytes: "10000000 0100" },
-  { name: "a length under that of a header", bytes: "0f000000 01000000 00000000 00000000" },
+  { name: "a truncated header", bytes: "10000000 0100" },
+  { name: "a length smaller than the header", bytes: "0f000000 01000000 00000000 00000000" },
   { name: "a length of zero", bytes: "00000000 01000000 00000000 00000000" },
-  { name: "a length over what is there", bytes: "14000000 01000000 00000000 00000000" },
+  { name: "a length larger than the datagram", bytes: "14000000 01000000 00000000 00000000" },
   { name: "an attribute with a length of zero", bytes: "14000000 01000000 00000000 00000000 00000100" },
   { name: "an attribute with a length of three", bytes: "14000000 01000000 00000000 00000000 03000100" },
-  { name: "an attribute over the message's end", bytes: "18000000 01000000 00000000 00000000 09000100 00000000" },
+  {
+    name: "an attribute that extends past the message",
+    bytes: "18000000 01000000 00000000 00000000 09000100 00000000",
+  },
 ];
 
 for (const { name, bytes } of MALFORMED)
-  test(`MessageReader refuses ${name}`, () => {
+  test(`MessageReader rejects ${name}`, () => {
     assert.throws(
       () => {
         const reader = new MessageReader(unhex(bytes));
@@ -191,7 +194,7 @@ for (const { name, bytes } of MALFORMED)
     );
   });
 
-test("AttributeReader refuses to read a number from a payload that is too short", () => {
+test("AttributeReader throws when a payload is too short for the requested number", () => {
   const bytes = unhex("05000100 01000000");
   const read = (): AttributeReader => {
     const attributes = new AttributeReader(new DataView(bytes.buffer), 0, bytes.length);
@@ -207,27 +210,27 @@ test("AttributeReader refuses to read a number from a payload that is too short"
     );
 });
 
-test("decodeKernelAnswer() reads errno, text and offset, with and without the message repeated", () => {
+test("decodeKernelAck() reads errno, message and offset, with and without the echoed request", () => {
   const capped =
     "38000000 02000003 09000000 00000000 feffffff 20000000 00000000 09000000 00000000 0c000100 6e6f2077 61790000 08000200 18000000";
-  const repeated =
+  const echoed =
     "40000000 02000002 09000000 00000000 feffffff 18000000 00000000 09000000 00000000 01020304 05060708 0c000100 6e6f2077 61790000 08000200 18000000";
-  for (const bytes of [capped, repeated]) {
+  for (const bytes of [capped, echoed]) {
     const reader = new MessageReader(unhex(bytes));
     assert.ok(reader.next());
-    assert.deepEqual(decodeKernelAnswer(reader), { seq: 9, errno: 2, extAck: "no way", offset: 24 });
+    assert.deepEqual(decodeKernelAck(reader), { seq: 9, errno: 2, extAck: "no way", offset: 24 });
   }
 });
 
-test("decodeKernelAnswer() reads an acknowledgement", () => {
+test("decodeKernelAck() reads a successful acknowledgment", () => {
   const reader = new MessageReader(
     unhex("24000000 02000001 09000000 00000000 00000000 20000000 00000000 09000000 00000000"),
   );
   assert.ok(reader.next());
-  assert.deepEqual(decodeKernelAnswer(reader), { seq: 9, errno: 0 });
+  assert.deepEqual(decodeKernelAck(reader), { seq: 9, errno: 0 });
 });
 
-test("writer and reader agree on any attributes", () => {
+test("arbitrary attributes round-trip through the writer and the reader", () => {
   const attribute = fc.record(
     { type: fc.integer({ min: 0, max: 0x3fff }), payload: fc.uint8Array({ maxLength: 40 }) },
     { noNullPrototype: true },
@@ -241,8 +244,9 @@ test("writer and reader agree on any attributes", () => {
       const reader = new MessageReader(writer.bytes);
       assert.ok(reader.next());
       const read: typeof attributes = [];
-      const walk = reader.attributes(0);
-      while (walk.next()) read.push({ type: walk.type, payload: walk.bytes().slice() });
+      const attributeReader = reader.attributes(0);
+      while (attributeReader.next())
+        read.push({ type: attributeReader.type, payload: attributeReader.bytes().slice() });
       assert.deepEqual(read, attributes);
     }),
   );
@@ -260,17 +264,17 @@ function attribute(write: (writer: MessageWriter) => void): AttributeReader {
   return attributes;
 }
 
-test("AttributeReader: string() gives each text, seen before or not", () => {
+test("AttributeReader.string() decodes cached and uncached strings", () => {
   const text = fc.string({ unit: "binary", maxLength: 200 }).map((raw) => raw.replaceAll("\0", "-").toWellFormed());
   fc.assert(
     fc.property(fc.array(text, { maxLength: 20 }), (texts) => {
-      for (const one of [...texts, ...texts])
-        assert.equal(attribute((writer) => writer.attrString(1, one)).string(), one);
+      for (const value of [...texts, ...texts])
+        assert.equal(attribute((writer) => writer.attrString(1, value)).string(), value);
     }),
   );
 });
 
-test("AttributeReader: equals() tells payloads apart, and hash() is the same for equal ones", () => {
+test("AttributeReader.equals() compares payloads, and equal payloads have equal hashes", () => {
   const bytes = fc.uint8Array({ maxLength: 12, max: 3 });
   fc.assert(
     fc.property(bytes, bytes, (a, b) => {
@@ -282,7 +286,7 @@ test("AttributeReader: equals() tells payloads apart, and hash() is the same for
   );
 });
 
-test("MessageWriter: reserve() changes nothing of what is written", () => {
+test("MessageWriter.reserve() does not change the output", () => {
   const written = [0, 1, 100_000].map((bytes) => {
     const writer = new MessageWriter(16);
     writer.message(1, 0, 1);

@@ -16,11 +16,11 @@ const REVERSE = unhex(
 );
 
 kernelTests(import.meta.filename, () => {
-  test("openAnnouncementWatch() hears what the machine behind the device says, and not what goes to it", () => {
+  test("openAnnouncementWatch() detects inbound announcements and ignores outbound frames", () => {
     const connection = openRouteConnection();
     connection.write({ kind: "add-veth", veth: { name: "h0", up: true, peer: { name: "m0" } } });
     connection.write({ kind: "change-link", link: "m0", change: { up: true } });
-    const [host, machine] = ["h0", "m0"].map((name) => must(connection.link(name), name).index) as [number, number];
+    const [host, vm] = ["h0", "m0"].map((name) => must(connection.link(name), name).index) as [number, number];
     const watch = openAnnouncementWatch(host);
     const sender = (device: number): ((frame: Uint8Array) => void) => {
       const fd = openSocketFd({ domain: 17, type: SOCKET.SOCK_RAW, protocol: 0 });
@@ -33,17 +33,17 @@ kernelTests(import.meta.filename, () => {
         closeFd(fd);
       };
     };
-    assert.equal(watch.heard(), false);
+    assert.equal(watch.poll(), false);
     sender(host)(GRATUITOUS);
-    sender(machine)(REQUEST);
-    assert.equal(watch.heard(), false);
-    sender(machine)(GRATUITOUS);
-    assert.equal(watch.heard(), true);
-    assert.equal(watch.heard(), false);
-    sender(machine)(REVERSE);
-    assert.equal(watch.heard(), true);
+    sender(vm)(REQUEST);
+    assert.equal(watch.poll(), false);
+    sender(vm)(GRATUITOUS);
+    assert.equal(watch.poll(), true);
+    assert.equal(watch.poll(), false);
+    sender(vm)(REVERSE);
+    assert.equal(watch.poll(), true);
     watch.close();
-    assert.equal(watch.heard(), false);
+    assert.equal(watch.poll(), false);
     assert.throws(() => openAnnouncementWatch(99_999));
     connection.write({ kind: "delete-link", link: "h0" });
     connection.close();

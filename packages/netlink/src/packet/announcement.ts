@@ -1,22 +1,22 @@
-import { ETHERTYPE, ETHERTYPE_AT, number16, PACKET_AT } from "./ethernet.ts";
+import { ETHERTYPE, ETHERTYPE_OFFSET, readUint16, PAYLOAD_OFFSET } from "./ethernet.ts";
 
-/** ARP over Ethernet for IPv4 (RFC 826): sender's and target's protocol addresses. */
-const SENDER_AT = PACKET_AT + 14;
-const TARGET_AT = PACKET_AT + 24;
+/** Frame offsets of the sender and target IPv4 addresses in an ARP packet (RFC 826). */
+const SENDER_OFFSET = PAYLOAD_OFFSET + 14;
+const TARGET_OFFSET = PAYLOAD_OFFSET + 24;
 const ADDRESS_BYTES = 4;
 
 /**
- * True for a frame by which a machine says that it is here now: a gratuitous ARP (of its own address, RFC 5227), or any
- * reverse ARP (RFC 903), which hypervisors send for a machine that has arrived.
+ * Returns true for a gratuitous ARP (RFC 5227) or any RARP frame (RFC 903). A VM or its hypervisor sends these frames
+ * to announce the VM's new location after a live migration.
  */
 export function isAnnouncement(frame: Uint8Array): boolean {
-  const type = number16(frame, ETHERTYPE_AT);
+  const type = readUint16(frame, ETHERTYPE_OFFSET);
   if (type === ETHERTYPE.rarp) return true;
-  if (type !== ETHERTYPE.arp || frame.length < TARGET_AT + ADDRESS_BYTES) return false;
-  let isNothing = true;
+  if (type !== ETHERTYPE.arp || frame.length < TARGET_OFFSET + ADDRESS_BYTES) return false;
+  let isUnspecified = true;
   for (let i = 0; i < ADDRESS_BYTES; i++) {
-    if (frame[SENDER_AT + i] !== frame[TARGET_AT + i]) return false;
-    isNothing &&= frame[SENDER_AT + i] === 0;
+    if (frame[SENDER_OFFSET + i] !== frame[TARGET_OFFSET + i]) return false;
+    isUnspecified &&= frame[SENDER_OFFSET + i] === 0;
   }
-  return !isNothing;
+  return !isUnspecified;
 }

@@ -1,19 +1,19 @@
-import { ETHERTYPE, number16 } from "./ethernet.ts";
+import { ETHERTYPE, readUint16 } from "./ethernet.ts";
 
-/** Ethernet (IEEE 802.3), then ARP over it for IPv4 (RFC 826). */
+/** Size of an Ethernet header plus an IPv4 ARP packet (RFC 826). */
 const FRAME_BYTES = 42;
 const BROADCAST = new Uint8Array(6).fill(0xff);
-/** Hardware and protocol types and lengths: Ethernet, IPv4. */
-const KINDS = [0, 1, 8, 0, 6, 4] as const;
+/** The ARP header's hardware type, protocol type and address lengths for IPv4 over Ethernet. */
+const ADDRESS_TYPES = [0, 1, 8, 0, 6, 4] as const;
 const REQUEST = 1;
 const REPLY = 2;
 const MAC_BYTES = 6;
 const IPV4_BYTES = 4;
-const AT = {
+const OFFSET = {
   destination: 0,
   source: 6,
   type: 12,
-  kinds: 14,
+  addressTypes: 14,
   operation: 20,
   senderMac: 22,
   sender: 28,
@@ -21,7 +21,7 @@ const AT = {
   target: 38,
 };
 
-/** Who asks for an address. Bytes are copies. */
+/** A parsed ARP request. The fields are copied out of the frame. */
 export interface ArpQuery {
   readonly target: Uint8Array;
   readonly sender: Uint8Array;
@@ -29,28 +29,31 @@ export interface ArpQuery {
 }
 
 /**
- * The question of a frame; `undefined` for what is none. One who says that an address is its own (RFC 5227) asks nothing,
- * but one who wants to know whether it may have it (a probe, from no address) does. Nobody is a group.
+ * Parses an ARP request or probe (RFC 5227). Returns `undefined` for other frames, including gratuitous ARP and
+ * requests with a multicast sender MAC address.
  */
 export function readArpQuery(frame: Uint8Array): ArpQuery | undefined {
-  if (frame.length < FRAME_BYTES || number16(frame, AT.type) !== ETHERTYPE.arp) return undefined;
-  if (KINDS.some((byte, i) => frame[AT.kinds + i] !== byte) || number16(frame, AT.operation) !== REQUEST)
+  if (frame.length < FRAME_BYTES || readUint16(frame, OFFSET.type) !== ETHERTYPE.arp) return undefined;
+  if (
+    ADDRESS_TYPES.some((byte, i) => frame[OFFSET.addressTypes + i] !== byte) ||
+    readUint16(frame, OFFSET.operation) !== REQUEST
+  )
     return undefined;
   const query = {
-    target: frame.slice(AT.target, AT.target + IPV4_BYTES),
-    sender: frame.slice(AT.sender, AT.sender + IPV4_BYTES),
-    senderMac: frame.slice(AT.senderMac, AT.senderMac + MAC_BYTES),
+    target: frame.slice(OFFSET.target, OFFSET.target + IPV4_BYTES),
+    sender: frame.slice(OFFSET.sender, OFFSET.sender + IPV4_BYTES),
+    senderMac: frame.slice(OFFSET.senderMac, OFFSET.senderMac + MAC_BYTES),
   };
-  const isGroup = ((query.senderMac[0] ?? 0) & 1) !== 0;
-  return isGroup || query.target.every((byte, i) => byte === query.sender[i]) ? undefined : query;
+  const isMulticast = ((query.senderMac[0] ?? 0) & 1) !== 0;
+  return isMulticast || query.target.every((byte, i) => byte === query.sender[i]) ? undefined : query;
 }
 
-/** Tells the one who asked that the address is at `mac`. */
+/** Builds a unicast ARP reply that maps the requested address to `mac`. */
 export function arpReply(mac: Uint8Array, { sender, senderMac, target }: ArpQuery): Uint8Array {
   return arpFrame(senderMac, mac, { operation: REPLY, sender: target, targetMac: senderMac, target: sender });
 }
 
-/** Tells everybody that the address is at `mac` (RFC 5227, section 2.3). */
+/** Builds a gratuitous ARP broadcast that maps `address` to `mac` (RFC 5227, section 2.3). */
 export function arpAnnouncement(mac: Uint8Array, address: Uint8Array): Uint8Array {
   return arpFrame(BROADCAST, mac, {
     operation: REQUEST,
@@ -69,14 +72,14 @@ interface ArpFields {
 
 function arpFrame(destination: Uint8Array, mac: Uint8Array, fields: ArpFields): Uint8Array {
   const frame = new Uint8Array(FRAME_BYTES);
-  frame.set(destination, AT.destination);
-  frame.set(mac, AT.source);
-  frame.set([ETHERTYPE.arp >> 8, ETHERTYPE.arp & 0xff], AT.type);
-  frame.set(KINDS, AT.kinds);
-  frame.set([0, fields.operation], AT.operation);
-  frame.set(mac, AT.senderMac);
-  frame.set(fields.sender, AT.sender);
-  frame.set(fields.targetMac, AT.targetMac);
-  frame.set(fields.target, AT.target);
+  frame.set(destination, OFFSET.destination);
+  frame.set(mac, OFFSET.source);
+  frame.set([ETHERTYPE.arp >> 8, ETHERTYPE.arp & 0xff], OFFSET.type);
+  frame.set(ADDRESS_TYPES, OFFSET.addressTypes);
+  frame.set([0, fields.operation], OFFSET.operation);
+  frame.set(mac, OFFSET.senderMac);
+  frame.set(fields.sender, OFFSET.sender);
+  frame.set(fields.targetMac, OFFSET.targetMac);
+  frame.set(fields.target, OFFSET.target);
   return frame;
 }

@@ -1,21 +1,21 @@
-import { closeFd, receiveNow } from "../system/socket-fd.ts";
+import { closeFd, receiveNonBlocking } from "../system/socket-fd.ts";
 import { isAnnouncement } from "./announcement.ts";
 import { ETHERTYPE } from "./ethernet.ts";
 import { openPacketSocket } from "./packet-socket.ts";
 
-/** As much of a frame as is looked at. */
+/** Number of bytes to read from each frame. */
 const FRAME_BYTES = 64;
-/** Frames that one look takes at most; the rest is for the next one. */
-const FRAMES_A_LOOK = 256;
+/** Maximum number of frames to read from each socket in one poll. Further frames stay queued. */
+const MAX_FRAMES_PER_POLL = 256;
 
-/** Listens at one device for machines that say that they are here. The caller closes it. */
+/** Watches one interface for gratuitous ARP and RARP announcements. The caller closes it. */
 export interface AnnouncementWatch {
-  /** True when one has come since the last call (packet(7)). Never waits. */
-  heard(): boolean;
+  /** Returns true if an announcement has arrived since the previous call. Never blocks. */
+  poll(): boolean;
   close(): void;
 }
 
-/** `device`: index of the interface that frames come in by; those that go out do not count. Throws NETLINK_SYSCALL. */
+/** Starts watching inbound frames on the interface with index `device`. Throws NETLINK_SYSCALL. */
 export function openAnnouncementWatch(device: number): AnnouncementWatch {
   const fds: number[] = [];
   const close = (): void => {
@@ -29,16 +29,16 @@ export function openAnnouncementWatch(device: number): AnnouncementWatch {
   }
   const frame = new Uint8Array(FRAME_BYTES);
   return {
-    heard() {
-      let heard = false;
+    poll() {
+      let announced = false;
       for (const fd of fds)
-        for (let i = 0; i < FRAMES_A_LOOK; i++) {
-          const length = receiveNow(fd, frame);
-          // Nothing more (EAGAIN), or the device went down (ENETDOWN): its end is told elsewhere.
+        for (let i = 0; i < MAX_FRAMES_PER_POLL; i++) {
+          const length = receiveNonBlocking(fd, frame);
+          // The queue is empty (EAGAIN), or the interface is down (ENETDOWN), which the link monitor reports.
           if (length < 0) break;
-          heard ||= isAnnouncement(frame.subarray(0, length));
+          announced ||= isAnnouncement(frame.subarray(0, length));
         }
-      return heard;
+      return announced;
     },
     close,
   };

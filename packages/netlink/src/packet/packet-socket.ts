@@ -7,17 +7,17 @@ const SOCKADDR_LL_BYTES = 20;
 export interface PacketSocketOptions {
   /** Index of the interface. */
   readonly device: number;
-  /** Frames of this type come in; what is written goes out whatever its type. */
+  /** EtherType of the frames to receive. It does not restrict sent frames. */
   readonly ethertype: number;
   readonly filter?: readonly FilterInstruction[];
 }
 
 /**
- * Opens a socket for whole Ethernet frames of one device (packet(7)); those that go out are not seen. It never blocks. The
- * caller owns the file descriptor. Throws NETLINK_SYSCALL.
+ * Opens a non-blocking packet(7) socket for raw Ethernet frames on one interface. It receives only inbound frames. The
+ * caller owns the returned file descriptor. Throws NETLINK_SYSCALL.
  */
 export function openPacketSocket({ device, ethertype, filter, ...options }: PacketSocketOptions): number {
-  // Without a protocol until it is bound: frames of other devices would come meanwhile.
+  // Use protocol 0 until bind(), so that the socket does not queue frames from other interfaces.
   const fd = openSocketFd({
     domain: AF_PACKET,
     type: SOCKET.SOCK_RAW | SOCKET.SOCK_NONBLOCK,

@@ -1,62 +1,62 @@
 import { closeFd, openSocketFd, setOptionBytes, SOCKET } from "../system/socket-fd.ts";
 import { solicitedNodeGroup } from "./ndp-frames.ts";
 
-/** linux/socket.h, linux/in6.h: `struct ipv6_mreq` is a group and an interface index. */
+/** Socket constants for IPv6 multicast membership (linux/socket.h, linux/in6.h). */
 const AF_INET6 = 10;
 const IPPROTO_IPV6 = 41;
 const IPV6_ADD_MEMBERSHIP = 20;
 const IPV6_DROP_MEMBERSHIP = 21;
 
-/** The kernel lets one socket have so many groups and more (optmem_max is 20 KiB at least). */
-const GROUPS_A_SOCKET = 200;
+/** Multicast groups per socket. This many fit within the smallest default net.core.optmem_max, 20 KiB. */
+const MAX_GROUPS_PER_SOCKET = 200;
 
-interface Member {
+interface Membership {
   readonly fd: number;
-  addresses: number;
+  refCount: number;
 }
 
 /**
- * Groups of one interface that are listened to for addresses that are not the host's own: without, neither switches nor
- * network cards hand over what asks for them.
+ * Manages an interface's solicited-node multicast memberships for proxied IPv6 addresses. Without a membership,
+ * switches and NICs would filter out the neighbor solicitations.
  *
- * Invariant: a group is joined while `#members` has an address of it; `#sockets` counts the groups of each socket.
+ * Invariant: `#members` has a reference count for every joined group, and `#sockets` counts the groups of each socket.
  */
 export class SolicitedGroups {
   readonly #device: number;
-  readonly #members = new Map<string, Member>();
+  readonly #members = new Map<string, Membership>();
   readonly #sockets = new Map<number, number>();
 
   constructor(device: number) {
     this.#device = device;
   }
 
-  /** Throws NETLINK_SYSCALL. */
+  /** Joins the address's solicited-node group, or increments its reference count. Throws NETLINK_SYSCALL. */
   join(address: Uint8Array): void {
     const group = solicitedNodeGroup(address);
     const key = group.join(".");
-    const known = this.#members.get(key);
-    if (known !== undefined) {
-      known.addresses++;
+    const membership = this.#members.get(key);
+    if (membership !== undefined) {
+      membership.refCount++;
       return;
     }
     const fd = this.#socket();
     setOptionBytes(fd, IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP, this.#request(group));
     this.#sockets.set(fd, (this.#sockets.get(fd) ?? 0) + 1);
-    this.#members.set(key, { fd, addresses: 1 });
+    this.#members.set(key, { fd, refCount: 1 });
   }
 
-  /** Of an address that was joined for. */
+  /** Reverses one `join` call. Leaves the multicast group when no other address needs it. */
   leave(address: Uint8Array): void {
     const group = solicitedNodeGroup(address);
     const key = group.join(".");
-    const known = this.#members.get(key);
-    if (known === undefined || --known.addresses > 0) return;
+    const membership = this.#members.get(key);
+    if (membership === undefined || --membership.refCount > 0) return;
     this.#members.delete(key);
-    this.#sockets.set(known.fd, (this.#sockets.get(known.fd) ?? 1) - 1);
+    this.#sockets.set(membership.fd, (this.#sockets.get(membership.fd) ?? 1) - 1);
     try {
-      setOptionBytes(known.fd, IPPROTO_IPV6, IPV6_DROP_MEMBERSHIP, this.#request(group));
+      setOptionBytes(membership.fd, IPPROTO_IPV6, IPV6_DROP_MEMBERSHIP, this.#request(group));
     } catch {
-      // The interface has gone, and its groups with it.
+      // The interface was deleted, which already removed its multicast memberships.
     }
   }
 
@@ -67,7 +67,7 @@ export class SolicitedGroups {
   }
 
   #socket(): number {
-    for (const [fd, groups] of this.#sockets) if (groups < GROUPS_A_SOCKET) return fd;
+    for (const [fd, groups] of this.#sockets) if (groups < MAX_GROUPS_PER_SOCKET) return fd;
     const fd = openSocketFd({ domain: AF_INET6, type: SOCKET.SOCK_DGRAM, protocol: 0 });
     this.#sockets.set(fd, 0);
     return fd;

@@ -6,11 +6,11 @@ import { scopeName, scopeNumber } from "./scope.ts";
 import { addressBytesOf, addressText, badArgument, kernelFamily, mustCidr } from "./text-codec.ts";
 import { addressBytes } from "@bulrush/ip";
 
-/** linux/if_addr.h */
+/** Interface address attributes and flags (linux/if_addr.h). */
 const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, TARGET_NETNSID: 10, PROTO: 11 } as const;
 const IFA_F = { NODAD: 0x02, NOPREFIXROUTE: 0x200 } as const;
 
-/** `struct ifaddrmsg` of a dump request. */
+/** Encodes the `struct ifaddrmsg` of an address dump request. */
 export function writeAddressFilter(writer: MessageWriter, family: number, device: number, namespaceId?: number): void {
   writer.u8(family);
   writer.u8(0);
@@ -37,7 +37,7 @@ export function writeAddress(writer: MessageWriter, address: InterfaceAddress): 
   if (address.protocol !== undefined) writer.attrU8(IFA.PROTO, address.protocol);
 }
 
-/** `undefined` for an address of a family other than IPv4 and IPv6. */
+/** Decodes an interface address. Returns `undefined` if it is neither IPv4 nor IPv6. */
 export function decodeAddress(message: MessageReader): InterfaceAddress | undefined {
   const prefixLength = message.u8(1);
   let flags = message.u8(2);
@@ -53,9 +53,9 @@ export function decodeAddress(message: MessageReader): InterfaceAddress | undefi
     else if (attributes.type === IFA.FLAGS) flags = attributes.u32();
     else if (attributes.type === IFA.PROTO) protocol = attributes.u8();
   }
-  const own = local ?? address;
-  if (own === undefined) return undefined;
-  const peer = address !== undefined && address !== own ? { peer: address } : {};
-  const author = protocol === undefined ? {} : { protocol };
-  return { device, address: `${own}/${prefixLength}`, scope, flags, ...peer, ...author };
+  const assigned = local ?? address;
+  if (assigned === undefined) return undefined;
+  const peer = address !== undefined && address !== assigned ? { peer: address } : {};
+  const protocolField = protocol === undefined ? {} : { protocol };
+  return { device, address: `${assigned}/${prefixLength}`, scope, flags, ...peer, ...protocolField };
 }

@@ -1,24 +1,24 @@
-/** An address of a device. */
+/** An IP address assigned to a network interface. */
 export interface InterfaceAddress {
   /** Index of the interface. */
   readonly device: number;
-  /** Address and length: "10.0.0.1/32". */
+  /** Address with prefix length, such as "10.0.0.1/32". */
   readonly address: string;
-  /** The other end of a point-to-point link. */
+  /** Address of the remote end of a point-to-point link. */
   readonly peer?: string;
   readonly scope?: RouteScope;
-  /** IFA_F_ bits; `permanent` is 0x80. Read-back only. */
+  /** Address flags (IFA_F_* bits, such as permanent 0x80). Ignored in writes. */
   readonly flags?: number;
   /**
-   * Who wrote it, as IFA_PROTO: the kernel itself has 1 to 3 (IFAPROT_). Kernels older than 5.18 forget it; absent where
-   * nobody said so.
+   * Identifies the program that added the address (IFA_PROTO). The kernel uses values 1 to 3. Absent if unset, and on
+   * kernels older than 5.18.
    */
   readonly protocol?: number;
-  /** Skip duplicate address detection (IPv6), so that the address can be used at once. Write only. */
+  /** Skips IPv6 duplicate address detection, so that the address is usable immediately. Only used in writes. */
   readonly noDad?: boolean;
-  /** The kernel makes no route to the address's network. Write only. */
+  /** Prevents the kernel from adding a route to the address's subnet. Only used in writes. */
   readonly noPrefixRoute?: boolean;
 }
 
-/** How far a destination is, by ip(8)'s names but for "universe" (global); RT_SCOPE_ of linux/rtnetlink.h. */
+/** Scope of a route or address (RT_SCOPE_* in linux/rtnetlink.h). ip(8) shows "universe" as "global". */
 export type RouteScope = "universe" | "site" | "link" | "host" | "nowhere";

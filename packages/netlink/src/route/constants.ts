@@ -1,4 +1,4 @@
-/** linux/rtnetlink.h, linux/socket.h */
+/** rtnetlink message types (linux/rtnetlink.h). */
 export const RTM = {
   NEWLINK: 16,
   DELLINK: 17,
@@ -28,8 +28,8 @@ export const AF_INET = 2;
 export const AF_BRIDGE = 7;
 export const AF_INET6 = 10;
 
-/** Sizes of the fixed parts: ifinfomsg, ifaddrmsg, rtmsg, ndmsg. */
+/** Sizes of the rtnetlink headers `ifinfomsg`, `ifaddrmsg`, `rtmsg` and `ndmsg`. */
 export const LINK_BODY_BYTES = 16;
 export const ADDRESS_BODY_BYTES = 8;
 export const ROUTE_BODY_BYTES = 12;
-export const NEIGHBOUR_BODY_BYTES = 12;
+export const NEIGHBOR_BODY_BYTES = 12;

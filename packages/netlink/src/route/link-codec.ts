@@ -7,7 +7,7 @@ import { badArgument, macBytes, macText } from "./text-codec.ts";
 import type { VxlanLink } from "./vxlan.ts";
 import { decodeVxlanData, writeVxlanData } from "./vxlan-codec.ts";
 
-/** linux/if_link.h */
+/** Link attribute types (linux/if_link.h). */
 const IFLA = {
   ADDRESS: 1,
   IFNAME: 3,
@@ -20,20 +20,20 @@ const IFLA = {
   TARGET_NETNSID: 46,
 } as const;
 const IFLA_INFO = { KIND: 1, DATA: 2 } as const;
-/** IFLA_BR_NF_CALL_IPTABLES and IFLA_BR_NF_CALL_IP6TABLES. */
+/** The bridge attributes IFLA_BR_NF_CALL_IPTABLES and IFLA_BR_NF_CALL_IP6TABLES. */
 const BRIDGE_NF_CALL = [36, 37];
-/** IFLA_BR_MULTI_BOOLOPT, and its bit for BR_BOOLOPT_NO_LL_LEARN. */
+/** The bridge attribute IFLA_BR_MULTI_BOOLOPT, and its bit that disables link-local learning. */
 const BRIDGE_BOOLOPT = 46;
 const NO_LL_LEARN = 1;
 const VETH_INFO_PEER = 1;
 
-/** linux/if.h */
+/** Interface flags (linux/if.h). */
 const IFF_UP = 1;
 const IFF_RUNNING = 0x40;
-/** Including the NUL. */
+/** Maximum size of an interface name in bytes, including the NUL terminator. */
 const IFNAMSIZ = 16;
 
-/** `struct ifinfomsg`. */
+/** Encodes `struct ifinfomsg`, the header of a link message. */
 export function writeLinkBody(writer: MessageWriter, index = 0, flags = 0, change = 0): void {
   writer.u8(AF_UNSPEC);
   writer.u8(0);
@@ -43,11 +43,11 @@ export function writeLinkBody(writer: MessageWriter, index = 0, flags = 0, chang
   writer.u32(change);
 }
 
-/** Body of a request about one link, by index or by name. */
-export function writeLinkSelector(writer: MessageWriter, which: number | string, namespaceId?: number): void {
-  writeLinkBody(writer, typeof which === "number" ? which : 0);
+/** Encodes a request body that selects one link by index or name. */
+export function writeLinkSelector(writer: MessageWriter, indexOrName: number | string, namespaceId?: number): void {
+  writeLinkBody(writer, typeof indexOrName === "number" ? indexOrName : 0);
   if (namespaceId !== undefined) writer.attrU32(IFLA.TARGET_NETNSID, namespaceId);
-  if (typeof which === "string") writeName(writer, which);
+  if (typeof indexOrName === "string") writeName(writer, indexOrName);
 }
 
 export function writeVeth(writer: MessageWriter, veth: VethPair): void {
@@ -88,13 +88,13 @@ export function writeVxlan(writer: MessageWriter, vxlan: VxlanLink): void {
   writer.endNest(info);
 }
 
-/** Body that changes a link. A new name needs the link's index, since the name says which link otherwise. */
-export function writeLinkChange(writer: MessageWriter, which: number | string, change: LinkChange): void {
+/** Encodes a link update. To rename a link, select it by index, because the name attribute carries the new name. */
+export function writeLinkChange(writer: MessageWriter, indexOrName: number | string, change: LinkChange): void {
   const flags = change.up === true ? IFF_UP : 0;
-  writeLinkBody(writer, typeof which === "number" ? which : 0, flags, change.up === undefined ? 0 : IFF_UP);
-  if (typeof which === "string") {
-    if (change.name !== undefined) throw badArgument("rename by name, an index is needed:", which);
-    writeName(writer, which);
+  writeLinkBody(writer, typeof indexOrName === "number" ? indexOrName : 0, flags, change.up === undefined ? 0 : IFF_UP);
+  if (typeof indexOrName === "string") {
+    if (change.name !== undefined) throw badArgument("link to rename: expected an interface index, got", indexOrName);
+    writeName(writer, indexOrName);
   } else if (change.name !== undefined) writeName(writer, change.name);
   writeCommon(writer, change);
   if (change.master !== undefined) writer.attrU32(IFLA.MASTER, change.master);
@@ -145,7 +145,7 @@ export function decodeLink(message: MessageReader): Link {
         break;
       case IFLA.LINKINFO: {
         const info = attributes.nested();
-        // The kind comes first (rtnl_link_info_fill).
+        // The kernel sends IFLA_INFO_KIND before IFLA_INFO_DATA, so the link type is known in time.
         while (info.next())
           if (info.type === IFLA_INFO.KIND) link.kind = info.string();
           else if (info.type === IFLA_INFO.DATA && link.kind === "vxlan") link.vxlan = decodeVxlanData(info.nested());

@@ -1,6 +1,6 @@
 import type { VxlanInfo } from "./vxlan.ts";
 
-/** A network device as the kernel lists it. */
+/** A network interface as reported by the kernel. */
 export interface Link {
   readonly index: number;
   readonly name: string;
@@ -8,22 +8,22 @@ export interface Link {
   readonly up: boolean;
   /** Operationally up (IFF_RUNNING). */
   readonly running: boolean;
-  /** All IFF_ bits. */
+  /** Raw interface flags (IFF_* bits). */
   readonly flags: number;
   readonly mtu: number;
-  /** "aa:bb:cc:dd:ee:ff", where the device has a six-byte address. */
+  /** MAC address such as "aa:bb:cc:dd:ee:ff". Absent unless the hardware address has six bytes. */
   readonly mac?: string;
-  /** "veth", "vxlan", "bridge"; missing for plain devices. */
+  /** Link type such as "veth", "vxlan" or "bridge". Absent for physical and loopback interfaces. */
   readonly kind?: string;
-  /** Index of the device below, or of a veth's other end. */
+  /** Index of the underlying interface, or of the peer for a veth. */
   readonly parent?: number;
-  /** Of kind "vxlan". */
+  /** Tunnel settings. Present only for VXLAN devices. */
   readonly vxlan?: VxlanInfo;
-  /** Index of the bridge or bond that it is part of. */
+  /** Index of the bridge or bond that the interface belongs to. */
   readonly master?: number;
   /** ID of the network namespace that holds `parent`, if that is another namespace (IFLA_LINK_NETNSID). */
   readonly parentNamespaceId?: number;
-  /** Only for kind "bridge". */
+  /** Filtering options. Present only for bridges. */
   readonly bridge?: BridgeOptions;
 }
 
@@ -42,7 +42,7 @@ export interface VethPeer {
   readonly addresses: readonly string[];
 }
 
-/** A veth pair to make. Addresses of the hardware kind are the kernel's choice where they are not given. */
+/** A veth pair to create. The kernel generates any MAC address that is omitted. */
 export interface VethPair {
   readonly name: string;
   readonly mac?: string;
@@ -52,31 +52,31 @@ export interface VethPair {
     readonly name: string;
     readonly mac?: string;
     readonly mtu?: number;
-    /** An open file descriptor of the namespace that gets the peer. Default: this one. */
+    /** File descriptor of the network namespace in which to create the peer. Defaults to the current namespace. */
     readonly namespaceFd?: number;
   };
 }
 
-/** A device of a kind that is made without settings of its own. A kind that the kernel lacks is refused: EOPNOTSUPP. */
+/** A device to create that needs no type-specific settings. Fails with EOPNOTSUPP if the kernel lacks the type. */
 export interface PlainLink {
   readonly name: string;
-  /** What arrives at an `ifb` leaves by its queue; `ipip` and `wireguard` are tunnels. */
+  /** Link type. An `ifb` device queues redirected traffic for shaping; `ipip` and `wireguard` are tunnels. */
   readonly kind: "ifb" | "ipip" | "wireguard";
   readonly mtu?: number;
   readonly up?: boolean;
 }
 
-/** What to change of a link: only what is given. */
+/** A partial link update. Omitted fields are unchanged. */
 export interface LinkChange {
   readonly up?: boolean;
   readonly mtu?: number;
   readonly mac?: string;
-  /** New name; the device must be down for it on older kernels. */
+  /** New interface name. Older kernels can rename an interface only while it is down. */
   readonly name?: string;
-  /** Moves the device to this namespace (an open file descriptor). It arrives down. */
+  /** File descriptor of the network namespace to move the interface to. Moving sets the interface down. */
   readonly namespaceFd?: number;
-  /** Only for kind "bridge". */
+  /** New filtering options. Valid only for bridges. */
   readonly bridge?: BridgeOptions;
-  /** Index of the bridge to join; 0 leaves it. */
+  /** Index of the bridge to attach the interface to, or 0 to detach it. */
   readonly master?: number;
 }

@@ -1,7 +1,7 @@
 import { must } from "@bulrush/base";
 import { hasErrno, NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NETLINK_ROUTE, NLM_F } from "../message/header.ts";
-import { refusal } from "../message/kernel-answer.ts";
+import { errorFromAck } from "../message/kernel-ack.ts";
 import { MessageWriter } from "../message/message-writer.ts";
 import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import { decodeFilter } from "../tc/filter-codec.ts";
@@ -12,8 +12,8 @@ import type { InterfaceAddress } from "./address.ts";
 import { AF_BRIDGE, AF_UNSPEC, RTM } from "./constants.ts";
 import { decodeLink, writeLinkBody, writeLinkSelector } from "./link-codec.ts";
 import type { Link, VethPeer } from "./link.ts";
-import { decodeNeighbour, writeNeighbourFilter } from "./neighbour-codec.ts";
-import type { Neighbour } from "./neighbour.ts";
+import { decodeNeighbor, writeNeighborFilter } from "./neighbor-codec.ts";
+import type { Neighbor } from "./neighbor.ts";
 import { describeRouteOperation, writeOperation } from "./operation-codec.ts";
 import type { RouteOperation } from "./operation.ts";
 import { decodeRoute, writeRouteFilter } from "./route-codec.ts";
@@ -24,13 +24,13 @@ import type { RoutingRule } from "./rule.ts";
 import { kernelFamily } from "./text-codec.ts";
 
 /**
- * Operations in one write. 40 to 400 cost the same per operation; more only block the thread longer (3-6 ms at 400),
- * and each failing one takes about a kilobyte of receive buffer.
+ * Number of rtnetlink operations per write. The cost per operation is flat from 40 to 400. Larger batches block the
+ * thread for longer, and each failed operation uses about 1 KiB of the receive buffer.
  */
 const OPERATIONS_PER_WRITE = 200;
 const RT_TABLE_MAIN = 254;
 
-/** Opens the routing side of a network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
+/** Opens an rtnetlink connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openRouteConnection(): RouteConnection {
   const socket = NetlinkSocket.open(NETLINK_ROUTE);
   const batch = new MessageWriter(16 * 1024);
@@ -39,14 +39,14 @@ export function openRouteConnection(): RouteConnection {
     return socket.dump("List links", RTM.GETLINK, (writer) => writeLinkBody(writer), decodeLink);
   }
 
-  function getLink(which: number | string, namespaceId?: number): Link | undefined {
+  function getLink(indexOrName: number | string, namespaceId?: number): Link | undefined {
     let found: Link | undefined;
     try {
       socket.request(
         "Get link",
         RTM.GETLINK,
         0,
-        (writer) => writeLinkSelector(writer, which, namespaceId),
+        (writer) => writeLinkSelector(writer, indexOrName, namespaceId),
         (message) => {
           if (message.type === RTM.NEWLINK) found = decodeLink(message);
         },
@@ -96,8 +96,8 @@ export function openRouteConnection(): RouteConnection {
     const family = kernelFamily(filter.family);
     const table = filter.table === "all" ? 0 : (filter.table ?? RT_TABLE_MAIN);
     const { device, protocol } = filter;
-    // The kernel filters where it can; what it lets through is looked at again.
-    const wanted = (route: Route): boolean =>
+    // Filter the routes again in user space, because not every kernel applies dump filters.
+    const matchesFilter = (route: Route): boolean =>
       (table === 0 || route.table === table) &&
       (device === undefined || route.device === device || route.hops?.some((hop) => hop.device === device) === true) &&
       (protocol === undefined || route.protocol === protocol);
@@ -109,28 +109,28 @@ export function openRouteConnection(): RouteConnection {
         (message) => {
           if (message.type !== RTM.NEWROUTE || message.u8(0) !== family) return undefined;
           const route = decodeRoute(message);
-          return route !== undefined && wanted(route) ? route : undefined;
+          return route !== undefined && matchesFilter(route) ? route : undefined;
         },
       );
     } catch (error) {
-      // A table that has never had a route does not exist; nor has a device that is gone any routes.
+      // A table that never had a route (ENOENT) and a deleted interface (ENODEV) both have no routes.
       if (hasErrno(error, "ENOENT", "ENODEV")) return [];
       throw error;
     }
   }
 
-  function neighbours(filter: NonNullable<Parameters<RouteConnection["neighbours"]>[0]> = {}): Neighbour[] {
+  function neighbors(filter: NonNullable<Parameters<RouteConnection["neighbors"]>[0]> = {}): Neighbor[] {
     const forwarding = filter.forwarding === true;
     const family = forwarding ? AF_BRIDGE : filter.family === undefined ? AF_UNSPEC : kernelFamily(filter.family);
     return socket.dump(
-      forwarding ? "List forwarding entries" : "List neighbours",
+      forwarding ? "List forwarding entries" : "List neighbors",
       RTM.GETNEIGH,
-      (writer) => writeNeighbourFilter(writer, family, filter.device ?? 0),
+      (writer) => writeNeighborFilter(writer, family, filter.device ?? 0),
       (message) => {
         if (message.type !== RTM.NEWNEIGH) return undefined;
-        const neighbour = decodeNeighbour(message);
-        if (neighbour === undefined || (neighbour.forwarding === true) !== forwarding) return undefined;
-        return filter.device === undefined || neighbour.device === filter.device ? neighbour : undefined;
+        const neighbor = decodeNeighbor(message);
+        if (neighbor === undefined || (neighbor.forwarding === true) !== forwarding) return undefined;
+        return filter.device === undefined || neighbor.device === filter.device ? neighbor : undefined;
       },
     );
   }
@@ -191,7 +191,7 @@ export function openRouteConnection(): RouteConnection {
       try {
         writeOperation(batch, seq, operation);
       } catch (error) {
-        // Cannot be encoded: it fails by itself, and what is written of it is taken back.
+        // An encoding error fails only this operation. Discard its partial message and continue.
         if (!(error instanceof NetlinkError)) throw error;
         batch.truncate(messageStart);
         failures.push({ index, operation, error });
@@ -202,18 +202,18 @@ export function openRouteConnection(): RouteConnection {
       indexBySeq.set(seq, index);
     }
     if (lastStart < 0) return;
-    // An acknowledgement of the last one only: answers to failing ones come anyway, in order, before it.
+    // Request an acknowledgment only for the last message. The kernel reports earlier errors regardless, in order.
     batch.addFlags(lastStart, NLM_F.ACK);
-    const { refusals, lost } = socket.exchange("Write routes", batch.bytes, lastSeq, (seq) => indexBySeq.has(seq));
+    const { rejections, lost } = socket.exchange("Write routes", batch.bytes, lastSeq, (seq) => indexBySeq.has(seq));
     if (lost)
-      throw new NetlinkError("Write routes failed: answers were lost", {
+      throw new NetlinkError("Write routes failed: the receive buffer overflowed, so the result is unknown", {
         code: NETLINK_ERROR_CODES.overrun,
         op: "Write routes",
       });
-    for (const answer of refusals) {
-      const index = must(indexBySeq.get(answer.seq), "the index of a refused operation");
+    for (const ack of rejections) {
+      const index = must(indexBySeq.get(ack.seq), "the index of a refused operation");
       const operation = must(operations[index], "a refused operation");
-      failures.push({ index, operation, error: refusal(describeRouteOperation(operation), answer) });
+      failures.push({ index, operation, error: errorFromAck(describeRouteOperation(operation), ack) });
     }
   }
 
@@ -224,11 +224,11 @@ export function openRouteConnection(): RouteConnection {
 
   return {
     links,
-    link: (which) => getLink(which),
+    link: (indexOrName) => getLink(indexOrName),
     vethPeer,
     addresses,
     routes,
-    neighbours,
+    neighbors,
     rules,
     qdiscs,
     ingressFilters,

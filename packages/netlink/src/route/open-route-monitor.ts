@@ -3,15 +3,15 @@ import { openMonitor } from "../socket/open-monitor.ts";
 import { decodeRouteEvent } from "./event-codec.ts";
 import type { MonitorGroup, RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route-monitor.ts";
 
-/** enum rtnetlink_groups, linux/rtnetlink.h, as bits of the address. */
+/** Multicast group bitmasks for `sockaddr_nl` (`enum rtnetlink_groups` in linux/rtnetlink.h). */
 const GROUPS: Readonly<Record<MonitorGroup, number>> = {
   links: 1 << 0,
-  neighbours: 1 << 2,
+  neighbors: 1 << 2,
   addresses: (1 << 4) | (1 << 8),
   routes: (1 << 6) | (1 << 10),
 };
 
-/** Opens a monitor of links, addresses and routes. It holds one thread of libuv's pool while it lives. */
+/** Subscribes to link, address, route or neighbor events. Occupies one libuv thread pool thread until closed. */
 export function openRouteMonitor(options: RouteMonitorOptions): RouteMonitor {
   let events: RouteEvent[] = [];
   const monitor = openMonitor({

@@ -6,7 +6,7 @@ import { RTM } from "./constants.ts";
 import { writeRedirect } from "../tc/filter-codec.ts";
 import { writeQdisc, writeQdiscSelector } from "../tc/qdisc-codec.ts";
 import { writeLinkChange, writeLinkSelector, writePlainLink, writeVeth, writeVxlan } from "./link-codec.ts";
-import { writeNeighbour } from "./neighbour-codec.ts";
+import { writeNeighbor } from "./neighbor-codec.ts";
 import type { RouteOperation } from "./operation.ts";
 import { writeRoute, writeRouteSelector } from "./route-codec.ts";
 import { writeRule } from "./rule-codec.ts";
@@ -14,9 +14,10 @@ import { writeRule } from "./rule-codec.ts";
 const ADD = NLM_F.CREATE | NLM_F.EXCL;
 const REPLACE = NLM_F.CREATE | NLM_F.REPLACE;
 
-/** Writes one operation as one request. Throws NETLINK_ARGUMENT for what cannot be encoded. */
+/** Encodes an operation as one rtnetlink request. Throws NETLINK_ARGUMENT if the operation is invalid. */
 export function writeOperation(writer: MessageWriter, seq: number, operation: RouteOperation, flags = 0): void {
-  const begin = (type: number, more: number): void => writer.message(type, NLM_F.REQUEST | more | flags, seq);
+  const begin = (type: number, extraFlags: number): void =>
+    writer.message(type, NLM_F.REQUEST | extraFlags | flags, seq);
   switch (operation.kind) {
     case "add-veth":
       begin(RTM.NEWLINK, ADD);
@@ -56,14 +57,14 @@ export function writeOperation(writer: MessageWriter, seq: number, operation: Ro
       begin(RTM.DELROUTE, 0);
       writeRouteSelector(writer, operation.route);
       break;
-    case "add-neighbour":
-    case "replace-neighbour":
-      begin(RTM.NEWNEIGH, operation.kind === "add-neighbour" ? ADD : REPLACE);
-      writeNeighbour(writer, operation.neighbour);
+    case "add-neighbor":
+    case "replace-neighbor":
+      begin(RTM.NEWNEIGH, operation.kind === "add-neighbor" ? ADD : REPLACE);
+      writeNeighbor(writer, operation.neighbor);
       break;
-    case "delete-neighbour":
+    case "delete-neighbor":
       begin(RTM.DELNEIGH, 0);
-      writeNeighbour(writer, operation.neighbour);
+      writeNeighbor(writer, operation.neighbor);
       break;
     case "replace-qdisc":
       begin(RTM.NEWQDISC, REPLACE);
@@ -91,39 +92,39 @@ export function writeOperation(writer: MessageWriter, seq: number, operation: Ro
   writer.endMessage();
 }
 
-/** The operation in a few words, for messages: "Replace route 10.0.0.1/32". */
+/** Returns a short description of the operation for error messages, such as "Replace route 10.0.0.1/32". */
 export function describeRouteOperation(operation: RouteOperation): string {
   const [verb = "", noun = ""] = operation.kind.split("-");
-  const what = `${verb.charAt(0).toUpperCase()}${verb.slice(1)} ${noun}`;
+  const action = `${verb.charAt(0).toUpperCase()}${verb.slice(1)} ${noun}`;
   switch (operation.kind) {
     case "add-veth":
-      return `${what} ${operation.veth.name}`;
+      return `${action} ${operation.veth.name}`;
     case "add-link":
-      return `${what} ${operation.plain.name}`;
+      return `${action} ${operation.plain.name}`;
     case "add-vxlan":
-      return `${what} ${operation.vxlan.name}`;
+      return `${action} ${operation.vxlan.name}`;
     case "change-link":
     case "delete-link":
-      return `${what} ${operation.link}`;
+      return `${action} ${operation.link}`;
     case "add-address":
     case "replace-address":
     case "delete-address":
-      return `${what} ${operation.address.address}`;
+      return `${action} ${operation.address.address}`;
     case "add-route":
     case "replace-route":
     case "delete-route":
-      return `${what} ${operation.route.destination}`;
-    case "add-neighbour":
-    case "replace-neighbour":
-    case "delete-neighbour":
-      return `${what} ${operation.neighbour.address ?? operation.neighbour.mac ?? ""}`;
+      return `${action} ${operation.route.destination}`;
+    case "add-neighbor":
+    case "replace-neighbor":
+    case "delete-neighbor":
+      return `${action} ${operation.neighbor.address ?? operation.neighbor.mac ?? ""}`;
     case "replace-qdisc":
     case "delete-qdisc":
-      return `${what} ${operation.qdisc.kind} of interface ${operation.qdisc.device}`;
+      return `${action} ${operation.qdisc.kind} of interface ${operation.qdisc.device}`;
     case "add-redirect":
-      return `${what} of interface ${operation.redirect.device}`;
+      return `${action} of interface ${operation.redirect.device}`;
     case "add-rule":
     case "delete-rule":
-      return `${what} ${operation.rule.priority}`;
+      return `${action} ${operation.rule.priority}`;
   }
 }

@@ -10,7 +10,7 @@ import type { NextHop, Route, RouteType } from "./route.ts";
 import { scopeName, scopeNumber } from "./scope.ts";
 import { addressBytesOf, addressText, badArgument, kernelFamily, mustAddress, mustCidr } from "./text-codec.ts";
 
-/** linux/rtnetlink.h */
+/** Route attribute types (linux/rtnetlink.h). */
 const RTA = {
   DST: 1,
   OIF: 4,
@@ -25,12 +25,12 @@ const RTA = {
 const RTAX_MTU = 2;
 const RTNH_F_ONLINK = 4;
 const RTNH_BYTES = 8;
-/** A copy that the kernel keeps for itself, not a route. */
+/** Flag that marks a route cache entry, as opposed to a configured route. */
 const RTM_F_CLONED = 0x200;
 const RT_TABLE_MAIN = 254;
 const RTPROT_BOOT = 3;
 
-/** enum rtm_type: the index is the number. */
+/** Route type names, indexed by their RTN_* value. */
 const TYPES: readonly (RouteType | undefined)[] = [
   undefined,
   "unicast",
@@ -45,7 +45,7 @@ const TYPES: readonly (RouteType | undefined)[] = [
   "nat",
 ];
 
-/** `struct rtmsg` of a dump request. */
+/** Encodes the `struct rtmsg` and filter attributes of a route dump request. */
 export function writeRouteFilter(
   writer: MessageWriter,
   filter: { family: number; table: number; device: number; protocol: number },
@@ -63,7 +63,7 @@ export function writeRouteFilter(
   if (filter.device !== 0) writer.attrU32(RTA.OIF, filter.device);
 }
 
-/** A route to add or replace. */
+/** Encodes a route to add or replace. */
 export function writeRoute(writer: MessageWriter, route: Route): void {
   const cidr = mustCidr(route.destination);
   const type = route.type ?? "unicast";
@@ -71,7 +71,7 @@ export function writeRoute(writer: MessageWriter, route: Route): void {
   writeBody(writer, route, cidr, TYPES.indexOf(type), scopeNumber(scope), route.protocol ?? RTPROT_BOOT);
 }
 
-/** A route to delete: what is not given matches anything (scope nowhere, type and protocol 0). */
+/** Encodes a route to delete. Omitted fields become wildcards: scope "nowhere", type 0 and protocol 0. */
 export function writeRouteSelector(writer: MessageWriter, route: Route): void {
   const type = route.type === undefined ? 0 : TYPES.indexOf(route.type);
   const scope = scopeNumber(route.scope ?? "nowhere");
@@ -133,7 +133,7 @@ function writeGateway(writer: MessageWriter, via: string, family: 4 | 6): void {
   writer.attrBytes(RTA.VIA, bytes);
 }
 
-/** `struct rtnexthop`, whose length covers the attributes behind it. */
+/** Encodes a `struct rtnexthop`, whose length includes the attributes that follow it. */
 function writeHop(writer: MessageWriter, hop: NextHop, family: 4 | 6): void {
   const weight = hop.weight ?? 1;
   if (!Number.isInteger(weight) || weight < 1 || weight > 256) throw badArgument("next hop weight", weight);
@@ -146,7 +146,7 @@ function writeHop(writer: MessageWriter, hop: NextHop, family: 4 | 6): void {
   if (hop.via !== undefined) writeGateway(writer, hop.via, family);
 }
 
-/** `undefined` for what is no route of IPv4 or IPv6, and for the kernel's cached copies. */
+/** Decodes a route. Returns `undefined` for route cache entries and for families other than IPv4 and IPv6. */
 export function decodeRoute(message: MessageReader): Route | undefined {
   const family = message.u8(0);
   if (family !== AF_INET && family !== AF_INET6) return undefined;
@@ -213,20 +213,20 @@ function decodeGateway(attribute: AttributeReader): string | undefined {
 
 function decodeHops(view: DataView, start: number, end: number): NextHop[] {
   const hops: NextHop[] = [];
-  for (let at = start; at + RTNH_BYTES <= end; ) {
-    const length = view.getUint16(at, true);
-    if (length < RTNH_BYTES || at + length > end) throw malformed(`next hop of ${length} bytes`);
+  for (let offset = start; offset + RTNH_BYTES <= end; ) {
+    const length = view.getUint16(offset, true);
+    if (length < RTNH_BYTES || offset + length > end) throw malformed(`invalid next hop length ${length}`);
     let via: string | undefined;
-    const attributes = new AttributeReader(view, at + RTNH_BYTES, at + length);
+    const attributes = new AttributeReader(view, offset + RTNH_BYTES, offset + length);
     while (attributes.next())
       if (attributes.type === RTA.GATEWAY || attributes.type === RTA.VIA) via = decodeGateway(attributes);
     hops.push({
-      device: view.getInt32(at + 4, true),
-      weight: view.getUint8(at + 3) + 1,
+      device: view.getInt32(offset + 4, true),
+      weight: view.getUint8(offset + 3) + 1,
       ...(via === undefined ? {} : { via }),
-      ...((view.getUint8(at + 2) & RTNH_F_ONLINK) === 0 ? {} : { onlink: true }),
+      ...((view.getUint8(offset + 2) & RTNH_F_ONLINK) === 0 ? {} : { onlink: true }),
     });
-    at += align4(length);
+    offset += align4(length);
   }
   return hops;
 }

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { must } from "@bulrush/base";
 import { kernelTests, otherNamespace } from "@bulrush/testkit";
 import { isNotFound, NetlinkError } from "../errors.ts";
-import { openNamespace, openOwnNamespace, withNetworkNamespace } from "../testing/namespace.ts";
+import { openNamespace, openCurrentNamespace, withNetworkNamespace } from "../testing/namespace.ts";
 import type { Link } from "./link.ts";
 import { openRouteConnection } from "./open-route-connection.ts";
 import type { RouteOperation } from "./operation.ts";
@@ -13,7 +13,7 @@ import type { RouteConnection } from "./route-connection.ts";
 import type { Route } from "./route.ts";
 import type { VxlanInfo } from "./vxlan.ts";
 
-function makeVeth(connection: RouteConnection, name: string): Link {
+function createVeth(connection: RouteConnection, name: string): Link {
   connection.write({
     kind: "add-veth",
     veth: { name, up: true, mac: "66:00:00:00:00:01", peer: { name: `${name}p` } },
@@ -30,10 +30,10 @@ function makeVeth(connection: RouteConnection, name: string): Link {
   return must(connection.link(name), name);
 }
 
-/** Runs with a connection and a veth pair that are gone afterwards. */
+/** Calls `run` with an rtnetlink connection and a temporary veth pair. */
 function withVeth(run: (connection: RouteConnection, veth: Link) => void): void {
   const connection = openRouteConnection();
-  const veth = makeVeth(connection, "v0");
+  const veth = createVeth(connection, "v0");
   try {
     run(connection, veth);
   } finally {
@@ -42,9 +42,9 @@ function withVeth(run: (connection: RouteConnection, veth: Link) => void): void 
   }
 }
 
-function wantRoute(routes: readonly Route[], destination: string): Partial<Route> {
+function findRoute(routes: readonly Route[], destination: string): Partial<Route> {
   const { flags: _flags, ...route } = must(
-    routes.find((one) => one.destination === destination),
+    routes.find((entry) => entry.destination === destination),
     destination,
   );
   return route;
@@ -55,56 +55,61 @@ kernelTests(import.meta.filename, () => {
     [4, "192.0.2.1", 1450],
     [6, "fd00::1", 1430],
   ] as const)
-    test(`a VXLAN device over IPv${family} is made, listed with all that it was made of, and has forwarding entries`, () => {
+    test(`creates an IPv${family} VXLAN device, reads back its settings and manages its FDB entries`, () => {
       withVeth((connection, veth) => {
         const settings = { vni: 4096, port: 4790, local, parent: veth.index } as const;
         const mac = "66:00:00:00:00:09";
         connection.write({ kind: "add-vxlan", vxlan: { name: "vx", mac, mtu, up: true, ...settings } });
         const link = connection.link("vx");
         assert.ok(link !== undefined);
-        const off = { learning: false, l2miss: false, gbp: false, external: false };
+        const defaults = { learning: false, l2miss: false, gbp: false, external: false };
         assert.deepEqual([link.kind, link.mtu, link.mac, link.up], ["vxlan", mtu, mac, true]);
-        assert.deepEqual(link.vxlan, { ...settings, ...off });
+        assert.deepEqual(link.vxlan, { ...settings, ...defaults });
         assert.deepEqual(connection.links().find(({ name }) => name === "vx")?.vxlan, link.vxlan);
         const remote = family === 4 ? "192.0.2.9" : "fd00::9";
         const entry = { device: link.index, address: remote, mac: "66:00:00:00:00:08", forwarding: true };
-        connection.write({ kind: "replace-neighbour", neighbour: entry });
-        const listed = connection.neighbours({ device: link.index, forwarding: true });
+        connection.write({ kind: "replace-neighbor", neighbor: entry });
+        const listed = connection.neighbors({ device: link.index, forwarding: true });
         assert.deepEqual(
-          listed.map(({ address, mac: at, state }) => [address, at, state]),
+          listed.map(({ address, mac: entryMac, state }) => [address, entryMac, state]),
           [[remote, entry.mac, 0x80]],
         );
-        connection.write({ kind: "delete-neighbour", neighbour: entry });
-        assert.deepEqual(connection.neighbours({ device: link.index, forwarding: true }), []);
+        connection.write({ kind: "delete-neighbor", neighbor: entry });
+        assert.deepEqual(connection.neighbors({ device: link.index, forwarding: true }), []);
         connection.write({ kind: "delete-link", link: "vx" });
         assert.equal(connection.link("vx"), undefined);
         connection.write({ kind: "add-vxlan", vxlan: { name: "vx", vni: 1, port: 4789, learning: true } });
-        assert.deepEqual(connection.link("vx")?.vxlan, { ...off, vni: 1, port: 4789, learning: true });
+        assert.deepEqual(connection.link("vx")?.vxlan, { ...defaults, vni: 1, port: 4789, learning: true });
         connection.write({ kind: "delete-link", link: "vx" });
       });
     });
 
-  test("a VXLAN device that somebody else made is listed with what we never ask for", () => {
+  test("reads the extra options of a VXLAN device that another process created", () => {
     withVeth((connection, veth) => {
-      const made = (...words: readonly string[]): VxlanInfo | undefined => {
-        execFileSync("ip", ["link", "add", "vx", "type", "vxlan", ...words]);
+      const createWithIp = (...args: readonly string[]): VxlanInfo | undefined => {
+        execFileSync("ip", ["link", "add", "vx", "type", "vxlan", ...args]);
         const { vxlan } = connection.link("vx") ?? {};
         connection.write({ kind: "delete-link", link: "vx" });
         return vxlan;
       };
-      const off = { learning: true, l2miss: false, gbp: false, external: false };
-      const named = ["id", "7", "dstport", "4790"];
-      const base = { ...off, vni: 7, port: 4790 };
-      assert.deepEqual(made(...named), base);
-      assert.deepEqual(made(...named, "l2miss"), { ...base, l2miss: true });
-      assert.deepEqual(made(...named, "gbp"), { ...base, gbp: true });
+      const defaults = { learning: true, l2miss: false, gbp: false, external: false };
+      const baseArgs = ["id", "7", "dstport", "4790"];
+      const base = { ...defaults, vni: 7, port: 4790 };
+      assert.deepEqual(createWithIp(...baseArgs), base);
+      assert.deepEqual(createWithIp(...baseArgs, "l2miss"), { ...base, l2miss: true });
+      assert.deepEqual(createWithIp(...baseArgs, "gbp"), { ...base, gbp: true });
       const group = { group: "239.1.1.1", parent: veth.index };
-      assert.deepEqual(made(...named, "group", "239.1.1.1", "dev", "v0"), { ...base, ...group });
-      assert.deepEqual(made("dstport", "4790", "external"), { ...base, vni: 0, learning: false, external: true });
+      assert.deepEqual(createWithIp(...baseArgs, "group", "239.1.1.1", "dev", "v0"), { ...base, ...group });
+      assert.deepEqual(createWithIp("dstport", "4790", "external"), {
+        ...base,
+        vni: 0,
+        learning: false,
+        external: true,
+      });
     });
   });
 
-  test("links are made, listed, changed and deleted", () => {
+  test("links are created, listed, changed and deleted", () => {
     withVeth((connection, veth) => {
       assert.equal(veth.kind, "veth");
       assert.equal(veth.mac, "66:00:00:00:00:01");
@@ -133,15 +138,17 @@ kernelTests(import.meta.filename, () => {
 
   test("addresses are added, listed and deleted", () => {
     withVeth((connection, veth) => {
-      const own = connection.addresses({ device: veth.index, family: 4 });
-      assert.deepEqual(own, [{ device: veth.index, address: "192.0.2.1/24", scope: "universe", flags: 0x80 }]);
+      const ipv4Addresses = connection.addresses({ device: veth.index, family: 4 });
+      assert.deepEqual(ipv4Addresses, [
+        { device: veth.index, address: "192.0.2.1/24", scope: "universe", flags: 0x80 },
+      ]);
       const address = { device: veth.index, address: "10.0.0.1/32", scope: "link" } as const;
       connection.write({ kind: "add-address", address });
       assert.throws(() => connection.write({ kind: "add-address", address }), { errnoName: "EEXIST" });
       connection.write({ kind: "replace-address", address });
-      const texts = connection.addresses({ device: veth.index }).map((one) => one.address);
-      // The link-local address is the kernel's own.
-      assert.deepEqual(texts.filter((text) => !text.startsWith("fe80")).sort(), [
+      const addresses = connection.addresses({ device: veth.index }).map((entry) => entry.address);
+      // Ignore the link-local address, which the kernel adds automatically.
+      assert.deepEqual(addresses.filter((text) => !text.startsWith("fe80")).sort(), [
         "10.0.0.1/32",
         "192.0.2.1/24",
         "fd00:1::1/64",
@@ -235,7 +242,7 @@ kernelTests(import.meta.filename, () => {
       ];
       assert.deepEqual(connection.apply(routes.map((route) => ({ kind: "add-route", route }))), []);
       const listed = connection.routes();
-      for (const route of routes) assert.deepEqual(wantRoute(listed, route.destination), route);
+      for (const route of routes) assert.deepEqual(findRoute(listed, route.destination), route);
       assert.deepEqual(connection.apply(routes.map((route) => ({ kind: "replace-route", route }))), []);
       assert.equal(connection.routes().length, listed.length);
       assert.deepEqual(connection.apply(routes.map((route) => ({ kind: "delete-route", route }))), []);
@@ -250,31 +257,31 @@ kernelTests(import.meta.filename, () => {
       add({ destination: "10.0.0.1/32", device, protocol: 80 });
       add({ destination: "10.0.0.2/32", device, protocol: 80, table: 1000 });
       add({ destination: "10.0.0.3/32", type: "blackhole", protocol: 3 });
-      const of = (filter: Parameters<RouteConnection["routes"]>[0]): string[] =>
+      const destinations = (filter: Parameters<RouteConnection["routes"]>[0]): string[] =>
         connection
           .routes(filter)
           .map(({ destination }) => destination)
           .sort();
-      assert.deepEqual(of({ protocol: 80 }), ["10.0.0.1/32"]);
-      assert.deepEqual(of({ table: 1000 }), ["10.0.0.2/32"]);
-      assert.deepEqual(of({ table: "all", protocol: 80 }), ["10.0.0.1/32", "10.0.0.2/32"]);
-      assert.deepEqual(of({ family: 4, device }), ["10.0.0.1/32", "192.0.2.0/24"]);
-      assert.deepEqual(of({ table: 77 }), [], "a table that does not exist is empty");
-      assert.deepEqual(of({ device: 99_999 }), []);
+      assert.deepEqual(destinations({ protocol: 80 }), ["10.0.0.1/32"]);
+      assert.deepEqual(destinations({ table: 1000 }), ["10.0.0.2/32"]);
+      assert.deepEqual(destinations({ table: "all", protocol: 80 }), ["10.0.0.1/32", "10.0.0.2/32"]);
+      assert.deepEqual(destinations({ family: 4, device }), ["10.0.0.1/32", "192.0.2.0/24"]);
+      assert.deepEqual(destinations({ table: 77 }), [], "a table that does not exist is empty");
+      assert.deepEqual(destinations({ device: 99_999 }), []);
       assert.deepEqual(connection.apply([{ kind: "delete-route", route: { destination: "10.0.0.3/32" } }]), []);
     });
   });
 
-  test("apply() does what it can, and names what failed by index with the kernel's words", () => {
+  test("apply() continues after failures and reports each with its index and the kernel's message", () => {
     withVeth((connection, veth) => {
-      const good = (i: number): RouteOperation => ({
+      const validOperation = (i: number): RouteOperation => ({
         kind: "add-route",
         route: { destination: `10.${i >> 8}.${i & 255}.1/32`, device: veth.index },
       });
       const operations = Array.from({ length: 1000 }, (_, i): RouteOperation => {
         if (i === 3) return { kind: "add-route", route: { destination: "10.0.0/8", device: veth.index } };
         if (i === 450) return { kind: "add-route", route: { destination: "10.9.9.9/32", via: "203.0.113.1" } };
-        return i === 999 ? { kind: "delete-route", route: { destination: "203.0.113.0/24" } } : good(i);
+        return i === 999 ? { kind: "delete-route", route: { destination: "203.0.113.0/24" } } : validOperation(i);
       });
       const failures = connection.apply(operations);
       assert.deepEqual(
@@ -291,54 +298,54 @@ kernelTests(import.meta.filename, () => {
     });
   });
 
-  test("neighbours are replaced, listed and deleted; other entries are told apart by their state", () => {
+  test("permanent neighbor entries are added, replaced, listed and deleted", () => {
     withVeth((connection, veth) => {
-      const neighbour = { device: veth.index, address: "192.0.2.7", mac: "66:00:00:00:00:07" };
-      connection.write({ kind: "replace-neighbour", neighbour });
-      connection.write({ kind: "replace-neighbour", neighbour: { ...neighbour, mac: "66:00:00:00:00:08" } });
-      connection.write({ kind: "add-neighbour", neighbour: { ...neighbour, address: "fd00:1::7" } });
-      assert.throws(() => connection.write({ kind: "add-neighbour", neighbour }), { errnoName: "EEXIST" });
-      const permanent = connection.neighbours({ device: veth.index }).filter(({ state }) => state === 0x80);
+      const neighbor = { device: veth.index, address: "192.0.2.7", mac: "66:00:00:00:00:07" };
+      connection.write({ kind: "replace-neighbor", neighbor });
+      connection.write({ kind: "replace-neighbor", neighbor: { ...neighbor, mac: "66:00:00:00:00:08" } });
+      connection.write({ kind: "add-neighbor", neighbor: { ...neighbor, address: "fd00:1::7" } });
+      assert.throws(() => connection.write({ kind: "add-neighbor", neighbor }), { errnoName: "EEXIST" });
+      const permanent = connection.neighbors({ device: veth.index }).filter(({ state }) => state === 0x80);
       assert.deepEqual(permanent, [
         { device: veth.index, state: 0x80, address: "192.0.2.7", mac: "66:00:00:00:00:08" },
         { device: veth.index, state: 0x80, address: "fd00:1::7", mac: "66:00:00:00:00:07" },
       ]);
-      connection.write({ kind: "delete-neighbour", neighbour: { device: veth.index, address: "192.0.2.7" } });
+      connection.write({ kind: "delete-neighbor", neighbor: { device: veth.index, address: "192.0.2.7" } });
       assert.throws(
-        () => connection.write({ kind: "delete-neighbour", neighbour: { device: veth.index, address: "192.0.2.7" } }),
+        () => connection.write({ kind: "delete-neighbor", neighbor: { device: veth.index, address: "192.0.2.7" } }),
         isNotFound,
       );
     });
   });
 
-  test("a connection works in another namespace, and a veth's peer and a link move there", async () => {
+  test("opens a connection in another namespace and moves links into it", async () => {
     const other = await otherNamespace();
     const namespaceFd = openNamespace(other.path);
-    const here = openRouteConnection();
-    const there = withNetworkNamespace(other.path, openRouteConnection);
-    const thereToo = withNetworkNamespace(namespaceFd, openRouteConnection);
-    here.write({ kind: "add-veth", veth: { name: "out", peer: { name: "in", namespaceFd } } });
-    assert.equal(there.link("in")?.kind, "veth");
-    assert.equal(here.link("in"), undefined);
-    here.write({ kind: "add-veth", veth: { name: "a", peer: { name: "b" } } });
-    here.write({ kind: "change-link", link: "b", change: { namespaceFd } });
-    assert.equal(thereToo.link("b")?.up, false);
+    const hostConnection = openRouteConnection();
+    const connectionByPath = withNetworkNamespace(other.path, openRouteConnection);
+    const connectionByFd = withNetworkNamespace(namespaceFd, openRouteConnection);
+    hostConnection.write({ kind: "add-veth", veth: { name: "out", peer: { name: "in", namespaceFd } } });
+    assert.equal(connectionByPath.link("in")?.kind, "veth");
+    assert.equal(hostConnection.link("in"), undefined);
+    hostConnection.write({ kind: "add-veth", veth: { name: "a", peer: { name: "b" } } });
+    hostConnection.write({ kind: "change-link", link: "b", change: { namespaceFd } });
+    assert.equal(connectionByFd.link("b")?.up, false);
     assert.deepEqual(
-      there
+      connectionByPath
         .links()
         .map(({ name }) => name)
         .sort(),
       ["b", "in", "lo"],
     );
-    here.write({ kind: "delete-link", link: "a" });
-    assert.equal(there.link("b"), undefined);
-    here.write({ kind: "delete-link", link: "out" });
-    for (const connection of [here, there, thereToo]) connection.close();
+    hostConnection.write({ kind: "delete-link", link: "a" });
+    assert.equal(connectionByPath.link("b"), undefined);
+    hostConnection.write({ kind: "delete-link", link: "out" });
+    for (const connection of [hostConnection, connectionByPath, connectionByFd]) connection.close();
     closeSync(namespaceFd);
     other.done();
   });
 
-  test("withNetworkNamespace() comes back after a throw, and fails for what is no namespace", async () => {
+  test("withNetworkNamespace() restores the namespace after an exception and rejects an invalid path", async () => {
     const other = await otherNamespace();
     const names = (): string[] => {
       const connection = openRouteConnection();
@@ -360,12 +367,12 @@ kernelTests(import.meta.filename, () => {
       /inside/,
     );
     assert.ok(names().includes("mark"));
-    const own = openOwnNamespace();
+    const originalNamespace = openCurrentNamespace();
     assert.equal(
-      withNetworkNamespace(other.path, () => withNetworkNamespace(own, () => names().includes("mark"))),
+      withNetworkNamespace(other.path, () => withNetworkNamespace(originalNamespace, () => names().includes("mark"))),
       true,
     );
-    closeSync(own);
+    closeSync(originalNamespace);
     for (const bad of ["/proc/self/ns/none", "/etc/passwd"])
       assert.throws(
         () => withNetworkNamespace(bad, () => 0),

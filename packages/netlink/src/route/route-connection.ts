@@ -1,64 +1,57 @@
 import type { NetlinkError } from "../errors.ts";
 import type { InterfaceAddress } from "./address.ts";
 import type { Link, VethPeer } from "./link.ts";
-import type { Neighbour } from "./neighbour.ts";
+import type { Neighbor } from "./neighbor.ts";
 import type { RouteOperation } from "./operation.ts";
 import type { Filter, Qdisc } from "../tc/qdisc.ts";
 import type { Route } from "./route.ts";
 import type { RoutingRule } from "./rule.ts";
 
-/**
- * One operation that the kernel refused, or that could not be encoded (NETLINK_ARGUMENT). Those after it were tried all
- * the same.
- */
+/** An operation that the kernel rejected or that could not be encoded. Later operations were still attempted. */
 export interface OperationFailure {
-  /** Index into the operations that were handed in. */
+  /** Index of the failed operation in the array passed to `apply`. */
   readonly index: number;
   readonly operation: RouteOperation;
   readonly error: NetlinkError;
 }
 
 /**
- * The routing side of one network namespace: links, addresses, routes, neighbours, rules, queues. Every call is synchronous and
- * finished when it returns. One thread at a time.
+ * Synchronous rtnetlink access to the links, addresses, routes, neighbors, routing rules and qdiscs of one network
+ * namespace. Not thread-safe.
  */
 export interface RouteConnection {
-  /** Throws NETLINK_DUMP_INTERRUPTED when the kernel's tables kept changing, as all listings do. */
+  /** Lists all links. Like every dump, throws NETLINK_DUMP_INTERRUPTED if concurrent changes keep interrupting it. */
   links(): Link[];
-  /** The link of this name or index, or `undefined` when there is none. */
-  link(which: number | string): Link | undefined;
+  /** Returns the link with this index or name, or `undefined` if it does not exist. */
+  link(indexOrName: number | string): Link | undefined;
   /**
    * Reads the other end of a veth from its network namespace, without entering it. Requires NET_ADMIN and Linux 4.20.
    * Returns `undefined` if the peer is in this namespace or no longer exists.
    */
   vethPeer(link: Link): VethPeer | undefined;
   addresses(filter?: { readonly device?: number; readonly family?: 4 | 6 }): InterfaceAddress[];
-  /** Default table: 254 (main); `"all"` for every table. */
+  /** Lists routes. `table` defaults to the main table (254); pass "all" for every table. */
   routes(filter?: {
     readonly family?: 4 | 6;
     readonly table?: number | "all";
     readonly device?: number;
     readonly protocol?: number;
   }): Route[];
-  /** Neighbours of IPv4 and IPv6, or the bridge forwarding entries. */
-  neighbours(filter?: {
-    readonly family?: 4 | 6;
-    readonly device?: number;
-    readonly forwarding?: boolean;
-  }): Neighbour[];
-  /** Rules of policy routing that ask a table, by mark and source; those with other conditions are left out. */
+  /** Lists ARP and NDP entries, or bridge FDB entries if `forwarding` is true. */
+  neighbors(filter?: { readonly family?: 4 | 6; readonly device?: number; readonly forwarding?: boolean }): Neighbor[];
+  /** Lists the routing rules that look up a table. Omits rules that match on destination or interface. */
   rules(family: 4 | 6): RoutingRule[];
-  /** Queueing disciplines of all devices. */
+  /** Lists the qdiscs of all interfaces. */
   qdiscs(): Qdisc[];
-  /** Filters of the device's ingress qdisc; none when it has no such qdisc, or is gone. */
+  /** Lists the filters of an interface's ingress qdisc. Returns an empty list if the interface or qdisc is missing. */
   ingressFilters(device: number): Filter[];
   /**
-   * Writes in order, in few system calls. Unlike an nf_tables batch this is not atomic: each operation works or fails
-   * by itself, and the failures come back by index. Throws only where nothing is known about the outcome.
+   * Applies the operations in order, in batches, and returns the failures. Not atomic: each operation succeeds or fails
+   * independently. Throws only if the outcome is unknown, for example after a receive buffer overflow.
    */
   apply(operations: readonly RouteOperation[]): OperationFailure[];
-  /** Like `apply` for one operation, but throws its failure. */
+  /** Applies a single operation and throws if it fails. */
   write(operation: RouteOperation): void;
-  /** Closes the socket. No call may follow it. */
+  /** Closes the socket. The connection must not be used afterward. */
   close(): void;
 }

@@ -32,48 +32,48 @@ function watch(groups: RouteMonitorOptions["groups"]): Watch {
 }
 
 kernelTests(import.meta.filename, () => {
-  test("openRouteMonitor() tells of links, addresses, routes and neighbours that come and go", async () => {
+  test("openRouteMonitor() reports link, address, route and neighbor changes", async () => {
     const connection = openRouteConnection();
-    const watching = watch(["links", "addresses", "routes", "neighbours"]);
+    const watcher = watch(["links", "addresses", "routes", "neighbors"]);
     connection.write({ kind: "add-veth", veth: { name: "v0", up: true, peer: { name: "v1" } } });
     connection.write({ kind: "change-link", link: "v1", change: { up: true } });
     const device = must(connection.link("v0"), "v0").index;
     connection.write({ kind: "add-address", address: { device, address: "192.0.2.1/32" } });
     connection.write({ kind: "add-route", route: { destination: "10.0.0.1/32", device, protocol: 80 } });
-    connection.write({ kind: "add-neighbour", neighbour: { device, address: "10.0.0.1", mac: "66:00:00:00:00:01" } });
+    connection.write({ kind: "add-neighbor", neighbor: { device, address: "10.0.0.1", mac: "66:00:00:00:00:01" } });
     connection.write({ kind: "delete-route", route: { destination: "10.0.0.1/32" } });
     connection.write({ kind: "delete-link", link: "v0" });
-    await waitFor(() => watching.events.some((event) => event.kind === "link-gone" && event.link.name === "v0"));
-    const has = (match: (event: RouteEvent) => boolean): boolean => watching.events.some(match);
+    await waitFor(() => watcher.events.some((event) => event.kind === "link-removed" && event.link.name === "v0"));
+    const has = (match: (event: RouteEvent) => boolean): boolean => watcher.events.some(match);
     assert.ok(has((event) => event.kind === "link" && event.link.name === "v0" && event.link.running));
     assert.ok(has((event) => event.kind === "address" && event.address.address === "192.0.2.1/32"));
     assert.ok(has((event) => event.kind === "route" && event.route.destination === "10.0.0.1/32"));
-    assert.ok(has((event) => event.kind === "route-gone" && event.route.destination === "10.0.0.1/32"));
-    assert.ok(has((event) => event.kind === "neighbour" && event.neighbour.mac === "66:00:00:00:00:01"));
-    const local = watching.events.find(
+    assert.ok(has((event) => event.kind === "route-removed" && event.route.destination === "10.0.0.1/32"));
+    assert.ok(has((event) => event.kind === "neighbor" && event.neighbor.mac === "66:00:00:00:00:01"));
+    const local = watcher.events.find(
       (event) => event.kind === "route" && event.route.table === 255 && event.route.type === "local",
     );
     assert.ok(local !== undefined, "addresses show as routes of the local table");
-    assert.equal(watching.resyncs, 0);
-    await watching.monitor.close();
+    assert.equal(watcher.resyncs, 0);
+    await watcher.monitor.close();
     connection.close();
   });
 
   test("close() is idempotent, and no callback runs after it", async () => {
     const connection = openRouteConnection();
-    const watching = watch(["links"]);
-    const closed = watching.monitor.close();
+    const watcher = watch(["links"]);
+    const closed = watcher.monitor.close();
     connection.write({ kind: "change-link", link: "lo", change: { up: true } });
-    await Promise.all([closed, watching.monitor.close()]);
-    assert.deepEqual(watching.events, []);
+    await Promise.all([closed, watcher.monitor.close()]);
+    assert.deepEqual(watcher.events, []);
     connection.close();
   });
 
-  test("an overrun asks for a resync, and the monitor goes on", async () => {
+  test("openRouteMonitor() requests a resync after a buffer overflow and continues", async () => {
     const connection = openRouteConnection();
     connection.write({ kind: "change-link", link: "lo", change: { up: true } });
-    const watching = watch(["routes"]);
-    // Nothing reads while this thread writes: more events than the buffer can hold (8 MiB, 800 bytes each).
+    const watcher = watch(["routes"]);
+    // The synchronous write blocks the event loop, so its events (800 bytes each) overflow the 8 MiB buffer.
     const operations = Array.from(
       { length: 15_000 },
       (_, i): RouteOperation => ({
@@ -82,12 +82,12 @@ kernelTests(import.meta.filename, () => {
       }),
     );
     assert.deepEqual(connection.apply(operations), []);
-    await waitFor(() => watching.resyncs > 0);
+    await waitFor(() => watcher.resyncs > 0);
     connection.write({ kind: "add-route", route: { destination: "203.0.113.0/24", type: "blackhole" } });
     await waitFor(() =>
-      watching.events.some((event) => event.kind === "route" && event.route.destination === "203.0.113.0/24"),
+      watcher.events.some((event) => event.kind === "route" && event.route.destination === "203.0.113.0/24"),
     );
-    await watching.monitor.close();
+    await watcher.monitor.close();
     connection.close();
   });
 });

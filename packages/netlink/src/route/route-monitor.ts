@@ -1,33 +1,34 @@
 import type { InterfaceAddress } from "./address.ts";
 import type { Link } from "./link.ts";
-import type { Neighbour } from "./neighbour.ts";
+import type { Neighbor } from "./neighbor.ts";
 import type { Route } from "./route.ts";
 
-/** One change, with the object as it is now, or as it was where it is gone. */
+/** An rtnetlink notification. It carries the object's new state, or its last state for a removal. */
 export type RouteEvent =
-  | { readonly kind: "link" | "link-gone"; readonly link: Link }
-  | { readonly kind: "address" | "address-gone"; readonly address: InterfaceAddress }
-  | { readonly kind: "route" | "route-gone"; readonly route: Route }
-  | { readonly kind: "neighbour" | "neighbour-gone"; readonly neighbour: Neighbour };
+  | { readonly kind: "link" | "link-removed"; readonly link: Link }
+  | { readonly kind: "address" | "address-removed"; readonly address: InterfaceAddress }
+  | { readonly kind: "route" | "route-removed"; readonly route: Route }
+  | { readonly kind: "neighbor" | "neighbor-removed"; readonly neighbor: Neighbor };
 
-/** What is told of; addresses and routes are those of both families. */
-export type MonitorGroup = "links" | "addresses" | "routes" | "neighbours";
+/** A category of rtnetlink events to subscribe to. Addresses and routes cover both IPv4 and IPv6. */
+export type MonitorGroup = "links" | "addresses" | "routes" | "neighbors";
 
 /**
- * Callbacks run on the thread that opened the monitor, never from inside `open` or `close`, in the kernel's order.
+ * Options of an rtnetlink monitor. Callbacks run in kernel order on the thread that opened the monitor, never
+ * synchronously from `open` or `close`.
  */
 export interface RouteMonitorOptions {
   readonly groups: readonly MonitorGroup[];
-  /** All events of one datagram burst together. */
+  /** Receives a batch of events. */
   readonly onEvents: (events: readonly RouteEvent[]) => void;
-  /** Events were lost (the buffer ran over): list everything again, now. What changes from here on is told again. */
+  /** Called after events were lost. The caller must list the current state again; later events arrive normally. */
   readonly onResync: () => void;
-  /** The monitor has ended by itself. */
+  /** Called when an unrecoverable error has stopped the monitor. */
   readonly onError: (error: Error) => void;
 }
 
-/** Told of changes in a namespace. The caller closes it. */
+/** A subscription to the rtnetlink events of one network namespace. The caller closes it. */
 export interface RouteMonitor {
-  /** Stops at once; no callback comes after it. Resolves when the file descriptor is closed. */
+  /** Stops all callbacks immediately. Resolves when the socket is closed. */
   close(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 import type { RouteScope } from "./address.ts";
 
-/** RTN_ of linux/rtnetlink.h, by ip(8)'s names. */
+/** Route type (RTN_* in linux/rtnetlink.h), named as in ip(8). */
 export type RouteType =
   | "unicast"
   | "local"
@@ -19,35 +19,38 @@ export interface NextHop {
   readonly device?: number;
   readonly via?: string;
   readonly onlink?: boolean;
-  /** 1 to 256. Default 1. */
+  /** Relative weight of the next hop, from 1 (the default) to 256. */
   readonly weight?: number;
 }
 
-/** A route, to write or as listed. The family is that of `destination`. */
+/** A kernel route, used for both reads and writes. `destination` determines the IP family. */
 export interface Route {
   /** Canonical CIDR; "0.0.0.0/0" and "::/0" for the default route. */
   readonly destination: string;
-  /** Default "unicast". */
+  /** Route type. Defaults to "unicast". */
   readonly type?: RouteType;
   /** Interface index. */
   readonly device?: number;
-  /** Gateway address. May be of the other family (IPv4 by an IPv6 gateway). */
+  /** Gateway address. An IPv4 route may have an IPv6 gateway. */
   readonly via?: string;
-  /** Believe that `via` is on the link, though no route says so. */
+  /** Treats the gateway as directly reachable on the interface, even without a route to it. */
   readonly onlink?: boolean;
   /** Preferred source address. */
   readonly source?: string;
-  /** Default: "link" for an IPv4 route without `via`, "universe" otherwise. IPv6 knows "universe" only. */
+  /**
+   * Route scope. Defaults to "link" for direct IPv4 unicast routes, "host" for local routes and otherwise "universe".
+   * IPv6 routes always have scope "universe".
+   */
   readonly scope?: RouteScope;
-  /** RTPROT_ number: kernel 2, boot 3, static 4, ours 80. Default 3 when written; 0 in a delete means any. */
+  /** Route origin (RTPROT_*): kernel 2, boot 3 (default), static 4, Calico 80. In a deletion, 0 matches any origin. */
   readonly protocol?: number;
-  /** Default 254 (main). */
+  /** Routing table ID. Defaults to the main table (254). */
   readonly table?: number;
-  /** Lower wins. IPv6 reads 0 as 1024. */
+  /** Route metric; lower values take precedence. For IPv6, the kernel treats 0 as 1024. */
   readonly metric?: number;
   readonly mtu?: number;
   readonly tos?: number;
   readonly hops?: readonly NextHop[];
-  /** RTNH_F_ bits as listed: dead 1, pervasive 2, onlink 4, linkdown 16. */
+  /** Next hop flags (RTNH_F_*): dead 1, pervasive 2, onlink 4, linkdown 16. Ignored in writes. */
   readonly flags?: number;
 }

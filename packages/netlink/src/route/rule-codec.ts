@@ -5,7 +5,7 @@ import { AF_INET, AF_INET6 } from "./constants.ts";
 import type { RoutingRule } from "./rule.ts";
 import { addressText, badArgument, kernelFamily, mustCidr } from "./text-codec.ts";
 
-/** linux/fib_rules.h; `struct fib_rule_hdr` has 12 bytes. */
+/** Routing rule attribute types (linux/fib_rules.h). */
 const FRA = {
   DST: 1,
   SRC: 2,
@@ -20,18 +20,18 @@ const FRA = {
 const FR_ACT_TO_TBL = 1;
 const FIB_RULE_INVERT = 2;
 const RULE_BODY_BYTES = 12;
-/** RT_TABLE_UNSPEC: the number stands in the attribute, which has room for it. */
+/** RT_TABLE_UNSPEC. The header's table field has only 8 bits, so the table ID goes in the FRA_TABLE attribute. */
 const TABLE_IN_ATTRIBUTE = 0;
 const ALL_BITS = 0xffffffff;
 
-/** `struct fib_rule_hdr` of a dump request: all but the family is 0. */
+/** Encodes the `struct fib_rule_hdr` of a rule dump request, in which only the family is set. */
 export function writeRuleFilter(writer: MessageWriter, family: number): void {
   writeBody(writer, family, 0, 0, 0);
 }
 
 export function writeRule(writer: MessageWriter, rule: RoutingRule): void {
   const source = rule.source === undefined ? undefined : mustCidr(rule.source);
-  if (source !== undefined && source.family !== rule.family) throw badArgument("source of the rule", rule.source);
+  if (source !== undefined && source.family !== rule.family) throw badArgument("routing rule source", rule.source);
   if (!(rule.table > 0 && rule.table <= ALL_BITS)) throw badArgument("routing table", rule.table);
   const invert = rule.invert === true ? FIB_RULE_INVERT : 0;
   writeBody(writer, kernelFamily(rule.family), source?.prefixLength ?? 0, FR_ACT_TO_TBL, invert);
@@ -46,16 +46,16 @@ export function writeRule(writer: MessageWriter, rule: RoutingRule): void {
 }
 
 /**
- * `undefined` for rules that are none of ours to make: other families, other actions than to ask a table, and other
- * conditions (destination, interface).
+ * Decodes a routing rule. Returns `undefined` for unsupported rules: non-IP families, actions other than a table
+ * lookup, and matches on destination or interface.
  */
 export function decodeRule(message: MessageReader): RoutingRule | undefined {
-  const kernel = message.u8(0);
-  if (kernel !== AF_INET && kernel !== AF_INET6) return undefined;
+  const addressFamily = message.u8(0);
+  if (addressFamily !== AF_INET && addressFamily !== AF_INET6) return undefined;
   if (message.u8(7) !== FR_ACT_TO_TBL) return undefined;
   const sourceLength = message.u8(2);
   const rule: { -readonly [K in keyof RoutingRule]: RoutingRule[K] } = {
-    family: kernel === AF_INET ? 4 : 6,
+    family: addressFamily === AF_INET ? 4 : 6,
     priority: 0,
     table: message.u8(4),
   };

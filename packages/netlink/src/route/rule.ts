@@ -1,15 +1,15 @@
-/** A rule of policy routing: which packets are routed by which table (ip-rule(8)). */
+/** A policy routing rule, which selects the routing table for matching packets. See ip-rule(8). */
 export interface RoutingRule {
   readonly family: 4 | 6;
-  /** Lower ones are asked first. 0 to 4294967295. */
+  /** Rule priority, from 0 to 4294967295. Lower values are evaluated first. */
   readonly priority: number;
   readonly table: number;
-  /** Packets whose mark, of the bits of `mask`, is `value`. */
+  /** Matches packets for which `fwmark & mask` equals `value`. */
   readonly mark?: { readonly value: number; readonly mask: number };
-  /** CIDR of the source. */
+  /** Source CIDR to match. */
   readonly source?: string;
-  /** The packets that do not match. */
+  /** If true, the rule applies to packets that do not match its conditions. */
   readonly invert?: boolean;
-  /** RTPROT_ number of who made it. Default: 0, unspecified. */
+  /** Identifies the program that added the rule (RTPROT_*). Defaults to 0, unspecified. */
   readonly protocol?: number;
 }

@@ -1,13 +1,13 @@
 import type { RouteScope } from "./address.ts";
 
-/** enum rt_scope_t, linux/rtnetlink.h */
+/** Numeric route scopes (`enum rt_scope_t` in linux/rtnetlink.h). */
 const NUMBERS: Readonly<Record<RouteScope, number>> = { universe: 0, site: 200, link: 253, host: 254, nowhere: 255 };
 
 export function scopeNumber(scope: RouteScope): number {
   return NUMBERS[scope];
 }
 
-/** A number that has no name reads as "universe": scopes in between are nobody's. */
+/** Returns the name of a numeric route scope, or "universe" for a nonstandard value. */
 export function scopeName(scope: number): RouteScope {
   switch (scope) {
     case 200:

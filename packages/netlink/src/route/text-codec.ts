@@ -10,12 +10,12 @@ import {
 import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { AF_INET, AF_INET6 } from "./constants.ts";
 
-/** The error for a value of the caller that cannot be encoded. */
-export function badArgument(what: string, value: unknown): NetlinkError {
-  return new NetlinkError(`Invalid ${what} '${String(value)}'`, {
+/** Creates a NETLINK_ARGUMENT error for a value that cannot be encoded. */
+export function badArgument(field: string, value: unknown): NetlinkError {
+  return new NetlinkError(`Invalid ${field} '${String(value)}'`, {
     code: NETLINK_ERROR_CODES.argument,
     op: "Build netlink message",
-    data: { what, value },
+    data: { field, value },
   });
 }
 
@@ -39,7 +39,7 @@ export function kernelFamily(family: 4 | 6): number {
   return family === 4 ? AF_INET : AF_INET6;
 }
 
-/** Address text of 4 or 16 bytes; `undefined` for any other length. */
+/** Formats a 4-byte or 16-byte IP address. Returns `undefined` for any other length. */
 export function addressText(bytes: Uint8Array): string | undefined {
   if (bytes.length === 4) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`;
   return bytes.length === 16 ? formatAddress(addressFromBytes(bytes)) : undefined;
@@ -47,7 +47,7 @@ export function addressText(bytes: Uint8Array): string | undefined {
 
 const MAC = /^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$/;
 
-/** The six bytes of "aa:bb:cc:dd:ee:ff". */
+/** Parses a MAC address such as "aa:bb:cc:dd:ee:ff". Throws NETLINK_ARGUMENT if it is invalid. */
 export function macBytes(text: string): Uint8Array {
   if (!MAC.test(text)) throw badArgument("MAC address", text);
   return Uint8Array.from(text.split(":"), (part) => Number.parseInt(part, 16));

@@ -4,7 +4,7 @@ import type { MessageWriter } from "../message/message-writer.ts";
 import { addressText, badArgument, mustAddress } from "./text-codec.ts";
 import type { VxlanInfo, VxlanLink } from "./vxlan.ts";
 
-/** linux/if_link.h */
+/** VXLAN link attribute types (linux/if_link.h). */
 const IFLA_VXLAN = {
   ID: 1,
   GROUP: 2,
@@ -21,7 +21,7 @@ const IFLA_VXLAN = {
 
 const MAX_VNI = 0xffffff;
 
-/** The attributes of IFLA_INFO_DATA. */
+/** Encodes the VXLAN settings that are nested in IFLA_INFO_DATA. */
 export function writeVxlanData(writer: MessageWriter, vxlan: VxlanLink): void {
   if (!(vxlan.vni >= 0 && vxlan.vni <= MAX_VNI)) throw badArgument("VXLAN network identifier", vxlan.vni);
   writer.attrU32(IFLA_VXLAN.ID, vxlan.vni);
@@ -68,7 +68,7 @@ export function decodeVxlanData(attributes: AttributeReader): VxlanInfo {
       case IFLA_VXLAN.L2MISS:
         info.l2miss = attributes.u8() !== 0;
         break;
-      // Flags: their presence says it.
+      // A flag attribute has no payload; its presence means true.
       case IFLA_VXLAN.GBP:
         info.gbp = true;
         break;

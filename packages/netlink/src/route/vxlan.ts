@@ -1,33 +1,33 @@
-/** A VXLAN device to make (RFC 7348). */
+/** A VXLAN device to create (RFC 7348). */
 export interface VxlanLink {
   readonly name: string;
   readonly mac?: string;
   readonly mtu?: number;
   readonly up?: boolean;
-  /** 0 to 16777215. */
+  /** VXLAN network identifier, from 0 to 16777215. */
   readonly vni: number;
-  /** UDP port, of this end and of the others. */
+  /** UDP port on which the local and remote tunnel endpoints listen. */
   readonly port: number;
-  /** Source address of the outer packets; its family is that of the tunnel. */
+  /** Source address of the outer packets. It determines the tunnel's IP family. */
   readonly local?: string;
-  /** Index of the device that outer packets leave by. Default: as routes say. */
+  /** Index of the underlay interface. By default, the routing table selects the interface. */
   readonly parent?: number;
-  /** Learn from packets where MAC addresses are. Default: no, forwarding entries say it. */
+  /** Learns remote MAC addresses from received packets. Defaults to false, which requires static FDB entries. */
   readonly learning?: boolean;
 }
 
-/** How a VXLAN device is set up, as the kernel lists it. */
+/** The settings of a VXLAN device as reported by the kernel. */
 export interface VxlanInfo {
   readonly vni: number;
   readonly port: number;
   readonly local?: string;
   readonly parent?: number;
-  /** Multicast group or the one peer. */
+  /** Default tunnel destination: a multicast group or a single remote address. */
   readonly group?: string;
   readonly learning: boolean;
   readonly l2miss: boolean;
-  /** Group policy extension. */
+  /** Whether the VXLAN Group Based Policy extension is enabled. */
   readonly gbp: boolean;
-  /** The tunnel's parameters come with each packet (flow based). */
+  /** Whether the device is flow-based, taking its tunnel parameters from each packet's metadata. */
   readonly external: boolean;
 }

@@ -16,8 +16,8 @@ function open(options: Parameters<typeof NetlinkSocket.open>[1] = {}): NetlinkSo
   return NetlinkSocket.open(NETLINK_ROUTE, options);
 }
 
-/** Messages that each are refused (no such link), the last one acknowledged. */
-function refusedMessages(socket: NetlinkSocket, count: number): { bytes: Uint8Array; seqs: Set<number>; last: number } {
+/** Builds requests that all fail because their links do not exist. Only the last request has NLM_F_ACK. */
+function failingRequests(socket: NetlinkSocket, count: number): { bytes: Uint8Array; seqs: Set<number>; last: number } {
   const writer = new MessageWriter();
   const seqs = new Set<number>();
   let last = 0;
@@ -32,7 +32,7 @@ function refusedMessages(socket: NetlinkSocket, count: number): { bytes: Uint8Ar
 }
 
 kernelTests(import.meta.filename, () => {
-  test("request() throws the kernel's refusal with errno and text", () => {
+  test("request() throws NETLINK_REFUSED with the errno and the operation", () => {
     const socket = open();
     assert.throws(
       () => socket.request("Delete link", RTM_DELLINK, 0, (writer) => writeLinkBody(writer, 999)),
@@ -55,9 +55,9 @@ kernelTests(import.meta.filename, () => {
     socket.close();
   });
 
-  test("the answer of an abandoned request is not taken for that of the next", () => {
+  test("request() ignores responses to an abandoned earlier request", () => {
     const socket = open();
-    socket.send("Abandoned", refusedMessages(socket, 3).bytes);
+    socket.send("Abandoned", failingRequests(socket, 3).bytes);
     let messages = 0;
     socket.request(
       "Get link",
@@ -70,22 +70,22 @@ kernelTests(import.meta.filename, () => {
     socket.close();
   });
 
-  test("exchange() gives every refusal by its sequence number", () => {
+  test("exchange() returns every rejection with its sequence number", () => {
     const socket = open();
-    const { bytes, seqs, last } = refusedMessages(socket, 50);
-    const { refusals, lost } = socket.exchange("Delete links", bytes, last, (seq) => seqs.has(seq));
+    const { bytes, seqs, last } = failingRequests(socket, 50);
+    const { rejections, lost } = socket.exchange("Delete links", bytes, last, (seq) => seqs.has(seq));
     assert.deepEqual(
-      refusals.map(({ seq }) => seq),
+      rejections.map(({ seq }) => seq),
       [...seqs],
     );
     assert.ok(!lost);
     socket.close();
   });
 
-  test("send() of more than the send buffer fails with the sizes, and the socket goes on", () => {
+  test("send() rejects an oversized write with its size and the limit, and the socket remains usable", () => {
     const socket = open({ sendBufferBytes: 1 });
     assert.throws(
-      () => socket.send("Send much", new Uint8Array(socket.maxSendBytes + 1)),
+      () => socket.send("Send oversized message", new Uint8Array(socket.maxSendBytes + 1)),
       (error) =>
         error instanceof NetlinkError &&
         error.code === "NETLINK_TOO_LARGE" &&
@@ -107,19 +107,19 @@ kernelTests(import.meta.filename, () => {
 
   test("a write of exactly maxSendBytes is accepted", () => {
     const socket = open({ sendBufferBytes: 1 });
-    const message = refusedMessages(socket, 1).bytes;
+    const message = failingRequests(socket, 1).bytes;
     const bytes = new Uint8Array(socket.maxSendBytes);
     bytes.set(message);
-    socket.send("Send the most", bytes);
+    socket.send("Send largest message", bytes);
     socket.close();
   });
 
-  test("an overrun of the receive buffer is told, not fatal, and the socket goes on", () => {
+  test("exchange() reports a receive buffer overflow, and the socket remains usable", () => {
     const socket = open({ receiveBufferBytes: 1 });
-    const { bytes, seqs, last } = refusedMessages(socket, 500);
-    const { refusals, lost } = socket.exchange("Delete links", bytes, last, (seq) => seqs.has(seq));
+    const { bytes, seqs, last } = failingRequests(socket, 500);
+    const { rejections, lost } = socket.exchange("Delete links", bytes, last, (seq) => seqs.has(seq));
     assert.ok(lost);
-    assert.ok(refusals.length > 0 && refusals.length < 500);
+    assert.ok(rejections.length > 0 && rejections.length < 500);
     assert.equal(
       socket.dump(
         "List links",
@@ -132,9 +132,9 @@ kernelTests(import.meta.filename, () => {
     socket.close();
   });
 
-  test("receive() throws NETLINK_OVERRUN once, then gives what is left", () => {
+  test("receive() throws NETLINK_OVERRUN once, then returns the remaining datagrams", () => {
     const socket = open({ receiveBufferBytes: 1 });
-    socket.send("Delete links", refusedMessages(socket, 500).bytes);
+    socket.send("Delete links", failingRequests(socket, 500).bytes);
     assert.throws(
       () => socket.receive("Receive"),
       (error) => hasCode(error, "NETLINK_OVERRUN"),
@@ -145,7 +145,7 @@ kernelTests(import.meta.filename, () => {
     socket.close();
   });
 
-  test("a dump whose decoder throws is read to its end, so that the next one works", () => {
+  test("dump() drains the response when the decoder throws, so that the next dump succeeds", () => {
     const socket = open();
     for (let i = 0; i < 3; i++)
       assert.throws(
@@ -172,14 +172,14 @@ kernelTests(import.meta.filename, () => {
     socket.close();
   });
 
-  describe("a dump that changes meanwhile", () => {
-    /** More links than one datagram of a dump has room for. */
+  describe("a dump interrupted by concurrent changes", () => {
+    /** Enough veth pairs that a link dump spans several datagrams. */
     const PAIRS = 40;
-    const changer = openRouteConnection();
+    const otherConnection = openRouteConnection();
     let changes = 0;
-    /** Links change as the first message of each listing is looked at: what comes after it is marked as interrupted. */
-    const list = (socket: NetlinkSocket, most: number): { tries: number; links: number } => {
-      let tries = 0;
+    /** Dumps the links, and adds a link during each of the first `interruptions` attempts to interrupt the dump. */
+    const list = (socket: NetlinkSocket, interruptions: number): { attempts: number; links: number } => {
+      let attempts = 0;
       let seen = 0;
       const links = socket.dump(
         "List links",
@@ -187,44 +187,44 @@ kernelTests(import.meta.filename, () => {
         (writer) => writeLinkBody(writer),
         (message) => {
           if (message.i32(4) !== 1) return ++seen;
-          tries++;
-          if (tries <= most)
-            changer.write({ kind: "add-veth", veth: { name: `c${changes++}`, peer: { name: `d${changes}` } } });
+          attempts++;
+          if (attempts <= interruptions)
+            otherConnection.write({ kind: "add-veth", veth: { name: `c${changes++}`, peer: { name: `d${changes}` } } });
           return ++seen;
         },
       );
-      return { tries, links: links.length };
+      return { attempts, links: links.length };
     };
 
     before(() => {
       for (let i = 0; i < PAIRS; i++)
-        changer.write({ kind: "add-veth", veth: { name: `a${i}`, peer: { name: `b${i}` } } });
+        otherConnection.write({ kind: "add-veth", veth: { name: `a${i}`, peer: { name: `b${i}` } } });
     });
     after(() => {
-      for (const { index, name } of changer.links())
-        if (/^[ac][0-9]/.test(name)) changer.write({ kind: "delete-link", link: index });
-      changer.close();
+      for (const { index, name } of otherConnection.links())
+        if (/^[ac][0-9]/.test(name)) otherConnection.write({ kind: "delete-link", link: index });
+      otherConnection.close();
     });
 
-    test("is done again, and gives all of the links that are there then, each once", () => {
+    test("is retried and returns every current link exactly once", () => {
       const socket = open();
-      assert.deepEqual(list(socket, 0), { tries: 1, links: 1 + 2 * PAIRS });
-      assert.deepEqual(list(socket, 2), { tries: 3, links: 1 + 2 * (PAIRS + 2) });
+      assert.deepEqual(list(socket, 0), { attempts: 1, links: 1 + 2 * PAIRS });
+      assert.deepEqual(list(socket, 2), { attempts: 3, links: 1 + 2 * (PAIRS + 2) });
       socket.close();
     });
 
-    test("fails after eight tries rather than give a part, and the socket goes on", () => {
+    test("fails after eight attempts without a partial result, and the socket remains usable", () => {
       const socket = open();
       assert.throws(
         () => list(socket, 8),
         (error) => hasCode(error, "NETLINK_DUMP_INTERRUPTED"),
       );
-      assert.equal(list(socket, 0).links, changer.links().length);
+      assert.equal(list(socket, 0).links, otherConnection.links().length);
       socket.close();
     });
   });
 
-  test("a closed socket refuses with its code", () => {
+  test("a request on a closed socket throws NETLINK_CLOSED", () => {
     const socket = open();
     socket.close();
     socket.close();
@@ -234,9 +234,9 @@ kernelTests(import.meta.filename, () => {
     );
   });
 
-  test("buffers are read back, whether they could be forced or not", () => {
+  test("maxSendBytes reflects the buffer size that the kernel granted", () => {
     const socket = open({ sendBufferBytes: 256 * 1024 * 1024 });
-    // In this user namespace force is not allowed, so that the system's bound holds.
+    // SO_SNDBUFFORCE is not permitted in a user namespace, so net.core.wmem_max caps the buffer.
     assert.ok(socket.maxSendBytes >= 200 * 1024);
     assert.ok(socket.maxSendBytes < 256 * 1024 * 1024);
     socket.close();

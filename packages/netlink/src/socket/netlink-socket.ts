@@ -2,59 +2,57 @@ import { readSync, writeSync } from "node:fs";
 import { hasCode } from "@bulrush/base";
 import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NLM_F, NLMSG } from "../message/header.ts";
-import { decodeKernelAnswer, type KernelAnswer, refusal } from "../message/kernel-answer.ts";
+import { decodeKernelAck, type KernelAck, errorFromAck } from "../message/kernel-ack.ts";
 import { malformed } from "../message/malformed.ts";
 import { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 import { bindFd, closeFd, growBuffer, openSocketFd, SOCKET, trySetOption } from "../system/socket-fd.ts";
 
-/** All have defaults. */
 export interface NetlinkSocketOptions {
-  /** Have the kernel filter dumps by the request's fixed part and attributes (NETLINK_GET_STRICT_CHK). Default true. */
+  /** Enables strict request checking and kernel-side dump filtering (NETLINK_GET_STRICT_CHK). Defaults to true. */
   readonly strictDumps?: boolean;
-  /** Wanted buffer sizes in bytes; what is granted may be less. Defaults: 1 MiB and 4 MiB. */
+  /** Requested buffer sizes, by default 1 MiB for sending and 4 MiB for receiving. The kernel may grant less. */
   readonly sendBufferBytes?: number;
   readonly receiveBufferBytes?: number;
 }
 
-/** What became of requests that were sent together. */
+/** The outcome of a batch of netlink requests. */
 export interface ExchangeResult {
-  /** In the kernel's order; what is not among them was done, unless answers were lost. */
-  readonly refusals: readonly KernelAnswer[];
-  /** The receive buffer ran over: what became of some requests is not known. */
+  /** The kernel's error responses, in order. Unless `lost` is true, no other request was rejected. */
+  readonly rejections: readonly KernelAck[];
+  /** True if the receive buffer overflowed, so that the outcome of some requests is unknown. */
   readonly lost: boolean;
 }
 
-/** Sizes and option numbers of linux/netlink.h and linux/socket.h. */
+/** Netlink address family and socket options (linux/netlink.h, linux/socket.h). */
 const AF_NETLINK = 16;
 const SOL_NETLINK = 270;
 const NETLINK_CAP_ACK = 10;
 const NETLINK_EXT_ACK = 11;
 const NETLINK_GET_STRICT_CHK = 12;
 
-/** The largest datagram that the kernel makes for a dump. */
+/** Maximum size of a datagram in a kernel dump. */
 const RECEIVE_BYTES = 32 * 1024;
-/** netlink_sendmsg refuses what is not 32 bytes smaller than the send buffer. */
+/** The kernel's netlink_sendmsg() limits a write to the send buffer size minus this overhead. */
 const SEND_OVERHEAD_BYTES = 32;
-const DUMP_TRIES = 8;
+const MAX_DUMP_ATTEMPTS = 8;
 
 /**
- * A netlink socket for synchronous requests. The kernel answers inside the write, so that every answer lies ready when
- * `send` returns and nothing here ever blocks.
+ * A netlink socket for synchronous requests. The kernel processes a request during the write call, so the response is
+ * already queued when `send` returns and reads never block.
  *
- * One thread, one request at a time: a callback must not use the socket it is called from. Errors leave the socket
- * usable, a receive overrun too; what was lost is the answer, so the caller reads back what it asked to change.
+ * The socket is neither thread-safe nor reentrant: callbacks must not use it. It remains usable after errors. A receive
+ * buffer overflow loses responses, so the caller must read the kernel state to learn the outcome.
  *
- * Invariant: between calls no dump is under way and no answer is awaited; answers with an older sequence number than
- * the present request are dropped unread.
+ * Invariant: no dump or request is in progress between calls. Responses with stale sequence numbers are discarded.
  */
 export class NetlinkSocket {
   /** The largest single write, in bytes. */
   readonly maxSendBytes: number;
-  /** Granted; may be less than wanted. */
+  /** The receive buffer size that the kernel granted, which may be less than requested. */
   readonly receiveBufferBytes: number;
-  /** For building requests; `request` and `dump` reset it. */
+  /** Reusable request buffer, which `request` and `dump` reset. */
   readonly writer: MessageWriter = new MessageWriter();
   readonly #buffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
   #fd: number;
@@ -74,7 +72,7 @@ export class NetlinkSocket {
       protocol,
     });
     try {
-      // All three only improve answers; a kernel without them still works.
+      // Extended acknowledgments, capped acknowledgments and strict checking are optional, so errors are ignored.
       trySetOption(fd, SOL_NETLINK, NETLINK_EXT_ACK, 1);
       trySetOption(fd, SOL_NETLINK, NETLINK_CAP_ACK, 1);
       if (options.strictDumps !== false) trySetOption(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
@@ -88,22 +86,20 @@ export class NetlinkSocket {
     }
   }
 
-  /** A sequence number that no message of this socket had before (it wraps after four thousand million). */
+  /** Returns the next message sequence number, which wraps to 1 after 2^32 - 1. */
   nextSeq(): number {
     this.#seq = this.#seq >= 0xffffffff ? 1 : this.#seq + 1;
     return this.#seq;
   }
 
-  /** A second call does nothing. A later `send` throws NETLINK_CLOSED. */
+  /** Closes the socket. Idempotent. A later `send` throws NETLINK_CLOSED. */
   close(): void {
     if (this.#fd < 0) return;
     closeFd(this.#fd);
     this.#fd = -1;
   }
 
-  /**
-   * Sends what was built, in one write. Throws NETLINK_TOO_LARGE when it is over `maxSendBytes`; then nothing was sent.
-   */
+  /** Sends encoded messages in one write. Throws NETLINK_TOO_LARGE and sends nothing if they exceed `maxSendBytes`. */
   send(op: string, bytes: Uint8Array): void {
     if (this.#fd < 0)
       throw new NetlinkError(`${op} failed: socket is closed`, { code: NETLINK_ERROR_CODES.closed, op });
@@ -118,8 +114,8 @@ export class NetlinkSocket {
   }
 
   /**
-   * The next datagram, or `undefined` when none lies ready. The reader's buffer is used again by the next `receive`.
-   * Throws NETLINK_OVERRUN once after answers were lost; the call after that goes on with what is left.
+   * Returns the next datagram, or `undefined` if the queue is empty. The next call reuses the reader's buffer. After an
+   * overflow, throws NETLINK_OVERRUN once and then continues with the remaining datagrams.
    */
   receive(op: string): MessageReader | undefined {
     try {
@@ -133,11 +129,11 @@ export class NetlinkSocket {
     }
   }
 
-  /** Throws away every answer that lies ready. */
+  /** Discards all queued responses. */
   drain(): void {
     for (;;) {
       try {
-        if (this.receive("Drain") === undefined) return;
+        if (this.receive("Drain netlink socket") === undefined) return;
       } catch (error) {
         if (!(error instanceof NetlinkError) || error.code !== NETLINK_ERROR_CODES.overrun) throw error;
       }
@@ -145,8 +141,10 @@ export class NetlinkSocket {
   }
 
   /**
-   * Sends one request and waits for its acknowledgement. `build` writes the body behind the header. `onMessage` gets
-   * the messages before the acknowledgement (the object, for a GET). Throws NETLINK_REFUSED with the kernel's reason.
+   * Sends one request and reads its acknowledgment. `build` encodes the request body. `onMessage` receives any messages
+   * that precede the acknowledgment, such as the result of a GET.
+   *
+   * @throws NetlinkError NETLINK_REFUSED if the kernel rejects the request.
    */
   request(
     op: string,
@@ -161,45 +159,46 @@ export class NetlinkSocket {
     build(this.writer);
     this.writer.endMessage();
     this.send(op, this.writer.bytes);
-    let answer: KernelAnswer | undefined;
+    let ack: KernelAck | undefined;
     this.#receiveUntil(op, (message) => {
       if (message.seq !== seq) return false;
       if (message.type !== NLMSG.ERROR) {
         onMessage?.(message);
         return false;
       }
-      answer = decodeKernelAnswer(message);
+      ack = decodeKernelAck(message);
       return true;
     });
-    if (answer !== undefined && answer.errno !== 0) throw refusal(op, answer);
+    if (ack !== undefined && ack.errno !== 0) throw errorFromAck(op, ack);
   }
 
   /**
-   * Sends messages that were built by hand, the last one with NLM_F_ACK, and collects the refusals of all of them, in
-   * order; an empty list means that all worked. `isMine` tells whether a sequence number belongs to what was sent.
-   * `lost` is true when the receive buffer ran over, so that there may have been more refusals.
+   * Sends a batch of encoded requests and collects the kernel's error responses. The last request must have NLM_F_ACK
+   * and the sequence number `lastSeq`. `isInBatch` identifies the batch's sequence numbers.
    */
-  exchange(op: string, bytes: Uint8Array, lastSeq: number, isMine: (seq: number) => boolean): ExchangeResult {
-    const refusals: KernelAnswer[] = [];
+  exchange(op: string, bytes: Uint8Array, lastSeq: number, isInBatch: (seq: number) => boolean): ExchangeResult {
+    const rejections: KernelAck[] = [];
     this.send(op, bytes);
     try {
       this.#receiveUntil(op, (message) => {
-        if (message.type !== NLMSG.ERROR || !isMine(message.seq)) return false;
-        const answer = decodeKernelAnswer(message);
-        if (answer.errno !== 0) refusals.push(answer);
-        return answer.seq === lastSeq;
+        if (message.type !== NLMSG.ERROR || !isInBatch(message.seq)) return false;
+        const ack = decodeKernelAck(message);
+        if (ack.errno !== 0) rejections.push(ack);
+        return ack.seq === lastSeq;
       });
     } catch (error) {
-      if (hasCode(error, NETLINK_ERROR_CODES.overrun)) return { refusals, lost: true };
-      // A batch that is refused as a whole is answered at its first message only.
-      if (refusals.length === 0 || !hasCode(error, NETLINK_ERROR_CODES.noAnswer)) throw error;
+      if (hasCode(error, NETLINK_ERROR_CODES.overrun)) return { rejections, lost: true };
+      // If the kernel rejects the whole batch, it responds only to the first message.
+      if (rejections.length === 0 || !hasCode(error, NETLINK_ERROR_CODES.noResponse)) throw error;
     }
-    return { refusals, lost: false };
+    return { rejections, lost: false };
   }
 
   /**
-   * Lists objects. `decode` makes one of each message, or `undefined` to leave it out. A dump that was interrupted by a
-   * change is done again, up to 8 times, then NETLINK_DUMP_INTERRUPTED. A dump never gives part of a list.
+   * Dumps kernel objects. `decode` converts each message, or returns `undefined` to skip it. A dump that a concurrent
+   * change interrupts is restarted, so the result is never partial.
+   *
+   * @throws NetlinkError NETLINK_DUMP_INTERRUPTED after eight interrupted attempts.
    */
   dump<T>(
     op: string,
@@ -207,11 +206,11 @@ export class NetlinkSocket {
     build: (writer: MessageWriter) => void,
     decode: (message: MessageReader) => T | undefined,
   ): T[] {
-    for (let tries = 0; tries < DUMP_TRIES; tries++) {
+    for (let attempt = 0; attempt < MAX_DUMP_ATTEMPTS; attempt++) {
       const list = this.#dumpOnce(op, type, build, decode);
       if (list !== undefined) return list;
     }
-    throw new NetlinkError(`${op} failed: interrupted by changes ${DUMP_TRIES} times`, {
+    throw new NetlinkError(`${op} failed: interrupted by concurrent changes ${MAX_DUMP_ATTEMPTS} times`, {
       code: NETLINK_ERROR_CODES.dumpInterrupted,
       op,
     });
@@ -231,32 +230,32 @@ export class NetlinkSocket {
     this.send(op, this.writer.bytes);
     const list: T[] = [];
     let interrupted = false;
-    let problem: unknown;
-    // Whatever goes wrong, the dump is read to its end: the kernel answers EBUSY to a new one before that.
+    let firstError: unknown;
+    // Read the dump to its end even after an error. Otherwise the next dump would fail with EBUSY.
     this.#receiveUntil(op, (message) => {
       if (message.seq !== seq) return false;
       if ((message.flags & NLM_F.DUMP_INTR) !== 0) interrupted = true;
       if (message.type === NLMSG.ERROR || message.type === NLMSG.DONE) {
-        const answer = decodeDumpEnd(message);
-        if (answer.errno !== 0 && problem === undefined) problem = refusal(op, answer);
+        const ack = decodeDumpEnd(message);
+        if (ack.errno !== 0 && firstError === undefined) firstError = errorFromAck(op, ack);
         return true;
       }
-      if (problem !== undefined) return false;
+      if (firstError !== undefined) return false;
       try {
         const item = decode(message);
         if (item !== undefined) list.push(item);
       } catch (error) {
-        problem = error;
+        firstError = error;
       }
       return false;
     });
     if (interrupted) return undefined;
-    if (problem !== undefined) throw problem as Error;
+    if (firstError !== undefined) throw firstError as Error;
     return list;
   }
 
-  /** Reads datagrams until `take` says that a message was the last. */
-  #receiveUntil(op: string, take: (message: MessageReader) => boolean): void {
+  /** Passes received messages to `onMessage` until it returns true. */
+  #receiveUntil(op: string, onMessage: (message: MessageReader) => boolean): void {
     let overrun: NetlinkError | undefined;
     for (;;) {
       let datagram: MessageReader | undefined;
@@ -270,7 +269,7 @@ export class NetlinkSocket {
       if (datagram === undefined) break;
       let done = false;
       try {
-        while (datagram.next()) if (take(datagram)) done = true;
+        while (datagram.next()) if (onMessage(datagram)) done = true;
       } catch (error) {
         if (error instanceof NetlinkError) this.drain();
         throw error;
@@ -281,11 +280,11 @@ export class NetlinkSocket {
       }
     }
     if (overrun !== undefined) throw overrun;
-    throw new NetlinkError(`${op} failed: the kernel did not answer`, { code: NETLINK_ERROR_CODES.noAnswer, op });
+    throw new NetlinkError(`${op} failed: no response from the kernel`, { code: NETLINK_ERROR_CODES.noResponse, op });
   }
 }
 
-/** `struct sockaddr_nl` with these multicast groups (a bit each; only the first 32). */
+/** Encodes a `struct sockaddr_nl`. `groups` is a bitmask of multicast groups 1 to 32. */
 export function sockaddrNetlink(groups: number): Uint8Array {
   const address = new Uint8Array(12);
   const view = new DataView(address.buffer);
@@ -294,12 +293,12 @@ export function sockaddrNetlink(groups: number): Uint8Array {
   return address;
 }
 
-/** NLMSG_DONE carries an errno as NLMSG_ERROR does, but nothing is repeated behind it; old kernels leave it out. */
-function decodeDumpEnd(message: MessageReader): KernelAnswer {
+/** Decodes the errno from the NLMSG_DONE or NLMSG_ERROR that ends a dump. Old kernels send an empty NLMSG_DONE. */
+function decodeDumpEnd(message: MessageReader): KernelAck {
   if (message.type === NLMSG.ERROR) {
-    const answer = decodeKernelAnswer(message);
-    if (answer.errno === 0) throw malformed("acknowledgement in place of a dump");
-    return answer;
+    const ack = decodeKernelAck(message);
+    if (ack.errno === 0) throw malformed("expected a dump but received an acknowledgment");
+    return ack;
   }
   if (message.bodyEnd - message.bodyStart < 4) return { seq: message.seq, errno: 0 };
   return { seq: message.seq, errno: 0 - message.i32(0) };

@@ -10,64 +10,64 @@ import {
   closeFd,
   growBuffer,
   openSocketFd,
-  receiveNow,
+  receiveNonBlocking,
   setReceiveTimeout,
   SOCKET,
   trySetOption,
 } from "../system/socket-fd.ts";
 import { sockaddrNetlink } from "./netlink-socket.ts";
 
-/** linux/socket.h, linux/netlink.h */
+/** Socket options for netlink multicast membership (linux/socket.h, linux/netlink.h). */
 const SOL_NETLINK = 270;
 const NETLINK_ADD_MEMBERSHIP = 1;
 const NETLINK_DROP_MEMBERSHIP = 2;
 
 const RECEIVE_BUFFER_BYTES = 8 * 1024 * 1024;
-/** How long a read sleeps at most. Shutdown wakes it at once; this is for the case that the wake-up is lost. */
+/** Timeout of the blocking read. It bounds the shutdown delay if the wake-up from `close` is lost. */
 const READ_TIMEOUT_MS = 1000;
-/** Datagrams taken in one go before the callback runs and the event loop turns. */
+/** Maximum number of datagrams to read before yielding to the event loop. */
 const BURST_DATAGRAMS = 512;
-/** The same after an overrun: more than the receive buffer can hold. */
+/** Maximum number of datagrams to drain after an overflow. Exceeds the receive buffer's capacity. */
 const DRAIN_DATAGRAMS = 1_000_000;
-/** The largest datagram that the kernel makes for a notice. */
+/** Maximum size of a kernel notification datagram. */
 const DATAGRAM_BYTES = 64 * 1024;
 
 export interface MonitorOptions {
-  /** NETLINK_ROUTE, NETLINK_NETFILTER. */
+  /** Netlink protocol, such as NETLINK_ROUTE or NETLINK_NETFILTER. */
   readonly protocol: number;
-  /** Multicast groups from the start, a bit each (the first 32); 0 for none. */
+  /** Bitmask of the multicast groups (1 to 32) to join initially. */
   readonly groups: number;
-  /** Wanted receive buffer in bytes; what is granted may be less. Default 8 MiB. */
+  /** Requested receive buffer size. Defaults to 8 MiB. The kernel may grant less. */
   readonly receiveBufferBytes?: number;
-  /** Requests on the same socket before anything is read, each answered: subscriptions that are no multicast groups. */
+  /** Sets up request-based subscriptions, such as NFLOG groups, before the monitor starts reading. */
   readonly subscribe?: (fd: number) => void;
-  /** One datagram. NETLINK_MALFORMED counts as lost. The reader's buffer is used again. */
+  /** Handles one datagram, whose buffer is then reused. If it throws NETLINK_MALFORMED, the datagram counts as lost. */
   readonly onDatagram: (reader: MessageReader) => void;
-  /** After each burst. `lost`: some did not fit into the buffer, or could not be read. */
+  /** Called after each batch of datagrams. `lost` is true if the buffer overflowed or a datagram was malformed. */
   readonly onBurst: (lost: boolean) => void;
-  /** The monitor has ended by itself. */
+  /** Called when an unrecoverable error has stopped the monitor. */
   readonly onError: (error: NetlinkError) => void;
 }
 
-/** A socket that only listens. */
+/** A netlink socket that receives kernel notifications. */
 export interface NetlinkMonitor {
-  /** True from the call of `close` on. */
+  /** True once `close` has been called or the monitor has failed. */
   readonly isClosing: boolean;
-  /** Joins or leaves a multicast group, by its number (not its bit). False when the kernel refuses. */
+  /** Joins or leaves a multicast group, identified by number rather than bitmask. Returns false on failure. */
   setMember(group: number, joined: boolean): boolean;
-  /** Stops at once; no callback comes after it. Resolves when the file descriptor is closed. */
+  /** Stops all callbacks immediately. Resolves when the socket is closed. */
   close(): Promise<void>;
 }
 
 /**
- * Opens a monitor. It holds one thread of libuv's pool while it lives, asleep in a blocking read: `net.Socket` and
- * friends refuse netlink sockets.
+ * Opens a netlink monitor. `net.Socket` does not support netlink, so the monitor occupies one libuv thread pool thread
+ * with a blocking read until it is closed.
  *
- *     fs.read (blocks in the pool) ──datagram──> drain what else lies ready (recv, not blocking) ──> onBurst ──> fs.read
- *          ^                                        │ ENOBUFS: notices were lost ──> drain to the end ──> onBurst(true)
- *          └── close(): a NOOP request written to the same socket is acknowledged, which wakes the read
+ *     fs.read (blocks in the pool) ──datagram──> read queued datagrams (non-blocking) ──> onBurst ──> fs.read
+ *          ^                                        └─ ENOBUFS: events lost ──> drain the queue ──> onBurst(true)
+ *          └── close() sends a NOOP request, whose acknowledgment wakes the read
  *
- * Callbacks run on the thread that opened it, never from inside `open` or `close`, in the kernel's order.
+ * Callbacks run in kernel order on the thread that opened the monitor, never synchronously from `open` or `close`.
  */
 export function openMonitor(options: MonitorOptions): NetlinkMonitor {
   const fd = openMonitorFd(options);
@@ -86,19 +86,19 @@ export function openMonitor(options: MonitorOptions): NetlinkMonitor {
     }
     let lost = false;
     let fatal: NetlinkError | undefined;
-    const take = (errno: number, bytes: number): boolean => {
+    const handleRead = (errno: number, bytes: number): boolean => {
       const name = errno === 0 ? "" : errnoName(errno);
       if (name === "EAGAIN" || name === "EINTR") return false;
       if (name === "ENOBUFS") lost = true;
-      else if (errno !== 0) fatal = systemError("Read events", errno);
-      else if (!isRead(options, buffer, bytes)) lost = true;
+      else if (errno !== 0) fatal = systemError("Read netlink events", errno);
+      else if (!tryDispatch(options, buffer, bytes)) lost = true;
       return fatal === undefined;
     };
-    let more = take(error === null ? 0 : errnoOf(error) || -1, length);
-    // After an overrun the kernel drops every notice until the queue is empty: only then is a listing worth anything.
-    for (let i = 0; more && i < (lost ? DRAIN_DATAGRAMS : BURST_DATAGRAMS); i++) {
-      const got = receiveNow(fd, buffer);
-      more = take(got < 0 ? -got : 0, got);
+    let hasMore = handleRead(error === null ? 0 : errnoOf(error) || -1, length);
+    // After an overflow, the kernel drops all notifications until the queue is empty, so drain it before the resync.
+    for (let i = 0; hasMore && i < (lost ? DRAIN_DATAGRAMS : BURST_DATAGRAMS); i++) {
+      const result = receiveNonBlocking(fd, buffer);
+      hasMore = handleRead(result < 0 ? -result : 0, result);
     }
     options.onBurst(lost);
     // A callback may have closed the monitor.
@@ -156,8 +156,8 @@ function openMonitorFd(options: MonitorOptions): number {
   return fd;
 }
 
-/** False when the datagram cannot be read: what it said is as good as lost. */
-function isRead({ onDatagram }: MonitorOptions, buffer: Uint8Array, length: number): boolean {
+/** Passes a datagram to `onDatagram`. Returns false if the datagram is malformed. */
+function tryDispatch({ onDatagram }: MonitorOptions, buffer: Uint8Array, length: number): boolean {
   try {
     onDatagram(new MessageReader(buffer, length));
     return true;
@@ -174,6 +174,6 @@ function wake(fd: number): void {
   try {
     writeSync(fd, writer.bytes);
   } catch {
-    // The read times out by itself.
+    // If the wake-up message cannot be sent, the blocked read ends at its timeout.
   }
 }

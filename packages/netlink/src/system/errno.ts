@@ -3,19 +3,19 @@ import { NETLINK_ERROR_CODES, NetlinkError, type NetlinkErrorCode } from "../err
 
 const NAMES = new Map<number, string>();
 for (const [name, value] of Object.entries(constants.errno)) if (!NAMES.has(value)) NAMES.set(value, name);
-// Node.js lists what POSIX has; these are Linux's own (asm-generic/errno.h) and come from netlink.
+// Add the Linux errno names that Node.js lacks, and prefer the kernel's name for aliased values.
 NAMES.set(85, "ERESTART");
 NAMES.set(95, "EOPNOTSUPP");
 NAMES.set(117, "EUCLEAN");
 NAMES.set(524, "ENOTSUPP");
 NAMES.set(11, "EAGAIN");
 
-/** "ENOENT" for 2; "E999" for what nobody knows. */
+/** Returns the symbolic name of an errno, such as "ENOENT" for 2, or "E999" for the unknown value 999. */
 export function errnoName(errno: number): string {
   return NAMES.get(errno) ?? `E${errno}`;
 }
 
-/** A {@link NetlinkError} for a system call that failed with this (positive) errno. */
+/** Creates a {@link NetlinkError} for a system call that failed with a positive `errno`. */
 export function systemError(
   op: string,
   errno: number,
@@ -26,7 +26,7 @@ export function systemError(
   return new NetlinkError(`${op} failed: ${name}`, { code, op, errno, errnoName: name, data });
 }
 
-/** The positive errno of an error thrown by `node:fs`, 0 for anything else. */
+/** Returns the positive errno of a `node:fs` error, or 0 for any other value. */
 export function errnoOf(error: unknown): number {
   if (!(error instanceof Error) || !("errno" in error) || typeof error.errno !== "number") return 0;
   return -error.errno;

@@ -5,7 +5,7 @@ import { closeFd, openSocketFd, SOCKET } from "./socket-fd.ts";
 
 /** An iptables-legacy table as the kernel returns it (linux/netfilter_ipv4/ip_tables.h). */
 export interface LegacyTable {
-  /** Consecutive `struct ipt_entry` or `struct ip6t_entry`. */
+  /** The table's rules, as consecutive `struct ipt_entry` or `struct ip6t_entry`. */
   readonly entries: Buffer;
   /** Byte offsets in `entries` of the FORWARD chain's first rule and of its policy. */
   readonly forward: { readonly start: number; readonly policy: number };
@@ -26,7 +26,7 @@ const ENTRIES = { size: 32, start: 40 } as const;
  */
 export function readLegacyTable(family: 4 | 6, name: "filter" | "mangle"): LegacyTable | undefined {
   const { domain, level, names } = FAMILIES[family];
-  // Asking for a table that does not exist would create it.
+  // Querying an iptables-legacy table that does not exist would create it.
   if (!tableNames(names).includes(name)) return undefined;
   const fd = openSocketFd({ domain, type: SOCKET.SOCK_DGRAM, protocol: 0 });
   const get = (option: number, value: Buffer): Buffer => {

@@ -1,21 +1,21 @@
 import { createRequire } from "node:module";
 import type * as Koffi from "koffi";
 
-/** The few C functions that Node.js does not offer. Each returns -1 on failure; then `errno()` says why. */
+/** The libc functions that Node.js does not expose. Each returns -1 on failure and sets `errno()`. */
 export interface Native {
   socket(domain: number, type: number, protocol: number): number;
   bind(fd: number, address: Uint8Array, length: number): number;
   setsockopt(fd: number, level: number, option: number, value: Uint8Array, length: number): number;
-  /** setsockopt() of a `struct sock_fprog`: `filter` has 8 bytes for each instruction. */
+  /** Calls setsockopt() with a classic BPF program (`struct sock_fprog`), encoded as 8 bytes per instruction. */
   setFilter(fd: number, level: number, option: number, program: FilterProgram, length: number): number;
   getsockopt(fd: number, level: number, option: number, value: Uint8Array, length: Uint8Array): number;
   recv(fd: number, buffer: Uint8Array, length: number, flags: number): number;
   setns(fd: number, type: number): number;
-  /** Of the last call above on this thread. */
+  /** Returns the errno of this thread's most recent native call. */
   errno(): number;
 }
 
-/** linux/filter.h: `struct sock_fprog`. */
+/** A classic BPF program (`struct sock_fprog` in linux/filter.h). */
 interface FilterProgram {
   readonly len: number;
   readonly filter: Uint8Array;
@@ -23,10 +23,7 @@ interface FilterProgram {
 
 let loaded: Native | undefined;
 
-/**
- * Binds the functions at the first call, not at import: what only prints rulesets never loads native code.
- * 0.45 us a call.
- */
+/** Returns the libc bindings. They are loaded lazily, so that tools that only render rulesets need no native code. */
 export function native(): Native {
   if (loaded !== undefined) return loaded;
   const koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;

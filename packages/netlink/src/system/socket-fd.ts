@@ -2,7 +2,7 @@ import { closeSync } from "node:fs";
 import { systemError } from "./errno.ts";
 import { native } from "./native.ts";
 
-/** asm-generic/socket.h, linux/net.h: what x86-64 and arm64 have in common. */
+/** Socket constants, which are the same on x86-64 and arm64 (asm-generic/socket.h, linux/net.h). */
 export const SOCKET = {
   SOCK_STREAM: 1,
   SOCK_DGRAM: 2,
@@ -20,17 +20,17 @@ export const SOCKET = {
 
 const MSG_DONTWAIT = 0x40;
 
-/** The arguments of socket(2), and where to call it. */
+/** The arguments of socket(2). */
 export interface SocketFdOptions {
   readonly domain: number;
-  /** SOCK_CLOEXEC is added. */
+  /** Socket type and flags. SOCK_CLOEXEC is always added. */
   readonly type: number;
   readonly protocol: number;
 }
 
 /**
- * Makes a socket, in another network namespace where one is named. The caller owns the file descriptor. A socket stays
- * in the namespace that it was made in, whatever the thread does afterwards.
+ * Creates a socket in the calling thread's network namespace, where it stays even if the thread switches namespaces.
+ * The caller owns the returned file descriptor. Throws NETLINK_SYSCALL.
  */
 export function openSocketFd(options: SocketFdOptions): number {
   const fd = native().socket(options.domain, options.type | SOCKET.SOCK_CLOEXEC, options.protocol);
@@ -43,35 +43,35 @@ export function bindFd(fd: number, address: Uint8Array): void {
   if (native().bind(fd, address, address.length) < 0) throw systemError("Bind socket", native().errno());
 }
 
-/** Sets an integer option. Returns 0, or the errno of what went wrong. */
+/** Sets an integer socket option. Returns 0 on success, or the errno. */
 export function trySetOption(fd: number, level: number, option: number, value: number): number {
   const bytes = new Uint8Array(4);
   new DataView(bytes.buffer).setInt32(0, value, true);
   return native().setsockopt(fd, level, option, bytes, 4) < 0 ? native().errno() : 0;
 }
 
-/** Sets an option of any shape. Throws when that fails. */
+/** Sets a socket option from its encoded bytes. Throws NETLINK_SYSCALL. */
 export function setOptionBytes(fd: number, level: number, option: number, value: Uint8Array): void {
   if (native().setsockopt(fd, level, option, value, value.length) < 0)
     throw systemError(`Set socket option ${level}/${option}`, native().errno());
 }
 
-/** An instruction of classic BPF (linux/filter.h): opcode, jumps if true and if false, constant. */
+/** A classic BPF instruction (`struct sock_filter` in linux/filter.h). */
 export type FilterInstruction = readonly [code: number, ifTrue: number, ifFalse: number, constant: number];
 
 const FILTER_INSTRUCTION_BYTES = 8;
 const SOCK_FPROG_BYTES = 16;
 
-/** Only packets that the program gives a length for are queued from now on. */
+/** Attaches a classic BPF filter. The socket then receives only packets for which the program returns nonzero. */
 export function attachFilter(fd: number, program: readonly FilterInstruction[]): void {
   const filter = new Uint8Array(program.length * FILTER_INSTRUCTION_BYTES);
   const view = new DataView(filter.buffer);
   for (const [i, [code, ifTrue, ifFalse, constant]] of program.entries()) {
-    const at = i * FILTER_INSTRUCTION_BYTES;
-    view.setUint16(at, code, true);
-    view.setUint8(at + 2, ifTrue);
-    view.setUint8(at + 3, ifFalse);
-    view.setUint32(at + 4, constant, true);
+    const offset = i * FILTER_INSTRUCTION_BYTES;
+    view.setUint16(offset, code, true);
+    view.setUint8(offset + 2, ifTrue);
+    view.setUint8(offset + 3, ifFalse);
+    view.setUint32(offset + 4, constant, true);
   }
   const { SOL_SOCKET, SO_ATTACH_FILTER } = SOCKET;
   if (native().setFilter(fd, SOL_SOCKET, SO_ATTACH_FILTER, { len: program.length, filter }, SOCK_FPROG_BYTES) < 0)
@@ -87,21 +87,21 @@ function getOption(fd: number, level: number, option: number): number {
 }
 
 /**
- * Asks for a buffer size, by force where that is allowed (not in a user namespace), and returns the bytes that a
- * single message can take: what was granted, which the kernel shows doubled.
+ * Grows a socket buffer and returns its effective size in bytes, which the kernel reports as twice the granted value.
+ * Tries SO_SNDBUFFORCE or SO_RCVBUFFORCE first, which a user namespace does not permit.
  */
-export function growBuffer(fd: number, which: "send" | "receive", wantedBytes: number): number {
+export function growBuffer(fd: number, direction: "send" | "receive", requestedBytes: number): number {
   const [force, plain] =
-    which === "send" ? [SOCKET.SO_SNDBUFFORCE, SOCKET.SO_SNDBUF] : [SOCKET.SO_RCVBUFFORCE, SOCKET.SO_RCVBUF];
+    direction === "send" ? [SOCKET.SO_SNDBUFFORCE, SOCKET.SO_SNDBUF] : [SOCKET.SO_RCVBUFFORCE, SOCKET.SO_RCVBUF];
   if (
-    getOption(fd, SOCKET.SOL_SOCKET, plain) < wantedBytes &&
-    trySetOption(fd, SOCKET.SOL_SOCKET, force, wantedBytes) !== 0
+    getOption(fd, SOCKET.SOL_SOCKET, plain) < requestedBytes &&
+    trySetOption(fd, SOCKET.SOL_SOCKET, force, requestedBytes) !== 0
   )
-    trySetOption(fd, SOCKET.SOL_SOCKET, plain, wantedBytes);
+    trySetOption(fd, SOCKET.SOL_SOCKET, plain, requestedBytes);
   return getOption(fd, SOCKET.SOL_SOCKET, plain);
 }
 
-/** A blocking read gives up with EAGAIN after this long. */
+/** Sets the timeout after which a blocking read fails with EAGAIN. */
 export function setReceiveTimeout(fd: number, timeoutMs: number): void {
   const timeval = new Uint8Array(16);
   const view = new DataView(timeval.buffer);
@@ -110,17 +110,17 @@ export function setReceiveTimeout(fd: number, timeoutMs: number): void {
   setOptionBytes(fd, SOCKET.SOL_SOCKET, SOCKET.SO_RCVTIMEO, timeval);
 }
 
-/** Receives into the buffer without waiting, also from a blocking socket. Returns the length, or the errno negated. */
-export function receiveNow(fd: number, buffer: Uint8Array): number {
+/** Receives a datagram without blocking, even on a blocking socket. Returns its length or a negative errno. */
+export function receiveNonBlocking(fd: number, buffer: Uint8Array): number {
   const length = native().recv(fd, buffer, buffer.length, MSG_DONTWAIT);
   return length < 0 ? -native().errno() : length;
 }
 
-/** Closes a file descriptor; an error changes nothing any more. */
+/** Closes a file descriptor and ignores errors. */
 export function closeFd(fd: number): void {
   try {
     closeSync(fd);
   } catch {
-    // EBADF or EIO: there is nothing left to close.
+    // After EBADF or EIO, the file descriptor is closed anyway.
   }
 }

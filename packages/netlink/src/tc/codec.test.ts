@@ -11,11 +11,11 @@ import { decodeFilter } from "./filter-codec.ts";
 import type { Filter, Qdisc } from "./qdisc.ts";
 import { decodeQdisc } from "./qdisc-codec.ts";
 
-/** Type and flags, then the body, a word of four bytes each (linux/rtnetlink.h, pkt_sched.h, pkt_cls.h). */
+/** Traffic control operations and their expected hex encodings (linux/rtnetlink.h, pkt_sched.h, pkt_cls.h). */
 const OPERATIONS: readonly {
   readonly name: string;
   readonly operation: RouteOperation;
-  readonly head: string;
+  readonly header: string;
   readonly body: string;
 }[] = [
   {
@@ -24,8 +24,8 @@ const OPERATIONS: readonly {
       kind: "replace-qdisc",
       qdisc: { kind: "tbf", device: 3, bucket: { rate: 1_250_000, burst: 102_400, limit: 133_650 } },
     },
-    head: "24000105",
-    // As tc writes it, without the table of times that a named link layer (01) makes needless.
+    header: "24000105",
+    // Matches the encoding of tc(8), except for the rate table, which is unnecessary when the link layer is specified.
     body: `00000000 03000000 00000000 ffffffff 00000000 08000100 74626600
       34000280 28000100 00010000 00000000 d0121300 00000000 00000000 00000000 120a0200 00881300 00000000
       08000600 00900100`,
@@ -40,7 +40,7 @@ const OPERATIONS: readonly {
         bucket: { rate: 1_250_000, burst: 102_400, limit: 131_072, peakRate: 12_500_000, peakBurst: 1500 },
       },
     },
-    head: "24000105",
+    header: "24000105",
     body: `00000000 03000000 00000000 ffffffff 00000000 08000100 74626600
       3c000280 28000100 00010000 00000000 d0121300 00010000 00000000 20bcbe00 00000200 00881300 53070000
       08000600 00900100 08000700 dc050000`,
@@ -51,7 +51,7 @@ const OPERATIONS: readonly {
       kind: "replace-qdisc",
       qdisc: { kind: "tbf", device: 3, bucket: { rate: 12_500_000_000, burst: 1_000_000, limit: 0xffffffff } },
     },
-    head: "24000105",
+    header: "24000105",
     body: `00000000 03000000 00000000 ffffffff 00000000 08000100 74626600
       40000280 28000100 00010000 00000000 ffffffff 00000000 00000000 00000000 ffffffff e2040000 00000000
       08000600 40420f00 0c000400 00dd0ee9 02000000`,
@@ -59,42 +59,42 @@ const OPERATIONS: readonly {
   {
     name: "an ingress qdisc",
     operation: { kind: "replace-qdisc", qdisc: { kind: "ingress", device: 3 } },
-    head: "24000105",
+    header: "24000105",
     body: "00000000 03000000 0000ffff f1ffffff 00000000 0c000100 696e6772 65737300",
   },
   {
-    name: "the end of a token bucket",
+    name: "a token bucket deletion",
     operation: { kind: "delete-qdisc", qdisc: { kind: "tbf", device: 3 } },
-    head: "25000100",
+    header: "25000100",
     body: "00000000 03000000 00000000 ffffffff 00000000 08000100 74626600",
   },
   {
     name: "a filter that redirects everything",
     operation: { kind: "add-redirect", redirect: { device: 3, to: 4 } },
-    head: "2c000106",
+    header: "2c000106",
     body: `00000000 03000000 00000000 0000ffff 00030100 08000100 75333200
       60000280 38000780 34000180 0b000100 6d697272 65640000 24000280 20000200
       00000000 00000000 04000000 00000000 00000000 01000000 04000000
       24000500 01000100 00000000 00000000 00000000 00000000 00000000 00000000 00000000`,
   },
   {
-    name: "a device of a kind without settings",
+    name: "an IFB device",
     operation: { kind: "add-link", plain: { name: "ifb0", kind: "ifb", up: true } },
-    head: "10000106",
+    header: "10000106",
     body: "00000000 00000000 01000000 01000000 09000300 69666230 00000000 0c001280 08000100 69666200",
   },
 ];
 
-for (const { name, operation, head, body } of OPERATIONS)
+for (const { name, operation, header, body } of OPERATIONS)
   test(`writeOperation() writes ${name}`, () => {
     const writer = new MessageWriter();
     writeOperation(writer, 3, operation);
-    assert.equal(hexLines(writer.bytes.subarray(4, 8)), head);
+    assert.equal(hexLines(writer.bytes.subarray(4, 8)), header);
     assert.equal(hexLines(writer.bytes.subarray(16)), hexLines(unhex(body)));
   });
 
 const BUCKET = { rate: 1000, burst: 1000, limit: 1000 } as const;
-const BAD: readonly RouteOperation[] = [
+const INVALID_OPERATIONS: readonly RouteOperation[] = [
   { kind: "replace-qdisc", qdisc: { kind: "ingress", device: 0 } },
   { kind: "replace-qdisc", qdisc: { kind: "tbf", device: 1, bucket: { ...BUCKET, rate: 0 } } },
   { kind: "replace-qdisc", qdisc: { kind: "tbf", device: 1, bucket: { ...BUCKET, rate: 1.5 } } },
@@ -105,8 +105,8 @@ const BAD: readonly RouteOperation[] = [
   { kind: "add-redirect", redirect: { device: 1, to: 0 } },
 ];
 
-test("writeOperation() refuses queues that cannot be", () => {
-  for (const operation of BAD)
+test("writeOperation() rejects invalid qdiscs and redirects", () => {
+  for (const operation of INVALID_OPERATIONS)
     assert.throws(
       () => writeOperation(new MessageWriter(), 1, operation),
       (error) => hasCode(error, "NETLINK_ARGUMENT"),
@@ -115,12 +115,12 @@ test("writeOperation() refuses queues that cannot be", () => {
 });
 
 function readerOf(type: number, body: string): MessageReader {
-  const rest = unhex(body);
-  const bytes = new Uint8Array(16 + rest.length);
+  const payload = unhex(body);
+  const bytes = new Uint8Array(16 + payload.length);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, bytes.length, true);
   view.setUint16(4, type, true);
-  bytes.set(rest, 16);
+  bytes.set(payload, 16);
   const reader = new MessageReader(bytes);
   assert.ok(reader.next());
   return reader;
@@ -149,7 +149,7 @@ for (const { body, qdisc } of QDISCS)
 
 const FILTERS: readonly { readonly name: string; readonly body: string; readonly filter: Filter | undefined }[] = [
   {
-    name: "a table of u32 filters as none",
+    name: "a u32 hash table as undefined",
     body: "00000000 03000000 00000080 0000ffff 00030100 08000100 75333200 08000b00 00000000 0c000200 08000400 01000000",
     filter: undefined,
   },
@@ -162,7 +162,7 @@ const FILTERS: readonly { readonly name: string; readonly body: string; readonly
     filter: { device: 3, kind: "u32", redirectTo: 4 },
   },
   {
-    name: "a u32 filter that mirrors as one that does not redirect",
+    name: "a u32 mirror filter without a redirect target",
     body: `00000000 03000000 00080080 0000ffff 00030100 08000100 75333200
       60000200 24000500 01000100 00000000 00000000 00000000 00000000 00000000 00000000 00000000
       38000700 34000100 0b000100 6d697272 65640000 24000200 20000200
@@ -170,7 +170,7 @@ const FILTERS: readonly { readonly name: string; readonly body: string; readonly
     filter: { device: 3, kind: "u32" },
   },
   {
-    name: "a filter of another kind",
+    name: "a BPF filter",
     body: "00000000 03000000 01000000 0000ffff 00030100 08000100 62706600 04000200",
     filter: { device: 3, kind: "bpf" },
   },
@@ -179,7 +179,7 @@ const FILTERS: readonly { readonly name: string; readonly body: string; readonly
 for (const { body, filter, name } of FILTERS)
   test(`decodeFilter() reads ${name}`, () => assert.deepEqual(decodeFilter(readerOf(44, body)), filter));
 
-test("decoders of queues and filters throw nothing but NetlinkError on random bytes, and end", () => {
+test("qdisc and filter decoders terminate and throw only NetlinkError on random input", () => {
   fuzzReader([36], (message) => decodeQdisc(message));
   fuzzReader([44], (message) => decodeFilter(message));
 });

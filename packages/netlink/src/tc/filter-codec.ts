@@ -5,25 +5,25 @@ import { badArgument } from "../route/text-codec.ts";
 import { type Filter, INGRESS_HANDLE, type Redirect } from "./qdisc.ts";
 import { TC_BODY_BYTES, TCA, writeTcBody } from "./qdisc-codec.ts";
 
-/** linux/pkt_cls.h, linux/tc_act/tc_mirred.h */
+/** Constants of the u32 classifier and the mirred action (linux/pkt_cls.h, linux/tc_act/tc_mirred.h). */
 const TCA_U32 = { SEL: 5, ACT: 7 } as const;
 const TCA_ACT = { KIND: 1, OPTIONS: 2 } as const;
 const TCA_MIRRED_PARMS = 2;
 const TCA_EGRESS_REDIR = 1;
 const TC_ACT_STOLEN = 4;
 const TC_U32_TERMINAL = 1;
-/** `struct tc_mirred`: tc_gen (index, capab, action, refcnt, bindcnt), eaction, ifindex. */
+/** Size of `struct tc_mirred` (index, capab, action, refcnt, bindcnt, eaction, ifindex), and the offset of ifindex. */
 const MIRRED_BYTES = 28;
 const MIRRED_IFINDEX = 24;
-/** `struct tc_u32_sel` (16 bytes) with one key (16 bytes: mask, value, offset, offset mask). */
+/** Size of `struct tc_u32_sel` (16 bytes) plus one 16-byte match key. */
 const SELECTOR_BYTES = 32;
 
-/** Priority in the upper half; htons(ETH_P_ALL) in the lower one. */
+/** The filter's `tcm_info` value: priority 1 in the high 16 bits and htons(ETH_P_ALL) in the low 16 bits. */
 const ALL_PROTOCOLS = (1 << 16) | 0x0300;
 
 /**
- * A u32 filter with one key that compares nothing, and a mirred action: u32 is in every kernel that has filters, matchall
- * is not.
+ * Encodes a filter that redirects all packets with a mirred action. It uses the u32 classifier with a wildcard key,
+ * because some kernels lack the matchall classifier.
  */
 export function writeRedirect(writer: MessageWriter, { device, to }: Redirect): void {
   if (device <= 0) throw badArgument("interface index", device);
@@ -51,29 +51,29 @@ export function writeRedirect(writer: MessageWriter, { device, to }: Redirect): 
   writer.endNest(options);
 }
 
-/** `undefined` for what stands for a table of filters, or for none. */
+/** Decodes a traffic control filter. Returns `undefined` for u32 hash tables and entries without options. */
 export function decodeFilter(message: MessageReader): Filter | undefined {
   const device = message.i32(4);
   let kind = "";
   let redirectTo: number | undefined;
-  let isWhole = false;
+  let isFilter = false;
   const attributes = message.attributes(TC_BODY_BYTES);
   while (attributes.next())
     if (attributes.type === TCA.KIND) kind = attributes.string();
     else if (attributes.type === TCA.OPTIONS) {
       const options = attributes.nested();
-      // A u32 filter is listed with its tables, which have neither selector nor action.
-      isWhole = kind !== "u32";
+      // A filter dump also includes u32 hash tables, which have no selector or action.
+      isFilter = kind !== "u32";
       while (options.next())
-        if (kind === "u32" && options.type === TCA_U32.SEL) isWhole = true;
-        else if (kind === "u32" && options.type === TCA_U32.ACT) redirectTo = redirectOf(options.nested());
+        if (kind === "u32" && options.type === TCA_U32.SEL) isFilter = true;
+        else if (kind === "u32" && options.type === TCA_U32.ACT) redirectTo = findRedirectTarget(options.nested());
     }
-  if (!isWhole) return undefined;
+  if (!isFilter) return undefined;
   return { device, kind, ...(redirectTo === undefined ? {} : { redirectTo }) };
 }
 
-/** The device of the first action that redirects. */
-function redirectOf(actions: AttributeReader): number | undefined {
+/** Returns the target interface index of the first redirect action, if any. */
+function findRedirectTarget(actions: AttributeReader): number | undefined {
   while (actions.next()) {
     const action = actions.nested();
     let kind = "";

@@ -5,21 +5,21 @@ import { AF_UNSPEC } from "../route/constants.ts";
 import { badArgument } from "../route/text-codec.ts";
 import { INGRESS_HANDLE, type Qdisc, QDISC_INGRESS, QDISC_ROOT, type QdiscSpec, type TokenBucket } from "./qdisc.ts";
 
-/** linux/rtnetlink.h; `struct tcmsg` has 20 bytes. */
+/** Traffic control attribute types, and the size of `struct tcmsg` (linux/rtnetlink.h). */
 export const TCA = { KIND: 1, OPTIONS: 2 } as const;
 export const TC_BODY_BYTES = 20;
 
-/** linux/pkt_sched.h */
+/** Token bucket filter attribute types (linux/pkt_sched.h). */
 const TCA_TBF = { PARMS: 1, RATE64: 4, PRATE64: 5, BURST: 6, PBURST: 7 } as const;
-/** `struct tc_tbf_qopt`: two of `struct tc_ratespec` (12 bytes), limit, buffer and mtu. */
+/** Size of `struct tc_tbf_qopt`: two 12-byte `struct tc_ratespec` values, then limit, buffer and mtu. */
 const TBF_PARMS_BYTES = 36;
 const TC_LINKLAYER_ETHERNET = 1;
 
-/** PSCHED_TICKS2NS: the kernel tells times in ticks of 64 ns. */
+/** Duration of a kernel packet scheduler tick (PSCHED_TICKS2NS). */
 const TICK_NS = 64;
 const MAX_U32 = 0xffffffff;
 
-/** `struct tcmsg`. */
+/** Encodes `struct tcmsg`, the header of a traffic control message. */
 export function writeTcBody(writer: MessageWriter, device: number, handle: number, parent: number, info = 0): void {
   writer.u8(AF_UNSPEC);
   writer.u8(0);
@@ -35,7 +35,7 @@ export function writeQdisc(writer: MessageWriter, qdisc: QdiscSpec): void {
   if (qdisc.kind === "tbf") writeTokenBucket(writer, qdisc.bucket);
 }
 
-/** Which qdisc: that of its kind at its place. A delete of another kind is refused. */
+/** Encodes the interface, parent and type that identify a qdisc. The kernel rejects a deletion if the type differs. */
 export function writeQdiscSelector(writer: MessageWriter, { device, kind }: Pick<QdiscSpec, "device" | "kind">): void {
   if (device <= 0) throw badArgument("interface index", device);
   if (kind === "ingress") writeTcBody(writer, device, INGRESS_HANDLE, QDISC_INGRESS);
@@ -44,8 +44,8 @@ export function writeQdiscSelector(writer: MessageWriter, { device, kind }: Pick
 }
 
 /**
- * With a link layer that is named, the kernel needs no table of transmission times; buckets are given in bytes, and
- * rates above 32 bits in an attribute of their own, with all ones in the old place.
+ * Encodes token bucket options. Specifying the link layer makes a rate table unnecessary. Bursts are in bytes. A rate
+ * that exceeds 32 bits goes in a 64-bit attribute, with the 32-bit field set to its maximum.
  */
 function writeTokenBucket(writer: MessageWriter, { burst, limit, peakBurst, peakRate, rate }: TokenBucket): void {
   if (!(rate >= 1 && Number.isSafeInteger(rate))) throw badArgument("rate", rate);
@@ -54,20 +54,20 @@ function writeTokenBucket(writer: MessageWriter, { burst, limit, peakBurst, peak
   if (peakRate !== undefined && !(peakRate > rate && Number.isSafeInteger(peakRate)))
     throw badArgument("peak rate", peakRate);
   if (peakRate !== undefined && !(peakBurst !== undefined && peakBurst >= 1 && peakBurst <= MAX_U32))
-    throw badArgument("burst at the peak rate", peakBurst);
+    throw badArgument("peak burst", peakBurst);
   const options = writer.nest(TCA.OPTIONS);
   const parms = new Uint8Array(TBF_PARMS_BYTES);
   const view = new DataView(parms.buffer);
-  for (const [at, value] of [
+  for (const [offset, value] of [
     [0, rate],
     [12, peakRate ?? 0],
   ] as const) {
-    view.setUint8(at + 1, value === 0 ? 0 : TC_LINKLAYER_ETHERNET);
-    view.setUint32(at + 8, Math.min(value, MAX_U32), true);
+    view.setUint8(offset + 1, value === 0 ? 0 : TC_LINKLAYER_ETHERNET);
+    view.setUint32(offset + 8, Math.min(value, MAX_U32), true);
   }
   view.setUint32(24, limit, true);
-  view.setUint32(28, ticks(burst, rate), true);
-  view.setUint32(32, peakRate === undefined ? 0 : ticks(peakBurst ?? 0, peakRate), true);
+  view.setUint32(28, bytesToTicks(burst, rate), true);
+  view.setUint32(32, peakRate === undefined ? 0 : bytesToTicks(peakBurst ?? 0, peakRate), true);
   writer.attrBytes(TCA_TBF.PARMS, parms);
   writer.attrU32(TCA_TBF.BURST, burst);
   if (rate > MAX_U32) writer.attrU64(TCA_TBF.RATE64, rate);
@@ -86,7 +86,7 @@ export function decodeQdisc(message: MessageReader): Qdisc {
     parent: message.u32(12),
   };
   const attributes = message.attributes(TC_BODY_BYTES);
-  // The kind comes first (tc_fill_qdisc).
+  // The kernel sends TCA_KIND before TCA_OPTIONS, so the qdisc type is known in time.
   while (attributes.next())
     if (attributes.type === TCA.KIND) qdisc.kind = attributes.string();
     else if (attributes.type === TCA.OPTIONS && qdisc.kind === "tbf") {
@@ -113,16 +113,16 @@ function decodeTokenBucket(attributes: AttributeReader): TokenBucket | undefined
   return {
     rate,
     limit: parms.getUint32(24, true),
-    burst: bytesOf(parms.getUint32(28, true), rate),
-    ...(peakRate === 0 ? {} : { peakRate, peakBurst: bytesOf(parms.getUint32(32, true), peakRate) }),
+    burst: ticksToBytes(parms.getUint32(28, true), rate),
+    ...(peakRate === 0 ? {} : { peakRate, peakBurst: ticksToBytes(parms.getUint32(32, true), peakRate) }),
   };
 }
 
-/** How long so many bytes take, in ticks, of which the kernel shows 32 bits. */
-function ticks(bytes: number, rate: number): number {
+/** Returns the scheduler ticks needed to send `bytes` at `rate` bytes per second, clamped to 32 bits. */
+function bytesToTicks(bytes: number, rate: number): number {
   return Math.min(MAX_U32, Math.floor((bytes * 1e9) / rate / TICK_NS));
 }
 
-function bytesOf(count: number, rate: number): number {
+function ticksToBytes(count: number, rate: number): number {
   return Math.round((count * TICK_NS * rate) / 1e9);
 }

@@ -1,52 +1,52 @@
-/** How fast packets may leave by a token bucket (tc-tbf). All sizes in bytes, link headers included. */
+/** Parameters of a token bucket qdisc; see tc-tbf(8). Sizes are in bytes and include link-layer headers. */
 export interface TokenBucket {
-  /** Bytes a second. Above 0. */
+  /** Sustained rate in bytes per second. Must be positive. */
   readonly rate: number;
-  /** The bucket: what may go at once. No packet may be larger. */
+  /** Token bucket size in bytes. Packets larger than the bucket are dropped. */
   readonly burst: number;
-  /** What may wait, tokens or none; more is dropped. */
+  /** Maximum number of queued bytes. Excess packets are dropped. */
   readonly limit: number;
-  /** Bytes a second at which the burst itself goes; above `rate`. Absent: as fast as the device does. */
+  /** Maximum rate of a burst in bytes per second. Must exceed `rate`. Unlimited if absent. */
   readonly peakRate?: number;
-  /** The second bucket, of `peakRate`: no packet may be larger. Only with a peak rate. */
+  /** Size of the peak rate bucket in bytes, which also limits the packet size. Required with `peakRate`. */
   readonly peakBurst?: number;
 }
 
-/** Where the kernel's own handles stand: the root of what leaves, and what arrives (linux/pkt_sched.h). */
+/** Parent handle of an interface's root (egress) qdisc: TC_H_ROOT in linux/pkt_sched.h. */
 export const QDISC_ROOT = 0xffffffff;
-/** TC_H_INGRESS of linux/pkt_sched.h. */
+/** Parent handle of an interface's ingress qdisc: TC_H_INGRESS in linux/pkt_sched.h. */
 export const QDISC_INGRESS = 0xfffffff1;
-/** The handle of the one ingress qdisc of a device, `ffff:`, which filters name as their parent. */
+/** Handle of the ingress qdisc (`ffff:`), which ingress filters use as their parent. */
 export const INGRESS_HANDLE = 0xffff0000;
 
-/** A queueing discipline to write: a token bucket at the root, or the place where filters see what arrives. */
+/** A qdisc to install: a root token bucket, or an ingress qdisc to which filters can attach. */
 export type QdiscSpec =
   | { readonly kind: "tbf"; readonly device: number; readonly bucket: TokenBucket }
   | { readonly kind: "ingress"; readonly device: number };
 
-/** A queueing discipline as the kernel lists it. */
+/** A queueing discipline (qdisc) as reported by the kernel. */
 export interface Qdisc {
   readonly device: number;
-  /** "tbf", "ingress", "noqueue", "fq_codel". */
+  /** Qdisc type, such as "tbf", "ingress", "noqueue" or "fq_codel". */
   readonly kind: string;
   readonly handle: number;
-  /** {@link QDISC_ROOT}, {@link QDISC_INGRESS}, or the class that it hangs on. */
+  /** Parent handle: {@link QDISC_ROOT}, {@link QDISC_INGRESS} or a class ID. */
   readonly parent: number;
-  /** Of kind "tbf". Bursts come back within a tick (64 ns at the rate) of what was set. */
+  /** Parameters of a "tbf" qdisc. The kernel rounds burst sizes to 64 ns of transmission time. */
   readonly bucket?: TokenBucket;
 }
 
-/** Sends everything that arrives at a device to another device's queue instead. Needs the device's ingress qdisc. */
+/** Redirects all ingress traffic of interface `device` to the egress of interface `to`. Requires an ingress qdisc. */
 export interface Redirect {
   readonly device: number;
   readonly to: number;
 }
 
-/** A filter of a device's ingress qdisc as the kernel lists it. */
+/** A filter on an interface's ingress qdisc, as reported by the kernel. */
 export interface Filter {
   readonly device: number;
-  /** "u32", "bpf", "matchall". */
+  /** Classifier type, such as "u32", "bpf" or "matchall". */
   readonly kind: string;
-  /** Index of the device that it redirects to, where it does. */
+  /** Index of the target interface, if the filter redirects packets. */
   readonly redirectTo?: number;
 }

@@ -8,7 +8,7 @@ import type { RouteConnection } from "../route/route-connection.ts";
 import type { RoutingRule } from "../route/rule.ts";
 import { QDISC_INGRESS, QDISC_ROOT, type TokenBucket } from "./qdisc.ts";
 
-/** Runs with a device and an ifb that are gone afterwards. */
+/** Calls `run` with a temporary veth and a temporary IFB device. */
 function withDevices(run: (connection: RouteConnection, device: number, ifb: number) => void): void {
   const connection = openRouteConnection();
   try {
@@ -28,24 +28,24 @@ kernelTests(import.meta.filename, () => {
   const BUCKETS: readonly { readonly name: string; readonly bucket: TokenBucket }[] = [
     { name: "10 Mbit/s", bucket: { rate: 1_250_000, burst: 102_400, limit: 133_650 } },
     {
-      name: "10 Mbit/s with a peak of 100",
+      name: "10 Mbit/s with a 100 Mbit/s peak",
       bucket: { rate: 1_250_000, burst: 102_400, limit: 133_650, peakRate: 12_500_000, peakBurst: 3000 },
     },
     { name: "100 Gbit/s", bucket: { rate: 12_500_000_000, burst: 10_000_000, limit: 320_000_000 } },
   ];
   for (const { bucket, name } of BUCKETS)
-    test(`a token bucket of ${name} is put at the root, listed with all that it was made of, and taken away`, () => {
+    test(`adds, reads, updates and deletes a root token bucket of ${name}`, () => {
       withDevices((connection, device) => {
-        const root = () => connection.qdiscs().find((one) => one.device === device && one.parent === QDISC_ROOT);
+        const root = () => connection.qdiscs().find((qdisc) => qdisc.device === device && qdisc.parent === QDISC_ROOT);
         connection.write({ kind: "replace-qdisc", qdisc: { kind: "tbf", device, bucket } });
         const listed = must(root(), "the root");
         assert.equal(listed.kind, "tbf");
         const { burst = 0, peakBurst, ...exact } = listed.bucket ?? { rate: 0, limit: 0 };
-        const { burst: wantedBurst, peakBurst: wantedPeak, ...wanted } = bucket;
-        assert.deepEqual(exact, wanted);
-        // A tick of 64 ns at the rate.
-        assert.ok(Math.abs(burst - wantedBurst) <= 1 + (64 * bucket.rate) / 1e9, `${burst}`);
-        assert.equal(peakBurst === undefined, wantedPeak === undefined);
+        const { burst: expectedBurst, peakBurst: expectedPeak, ...expected } = bucket;
+        assert.deepEqual(exact, expected);
+        // The kernel rounds the burst size to 64 ns of transmission time.
+        assert.ok(Math.abs(burst - expectedBurst) <= 1 + (64 * bucket.rate) / 1e9, `${burst}`);
+        assert.equal(peakBurst === undefined, expectedPeak === undefined);
         connection.write({
           kind: "replace-qdisc",
           qdisc: { kind: "tbf", device, bucket: { ...bucket, limit: 50_000 } },
@@ -57,14 +57,14 @@ kernelTests(import.meta.filename, () => {
       });
     });
 
-  test("what arrives is redirected by a filter of the ingress qdisc, and both go together", () => {
+  test("a redirect filter requires the ingress qdisc and is deleted with it", () => {
     withDevices((connection, device, ifb) => {
       assert.deepEqual(connection.ingressFilters(device), []);
       assert.throws(() => connection.write({ kind: "add-redirect", redirect: { device, to: ifb } }));
       connection.write({ kind: "replace-qdisc", qdisc: { kind: "ingress", device } });
       connection.write({ kind: "add-redirect", redirect: { device, to: ifb } });
       assert.deepEqual(connection.ingressFilters(device), [{ device, kind: "u32", redirectTo: ifb }]);
-      assert.ok(connection.qdiscs().some((one) => one.device === device && one.parent === QDISC_INGRESS));
+      assert.ok(connection.qdiscs().some((qdisc) => qdisc.device === device && qdisc.parent === QDISC_INGRESS));
       connection.write({ kind: "delete-qdisc", qdisc: { kind: "ingress", device } });
       assert.deepEqual(connection.ingressFilters(device), []);
       assert.deepEqual(connection.ingressFilters(99_999), []);
@@ -73,7 +73,7 @@ kernelTests(import.meta.filename, () => {
   });
 
   for (const family of [4, 6] as const)
-    test(`rules of IPv${family} are added, listed and deleted`, () => {
+    test(`IPv${family} routing rules are added, listed and deleted`, () => {
       const connection = openRouteConnection();
       const source = family === 4 ? "10.0.0.0/8" : "fd00::/8";
       const rules: readonly RoutingRule[] = [

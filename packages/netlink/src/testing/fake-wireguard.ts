@@ -4,32 +4,32 @@ import { canonicalCidr } from "@bulrush/ip";
 import { NetlinkError } from "../errors.ts";
 import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeer } from "../wireguard/wireguard.ts";
 
-/** What stands ahead of the 32 bytes of an X25519 private key in PKCS #8 (RFC 8410). */
-const PKCS8_HEAD = Buffer.from("302e020100300506032b656e04220420", "hex");
+/** The PKCS #8 prefix that precedes the 32 bytes of an X25519 private key (RFC 8410). */
+const PKCS8_PREFIX = Buffer.from("302e020100300506032b656e04220420", "hex");
 const NO_KEY = Buffer.alloc(32).toString("base64");
 
 type Settings = Omit<WireguardDevice, "index" | "name">;
 
-const FRESH: Settings = { port: 0, mark: 0, peers: [] };
+const DEFAULT_SETTINGS: Settings = { port: 0, mark: 0, peers: [] };
 
-/** The public key of a private one, both in base64. */
+/** Derives the WireGuard public key from a private key. Both are base64-encoded. */
 export function wireguardPublicKey(privateKey: string): string {
   const bytes = Buffer.from(privateKey, "base64");
-  const key = createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, bytes]), format: "der", type: "pkcs8" });
+  const key = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, bytes]), format: "der", type: "pkcs8" });
   return createPublicKey(key).export({ format: "der", type: "spki" }).subarray(-32).toString("base64");
 }
 
 /**
- * WireGuard in memory, held to the same tests as the kernel's. Which devices there are, `find` says: those of routing come
- * and go elsewhere, and a device that comes back is a new one. It sends nothing: no handshakes, no bytes.
+ * In-memory WireGuard that passes the same compliance tests as the kernel. The `find` callback resolves device names to
+ * interface indexes, so a recreated device starts unconfigured. Handshake times and byte counters stay zero.
  */
 export class FakeWireguard implements WireguardConnection {
   readonly #find: (name: string) => { readonly index: number } | undefined;
-  /** By index of the device. */
+  /** Device settings by interface index. */
   readonly #settings = new Map<number, Settings>();
-  /** Changes that were asked for, oldest first. */
+  /** All requested configuration changes, oldest first. */
   readonly changes: WireguardChange[] = [];
-  /** The next call throws this. */
+  /** If set, the next `device` or `change` call throws this error and clears it. */
   failure: Error | undefined;
 
   constructor(find: (name: string) => { readonly index: number } | undefined) {
@@ -37,13 +37,13 @@ export class FakeWireguard implements WireguardConnection {
   }
 
   device(name: string): WireguardDevice | undefined {
-    this.#fail();
+    this.#throwInjectedFailure();
     const found = this.#find(name);
-    return found === undefined ? undefined : { index: found.index, name, ...this.#of(found.index) };
+    return found === undefined ? undefined : { index: found.index, name, ...this.#settingsOf(found.index) };
   }
 
   change(change: WireguardChange): void {
-    this.#fail();
+    this.#throwInjectedFailure();
     this.changes.push(change);
     const found = this.#find(change.name);
     if (found === undefined)
@@ -53,56 +53,56 @@ export class FakeWireguard implements WireguardConnection {
         errno: 19,
         errnoName: "ENODEV",
       });
-    this.#settings.set(found.index, applied(this.#of(found.index), change));
+    this.#settings.set(found.index, applyChange(this.#settingsOf(found.index), change));
   }
 
   close(): void {}
 
-  #of(index: number): Settings {
-    return this.#settings.get(index) ?? FRESH;
+  #settingsOf(index: number): Settings {
+    return this.#settings.get(index) ?? DEFAULT_SETTINGS;
   }
 
-  #fail(): void {
+  #throwInjectedFailure(): void {
     const { failure } = this;
     this.failure = undefined;
     if (failure !== undefined) throw failure;
   }
 }
 
-function applied({ privateKey, publicKey, ...before }: Settings, change: WireguardChange): Settings {
+function applyChange({ privateKey, publicKey, ...previous }: Settings, change: WireguardChange): Settings {
   const keys =
     change.privateKey === undefined
       ? { ...(privateKey === undefined ? {} : { privateKey }), ...(publicKey === undefined ? {} : { publicKey }) }
       : change.privateKey === NO_KEY
         ? {}
         : { privateKey: change.privateKey, publicKey: wireguardPublicKey(change.privateKey) };
-  const own = "publicKey" in keys ? keys.publicKey : undefined;
-  const peers = new Map((change.replacePeers === true ? [] : before.peers).map((peer) => [peer.publicKey, peer]));
-  for (const asked of change.peers ?? []) {
-    if (asked.remove === true) peers.delete(asked.publicKey);
-    else if (asked.publicKey !== own) {
-      const known: WireguardPeer = peers.get(asked.publicKey) ?? {
-        publicKey: asked.publicKey,
+  const localKey = "publicKey" in keys ? keys.publicKey : undefined;
+  const peers = new Map((change.replacePeers === true ? [] : previous.peers).map((peer) => [peer.publicKey, peer]));
+  for (const update of change.peers ?? []) {
+    if (update.remove === true) peers.delete(update.publicKey);
+    else if (update.publicKey !== localKey) {
+      const existing: WireguardPeer = peers.get(update.publicKey) ?? {
+        publicKey: update.publicKey,
         allowedIps: [],
         keepaliveSeconds: 0,
         lastHandshakeSeconds: 0,
         receivedBytes: 0n,
         sentBytes: 0n,
       };
-      const { endpoint = known.endpoint, keepaliveSeconds = known.keepaliveSeconds } = asked;
-      const allowedIps = asked.allowedIps?.map((cidr) => must(canonicalCidr(cidr), cidr)) ?? known.allowedIps;
+      const { endpoint = existing.endpoint, keepaliveSeconds = existing.keepaliveSeconds } = update;
+      const allowedIps = update.allowedIps?.map((cidr) => must(canonicalCidr(cidr), cidr)) ?? existing.allowedIps;
       for (const [key, other] of peers)
-        if (key !== asked.publicKey)
+        if (key !== update.publicKey)
           peers.set(key, { ...other, allowedIps: other.allowedIps.filter((cidr) => !allowedIps.includes(cidr)) });
-      peers.set(asked.publicKey, {
-        ...known,
+      peers.set(update.publicKey, {
+        ...existing,
         ...(endpoint === undefined ? {} : { endpoint }),
         keepaliveSeconds,
         allowedIps,
       });
     }
   }
-  if (own !== undefined) peers.delete(own);
-  const { mark = before.mark, port = before.port } = change;
+  if (localKey !== undefined) peers.delete(localKey);
+  const { mark = previous.mark, port = previous.port } = change;
   return { ...keys, port, mark, peers: [...peers.values()] };
 }

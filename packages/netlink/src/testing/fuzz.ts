@@ -2,18 +2,17 @@ import { type Random, seededRandom } from "@bulrush/base";
 import { NetlinkError } from "../errors.ts";
 import { MessageReader } from "../message/message-reader.ts";
 
-/** The time of one datagram is not bounded by a clock: a reader that loops fails by the test's own time-out. */
+/** Number of datagrams per fuzz test. The test's timeout catches a decoder that loops forever. */
 const RUNS = 3000;
 
 /**
- * Calls `read` on random datagrams: noise, and messages of these types whose bytes are noise or attributes with random
- * types, nesting and lengths, some of them false. Whatever comes, `read` may throw a NetlinkError only, and must end.
- * A failure names the seed that makes it again.
+ * Fuzzes `read` with random bytes and with messages of the specified types that have random, sometimes invalid,
+ * attributes. Fails with the seed if `read` throws anything other than a NetlinkError.
  */
 export function fuzzReader(types: readonly number[], read: (message: MessageReader) => void, firstSeed = 1): void {
   for (let seed = firstSeed; seed < firstSeed + RUNS; seed++) {
     const random = seededRandom(seed);
-    const bytes = random() < 0.1 ? noise(random, 200) : datagram(random, types);
+    const bytes = random() < 0.1 ? randomBytes(random, 200) : datagram(random, types);
     try {
       const reader = new MessageReader(bytes);
       while (reader.next()) read(reader);
@@ -23,48 +22,48 @@ export function fuzzReader(types: readonly number[], read: (message: MessageRead
   }
 }
 
-function below(random: Random, limit: number): number {
+function randomInt(random: Random, limit: number): number {
   return Math.floor(random() * limit);
 }
 
-function noise(random: Random, maxLength: number): Uint8Array {
-  return Uint8Array.from({ length: below(random, maxLength + 1) }, () => below(random, 256));
+function randomBytes(random: Random, maxLength: number): Uint8Array {
+  return Uint8Array.from({ length: randomInt(random, maxLength + 1) }, () => randomInt(random, 256));
 }
 
 function datagram(random: Random, types: readonly number[]): Uint8Array {
-  // Fixed parts have 4, 8, 12 or 16 bytes; families that exist get a reader further.
-  const fixed = Uint8Array.from({ length: below(random, 5) * 4 }, () => below(random, 256));
-  if (fixed.length > 0 && random() < 0.8) fixed[0] = [0, 1, 2, 3, 7, 10][below(random, 6)] ?? 0;
-  const body = joined([fixed, ...attributes(random, 0)]);
+  // Protocol headers have 4, 8, 12 or 16 bytes. A valid address family lets the decoder reach the attributes.
+  const fixed = Uint8Array.from({ length: randomInt(random, 5) * 4 }, () => randomInt(random, 256));
+  if (fixed.length > 0 && random() < 0.8) fixed[0] = [0, 1, 2, 3, 7, 10][randomInt(random, 6)] ?? 0;
+  const body = concat([fixed, ...attributes(random, 0)]);
   const bytes = new Uint8Array(16 + body.length);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, bytes.length, true);
-  view.setUint16(4, types[below(random, types.length)] ?? 0, true);
-  view.setUint16(6, below(random, 0x1000), true);
+  view.setUint16(4, types[randomInt(random, types.length)] ?? 0, true);
+  view.setUint16(6, randomInt(random, 0x1000), true);
   bytes.set(body, 16);
   return bytes;
 }
 
 function attributes(random: Random, depth: number): Uint8Array[] {
-  return Array.from({ length: below(random, 6) }, () => {
+  return Array.from({ length: randomInt(random, 6) }, () => {
     const nested = depth < 5 && random() < 0.6;
-    const payload = nested ? joined(attributes(random, depth + 1)) : noise(random, 20);
+    const payload = nested ? concat(attributes(random, depth + 1)) : randomBytes(random, 20);
     const bytes = new Uint8Array((payload.length + 4 + 3) & ~3);
     const view = new DataView(bytes.buffer);
-    const lie = random() < 0.05 ? below(random, 17) - 8 : 0;
-    view.setUint16(0, Math.max(0, payload.length + 4 + lie), true);
-    view.setUint16(2, below(random, 32), true);
+    const lengthError = random() < 0.05 ? randomInt(random, 17) - 8 : 0;
+    view.setUint16(0, Math.max(0, payload.length + 4 + lengthError), true);
+    view.setUint16(2, randomInt(random, 32), true);
     bytes.set(payload, 4);
     return bytes;
   });
 }
 
-function joined(parts: readonly Uint8Array[]): Uint8Array {
+function concat(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
+  let offset = 0;
   for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
+    bytes.set(part, offset);
+    offset += part.length;
   }
   return bytes;
 }

@@ -1,4 +1,4 @@
-/** What tests of this and other packages share: `@bulrush/netlink/testing`. Not for programs. */
+/** Test helpers, exported as `@bulrush/netlink/testing`. Not for production code. */
 export { FakeWireguard, wireguardPublicKey } from "./fake-wireguard.ts";
 export { fuzzReader } from "./fuzz.ts";
 export { withNetworkNamespace } from "./namespace.ts";

@@ -6,11 +6,11 @@ import { kernelTests, otherNamespace } from "@bulrush/testkit";
 import { withNetworkNamespace } from "./namespace.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
 
-const OWN = "/proc/thread-self/ns/net";
+const THREAD_NAMESPACE_PATH = "/proc/thread-self/ns/net";
 
 kernelTests(import.meta.filename, () => {
-  test("withNetworkNamespace() moves only the thread that calls it, in a worker too", async () => {
-    const own = readlinkSync(OWN);
+  test("withNetworkNamespace() in a worker does not affect the main thread", async () => {
+    const original = readlinkSync(THREAD_NAMESPACE_PATH);
     const other = await otherNamespace();
     const host = openRouteConnection();
     host.write({ kind: "add-veth", veth: { name: "mark", peer: { name: "mark2" } } });
@@ -22,11 +22,11 @@ kernelTests(import.meta.filename, () => {
       const path = ${JSON.stringify(other.path)};
       const connection = withNetworkNamespace(path, openRouteConnection);
       withNetworkNamespace(path, () => {
-        parentPort.postMessage({ inside: readlinkSync("${OWN}"), links: connection.links().length });
-        // The main thread looks where it is while this one is elsewhere.
+        parentPort.postMessage({ inside: readlinkSync("${THREAD_NAMESPACE_PATH}"), links: connection.links().length });
+        // Stay in the other namespace while the main thread checks its own namespace.
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
       });
-      parentPort.postMessage({ after: readlinkSync("${OWN}") });
+      parentPort.postMessage({ after: readlinkSync("${THREAD_NAMESPACE_PATH}") });
       connection.close();`;
     const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(source)}`));
     const next = (): Promise<unknown> =>
@@ -35,16 +35,16 @@ kernelTests(import.meta.filename, () => {
         worker.once("error", reject);
       });
     assert.deepEqual(await next(), { inside: readlinkSync(other.path), links: 1 });
-    assert.equal(readlinkSync(OWN), own);
-    assert.notEqual(readlinkSync(other.path), own);
+    assert.equal(readlinkSync(THREAD_NAMESPACE_PATH), original);
+    assert.notEqual(readlinkSync(other.path), original);
     assert.equal(host.links().length, 3);
-    assert.deepEqual(await next(), { after: own });
+    assert.deepEqual(await next(), { after: original });
     await worker.terminate();
     host.close();
     other.done();
   });
 
-  test("a file descriptor opened inside stays in its namespace", async () => {
+  test("a socket stays in the namespace in which it was opened", async () => {
     const other = await otherNamespace();
     const host = openRouteConnection();
     const inside = withNetworkNamespace(other.path, () => openRouteConnection());

@@ -4,16 +4,16 @@ import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 import { native } from "../system/native.ts";
 
-/** A network namespace: the path of its file ("/run/netns/x", "/proc/1/ns/net") or an open file descriptor of it. */
+/** A network namespace, identified by a path such as "/run/netns/x" or by an open file descriptor. */
 export type NamespaceRef = string | number;
 
-/** linux/sched.h */
+/** The setns(2) flag for network namespaces (linux/sched.h). */
 const CLONE_NEWNET = 0x40000000;
 
 let poolWarmed = false;
 
 /** Opens the namespace that the calling thread is in. The caller closes the file descriptor. */
-export function openOwnNamespace(): number {
+export function openCurrentNamespace(): number {
   return openNamespace("/proc/thread-self/ns/net");
 }
 
@@ -35,27 +35,26 @@ export function openNamespace(path: string): number {
 }
 
 /**
- * Runs `fn` with the calling thread inside another network namespace, and comes back whatever happens. 4 us.
+ * Runs `fn` with the calling thread in another network namespace, then restores the original namespace, even if `fn`
+ * throws. A failed restore is an assertion error, because the thread would then program the wrong namespace.
  *
- * Synchronous only: take sockets inside as file descriptors, and use only synchronous `fs` there. A promise, timer or
- * `net.connect` started inside goes on outside. Not being able to come back is a bug that ends the process: a thread
- * in the wrong namespace would program the wrong host.
+ * `fn` must be synchronous: promises, timers and `net.connect` calls continue in the original namespace.
  */
 export function withNetworkNamespace<T>(namespace: NamespaceRef, fn: () => T): T {
   warmPool();
-  const own = openOwnNamespace();
+  const original = openCurrentNamespace();
   const target = typeof namespace === "number" ? namespace : openNamespace(namespace);
   try {
     enter(target);
     try {
       return fn();
     } finally {
-      const back = native().setns(own, CLONE_NEWNET);
-      assert(back === 0, () => `Could not return to the own network namespace: ${errnoName(native().errno())}`);
+      const result = native().setns(original, CLONE_NEWNET);
+      assert(result === 0, () => `Failed to restore the original network namespace: ${errnoName(native().errno())}`);
     }
   } finally {
     if (typeof namespace !== "number") closeSync(target);
-    closeSync(own);
+    closeSync(original);
   }
 }
 
@@ -64,8 +63,8 @@ function enter(fd: number): void {
 }
 
 /**
- * Threads of libuv's pool are born in the namespace of the thread that first needs one, and stay there: all of them
- * are made at the first asynchronous call, so one is made before the first move.
+ * Starts libuv's thread pool before the first namespace switch. The pool is created on first use, and its threads
+ * permanently inherit the creating thread's network namespace.
  */
 function warmPool(): void {
   if (poolWarmed) return;

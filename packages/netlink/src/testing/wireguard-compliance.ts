@@ -4,7 +4,7 @@ import { hasErrno } from "../errors.ts";
 import type { WireguardConnection } from "../wireguard/wireguard.ts";
 import { wireguardPublicKey } from "./fake-wireguard.ts";
 
-/** A private key as it has to be (RFC 7748, section 5): the kernel makes it so, if it is not. */
+/** A private key that is already clamped (RFC 7748, section 5), so that the kernel returns it unchanged. */
 const PRIVATE = Buffer.alloc(32, 0x40).toString("base64");
 const OTHER = Buffer.from(Buffer.alloc(32, 0x48)).toString("base64");
 const NONE = Buffer.alloc(32).toString("base64");
@@ -13,7 +13,7 @@ const PEER_2 = wireguardPublicKey(Buffer.alloc(32, 0x58).toString("base64"));
 
 const NAME = "wg0";
 
-/** Registers the tests that every WireguardConnection must pass. `open` gives one with a fresh device "wg0". */
+/** Registers the tests that every WireguardConnection must pass. `open` must provide an unconfigured device "wg0". */
 export function wireguardCompliance(open: () => WireguardConnection, skip: string | false = false): void {
   const peersOf = (wireguard: WireguardConnection): unknown =>
     wireguard
@@ -26,13 +26,13 @@ export function wireguardCompliance(open: () => WireguardConnection, skip: strin
       }))
       .sort((a, b) => (a.publicKey < b.publicKey ? -1 : 1));
 
-  void test("device() gives undefined for a device that is not there", { skip }, () => {
+  void test("device() returns undefined for a missing device", { skip }, () => {
     const wireguard = open();
     assert.equal(wireguard.device("none"), undefined);
     wireguard.close();
   });
 
-  void test("change() of a device that is not there is refused with ENODEV", { skip }, () => {
+  void test("change() fails with ENODEV for a missing device", { skip }, () => {
     const wireguard = open();
     assert.throws(
       () => wireguard.change({ name: "none", port: 1 }),
@@ -48,7 +48,7 @@ export function wireguardCompliance(open: () => WireguardConnection, skip: strin
     wireguard.close();
   });
 
-  void test("change() sets key, port and mark, and only what it is given; the public key follows", { skip }, () => {
+  void test("change() updates only the specified settings and derives the public key", { skip }, () => {
     const wireguard = open();
     wireguard.change({ name: NAME, privateKey: PRIVATE, port: 51820, mark: 0x200000 });
     wireguard.change({ name: NAME, port: 51821 });
@@ -64,7 +64,7 @@ export function wireguardCompliance(open: () => WireguardConnection, skip: strin
     wireguard.close();
   });
 
-  void test("change() makes, changes and removes peers", { skip }, () => {
+  void test("change() adds, updates and removes peers", { skip }, () => {
     const wireguard = open();
     const first = { publicKey: PEER_1, endpoint: "192.0.2.1:51820", keepaliveSeconds: 25, allowedIps: ["10.0.0.0/26"] };
     const second = {
@@ -87,7 +87,7 @@ export function wireguardCompliance(open: () => WireguardConnection, skip: strin
     wireguard.close();
   });
 
-  void test("a network belongs to one peer: it moves to who gets it last", { skip }, () => {
+  void test("assigning an allowed IP to a peer removes it from its previous peer", { skip }, () => {
     const wireguard = open();
     const allowedIps = ["10.0.0.0/26", "10.0.0.64/26"];
     wireguard.change({ name: NAME, privateKey: PRIVATE, peers: [{ publicKey: PEER_1, allowedIps }] });
@@ -97,13 +97,13 @@ export function wireguardCompliance(open: () => WireguardConnection, skip: strin
     wireguard.close();
   });
 
-  void test("nobody is a peer of himself", { skip }, () => {
+  void test("a peer with the device's own public key is dropped", { skip }, () => {
     const wireguard = open();
-    const own = { publicKey: wireguardPublicKey(PRIVATE), allowedIps: ["10.0.0.0/26"] };
-    wireguard.change({ name: NAME, peers: [own] });
+    const selfPeer = { publicKey: wireguardPublicKey(PRIVATE), allowedIps: ["10.0.0.0/26"] };
+    wireguard.change({ name: NAME, peers: [selfPeer] });
     wireguard.change({ name: NAME, privateKey: PRIVATE });
     assert.deepEqual(peersOf(wireguard), []);
-    wireguard.change({ name: NAME, peers: [own] });
+    wireguard.change({ name: NAME, peers: [selfPeer] });
     assert.deepEqual(peersOf(wireguard), []);
     wireguard.close();
   });

@@ -5,14 +5,14 @@ import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import { decodeDevice, joinDevices, WG_GENL_NAME, writeDeviceChange, writeDeviceRequest } from "./wireguard-codec.ts";
 import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeerChange } from "./wireguard.ts";
 
-/** What the networks of one message may take: the length of the list of peers has 16 bits. */
-const NETWORKS_A_MESSAGE = 1000;
-/** A peer without its networks counts as so many of them. */
-const PEER_NETWORKS = 3;
+/** Maximum number of allowed IPs per message, chosen so that the peer list fits a 16-bit attribute length. */
+const MAX_ALLOWED_IPS_PER_MESSAGE = 1000;
+/** Encoded size of a peer's other attributes, expressed as a number of allowed IPs. */
+const PEER_OVERHEAD = 3;
 
 /**
- * Opens WireGuard of a network namespace; `undefined` where the kernel has none. The caller closes it. Throws
- * NETLINK_SYSCALL.
+ * Opens a WireGuard netlink connection in the current network namespace, or returns `undefined` if the kernel lacks
+ * WireGuard. The caller closes the connection. Throws NETLINK_SYSCALL.
  */
 export function openWireguard(): WireguardConnection | undefined {
   const socket = NetlinkSocket.open(NETLINK_GENERIC);
@@ -33,7 +33,7 @@ export function openWireguard(): WireguardConnection | undefined {
       }
     },
     change(change) {
-      for (const part of inMessages(change))
+      for (const part of splitChange(change))
         socket.request("Change WireGuard device", family, 0, (writer) => writeDeviceChange(writer, part));
     },
     close: () => socket.close(),
@@ -59,20 +59,20 @@ function findFamily(socket: NetlinkSocket, name: string): number | undefined {
   return id;
 }
 
-/** The change in pieces that fit into a message each; what is said of the device itself goes with the first. */
-export function* inMessages({ peers = [], ...device }: WireguardChange): Generator<WireguardChange> {
+/** Splits a WireGuard change into message-sized groups of peers. Only the first part carries the device settings. */
+export function* splitChange({ peers = [], ...device }: WireguardChange): Generator<WireguardChange> {
   let part: WireguardPeerChange[] = [];
   let count = 0;
-  let head: WireguardChange = device;
+  let deviceFields: WireguardChange = device;
   for (const peer of peers) {
-    const size = PEER_NETWORKS + (peer.remove === true ? 0 : (peer.allowedIps?.length ?? 0));
-    if (part.length > 0 && count + size > NETWORKS_A_MESSAGE) {
-      yield { ...head, peers: part };
-      head = { name: device.name };
+    const size = PEER_OVERHEAD + (peer.remove === true ? 0 : (peer.allowedIps?.length ?? 0));
+    if (part.length > 0 && count + size > MAX_ALLOWED_IPS_PER_MESSAGE) {
+      yield { ...deviceFields, peers: part };
+      deviceFields = { name: device.name };
       [part, count] = [[], 0];
     }
     part.push(peer);
     count += size;
   }
-  yield { ...head, ...(part.length === 0 ? {} : { peers: part }) };
+  yield { ...deviceFields, ...(part.length === 0 ? {} : { peers: part }) };
 }

@@ -7,7 +7,7 @@ import { AF_INET, AF_INET6 } from "../route/constants.ts";
 import { addressText, badArgument, kernelFamily, mustCidr } from "../route/text-codec.ts";
 import type { WireguardChange, WireguardDevice, WireguardPeer, WireguardPeerChange } from "./wireguard.ts";
 
-/** linux/wireguard.h */
+/** WireGuard's generic netlink family name, commands and attributes (linux/wireguard.h). */
 export const WG_GENL_NAME = "wireguard";
 const WG_VERSION = 1;
 const WG_CMD = { GET_DEVICE: 0, SET_DEVICE: 1 } as const;
@@ -36,10 +36,10 @@ const WGPEER_F = { REMOVE_ME: 1, REPLACE_ALLOWEDIPS: 2 } as const;
 const WGALLOWEDIP = { FAMILY: 1, IPADDR: 2, CIDR_MASK: 3 } as const;
 
 const KEY_BYTES = 32;
-/** `struct sockaddr_in` and `struct sockaddr_in6`. */
+/** Sizes of `struct sockaddr_in` and `struct sockaddr_in6`. */
 const SOCKADDR_BYTES = { 4: 16, 6: 28 } as const;
 
-/** Asks for a device by name. */
+/** Encodes a request to read a WireGuard device by name. */
 export function writeDeviceRequest(writer: MessageWriter, name: string): void {
   writeGenericBody(writer, WG_CMD.GET_DEVICE, WG_VERSION);
   writer.attrString(WGDEVICE.IFNAME, name);
@@ -54,7 +54,7 @@ export function writeDeviceChange(writer: MessageWriter, change: WireguardChange
   if (change.mark !== undefined) writer.attrU32(WGDEVICE.FWMARK, change.mark);
   if (change.peers === undefined || change.peers.length === 0) return;
   const peers = writer.nest(WGDEVICE.PEERS);
-  // The number of an entry means nothing.
+  // The kernel ignores the attribute type of list entries.
   for (const peer of change.peers) {
     const entry = writer.nest(0);
     writePeer(writer, peer);
@@ -86,8 +86,8 @@ function writePeer(writer: MessageWriter, peer: WireguardPeerChange): void {
 }
 
 /**
- * One message of a device. A device with many peers comes in several, and a peer with many networks goes on in the next
- * one: see {@link joinDevices}.
+ * Decodes one message of a WireGuard device dump. Long peer and allowed IP lists span several messages, which {@link
+ * joinDevices} merges.
  */
 export function decodeDevice(message: MessageReader): WireguardDevice {
   const device: { -readonly [K in keyof WireguardDevice]: WireguardDevice[K] } = {
@@ -126,16 +126,16 @@ export function decodeDevice(message: MessageReader): WireguardDevice {
   return device;
 }
 
-/** The device of all its messages; `undefined` for none. */
+/** Merges the messages of a WireGuard device dump. Returns `undefined` if `parts` is empty. */
 export function joinDevices(parts: readonly WireguardDevice[]): WireguardDevice | undefined {
   const [first] = parts;
   if (first === undefined) return undefined;
   const peers = new Map<string, WireguardPeer>();
   for (const part of parts)
     for (const peer of part.peers) {
-      const before = peers.get(peer.publicKey);
-      const allowedIps = [...(before?.allowedIps ?? []), ...peer.allowedIps];
-      peers.set(peer.publicKey, before === undefined ? peer : { ...before, allowedIps });
+      const previous = peers.get(peer.publicKey);
+      const allowedIps = [...(previous?.allowedIps ?? []), ...peer.allowedIps];
+      peers.set(peer.publicKey, previous === undefined ? peer : { ...previous, allowedIps });
     }
   return { ...first, peers: [...peers.values()] };
 }
@@ -169,7 +169,7 @@ function decodePeer(attributes: AttributeReader): WireguardPeer {
       case WGPEER.KEEPALIVE:
         peer.keepaliveSeconds = attributes.u16();
         break;
-      // `struct __kernel_timespec`: seconds, then nanoseconds.
+      // The handshake time is a `struct __kernel_timespec`, which starts with the seconds.
       case WGPEER.LAST_HANDSHAKE:
         peer.lastHandshakeSeconds = Number(attributes.u64());
         break;
@@ -203,7 +203,7 @@ function decodeAllowedIp(attributes: AttributeReader): string | undefined {
 
 function keyBytes(key: string): Uint8Array {
   const bytes = Buffer.from(key, "base64");
-  // Not its text: half of it is secret.
+  // Omit the key from the error message, because it may be a private key.
   if (bytes.length !== KEY_BYTES || bytes.toString("base64") !== key) throw badArgument("WireGuard key", "...");
   return bytes;
 }

@@ -7,7 +7,7 @@ import { openRouteConnection } from "../route/open-route-connection.ts";
 import { wireguardCompliance } from "../testing/wireguard-compliance.ts";
 import { openWireguard } from "./open-wireguard.ts";
 
-/** False where the kernel has no such device (CONFIG_WIREGUARD). */
+/** Creates the device wg0. Returns false if the kernel lacks WireGuard (CONFIG_WIREGUARD). */
 function addDevice(): boolean {
   const routes = openRouteConnection();
   try {
@@ -42,9 +42,9 @@ kernelTests(import.meta.filename, () => {
   wireguardCompliance(() => {
     removeDevice();
     assert.ok(addDevice());
-    return must(openWireguard(), "WireGuard of the kernel");
+    return must(openWireguard(), "a WireGuard connection");
   }, skip);
-  test("device() gives undefined for a device of another kind", { skip }, () => {
+  test("device() returns undefined for a non-WireGuard device", { skip }, () => {
     const wireguard = openWireguard();
     assert.equal(wireguard?.device("lo"), undefined);
     wireguard?.close();

@@ -1,66 +1,70 @@
-/** A key of WireGuard in the base64 text of `wg`: 44 characters for 32 bytes. */
+/** A 32-byte WireGuard key in base64 (44 characters), as printed by wg(8). */
 type WireguardKey = string;
 
-/** Another end, as the kernel lists it. */
+/** A WireGuard peer as reported by the kernel. */
 export interface WireguardPeer {
   readonly publicKey: WireguardKey;
-  /** Where its packets go: "192.0.2.1:51820", "[fd00::1]:51820". Absent: nobody has said yet. */
+  /** The peer's UDP endpoint, such as "192.0.2.1:51820" or "[fd00::1]:51820". Absent if not yet known. */
   readonly endpoint?: string;
-  /** CIDRs of the packets that come from it and go to it. */
+  /** CIDRs that are routed to the peer and accepted as source addresses from it. */
   readonly allowedIps: readonly string[];
-  /** So often an empty packet goes to it. 0: never. */
+  /** Persistent keepalive interval in seconds, or 0 if disabled. */
   readonly keepaliveSeconds: number;
-  /** Seconds since 1970; 0 for never. */
+  /** Unix time of the latest handshake in seconds, or 0 if there has been none. */
   readonly lastHandshakeSeconds: number;
   readonly receivedBytes: bigint;
   readonly sentBytes: bigint;
 }
 
-/** A device of kind "wireguard", as the kernel lists it. */
+/** A WireGuard device as reported by the kernel. */
 export interface WireguardDevice {
   readonly index: number;
   readonly name: string;
-  /** All zeros, or absent: none. */
+  /** The device's private key. Absent or all zeros if unset. */
   readonly privateKey?: WireguardKey;
   readonly publicKey?: WireguardKey;
-  /** UDP port that it listens at. 0: none yet. */
+  /** UDP listen port, or 0 if unassigned. */
   readonly port: number;
-  /** Of its own outer packets. 0: none. */
+  /** Firewall mark on the device's encrypted outbound packets, or 0 for no mark. */
   readonly mark: number;
   readonly peers: readonly WireguardPeer[];
 }
 
-/** What to change of a peer. */
+/** Adds, updates or removes a WireGuard peer. */
 export type WireguardPeerChange =
   | { readonly publicKey: WireguardKey; readonly remove: true }
   | {
       readonly publicKey: WireguardKey;
       readonly endpoint?: string;
-      /** 0 to 65535. */
+      /** Persistent keepalive interval, from 0 (disabled) to 65535 seconds. */
       readonly keepaliveSeconds?: number;
-      /** Replaces all that it had. A network that another peer had moves here. */
+      /** Replaces the peer's allowed IPs. A CIDR that belongs to another peer is moved to this peer. */
       readonly allowedIps?: readonly string[];
       readonly remove?: false;
     };
 
-/** What to change of a device: only what is given. */
+/** A partial WireGuard device update. Omitted fields are unchanged. */
 export interface WireguardChange {
   readonly name: string;
-  /** All zeros: none from now on. A peer with the same key goes. */
+  /** New private key, or all zeros to clear the key. A peer with the matching public key is removed. */
   readonly privateKey?: WireguardKey;
   readonly port?: number;
   readonly mark?: number;
-  /** Peers that are not named stay, unless `replacePeers` is set. */
+  /** Peer changes. Unlisted peers are unaffected unless `replacePeers` is set. */
   readonly peers?: readonly WireguardPeerChange[];
-  /** True: peers that are not named go. */
+  /** If true, removes all existing peers before applying `peers`. */
   readonly replacePeers?: boolean;
 }
 
-/** WireGuard of one network namespace, where the kernel has it. One thread at a time; the caller closes it. */
+/** Access to the WireGuard devices of one network namespace. Not thread-safe. The caller closes it. */
 export interface WireguardConnection {
-  /** `undefined` when there is no such device, or it is of another kind. */
+  /** Returns the named device, or `undefined` if it does not exist or is not a WireGuard device. */
   device(name: string): WireguardDevice | undefined;
-  /** All at once. Throws NETLINK_REFUSED (ENODEV where there is no such device); many peers go in several messages, in order. */
+  /**
+   * Applies a device update. A long peer list is sent as several messages, so the update is not atomic.
+   *
+   * @throws NetlinkError NETLINK_REFUSED, with ENODEV if the device does not exist.
+   */
   change(change: WireguardChange): void;
   close(): void;
 }

@@ -5,21 +5,21 @@ import { compareBytes } from "../wire/bytes.ts";
 import { hex } from "../wire/hex.ts";
 import type { OperandShape } from "./operand-shape.ts";
 
-/** A set that lives and dies with its rule. */
+/** An unnamed set that the kernel creates and deletes together with its rule. */
 export interface AnonymousSet {
   readonly datatype: number;
   readonly bytes: number;
   readonly order: "big" | "host";
   readonly interval: boolean;
-  /** Sorted. Without `interval`, none is an end. */
+  /** The elements, sorted by key. Only interval sets contain end markers. */
   readonly elements: readonly Boundary[];
 }
 
 type AnonymousElements = Extract<Right, { kind: "anonymous" }>["elements"];
 
 /**
- * The values and ranges of an anonymous set, sorted, those that touch or overlap made one: the same for every way to
- * write the same set. Values become ranges of one.
+ * Normalizes the elements of an anonymous set into sorted, non-overlapping intervals. A single value becomes an
+ * interval with equal bounds. Throws NFT_INVALID for an empty set or an invalid element.
  */
 export function anonymousIntervals(shape: OperandShape, elements: AnonymousElements): Interval[] {
   if (elements.length === 0) throw invalid("anonymous set", "{}");
@@ -29,7 +29,8 @@ export function anonymousIntervals(shape: OperandShape, elements: AnonymousEleme
         const key = shape.encode(element);
         return { first: key, last: key };
       }
-      if (shape.order !== "big" && shape.bytes > 1) throw invalid("range of a value in host order", element.first);
+      if (shape.order !== "big" && shape.bytes > 1)
+        throw invalid("range on a host-byte-order field, starting at", element.first);
       const interval = { first: shape.encode(element.first), last: shape.encode(element.last) };
       if (compareBytes(interval.first, interval.last) > 0) throw invalid("range", `${element.first}-${element.last}`);
       return interval;
@@ -38,9 +39,9 @@ export function anonymousIntervals(shape: OperandShape, elements: AnonymousEleme
   );
 }
 
-/** Single values stay single: only a set that has ranges in it is one of ranges. */
-function mergeValues(intervals: readonly Interval[], ranges: boolean): Interval[] {
-  if (ranges) return mergeIntervals(intervals);
+/** Sorts and deduplicates intervals. Adjacent values are merged only if the set already contains a range. */
+function mergeValues(intervals: readonly Interval[], hasRanges: boolean): Interval[] {
+  if (hasRanges) return mergeIntervals(intervals);
   const sorted = [...intervals].sort((a, b) => compareBytes(a.first, b.first));
   return sorted.filter(
     (interval, i) => i === 0 || compareBytes(interval.first, sorted[i - 1]?.first ?? interval.first) !== 0,
@@ -66,10 +67,10 @@ export function anonymousSet(shape: OperandShape, intervals: readonly Interval[]
   };
 }
 
-/** What stands for the set in the key of its rule: equal for equal contents. */
+/** Returns the canonical text of an anonymous set for use in a rule key. Sets with equal contents have equal text. */
 export function anonymousSetKey(set: Pick<AnonymousSet, "datatype" | "interval" | "elements">): string {
   const elements = [...set.elements].sort((a, b) => compareBytes(a.key, b.key) || Number(b.end) - Number(a.end));
-  // An end before every start means nothing; nft writes one at zero.
+  // nft adds an end marker at key zero. An end marker before the first interval has no effect, so ignore it.
   while (elements[0]?.end === true) elements.shift();
   const text = elements.map((element) => `${hex(element.key)}${element.end ? "!" : ""}`).join(",");
   return `{${set.datatype}${set.interval ? " interval" : ""} ${text}}`;

@@ -9,21 +9,21 @@ import { loadOperand, type RuleBuilder } from "./rule-builder.ts";
 import { type OperandShape, operandParts, operandShape } from "./operand-shape.ts";
 
 type Match = Extract<Statement, { kind: "match" }>;
-type Single = Exclude<Operand, { kind: "concat" }>;
+type SingleOperand = Exclude<Operand, { kind: "concat" }>;
 
 export const ANONYMOUS_SET_NAME = "__set%d";
 
-/** Compiles one match: loads what it looks at into register 1, then compares. */
+/** Compiles a match into expressions that load the operand into register 1 and compare it. */
 export function compileMatch(builder: RuleBuilder, match: Match): void {
   const { left, right, op } = match;
   if (right.kind === "set") {
     if (operandParts(left).some((part) => operandShape(part).field !== undefined))
-      throw invalid("set lookup of a bit field in", right.name);
+      throw invalid("set lookup: a bit field cannot be looked up in set", right.name);
     loadOperand(builder, left);
     builder.expressions.push({ name: "lookup", sreg: REG_1, set: right.name, map: false, inverted: op === "!=" });
     return;
   }
-  if (left.kind === "concat") throw invalid("concatenation beside", right.kind);
+  if (left.kind === "concat") throw invalid("match: a concatenation requires a named set, but got", right.kind);
   const negated = op === "!=";
   switch (right.kind) {
     case "value":
@@ -39,8 +39,8 @@ export function compileMatch(builder: RuleBuilder, match: Match): void {
       compileMasked(builder, left, right, negated);
       return;
     case "range": {
-      const shape = single(builder, left);
-      if (shape.order !== "big") throw invalid("range of a value in host order", right.first);
+      const shape = loadWholeOperand(builder, left);
+      if (shape.order !== "big") throw invalid("range on a host-byte-order field, starting at", right.first);
       const [first, last] = [shape.encode(right.first), shape.encode(right.last)];
       if (right.first > right.last) throw invalid("range", `${right.first}-${right.last}`);
       compareRange(builder, first, last, negated);
@@ -54,10 +54,11 @@ export function compileMatch(builder: RuleBuilder, match: Match): void {
   }
 }
 
-/** Loads an operand of which all bits count. */
-function single(builder: RuleBuilder, left: Single): OperandShape {
+/** Loads an operand that occupies whole bytes. Throws NFT_INVALID for a bit field such as DSCP. */
+function loadWholeOperand(builder: RuleBuilder, left: SingleOperand): OperandShape {
   const shape = operandShape(left);
-  if (shape.field !== undefined) throw invalid("comparison of a bit field, only values can be compared:", left.kind);
+  if (shape.field !== undefined)
+    throw invalid("match: a bit field supports only single values; operand kind", left.kind);
   loadOperand(builder, left);
   return shape;
 }
@@ -86,13 +87,13 @@ function compareRange(builder: RuleBuilder, first: Uint8Array, last: Uint8Array,
     );
 }
 
-function compileValue(builder: RuleBuilder, left: Single, value: string | number, negated: boolean): void {
+function compileValue(builder: RuleBuilder, left: SingleOperand, value: string | number, negated: boolean): void {
   const shape = operandShape(left);
   loadOperand(builder, left);
   if (shape.field === undefined) {
     const data = shape.encode(value);
     compare(builder, data, negated);
-    if (!negated) remember(builder, left, data[0] ?? 0);
+    if (!negated) recordProtocol(builder, left, data[0] ?? 0);
     if (!negated && left.kind === "payload" && left.field === "ether type") builder.etherType = value;
     return;
   }
@@ -102,25 +103,26 @@ function compileValue(builder: RuleBuilder, left: Single, value: string | number
   compare(builder, bigEndian(number << shape.field.shift, shape.bytes), negated);
 }
 
-/** What later statements of the rule may rely on. */
-function remember(builder: RuleBuilder, left: Single, value: number): void {
+/** Records a matched protocol, so that later statements in the rule do not add an implicit protocol match. */
+function recordProtocol(builder: RuleBuilder, left: SingleOperand, value: number): void {
   if (left.kind !== "meta") return;
   if (left.key === "l4proto") builder.l4proto = value;
   else if (left.key === "nfproto") builder.nfproto = value;
 }
 
-/** A prefix of whole bytes is compared by loading only those; others are masked. A /0 masks everything away. */
-function compileCidr(builder: RuleBuilder, left: Single, text: string, negated: boolean): void {
+/** Compiles a CIDR match. A byte-aligned prefix loads only its own bytes; other lengths, including /0, use a mask. */
+function compileCidr(builder: RuleBuilder, left: SingleOperand, text: string, negated: boolean): void {
   const cidr = parseCidr(text);
   if (cidr === undefined) throw invalid("CIDR", text);
   const shape = operandShape(left);
   const address = addressBytes(maskCidr(cidr));
-  if (shape.bytes !== address.length || shape.order !== "big") throw invalid("CIDR of another family", text);
+  if (shape.bytes !== address.length || shape.order !== "big")
+    throw invalid("match: the operand is not an address in the same family as CIDR", text);
   loadOperand(builder, left);
   const wholeBytes = cidr.prefixLength / 8;
   if (cidr.prefixLength > 0 && Number.isInteger(wholeBytes)) {
     const load = builder.expressions.pop();
-    if (load?.name !== "payload") throw invalid("CIDR beside", left.kind);
+    if (load?.name !== "payload") throw invalid("match: a CIDR requires a payload operand, but got", left.kind);
     builder.expressions.push({ ...load, length: wholeBytes });
     compare(builder, address.subarray(0, wholeBytes), negated);
     return;
@@ -131,8 +133,8 @@ function compileCidr(builder: RuleBuilder, left: Single, text: string, negated: 
   compare(builder, address, negated);
 }
 
-function compilePrefix(builder: RuleBuilder, left: Single, prefix: string, negated: boolean): void {
-  const shape = single(builder, left);
+function compilePrefix(builder: RuleBuilder, left: SingleOperand, prefix: string, negated: boolean): void {
+  const shape = loadWholeOperand(builder, left);
   const bytes = Buffer.from(prefix, "utf8");
   if (shape.bytes !== 16 || shape.order !== "host" || bytes.length === 0 || bytes.length > 15)
     throw invalid("interface prefix", prefix);
@@ -141,11 +143,11 @@ function compilePrefix(builder: RuleBuilder, left: Single, prefix: string, negat
 
 function compileMasked(
   builder: RuleBuilder,
-  left: Single,
+  left: SingleOperand,
   right: { readonly mask: number; readonly value: number },
   negated: boolean,
 ): void {
-  const shape = single(builder, left);
+  const shape = loadWholeOperand(builder, left);
   const encode = (value: number): Uint8Array =>
     shape.order === "big" ? bigEndian(value >>> 0, shape.bytes) : littleEndian(value >>> 0, shape.bytes);
   if (shape.bytes > 4 || (shape.bytes < 4 && right.mask >>> (shape.bytes * 8) !== 0))
@@ -156,19 +158,19 @@ function compileMasked(
 
 function compileAnonymous(
   builder: RuleBuilder,
-  left: Single,
+  left: SingleOperand,
   elements: Extract<Match["right"], { kind: "anonymous" }>["elements"],
   negated: boolean,
 ): void {
-  const shape = single(builder, left);
+  const shape = loadWholeOperand(builder, left);
   const intervals = anonymousIntervals(shape, elements);
   const [only] = intervals;
-  // A set of one is a comparison.
+  // A set with a single element compiles to a plain comparison, as in nft.
   if (intervals.length === 1 && only !== undefined) {
     if (!isSingle(only)) compareRange(builder, only.first, only.last, negated);
     else {
       compare(builder, only.first, negated);
-      if (!negated) remember(builder, left, only.first[0] ?? 0);
+      if (!negated) recordProtocol(builder, left, only.first[0] ?? 0);
     }
     return;
   }

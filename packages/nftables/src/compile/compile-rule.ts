@@ -13,7 +13,7 @@ import { compileMatch } from "./compile-match.ts";
 import { rejectExpression } from "./compile-reject.ts";
 import { loadOperand, type RuleBuilder } from "./rule-builder.ts";
 
-/** A rule as the kernel takes it. A lookup in an anonymous set has its index in `sets` as `setId`. */
+/** A rule compiled to kernel expressions. The `setId` of an anonymous set lookup is an index into `sets`. */
 export interface CompiledRule {
   readonly expressions: readonly Expression[];
   readonly sets: readonly AnonymousSet[];
@@ -21,13 +21,12 @@ export interface CompiledRule {
 
 const UNIT_SECONDS = { second: 1, minute: 60, hour: 3600, day: 86400 } as const;
 const LOG_LEVEL = { warn: 4, info: 6 } as const;
-/** NF_LOG_PREFIXLEN less the NUL. */
+/** Maximum log prefix length: NF_LOG_PREFIXLEN minus the terminating NUL. */
 const MAX_LOG_PREFIX_BYTES = 127;
 
 /**
- * Turns a rule into kernel expressions: what nft would make of the same rule, with the one dependency that nft adds by
- * itself (an `icmp type` match means that the protocol is ICMP; in `inet` tables, an `ip saddr` match means IPv4).
- * Throws NFT_INVALID.
+ * Compiles a rule into the same kernel expressions that nft would generate, including implicit protocol matches: `icmp
+ * type` implies ICMP, and `ip saddr` implies IPv4 in an `inet` table. Throws NFT_INVALID for an invalid rule.
  */
 export function compileRule(rule: RuleState, family: TableFamily): CompiledRule {
   const builder: RuleBuilder = { family, expressions: [], sets: [], l4proto: undefined, nfproto: undefined };
@@ -35,8 +34,8 @@ export function compileRule(rule: RuleState, family: TableFamily): CompiledRule 
   return builder;
 }
 
-/** The expressions of a statement that does not depend on the others of its rule. Throws NFT_INVALID. */
-export function compileOne(statement: Statement, family: TableFamily): readonly Expression[] {
+/** Compiles a statement that does not depend on the rest of its rule. Throws NFT_INVALID for an invalid statement. */
+export function compileStandalone(statement: Statement, family: TableFamily): readonly Expression[] {
   const builder: RuleBuilder = { family, expressions: [], sets: [], l4proto: undefined, nfproto: undefined };
   compileStatement(builder, statement);
   return builder.expressions;
@@ -122,8 +121,8 @@ function compileSetMark(out: Expression[], mask: number, value: number): void {
   out.push({ name: "meta", direction: "set", key: META_KEY.mark, register: REG_1 });
 }
 
-function checkUint32(what: string, value: number): void {
-  if (value >>> 0 !== value) throw invalid(what, value);
+function checkUint32(label: string, value: number): void {
+  if (value >>> 0 !== value) throw invalid(label, value);
 }
 
 function checkPrefix(prefix: string): void {
@@ -153,7 +152,10 @@ function compileNat(out: Expression[], statement: Extract<Statement, { kind: "na
   });
 }
 
-/** Puts a range of ports into the 16-byte registers after `used` ones; 0 and 0 when there is none. */
+/**
+ * Loads a port range into the 16-byte registers that follow the first `used` registers. Returns the two register
+ * numbers, or zeros if there is no range.
+ */
 function loadPorts(
   out: Expression[],
   used: number,
@@ -170,12 +172,12 @@ function loadPorts(
   return { first, last: first + 1 };
 }
 
-/** The two bytes at the header's start hold the DSCP of both families; only IPv4 has a checksum to mend. */
+/** Rewrites the DSCP bits in the first two bytes of the IP header. Only IPv4 has a header checksum to update. */
 function compileSetDscp(out: Expression[], family: 4 | 6, dscp: number): void {
   if (!Number.isInteger(dscp) || dscp < 0 || dscp > 63) throw invalid("DSCP", dscp);
-  const at = { register: REG_1, base: "network", offset: 0, length: 2 } as const;
+  const location = { register: REG_1, base: "network", offset: 0, length: 2 } as const;
   out.push(
-    { name: "payload", direction: "load", ...at },
+    { name: "payload", direction: "load", ...location },
     {
       name: "bitwise",
       sreg: REG_1,
@@ -184,6 +186,6 @@ function compileSetDscp(out: Expression[], family: 4 | 6, dscp: number): void {
       xor: bigEndian(family === 4 ? dscp << 2 : dscp << 6, 2),
       op: 0,
     },
-    { name: "payload", direction: "write", ...at, ...(family === 4 ? { checksumOffset: 10 } : {}) },
+    { name: "payload", direction: "write", ...location, ...(family === 4 ? { checksumOffset: 10 } : {}) },
   );
 }

@@ -10,45 +10,45 @@ import { bigEndian, ifnameBytes, littleEndian } from "../wire/bytes.ts";
 import { DATATYPE } from "../wire/datatype.ts";
 import { protocolNumber } from "../wire/protocol.ts";
 
-/** What a match can look at, in bytes: how it gets into a register, and what a value of it looks like there. */
+/** Describes how to load a match operand into a register and how to encode values for comparison with it. */
 export interface OperandShape {
   readonly load: (register: number) => Expression;
-  /** Bytes in the register. */
+  /** The size of the loaded value in bytes. */
   readonly bytes: number;
   readonly order: "big" | "host";
   readonly datatype: number;
-  /** Where only some bits of what is loaded count: the bits, and how far a value is shifted up to them. */
+  /** For a bit field, the mask of its bits and the left shift that aligns a value with them. */
   readonly field?: { readonly mask: Uint8Array; readonly shift: number };
-  /** Throws NFT_INVALID. */
+  /** Encodes a literal in the operand's size and byte order. Throws NFT_INVALID for an invalid value. */
   readonly encode: (value: Literal) => Uint8Array;
-  /** The packet must be of this network protocol for the load to make sense (matters in `inet` tables). */
+  /** The IP version that the rule must match before it loads this operand. */
   readonly network?: 4 | 6;
-  /** The packet must be of this transport protocol. */
+  /** The transport protocol number that the rule must match before it loads this operand. */
   readonly transport?: number;
 }
 
 type Order = "big" | "host";
 
-function unsigned(what: string, bytes: number, order: Order): (value: Literal) => Uint8Array {
+function unsignedEncoder(label: string, bytes: number, order: Order): (value: Literal) => Uint8Array {
   const max = 256 ** bytes - 1;
   return (value) => {
     const number = typeof value === "number" ? value : /^(0x[0-9a-fA-F]+|[0-9]+)$/.test(value) ? Number(value) : -1;
-    if (!Number.isInteger(number) || number < 0 || number > max) throw invalid(what, value);
+    if (!Number.isInteger(number) || number < 0 || number > max) throw invalid(label, value);
     return order === "big" ? bigEndian(number, bytes) : littleEndian(number, bytes);
   };
 }
 
-function named(
-  what: string,
+function enumEncoder(
+  label: string,
   names: Readonly<Record<string, number>>,
   bytes: number,
   order: Order,
 ): (value: Literal) => Uint8Array {
-  const plain = unsigned(what, bytes, order);
-  return (value) => plain(typeof value === "string" ? (names[value] ?? value) : value);
+  const encodeNumber = unsignedEncoder(label, bytes, order);
+  return (value) => encodeNumber(typeof value === "string" ? (names[value] ?? value) : value);
 }
 
-function address(family: 4 | 6): (value: Literal) => Uint8Array {
+function addressEncoder(family: 4 | 6): (value: Literal) => Uint8Array {
   return (value) => {
     const parsed = parseAddress(String(value));
     if (parsed?.family !== family) throw invalid(`IPv${family} address`, value);
@@ -79,15 +79,15 @@ function payload(
   offset: number,
   bytes: number,
   datatype: number,
-  more: Partial<Pick<OperandShape, "encode" | "field" | "network" | "transport">> = {},
+  overrides: Partial<Pick<OperandShape, "encode" | "field" | "network" | "transport">> = {},
 ): OperandShape {
   return {
     load: (register) => ({ name: "payload", direction: "load", register, base, offset, length: bytes }),
     bytes,
     order: "big",
     datatype,
-    encode: unsigned("value", bytes, "big"),
-    ...more,
+    encode: unsignedEncoder("value", bytes, "big"),
+    ...overrides,
   };
 }
 
@@ -97,27 +97,27 @@ const ICMPV6 = 58;
 const PAYLOADS: Readonly<Record<PayloadField, OperandShape>> = {
   "ether saddr": payload("link", 6, 6, DATATYPE.ether_addr, { encode: macAddress }),
   "ether type": payload("link", 12, 2, DATATYPE.ether_type, {
-    encode: named("EtherType", { ip: 0x0800, arp: 0x0806, ip6: 0x86dd }, 2, "big"),
+    encode: enumEncoder("EtherType", { ip: 0x0800, arp: 0x0806, ip6: 0x86dd }, 2, "big"),
   }),
-  "ip saddr": payload("network", 12, 4, DATATYPE.ipv4_addr, { encode: address(4), network: 4 }),
-  "ip daddr": payload("network", 16, 4, DATATYPE.ipv4_addr, { encode: address(4), network: 4 }),
-  "ip6 saddr": payload("network", 8, 16, DATATYPE.ipv6_addr, { encode: address(6), network: 6 }),
-  "ip6 daddr": payload("network", 24, 16, DATATYPE.ipv6_addr, { encode: address(6), network: 6 }),
+  "ip saddr": payload("network", 12, 4, DATATYPE.ipv4_addr, { encode: addressEncoder(4), network: 4 }),
+  "ip daddr": payload("network", 16, 4, DATATYPE.ipv4_addr, { encode: addressEncoder(4), network: 4 }),
+  "ip6 saddr": payload("network", 8, 16, DATATYPE.ipv6_addr, { encode: addressEncoder(6), network: 6 }),
+  "ip6 daddr": payload("network", 24, 16, DATATYPE.ipv6_addr, { encode: addressEncoder(6), network: 6 }),
   "th sport": payload("transport", 0, 2, DATATYPE.inet_service),
   "th dport": payload("transport", 2, 2, DATATYPE.inet_service),
   "icmp type": payload("transport", 0, 1, DATATYPE.icmp_type, { transport: ICMP }),
   "icmpv6 type": payload("transport", 0, 1, DATATYPE.icmpv6_type, { transport: ICMPV6 }),
   "icmp type-code": payload("transport", 0, 2, DATATYPE.integer),
-  "icmpv6 taddr": payload("transport", 8, 16, DATATYPE.integer, { encode: address(6) }),
+  "icmpv6 taddr": payload("transport", 8, 16, DATATYPE.integer, { encode: addressEncoder(6) }),
   "ip dscp": payload("network", 1, 1, DATATYPE.dscp, { network: 4, field: { mask: Uint8Array.of(0xfc), shift: 2 } }),
   "ip6 dscp": payload("network", 0, 2, DATATYPE.dscp, {
     network: 6,
     field: { mask: Uint8Array.of(0x0f, 0xc0), shift: 6 },
   }),
   "arp operation": payload("network", 6, 2, DATATYPE.arp_op, {
-    encode: named("ARP operation", { request: 1, reply: 2 }, 2, "big"),
+    encode: enumEncoder("ARP operation", { request: 1, reply: 2 }, 2, "big"),
   }),
-  "arp saddr ip": payload("network", 14, 4, DATATYPE.ipv4_addr, { encode: address(4) }),
+  "arp saddr ip": payload("network", 14, 4, DATATYPE.ipv4_addr, { encode: addressEncoder(4) }),
 };
 
 function meta(key: MetaKey, bytes: number, datatype: number, encode: OperandShape["encode"]): OperandShape {
@@ -131,11 +131,11 @@ function meta(key: MetaKey, bytes: number, datatype: number, encode: OperandShap
 }
 
 const METAS: Readonly<Record<MetaKey, OperandShape>> = {
-  mark: meta("mark", 4, DATATYPE.mark, unsigned("mark", 4, "host")),
+  mark: meta("mark", 4, DATATYPE.mark, unsignedEncoder("mark", 4, "host")),
   iifname: meta("iifname", 16, DATATYPE.ifname, interfaceName),
   oifname: meta("oifname", 16, DATATYPE.ifname, interfaceName),
   l4proto: meta("l4proto", 1, DATATYPE.inet_proto, protocol),
-  nfproto: meta("nfproto", 1, DATATYPE.nfproto, named("network protocol", { ipv4: 2, ipv6: 10 }, 1, "big")),
+  nfproto: meta("nfproto", 1, DATATYPE.nfproto, enumEncoder("network protocol", { ipv4: 2, ipv6: 10 }, 1, "big")),
 };
 
 function ct(key: CtKey, bytes: number, datatype: number, encode: OperandShape["encode"]): OperandShape {
@@ -149,13 +149,13 @@ function ct(key: CtKey, bytes: number, datatype: number, encode: OperandShape["e
 }
 
 const CTS: Readonly<Record<CtKey, OperandShape>> = {
-  state: ct("state", 4, DATATYPE.ct_state, unsigned("ct state", 4, "host")),
-  status: ct("status", 4, DATATYPE.ct_status, unsigned("ct status", 4, "host")),
-  mark: ct("mark", 4, DATATYPE.mark, unsigned("ct mark", 4, "host")),
-  direction: ct("direction", 1, DATATYPE.ct_dir, named("ct direction", { original: 0, reply: 1 }, 1, "host")),
+  state: ct("state", 4, DATATYPE.ct_state, unsignedEncoder("ct state", 4, "host")),
+  status: ct("status", 4, DATATYPE.ct_status, unsignedEncoder("ct status", 4, "host")),
+  mark: ct("mark", 4, DATATYPE.mark, unsignedEncoder("ct mark", 4, "host")),
+  direction: ct("direction", 1, DATATYPE.ct_dir, enumEncoder("ct direction", { original: 0, reply: 1 }, 1, "host")),
 };
 
-/** enum of RTN_ types, linux/rtnetlink.h, under nft's names. */
+/** Route types (RTN_* in linux/rtnetlink.h), keyed by their nft names. */
 export const FIB_TYPES: Readonly<Record<string, number>> = {
   unspec: 0,
   unicast: 1,
@@ -177,11 +177,11 @@ function fib(operand: Extract<Operand, { kind: "fib" }>): OperandShape {
     bytes: 4,
     order: "host",
     datatype: isType ? DATATYPE.fib_addrtype : DATATYPE.iface_index,
-    encode: isType ? named("address type", FIB_TYPES, 4, "host") : unsigned("interface index", 4, "host"),
+    encode: isType ? enumEncoder("address type", FIB_TYPES, 4, "host") : unsignedEncoder("interface index", 4, "host"),
   };
 }
 
-/** The shape of a single operand. A concatenation has none: see {@link operandParts}. */
+/** Returns the encoding of a single operand. Split a concatenation with {@link operandParts} first. */
 export function operandShape(operand: Exclude<Operand, { kind: "concat" }>): OperandShape {
   switch (operand.kind) {
     case "payload":
@@ -197,7 +197,7 @@ export function operandShape(operand: Exclude<Operand, { kind: "concat" }>): Ope
   }
 }
 
-/** The single operands side by side in it. */
+/** Flattens a concatenation into its individual operands. */
 export function operandParts(operand: Operand): Exclude<Operand, { kind: "concat" }>[] {
   if (operand.kind !== "concat") return [operand];
   return operand.parts.flatMap(operandParts);

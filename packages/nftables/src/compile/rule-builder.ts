@@ -8,7 +8,7 @@ import { REG_1, registerAt } from "../wire/register.ts";
 import type { AnonymousSet } from "./anonymous-set.ts";
 import { type OperandShape, operandParts, operandShape } from "./operand-shape.ts";
 
-/** What is being built, and what the rule is known to have matched so far. */
+/** The compiler state for one rule: the output so far and the protocols that the rule has already matched. */
 export interface RuleBuilder {
   readonly family: TableFamily;
   readonly expressions: Expression[];
@@ -19,8 +19,8 @@ export interface RuleBuilder {
 }
 
 /**
- * Loads an operand, the fields of a concatenation side by side from register 1 on, each at the next word. Returns the
- * shapes of the fields.
+ * Loads an operand starting at register 1, aligning each field of a concatenation to 4 bytes. Returns the encoding of
+ * each field.
  */
 export function loadOperand(builder: RuleBuilder, operand: Operand): OperandShape[] {
   const shapes = operandParts(operand).map(operandShape);
@@ -33,28 +33,29 @@ export function loadOperand(builder: RuleBuilder, operand: Operand): OperandShap
   return shapes;
 }
 
-/** Adds the protocol matches without which a field is not what its name says, unless the rule has them already. */
+/** Adds the implicit protocol matches that a header field requires, unless the rule already has them. */
 function requireProtocols(builder: RuleBuilder, shape: OperandShape): void {
   if (shape.network !== undefined) requireNetwork(builder, shape.network);
   if (shape.transport !== undefined && builder.l4proto !== shape.transport) {
-    if (builder.l4proto !== undefined) throw invalid("match of another protocol than the rule's", shape.transport);
+    if (builder.l4proto !== undefined)
+      throw invalid("match: an earlier match conflicts with transport protocol", shape.transport);
     matchMeta(builder, META_KEY.l4proto, shape.transport);
     builder.l4proto = shape.transport;
   }
 }
 
 function requireNetwork(builder: RuleBuilder, network: 4 | 6): void {
-  const wanted = network === 4 ? 2 : 10;
+  const nfproto = network === 4 ? 2 : 10;
   if (builder.family === "inet") {
-    if (builder.nfproto === wanted) return;
-    if (builder.nfproto !== undefined) throw invalid("match of another network protocol than the rule's", network);
-    matchMeta(builder, META_KEY.nfproto, wanted);
-    builder.nfproto = wanted;
+    if (builder.nfproto === nfproto) return;
+    if (builder.nfproto !== undefined) throw invalid("match: an earlier match conflicts with IP version", network);
+    matchMeta(builder, META_KEY.nfproto, nfproto);
+    builder.nfproto = nfproto;
   } else if (builder.family === "bridge") {
     if (builder.etherType !== (network === 4 ? "ip" : "ip6"))
-      throw invalid("match in a bridge table without a preceding ether type match: IP version", network);
+      throw invalid("match: a bridge table requires a preceding ether type match for IP version", network);
   } else if ((builder.family === "ip" ? 4 : builder.family === "ip6" ? 6 : 0) !== network)
-    throw invalid(`match in a table of family ${builder.family}: IP version`, network);
+    throw invalid(`match: the ${builder.family} family does not support IP version`, network);
 }
 
 function matchMeta(builder: RuleBuilder, key: number, value: number): void {

@@ -1,45 +1,44 @@
 import type { TableFamily } from "../state.ts";
 import type { Statement } from "../statement.ts";
 
-/** What one statement has been made into, by the family of the table. */
-export interface SharedForms {
-  /** Its expressions as they are written. */
+/** The cached encodings of a shared statement, keyed by table family. */
+export interface EncodingCache {
+  /** The statement's expressions as netlink attributes. */
   readonly bytes: Map<TableFamily, Uint8Array>;
-  /** Its part of a rule's key. */
+  /** The statement's part of the canonical rule key. */
   readonly keys: Map<TableFamily, string>;
 }
 
 /**
- * They hang on the statement itself, where equality and copies do not see them: thousands of entries of a weak map
- * would be gone through at each garbage collection.
+ * The cache is a non-enumerable symbol property of the statement, so copies and equality checks ignore it. A WeakMap
+ * would make every garbage collection scan thousands of entries.
  */
-const FORMS: unique symbol = Symbol("forms of a shared statement");
+const ENCODING_CACHE: unique symbol = Symbol("encoding cache");
 
 interface Shared {
-  readonly [FORMS]?: SharedForms;
+  readonly [ENCODING_CACHE]?: EncodingCache;
 }
 
 /**
- * Tells that this very object stands in many rules: what it encodes to is kept with it, and copied from then on. Nobody
- * may change it any more. For statements whose meaning does not depend on the rest of their rule; others are encoded as
- * ever. Gives the statement back.
+ * Marks a statement object as shared by many rules, so that its encoding is cached, and returns it. The statement must
+ * not be modified afterward. The cache is used only in rules for which {@link areIndependent} is true.
  */
 export function shareStatement<S extends Statement>(statement: S): S {
-  if (sharedForms(statement) === undefined) {
-    const forms: SharedForms = { bytes: new Map(), keys: new Map() };
-    Object.defineProperty(statement, FORMS, { value: forms });
+  if (getEncodingCache(statement) === undefined) {
+    const cache: EncodingCache = { bytes: new Map(), keys: new Map() };
+    Object.defineProperty(statement, ENCODING_CACHE, { value: cache });
   }
   return statement;
 }
 
-/** What is kept of a shared statement; `undefined` for a statement that is not shared. */
-export function sharedForms(statement: Statement): SharedForms | undefined {
-  return (statement as Shared)[FORMS];
+/** Returns the encoding cache of a statement, or `undefined` if the statement is not shared. */
+export function getEncodingCache(statement: Statement): EncodingCache | undefined {
+  return (statement as Shared)[ENCODING_CACHE];
 }
 
 /**
- * True when each statement of a rule can be encoded by itself: none needs an anonymous set, or has to know which protocol
- * the rule has matched so far.
+ * Returns whether each statement of a rule can be encoded separately, which requires that no statement uses an
+ * anonymous set or depends on an earlier protocol match.
  */
 export function areIndependent(statements: readonly Statement[], family: TableFamily): boolean {
   if (family === "inet" || family === "bridge") return false;

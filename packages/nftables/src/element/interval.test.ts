@@ -8,7 +8,7 @@ import { decodeKey, encodeKey, keyFieldsOf, keyShape } from "./key-shape.ts";
 const V4 = keyShape(["ipv4_addr"]);
 const V6 = keyShape(["ipv6_addr"]);
 
-/** Element, then its keys as the kernel takes them; "!" marks an end. */
+/** Each case is an element's text followed by its kernel keys. "!" marks the end of an interval. */
 const ELEMENTS: readonly (readonly [text: string, ...keys: string[]])[] = [
   ["10.0.0.0/24", "0x0a000000", "0x0a000100!"],
   ["10.0.0.1", "0x0a000001", "0x0a000002!"],
@@ -22,7 +22,7 @@ const ELEMENTS: readonly (readonly [text: string, ...keys: string[]])[] = [
 ];
 
 for (const [text, ...keys] of ELEMENTS)
-  test(`parseInterval() and boundaries() of ${text}, and back`, () => {
+  test(`interval ${text} round-trips through its kernel boundaries`, () => {
     const shape = text.includes(":") ? V6 : V4;
     const interval = parseInterval(shape, text);
     const elements = boundaries(interval);
@@ -34,18 +34,18 @@ for (const [text, ...keys] of ELEMENTS)
     assert.equal(formatInterval(shape, interval), text);
   });
 
-test("parseInterval() clears host bits, and writes a full length without it", () => {
+test("parseInterval() clears host bits, and formatInterval() omits a full-length prefix", () => {
   assert.equal(formatInterval(V4, parseInterval(V4, "10.0.0.9/24")), "10.0.0.0/24");
   assert.equal(formatInterval(V4, parseInterval(V4, "10.0.0.9/32")), "10.0.0.9");
   assert.equal(formatInterval(V6, parseInterval(V6, "FD00:0::1/128")), "fd00::1");
 });
 
 for (const bad of ["10.0.0.0/33", "fd00::/8", "10.0.0.9-10.0.0.1", "10.0.0", "", "a-b", "10.0.0.1-"])
-  test(`parseInterval() refuses '${bad}'`, () => {
+  test(`parseInterval() rejects '${bad}'`, () => {
     assert.throws(() => parseInterval(V4, bad), /Invalid set element/);
   });
 
-test("joinBoundaries() takes elements in any order, and leaves ends without a start alone", () => {
+test("joinBoundaries() accepts any order and ignores an end without a start", () => {
   const end = { key: Uint8Array.of(0, 0, 0, 0), end: true };
   const all = [...boundaries(parseInterval(V4, "10.0.0.0/25")), ...boundaries(parseInterval(V4, "10.0.0.128/25")), end];
   const texts = joinBoundaries(all.reverse()).map((interval) => formatInterval(V4, interval));
@@ -73,7 +73,7 @@ test("mergeIntervals() covers the same keys with the fewest ranges", () => {
   );
 });
 
-/** Text, datatype number and bytes (spec/dataplane.md 8.1: 6-bit shifts, each field padded to four bytes). */
+/** Expected key encodings. In a concatenation, each field takes 6 bits of the datatype and is padded to 4 bytes. */
 const KEYS = [
   {
     fields: ["ipv4_addr", "inet_proto", "inet_service"],
@@ -89,7 +89,7 @@ const KEYS = [
 ] as const;
 
 for (const { fields, datatype, text, key } of KEYS)
-  test(`encodeKey() and decodeKey() of '${text}'`, () => {
+  test(`encodeKey() and decodeKey() round-trip '${text}'`, () => {
     const shape = keyShape(fields);
     assert.equal(shape.datatype, datatype);
     assert.deepEqual(keyFieldsOf(datatype), fields);
@@ -97,7 +97,7 @@ for (const { fields, datatype, text, key } of KEYS)
     assert.equal(decodeKey(shape, encodeKey(shape, text)), text);
   });
 
-test("encodeKey() refuses values that are none of the field, and the wrong number of fields", () => {
+test("encodeKey() rejects invalid field values and the wrong number of fields", () => {
   const shape = keyShape(["ipv4_addr", "inet_proto", "inet_service"]);
   for (const bad of [
     "10.0.0.1 . tcp",
@@ -111,7 +111,7 @@ test("encodeKey() refuses values that are none of the field, and the wrong numbe
   assert.throws(() => encodeKey(keyShape(["ifname"]), "sixteen-bytes-xx"), /Invalid set element/);
 });
 
-test("keyFieldsOf() knows only types that we use", () => {
+test("keyFieldsOf() returns undefined for unsupported datatypes", () => {
   assert.equal(keyFieldsOf(9), undefined);
   assert.equal(keyFieldsOf(0), undefined);
   assert.equal(keyFieldsOf((7 << 6) | 9), undefined);

@@ -9,13 +9,13 @@ export interface Interval {
   readonly last: Uint8Array;
 }
 
-/** One element as the kernel keeps it: where a range starts, or (`end`) the first key after one. */
+/** A kernel element of an interval set: the first key of a range or, if `end` is set, the first key after the range. */
 export interface Boundary {
   readonly key: Uint8Array;
   readonly end: boolean;
 }
 
-/** Reads "10.0.0.0/24", "10.0.0.1", or "10.0.0.1-10.0.0.9". Throws NFT_INVALID. */
+/** Parses "10.0.0.0/24", "10.0.0.1" or "10.0.0.1-10.0.0.9". Throws NFT_INVALID for malformed text. */
 export function parseInterval(shape: KeyShape, text: string): Interval {
   const cidr = parseCidr(text);
   if (cidr !== undefined) {
@@ -30,7 +30,7 @@ export function parseInterval(shape: KeyShape, text: string): Interval {
   return { first, last };
 }
 
-/** The canonical text: an address, a CIDR where the range is one, else "first-last". */
+/** Formats an interval canonically: as a single value or CIDR if possible, and otherwise as "first-last". */
 export function formatInterval(shape: KeyShape, interval: Interval): string {
   const field = shape.fields[0];
   if (field === undefined) return "";
@@ -41,7 +41,7 @@ export function formatInterval(shape: KeyShape, interval: Interval): string {
   return length !== undefined && isAddress ? `${first}/${length}` : `${first}-${field.decode(interval.last)}`;
 }
 
-/** Length of the prefix that covers exactly this range, or `undefined`. */
+/** Returns the length of the prefix that covers exactly this range, or `undefined` if the range is not a CIDR. */
 function prefixLength({ first, last }: Interval): number | undefined {
   let length = 0;
   const bits = first.length * 8;
@@ -51,17 +51,17 @@ function prefixLength({ first, last }: Interval): number | undefined {
   return length;
 }
 
-/** The one or two elements that make a range: a range up to the largest key has no end. */
+/** Returns the start and end elements of a range. A range that includes the largest key has no end element. */
 export function boundaries(interval: Interval): Boundary[] {
   const end = successor(interval.last);
   const start = { key: interval.first, end: false };
   return end === undefined ? [start] : [start, { key: end, end: true }];
 }
 
-/** Puts elements read from the kernel, in any order, together again. An end without a start is none of ours. */
-export function joinBoundaries(read: readonly Boundary[]): Interval[] {
-  // At one key, the end of one range comes before the start of the next.
-  const sorted = [...read].sort((a, b) => compareBytes(a.key, b.key) || Number(b.end) - Number(a.end));
+/** Reassembles intervals from kernel elements in any order. An end element without a start is ignored. */
+export function joinBoundaries(elements: readonly Boundary[]): Interval[] {
+  // For adjacent ranges, the end of the first and the start of the second share a key. Sort the end first.
+  const sorted = [...elements].sort((a, b) => compareBytes(a.key, b.key) || Number(b.end) - Number(a.end));
   const intervals: Interval[] = [];
   let first: Uint8Array | undefined;
   for (const boundary of sorted) {
@@ -74,7 +74,7 @@ export function joinBoundaries(read: readonly Boundary[]): Interval[] {
   return intervals;
 }
 
-/** Sorts ranges, and makes one of those that overlap or touch. */
+/** Sorts ranges and merges overlapping or adjacent ranges. */
 export function mergeIntervals(intervals: readonly Interval[]): Interval[] {
   const merged: Interval[] = [];
   for (const next of [...intervals].sort((a, b) => compareBytes(a.first, b.first))) {

@@ -4,18 +4,18 @@ import { bigEndian, ifnameBytes, littleEndian } from "../wire/bytes.ts";
 import { DATATYPE } from "../wire/datatype.ts";
 import { protocolNumber, protocolText } from "../wire/protocol.ts";
 
-/** How one field of a set's key looks in bytes and in text. */
+/** The binary and text encodings of one field of a set key. */
 export interface KeyFieldShape {
   readonly datatype: number;
   readonly bytes: number;
   readonly order: "big" | "host";
-  /** `undefined` for text that is no value of the field. */
+  /** Encodes a field value, or returns `undefined` if the text is invalid. */
   readonly encode: (text: string) => Uint8Array | undefined;
-  /** Canonical text of exactly `bytes` bytes. */
+  /** Returns the canonical text of an encoded field value. */
   readonly decode: (bytes: Uint8Array) => string;
 }
 
-function unsigned(text: string, max: number): number | undefined {
+function parseUnsigned(text: string, max: number): number | undefined {
   if (!/^(0|[1-9][0-9]*)$/.test(text)) return undefined;
   const value = Number(text);
   return value <= max ? value : undefined;
@@ -28,7 +28,7 @@ function encodeAddress(family: 4 | 6): (text: string) => Uint8Array | undefined 
   };
 }
 
-function numberOf(bytes: Uint8Array): number {
+function readBigEndian(bytes: Uint8Array): number {
   let value = 0;
   for (const byte of bytes) value = value * 256 + byte;
   return value;
@@ -64,10 +64,10 @@ const SHAPES: Readonly<Record<KeyField, KeyFieldShape>> = {
     bytes: 2,
     order: "big",
     encode: (text) => {
-      const port = unsigned(text, 0xffff);
+      const port = parseUnsigned(text, 0xffff);
       return port === undefined ? undefined : bigEndian(port, 2);
     },
-    decode: (bytes) => String(numberOf(bytes)),
+    decode: (bytes) => String(readBigEndian(bytes)),
   },
   ifname: {
     datatype: DATATYPE.ifname,
@@ -84,10 +84,10 @@ const SHAPES: Readonly<Record<KeyField, KeyFieldShape>> = {
     bytes: 4,
     order: "host",
     encode: (text) => {
-      const value = /^0x[0-9a-f]{1,8}$/.test(text) ? Number(text) : unsigned(text, 0xffffffff);
+      const value = /^0x[0-9a-f]{1,8}$/.test(text) ? Number(text) : parseUnsigned(text, 0xffffffff);
       return value === undefined ? undefined : littleEndian(value, 4);
     },
-    decode: (bytes) => `0x${numberOf(bytes.slice().reverse()).toString(16).padStart(8, "0")}`,
+    decode: (bytes) => `0x${readBigEndian(bytes.slice().reverse()).toString(16).padStart(8, "0")}`,
   },
 };
 
@@ -95,7 +95,7 @@ export function keyFieldShape(field: KeyField): KeyFieldShape {
   return SHAPES[field];
 }
 
-/** The field with this datatype number, or `undefined` for one that we never use. */
+/** Returns the key field for an nft datatype number, or `undefined` if the datatype is unsupported. */
 export function keyFieldOf(datatype: number): KeyField | undefined {
   for (const [field, shape] of Object.entries(SHAPES)) if (shape.datatype === datatype) return field as KeyField;
   return undefined;

@@ -4,7 +4,7 @@ import type { KeyField } from "../state.ts";
 import { DATATYPE_BITS } from "../wire/datatype.ts";
 import { type KeyFieldShape, keyFieldOf, keyFieldShape } from "./key-field.ts";
 
-/** A whole key: one field, or several, each padded to four bytes. */
+/** The layout of a set key: a single field, or a concatenation of fields that are each padded to four bytes. */
 export interface KeyShape {
   readonly fields: readonly KeyFieldShape[];
   readonly datatype: number;
@@ -27,7 +27,7 @@ export function keyShape(fields: readonly KeyField[]): KeyShape {
   return { fields: shapes, datatype, bytes };
 }
 
-/** The fields of a datatype number read from the kernel; `undefined` when we never use one of them. */
+/** Splits a set's datatype number into key fields. Returns `undefined` if any field is unsupported. */
 export function keyFieldsOf(datatype: number): KeyField[] | undefined {
   const fields: KeyField[] = [];
   for (let rest = datatype; rest > 0; rest >>>= DATATYPE_BITS) {
@@ -38,7 +38,7 @@ export function keyFieldsOf(datatype: number): KeyField[] | undefined {
   return fields.length === 0 ? undefined : fields;
 }
 
-/** The key's bytes of an element's text. Throws NFT_INVALID. */
+/** Encodes the text of a set element as a binary key. Throws NFT_INVALID for invalid text. */
 export function encodeKey(shape: KeyShape, text: string): Uint8Array {
   const [only] = shape.fields;
   if (shape.fields.length === 1 && only !== undefined) {
@@ -49,25 +49,25 @@ export function encodeKey(shape: KeyShape, text: string): Uint8Array {
   const parts = text.split(SEPARATOR);
   if (parts.length !== shape.fields.length) throw invalid("set element", text);
   const key = new Uint8Array(shape.bytes);
-  let at = 0;
+  let offset = 0;
   for (const [i, field] of shape.fields.entries()) {
     const bytes = field.encode(parts[i] ?? "");
     if (bytes === undefined) throw invalid("set element", text);
-    key.set(bytes, at);
-    at += align4(field.bytes);
+    key.set(bytes, offset);
+    offset += align4(field.bytes);
   }
   return key;
 }
 
-/** The canonical text of a key. */
+/** Returns the canonical text of a binary set key. */
 export function decodeKey(shape: KeyShape, key: Uint8Array): string {
   const [only] = shape.fields;
   if (shape.fields.length === 1 && only !== undefined) return only.decode(key);
   const parts: string[] = [];
-  let at = 0;
+  let offset = 0;
   for (const field of shape.fields) {
-    parts.push(field.decode(key.subarray(at, at + field.bytes)));
-    at += align4(field.bytes);
+    parts.push(field.decode(key.subarray(offset, offset + field.bytes)));
+    offset += align4(field.bytes);
   }
   return parts.join(SEPARATOR);
 }

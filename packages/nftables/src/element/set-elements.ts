@@ -6,19 +6,20 @@ import type { Verdict } from "../statement.ts";
 import { boundaries, formatInterval, joinBoundaries, parseInterval } from "./interval.ts";
 import { decodeKey, encodeKey, keyShape, type KeyShape } from "./key-shape.ts";
 
-/** How a foreign element that stands for all other keys is written. */
+/** The text form of a catch-all element, which matches every other key. Only other programs create these elements. */
 const CATCHALL_TEXT = "*";
 
 /**
- * The shape of a set's keys. Throws NFT_INVALID for intervals of concatenations, which cost seconds to change, and for what
- * packets could fill without bound.
+ * Returns the key layout of a set. Throws NFT_INVALID for an interval set with a concatenated key, because the kernel
+ * takes seconds to update such sets.
  */
 export function setKeyShape(set: SetShape): KeyShape {
-  if (set.interval && set.key.length > 1) throw invalid("interval set of a concatenation", set.name);
+  if (set.interval && set.key.length > 1)
+    throw invalid("set: intervals are not supported with a concatenated key in", set.name);
   return keyShape(set.key);
 }
 
-/** The kernel's elements for these texts. Throws NFT_INVALID naming the first bad one. */
+/** Converts set elements from text to kernel form. Throws NFT_INVALID for the first invalid element. */
 export function encodeSetElements(set: SetShape, texts: readonly string[]): KernelElement[] {
   const shape = setKeyShape(set);
   const elements: KernelElement[] = [];
@@ -31,8 +32,8 @@ export function encodeSetElements(set: SetShape, texts: readonly string[]): Kern
 }
 
 /**
- * The addresses of a plain set of IPv4 addresses as numbers, in order; `undefined` for any other set, and where a text is
- * no such address.
+ * Parses the elements of a non-interval IPv4 set into 32-bit integers. Returns `undefined` for other set types or if
+ * any element is not an IPv4 address.
  */
 export function ipv4Words(set: SetShape, texts: readonly string[]): Uint32Array | undefined {
   if (set.interval || set.key.length !== 1 || set.key[0] !== "ipv4_addr") return undefined;
@@ -45,7 +46,7 @@ export function ipv4Words(set: SetShape, texts: readonly string[]): Uint32Array 
   return words;
 }
 
-/** The canonical texts of elements read from the kernel. */
+/** Converts set elements read from the kernel to canonical text. */
 export function decodeSetElements(shape: KeyShape, interval: boolean, elements: readonly KernelElement[]): Set<string> {
   const texts = new Set<string>();
   if (interval) {
@@ -71,7 +72,7 @@ export function encodeMapElements(
   }));
 }
 
-/** A verdict that we have no name for reads as `continue`: it differs from all that is wanted, and is replaced. */
+/** Decodes verdict map elements. An unsupported verdict decodes as `continue`, so that the next plan replaces it. */
 export function decodeMapElements(shape: KeyShape, elements: readonly KernelElement[]): Map<string, Verdict> {
   const verdicts = new Map<string, Verdict>();
   for (const element of elements)

@@ -2,18 +2,18 @@ import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { readValue, writeValue } from "../wire/data-value.ts";
 import { hex } from "../wire/hex.ts";
 
-/** `dreg = (sreg & mask) ^ xor`, over as many bytes as the mask has. */
+/** Computes `dreg = (sreg & mask) ^ xor` over the length of the mask. */
 export interface BitwiseExpression {
   readonly name: "bitwise";
   readonly sreg: number;
   readonly dreg: number;
   readonly mask: Uint8Array;
   readonly xor: Uint8Array;
-  /** Of a foreign rule: a shift, or an operation of later kernels. Ours are 0 (mask and xor). */
+  /** The operation from enum nft_bitwise_ops. Bulrush writes only 0 (mask and XOR); other programs may use shifts. */
   readonly op: number;
 }
 
-/** enum nft_bitwise_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_bitwise_attributes. */
 const NFTA_BITWISE = { SREG: 1, DREG: 2, LEN: 3, MASK: 4, XOR: 5, OP: 6 } as const;
 
 export function writeBitwise(writer: MessageWriter, bitwise: BitwiseExpression): void {

@@ -2,7 +2,7 @@ import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { readValue, writeValue } from "../wire/data-value.ts";
 import { hex } from "../wire/hex.ts";
 
-/** Ends the rule unless `register op data`. Compares as many bytes as `data` has, in memory order. */
+/** Matches if `register op data` is true, comparing `data.length` bytes lexicographically. */
 export interface CmpExpression {
   readonly name: "cmp";
   readonly sreg: number;
@@ -12,9 +12,9 @@ export interface CmpExpression {
 
 type CmpOp = "eq" | "neq" | "lt" | "lte" | "gt" | "gte";
 
-/** enum nft_cmp_ops: the index is the number. */
+/** Names for the kernel's `enum nft_cmp_ops`, indexed by value. */
 const OPS: readonly CmpOp[] = ["eq", "neq", "lt", "lte", "gt", "gte"];
-/** enum nft_cmp_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_cmp_attributes. */
 const NFTA_CMP = { SREG: 1, OP: 2, DATA: 3 } as const;
 
 export function writeCmp(writer: MessageWriter, cmp: CmpExpression): void {

@@ -1,13 +1,13 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Ends the rule unless the connections that came this way number at most (or, `over`, more than) `count`. */
+/** Matches while the rule has at most `count` live connections, or more than `count` if `over` is set. */
 export interface ConnlimitExpression {
   readonly name: "connlimit";
   readonly count: number;
   readonly over: boolean;
 }
 
-/** enum nft_connlimit_attributes, nft_connlimit_flags */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_connlimit_attributes, nft_connlimit_flags. */
 const NFTA_CONNLIMIT = { COUNT: 1, FLAGS: 2 } as const;
 const NFT_CONNLIMIT_F_INV = 1;
 

@@ -1,13 +1,13 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Counts the packets that come so far in the rule. */
+/** Counts the packets and bytes that reach this point in the rule. */
 export interface CounterExpression {
   readonly name: "counter";
   readonly packets: bigint;
   readonly bytes: bigint;
 }
 
-/** enum nft_counter_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_counter_attributes. */
 const NFTA_COUNTER = { BYTES: 1, PACKETS: 2 } as const;
 
 export function writeCounter(writer: MessageWriter, counter: CounterExpression): void {
@@ -25,7 +25,7 @@ export function readCounter(attributes: AttributeReader): CounterExpression {
   return { name: "counter", packets, bytes };
 }
 
-/** The values are left out: they say nothing about what the rule does. */
+/** Returns the canonical text of a counter. Its values are omitted because they do not affect the rule's behavior. */
 export function counterKey(_counter: CounterExpression): string {
   return "counter";
 }

@@ -1,18 +1,20 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Loads a fact about the packet's tracked connection. Without one, only `state` gives a value; else the rule ends. */
+/**
+ * Loads or sets a conntrack field. If the packet has no conntrack entry, loading any field but `state` ends the rule.
+ */
 export interface CtExpression {
   readonly name: "ct";
-  /** See {@link CT_KEY}. */
+  /** The conntrack field, from {@link CT_KEY}. */
   readonly key: number;
   readonly register: number;
   readonly direction: "load" | "set";
 }
 
-/** enum nft_ct_keys */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_ct_keys. */
 export const CT_KEY = { state: 0, direction: 1, status: 2, mark: 3 } as const;
 
-/** enum nft_ct_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_ct_attributes. */
 const NFTA_CT = { DREG: 1, KEY: 2, SREG: 4 } as const;
 
 export function writeCt(writer: MessageWriter, ct: CtExpression): void {

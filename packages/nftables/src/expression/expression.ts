@@ -20,7 +20,7 @@ import { type RangeExpression, rangeKey, readRange, writeRange } from "./range.t
 import { readReject, type RejectExpression, rejectKey, writeReject } from "./reject.ts";
 import { type UnknownExpression, unknownKey } from "./unknown.ts";
 
-/** What the kernel runs: a rule is a list of these. `name` is the kernel's own name for it. */
+/** One instruction of a kernel rule. `name` is the kernel's name for the expression type. */
 export type Expression =
   | BitwiseExpression
   | CmpExpression
@@ -42,7 +42,7 @@ export type Expression =
   | RejectExpression
   | UnknownExpression;
 
-/** enum nft_list_attributes, nft_expr_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_list_attributes, nft_expr_attributes. */
 const NFTA_LIST_ELEM = 1;
 const NFTA_EXPR = { NAME: 1, DATA: 2 } as const;
 
@@ -101,57 +101,60 @@ function writeData(writer: MessageWriter, expression: Expression): void {
   }
 }
 
-/** An expression that was read. The same object may stand in many rules. */
-export interface ReadExpression {
+/** An expression decoded from a rule dump. Instances are cached and shared between rules. */
+export interface DecodedExpression {
   readonly expression: Expression;
-  /** Its {@link expressionKey}; of a lookup, the one with the set's own name. */
+  /** The canonical text from {@link expressionKey}. Lookups use the set's name, even if the set is anonymous. */
   readonly key: string;
 }
 
 /** Reads the expression list of a rule. */
-export function readExpressions(attributes: AttributeReader): ReadExpression[] {
-  const expressions: ReadExpression[] = [];
+export function readExpressions(attributes: AttributeReader): DecodedExpression[] {
+  const expressions: DecodedExpression[] = [];
   while (attributes.next()) if (attributes.type === NFTA_LIST_ELEM) expressions.push(readElement(attributes));
   return expressions;
 }
 
-interface Known {
+interface CacheEntry {
   readonly bytes: Uint8Array;
-  readonly read: ReadExpression;
-  readonly next: Known | undefined;
+  readonly decoded: DecodedExpression;
+  readonly next: CacheEntry | undefined;
 }
 
 /**
- * Expressions that were read before, by a hash of their bytes: the rules of a host are made of few different ones.
- *
- * Invariant: no counters among them, whose bytes are others each time.
+ * Decoded expressions, keyed by a hash of their bytes. A node's rules repeat a small number of distinct expressions.
+ * Counters are not cached because their bytes keep changing.
  */
-const known = new Map<number, Known>();
-const MAX_KNOWN = 8192;
-const MAX_KNOWN_BYTES = 512;
+const decodeCache = new Map<number, CacheEntry>();
+const MAX_CACHE_ENTRIES = 8192;
+const MAX_CACHED_BYTES = 512;
 
-function readElement(element: AttributeReader): ReadExpression {
+function readElement(element: AttributeReader): DecodedExpression {
   const hash = element.hash();
-  const first = known.get(hash);
-  for (let entry = first; entry !== undefined; entry = entry.next) if (element.equals(entry.bytes)) return entry.read;
+  const first = decodeCache.get(hash);
+  for (let entry = first; entry !== undefined; entry = entry.next)
+    if (element.equals(entry.bytes)) return entry.decoded;
   const expression = readExpression(element.nested());
-  const read = { expression, key: expressionKey(expression, ({ set }) => `@${set}`) };
-  if (expression.name === "counter" || expression.name === "unknown" || element.length > MAX_KNOWN_BYTES) return read;
-  if (known.size >= MAX_KNOWN) known.clear();
-  known.set(hash, { bytes: element.bytes().slice(), read, next: known.get(hash) });
-  return read;
+  const decoded = { expression, key: expressionKey(expression, ({ set }) => `@${set}`) };
+  if (expression.name === "counter" || expression.name === "unknown" || element.length > MAX_CACHED_BYTES)
+    return decoded;
+  if (decodeCache.size >= MAX_CACHE_ENTRIES) decodeCache.clear();
+  decodeCache.set(hash, { bytes: element.bytes().slice(), decoded, next: decodeCache.get(hash) });
+  return decoded;
 }
 
 interface Reader {
   readonly read: (attributes: AttributeReader) => Expression;
-  /** Attribute types that `read` understands, a bit each. With any other in it, the expression is not one of ours. */
-  readonly known: number;
+  /**
+   * A bitmask of the attribute types that `read` supports. An expression with any other attribute decodes as "unknown".
+   */
+  readonly supportedTypes: number;
 }
 
 function reader(read: Reader["read"], ...types: readonly number[]): Reader {
-  let known = 0;
-  for (const type of types) known |= 1 << type;
-  return { read, known };
+  let supportedTypes = 0;
+  for (const type of types) supportedTypes |= 1 << type;
+  return { read, supportedTypes };
 }
 
 const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
@@ -177,13 +180,13 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
 
 function readExpression(attributes: AttributeReader): Expression {
   let kernelName = "";
-  // The kernel puts the name first.
+  // The kernel always sends NFTA_EXPR_NAME before NFTA_EXPR_DATA.
   while (attributes.next()) {
     if (attributes.type === NFTA_EXPR.NAME) kernelName = attributes.string();
     else if (attributes.type === NFTA_EXPR.DATA) {
-      const found = READERS.get(kernelName);
-      if (found !== undefined && (attributeTypes(attributes.nested()) & ~found.known) === 0)
-        return found.read(attributes.nested());
+      const decoder = READERS.get(kernelName);
+      if (decoder !== undefined && (attributeTypes(attributes.nested()) & ~decoder.supportedTypes) === 0)
+        return decoder.read(attributes.nested());
       return { name: "unknown", kernelName, data: attributes.bytes().slice() };
     }
   }
@@ -196,10 +199,7 @@ function attributeTypes(attributes: AttributeReader): number {
   return types;
 }
 
-/**
- * The expression in canonical text: equal for two expressions that do the same. `setText` gives what stands for the
- * set of a lookup.
- */
+/** Returns the canonical text of an expression, for comparing rules. `setText` formats the set of a lookup. */
 export function expressionKey(expression: Expression, setText: (lookup: LookupExpression) => string): string {
   switch (expression.name) {
     case "bitwise":

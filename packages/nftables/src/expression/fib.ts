@@ -1,21 +1,21 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Looks an address of the packet up in the routing table. */
+/** Looks up the packet's source or destination address in the routing table. */
 export interface FibExpression {
   readonly name: "fib";
   readonly dreg: number;
-  /** See {@link FIB_RESULT}. */
+  /** The lookup result to load, from {@link FIB_RESULT}. */
   readonly result: number;
-  /** Bits of {@link FIB_FLAG}. */
+  /** The packet fields to use in the route lookup, as a bitmask of {@link FIB_FLAG}. */
   readonly flags: number;
 }
 
-/** enum nft_fib_result */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_fib_result. */
 export const FIB_RESULT = { oif: 1, type: 3 } as const;
-/** enum nft_fib_flags */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_fib_flags. */
 export const FIB_FLAG = { saddr: 1, daddr: 2, mark: 4, iif: 8, oif: 16 } as const;
 
-/** enum nft_fib_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_fib_attributes. */
 const NFTA_FIB = { DREG: 1, RESULT: 2, FLAGS: 3 } as const;
 
 export function writeFib(writer: MessageWriter, fib: FibExpression): void {

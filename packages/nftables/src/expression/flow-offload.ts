@@ -1,12 +1,12 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Hands the packet's connection to a flowtable of the same table. */
+/** Offloads the packet's connection to a flowtable in the same table. */
 export interface FlowOffloadExpression {
   readonly name: "flow_offload";
   readonly flowtable: string;
 }
 
-/** enum nft_offload_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_offload_attributes. */
 const NFTA_FLOW_TABLE_NAME = 1;
 
 export function writeFlowOffload(writer: MessageWriter, offload: FlowOffloadExpression): void {

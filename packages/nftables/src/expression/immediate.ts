@@ -3,15 +3,15 @@ import type { Verdict } from "../statement.ts";
 import { readData, verdictText, writeValue, writeVerdict } from "../wire/data-value.ts";
 import { hex } from "../wire/hex.ts";
 
-/** Puts a constant into a register; a verdict goes into register 0 and ends the rule with it. */
+/** Loads a constant into a register. A verdict is loaded into register 0, which ends the rule. */
 export interface ImmediateExpression {
   readonly name: "immediate";
   readonly dreg: number;
-  /** `undefined`: a verdict of a foreign rule that we have no name for. */
+  /** The constant or verdict, or `undefined` for an unsupported verdict written by another program. */
   readonly data: Uint8Array | Verdict | undefined;
 }
 
-/** enum nft_immediate_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_immediate_attributes. */
 const NFTA_IMMEDIATE = { DREG: 1, DATA: 2 } as const;
 
 export function writeImmediate(writer: MessageWriter, immediate: ImmediateExpression): void {

@@ -1,18 +1,18 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Ends the rule unless packets come slower (or, `over`, faster) than the rate. */
+/** Matches while traffic is under the rate limit, or above the limit if `over` is set. */
 export interface LimitExpression {
   readonly name: "limit";
   readonly rate: number;
-  /** Seconds of the rate's unit. */
+  /** The length of the rate's time unit in seconds. */
   readonly unitSeconds: number;
   readonly burst: number;
   readonly over: boolean;
-  /** Of a foreign rule: bytes, not packets. */
+  /** Whether the rate counts bytes instead of packets. Bulrush writes only packet limits. */
   readonly bytes: boolean;
 }
 
-/** enum nft_limit_attributes, nft_limit_type, nft_limit_flags */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_limit_attributes, nft_limit_type, nft_limit_flags. */
 const NFTA_LIMIT = { RATE: 1, UNIT: 2, BURST: 3, TYPE: 4, FLAGS: 5 } as const;
 const NFT_LIMIT_PKT_BYTES = 1;
 const NFT_LIMIT_F_INV = 1;

@@ -1,18 +1,18 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Logs the packet: to the kernel's log at a level, or to a netlink group. */
+/** Logs the packet to the kernel log or to an NFLOG group. */
 export interface LogExpression {
   readonly name: "log";
   readonly prefix: string;
   readonly target:
     | { readonly kind: "level"; readonly level: number }
-    /** `snaplen` 0: whole packets. */
+    /** An NFLOG group. A `snaplen` of 0 copies the whole packet. */
     | { readonly kind: "group"; readonly group: number; readonly snaplen: number };
 }
 
-/** enum nft_log_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_log_attributes. */
 const NFTA_LOG = { GROUP: 1, PREFIX: 2, SNAPLEN: 3, QTHRESHOLD: 4, LEVEL: 5 } as const;
-/** LOGLEVEL_WARNING: what a rule without level means. */
+/** The kernel's default log level, LOGLEVEL_WARNING. */
 const DEFAULT_LEVEL = 4;
 
 export function writeLog(writer: MessageWriter, log: LogExpression): void {
@@ -45,6 +45,7 @@ export function readLog(attributes: AttributeReader): LogExpression {
 
 export function logKey(log: LogExpression): string {
   const { target } = log;
-  const where = target.kind === "level" ? `level ${target.level}` : `group ${target.group} snaplen ${target.snaplen}`;
-  return `log ${JSON.stringify(log.prefix)} ${where}`;
+  const destination =
+    target.kind === "level" ? `level ${target.level}` : `group ${target.group} snaplen ${target.snaplen}`;
+  return `log ${JSON.stringify(log.prefix)} ${destination}`;
 }

@@ -1,20 +1,20 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { REG_VERDICT } from "../wire/register.ts";
 
-/** Ends the rule unless the register's value is in the set (or not in it); of a map, carries out the verdict found. */
+/** Tests whether a register's value is in a set. For a verdict map, applies the verdict of the matching element. */
 export interface LookupExpression {
   readonly name: "lookup";
   readonly sreg: number;
-  /** A named set. For an anonymous one the template "__set%d" when written, its own name when read. */
+  /** The set name. An anonymous set is written as the template "__set%d" and read back with its generated name. */
   readonly set: string;
-  /** Links an anonymous set to its making in the same batch. */
+  /** The ID of an anonymous set created earlier in the same batch. */
   readonly setId?: number;
-  /** The set is a verdict map. */
+  /** Whether the set is a verdict map. */
   readonly map: boolean;
   readonly inverted: boolean;
 }
 
-/** enum nft_lookup_attributes, nft_lookup_flags */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_lookup_attributes, nft_lookup_flags. */
 const NFTA_LOOKUP = { SET: 1, SREG: 2, DREG: 3, SET_ID: 4, FLAGS: 5 } as const;
 const NFT_LOOKUP_F_INV = 1;
 
@@ -40,7 +40,7 @@ export function readLookup(attributes: AttributeReader): LookupExpression {
   return { name: "lookup", sreg, set, map, inverted };
 }
 
-/** `set` stands for the set: its name, or the contents of an anonymous one. */
+/** Returns the canonical text of a lookup. `set` is the set's name, or its contents if the set is anonymous. */
 export function lookupKey(lookup: LookupExpression, set: string): string {
   return `lookup ${lookup.sreg} ${set}${lookup.map ? " map" : ""}${lookup.inverted ? " inverted" : ""}`;
 }

@@ -1,16 +1,16 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Rewrites the connection's source to an address of the device that it leaves by. */
+/** Rewrites the connection's source address to an address of the outgoing interface. */
 export interface MasqExpression {
   readonly name: "masq";
-  /** NF_NAT_RANGE_ flags but those that follow from the ports: fully-random 0x10. */
+  /** NF_NAT_RANGE_* flags, such as fully-random (0x10), excluding the flags implied by the port range. */
   readonly flags: number;
-  /** Registers of the first and last port; 0 when ports are left to the kernel. */
+  /** The register that holds the first port of the range, or 0 if the kernel chooses the port. */
   readonly firstPortRegister: number;
   readonly lastPortRegister: number;
 }
 
-/** enum nft_masq_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_masq_attributes. */
 const NFTA_MASQ = { FLAGS: 1, PROTO_MIN: 2, PROTO_MAX: 3 } as const;
 /** NF_NAT_RANGE_ flags, linux/netfilter/nf_nat.h */
 const MAP_IPS = 1;

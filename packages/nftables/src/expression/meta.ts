@@ -1,18 +1,18 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Loads a fact about the packet into a register, or sets it from one. */
+/** Loads packet metadata, such as the mark or interface name, into a register, or sets it from a register. */
 export interface MetaExpression {
   readonly name: "meta";
-  /** See {@link META_KEY}. */
+  /** The metadata field, from {@link META_KEY}. */
   readonly key: number;
   readonly direction: "load" | "set";
   readonly register: number;
 }
 
-/** enum nft_meta_keys */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_meta_keys. */
 export const META_KEY = { mark: 3, iifname: 6, oifname: 7, nfproto: 15, l4proto: 16 } as const;
 
-/** enum nft_meta_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_meta_attributes. */
 const NFTA_META = { DREG: 1, KEY: 2, SREG: 3 } as const;
 
 export function writeMeta(writer: MessageWriter, meta: MetaExpression): void {

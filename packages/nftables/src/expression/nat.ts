@@ -1,21 +1,21 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Rewrites the connection's source or destination to what lies in registers. */
+/** Applies SNAT or DNAT, using addresses and ports held in registers. */
 export interface NatExpression {
   readonly name: "nat";
   readonly type: "snat" | "dnat";
   readonly family: 4 | 6;
-  /** Registers of the first and last address. */
+  /** The register that holds the first address of the NAT range. */
   readonly firstAddressRegister: number;
   readonly lastAddressRegister: number;
-  /** Registers of the first and last port; 0 when ports are left alone. */
+  /** The register that holds the first port of the NAT range, or 0 if no ports are specified. */
   readonly firstPortRegister: number;
   readonly lastPortRegister: number;
-  /** NF_NAT_RANGE_ flags but those that follow from address and ports. Ours are 0. */
+  /** NF_NAT_RANGE_* flags, excluding the flags implied by the address and ports. Bulrush always uses 0. */
   readonly flags: number;
 }
 
-/** enum nft_nat_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_nat_attributes. */
 const NFTA_NAT = { TYPE: 1, FAMILY: 2, ADDR_MIN: 3, ADDR_MAX: 4, PROTO_MIN: 5, PROTO_MAX: 6, FLAGS: 7 } as const;
 const NFT_NAT_DNAT = 1;
 /** NF_NAT_RANGE_ flags that the kernel sets by itself, linux/netfilter/nf_nat.h */

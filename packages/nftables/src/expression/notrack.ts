@@ -1,4 +1,4 @@
-/** The packet's connection is not tracked. It has no attributes. */
+/** Disables connection tracking for the packet. */
 export interface NotrackExpression {
   readonly name: "notrack";
 }

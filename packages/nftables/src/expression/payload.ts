@@ -1,6 +1,6 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Loads bytes of a packet header into a register, or writes them back from one. */
+/** Copies packet header bytes into a register, or from a register into the packet. */
 export interface PayloadExpression {
   readonly name: "payload";
   readonly direction: "load" | "write";
@@ -8,14 +8,14 @@ export interface PayloadExpression {
   readonly base: "link" | "network" | "transport" | "inner";
   readonly offset: number;
   readonly length: number;
-  /** Of a write: offset of the IPv4 header checksum to mend; missing where there is none. */
+  /** The byte offset of the IPv4 header checksum to update after a write, if any. */
   readonly checksumOffset?: number;
 }
 
 type Base = PayloadExpression["base"];
-/** enum nft_payload_bases: the index is the number. */
+/** Names for the kernel's `enum nft_payload_bases`, indexed by value. */
 const BASES: readonly Base[] = ["link", "network", "transport", "inner"];
-/** enum nft_payload_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_payload_attributes. */
 const NFTA_PAYLOAD = {
   DREG: 1,
   BASE: 2,

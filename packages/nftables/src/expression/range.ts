@@ -2,7 +2,7 @@ import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import { readValue, writeValue } from "../wire/data-value.ts";
 import { hex } from "../wire/hex.ts";
 
-/** Ends the rule unless the register lies in the inclusive range (`eq`) or outside it (`neq`). */
+/** Matches if the register's value is inside (`eq`) or outside (`neq`) an inclusive range. */
 export interface RangeExpression {
   readonly name: "range";
   readonly sreg: number;
@@ -11,7 +11,7 @@ export interface RangeExpression {
   readonly to: Uint8Array;
 }
 
-/** enum nft_range_attributes, nft_range_ops */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_range_attributes, nft_range_ops. */
 const NFTA_RANGE = { SREG: 1, OP: 2, FROM: 3, TO: 4 } as const;
 const NFT_RANGE_NEQ = 1;
 

@@ -1,18 +1,18 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 
-/** Drops the packet and tells its sender. */
+/** Drops the packet and replies with an ICMP error or a TCP reset. */
 export interface RejectExpression {
   readonly name: "reject";
-  /** `icmp` counts codes of the table's family (ip, ip6), `icmpx` the common ones (inet). */
+  /** The reply type. `icmp` uses the codes of the table's family (ip or ip6); `icmpx` uses the generic inet codes. */
   readonly type: RejectType;
-  /** 0 for a reset. */
+  /** The ICMP code, or 0 for a TCP reset. */
   readonly code: number;
 }
 
 type RejectType = "icmp" | "tcp-reset" | "icmpx";
-/** enum nft_reject_types: the index is the number. */
+/** Names for the kernel's `enum nft_reject_types`, indexed by value. */
 const TYPES: readonly RejectType[] = ["icmp", "tcp-reset", "icmpx"];
-/** enum nft_reject_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_reject_attributes. */
 const NFTA_REJECT = { TYPE: 1, CODE: 2 } as const;
 
 export function writeReject(writer: MessageWriter, reject: RejectExpression): void {

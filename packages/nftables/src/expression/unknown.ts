@@ -1,6 +1,9 @@
 import { hex } from "../wire/hex.ts";
 
-/** An expression of a foreign rule that we never write: kept as bytes, so that it compares unequal to all of ours. */
+/**
+ * An unsupported expression written by another program. It is stored as raw bytes and never equals a desired
+ * expression.
+ */
 export interface UnknownExpression {
   readonly name: "unknown";
   readonly kernelName: string;

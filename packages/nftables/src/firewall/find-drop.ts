@@ -2,10 +2,10 @@ import type { Verdict } from "../statement.ts";
 import type { ForwardChain, Probe } from "./forward-chain.ts";
 import { RuleEvaluator } from "./rule-evaluator.ts";
 
-/** A probe that a chain certainly drops or rejects. */
+/** A probe packet that a chain is certain to drop or reject. */
 export interface Drop<P extends Probe = Probe> {
   readonly probe: P;
-  /** The rule that drops it, numbered from 1. Undefined if the chain's policy does. */
+  /** The rule that drops the probe, numbered from 1. Undefined if the chain's default policy drops it. */
   readonly rule: RulePosition | undefined;
 }
 
@@ -14,7 +14,7 @@ interface RulePosition {
   readonly number: number;
 }
 
-/** The best that can happen to a probe in a chain. A position means that the probe is dropped there. */
+/** The most permissive possible outcome for a probe packet in a chain. A position identifies the rule that drops it. */
 type Outcome = "accept" | "return" | RulePosition;
 
 /** Once this many rules have been evaluated, the remaining probes are skipped. */
@@ -56,8 +56,8 @@ class ChainWalk {
   }
 
   enter(chain: string): Outcome {
-    const known = this.#outcomes.get(chain);
-    if (known !== undefined) return known;
+    const cached = this.#outcomes.get(chain);
+    if (cached !== undefined) return cached;
     // The kernel forbids loops, but chains read during a change can appear to form one.
     this.#outcomes.set(chain, "accept");
     const outcome = this.#run(chain);
@@ -80,7 +80,7 @@ class ChainWalk {
     return "return";
   }
 
-  /** Returns undefined if the probe continues with the next rule. */
+  /** Applies a verdict, following jumps. Returns undefined if the probe continues with the next rule. */
   #follow(verdict: Verdict, position: RulePosition): Outcome | undefined {
     if ("chain" in verdict) {
       const outcome = this.enter(verdict.chain);

@@ -10,10 +10,10 @@ export interface ForwardChainRef {
 
 /** A forward chain written by any program. Rules and sets are read on demand, so the methods may throw a NetlinkError. */
 export interface ForwardChain extends ForwardChainRef {
-  /** iptables-nft counts as nftables. */
+  /** The firewall backend. Chains written by iptables-nft are reported as "nftables". */
   readonly backend: "nftables" | "iptables-legacy";
   readonly policy: "accept" | "drop";
-  /** The rules of this chain or of another chain in its table. */
+  /** Returns the rules of this chain or of another chain in its table. */
   rules(chain: string): readonly FirewallRule[];
   /** Looks up a key in a set of the table. `key` returns a key of the given length, or undefined if it is not known. */
   lookup(set: string, key: (bytes: number) => Uint8Array | undefined): KernelElement | "absent" | "unknown";
@@ -24,7 +24,7 @@ export type FirewallRule = readonly (Expression | XtExtension)[];
 /** An iptables match or target. Both iptables backends use the same structures. */
 export interface XtExtension {
   readonly name: "match" | "target";
-  /** For example "conntrack" or "REJECT". */
+  /** The extension name, such as "conntrack" or "REJECT". */
   readonly extension: string;
   readonly revision: number;
   readonly info: Buffer;
@@ -38,13 +38,13 @@ export interface Probe {
 }
 
 export interface ProbeEnd {
-  /** In network byte order. */
+  /** The IP address in network byte order. */
   readonly address: Uint8Array;
   readonly device: { readonly name: string; readonly index: number };
 }
 
-/** Source and destination port of a probe: one that no rule is likely to single out. */
+/** The source and destination port of a probe packet, chosen so that firewall rules are unlikely to list it. */
 export const PROBE_PORT = 47_813;
 export const TCP_SYN = 2;
-/** The bit for state NEW, in nftables and iptables alike. */
+/** The bit for conntrack state NEW, which is the same in nftables and iptables. */
 export const STATE_NEW = 8;

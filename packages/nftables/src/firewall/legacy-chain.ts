@@ -21,36 +21,36 @@ const LAYOUTS = {
   },
 } as const;
 type Layout = (typeof LAYOUTS)[4 | 6];
-/** IPT_INV_* */
+/** Flags that negate a match (IPT_INV_* in linux/netfilter_ipv4/ip_tables.h). */
 const INVERT = { in: 1, out: 2, source: 8, destination: 0x10, fragment: 0x20, protocol: 0x40 } as const;
-/** Codes of the standard target. Other negative codes accept or queue; the rest are offsets to jump to. */
+/** Verdict codes of the iptables standard target. Other negative codes accept or queue; the rest are jump offsets. */
 const CODE = { drop: -1, return: -5 } as const;
 const IFNAMSIZ = 16;
 
 /** Translates the FORWARD chain of an iptables-legacy table into the expressions that iptables-nft would use. */
 export function legacyForwardChain(family: 4 | 6, table: string, { entries, forward }: LegacyTable): ForwardChain {
   const layout = LAYOUTS[family];
-  const after = (at: number): number => at + entries.readUInt16LE(at + layout.next);
-  const targetAt = (at: number): XtExtension =>
-    extensionAt("target", entries, at + entries.readUInt16LE(at + layout.target));
+  const nextOffset = (offset: number): number => offset + entries.readUInt16LE(offset + layout.next);
+  const targetAt = (offset: number): XtExtension =>
+    extensionAt("target", entries, offset + entries.readUInt16LE(offset + layout.target));
   const names = new Map([[forward.start, "FORWARD"]]);
-  // An ERROR entry precedes each user-defined chain and holds its name. One more ends the table.
-  for (let at = 0; at < entries.length; at = after(at)) {
-    const { extension, info } = targetAt(at);
-    if (extension === "ERROR") names.set(after(at), cString(info));
+  // An ERROR entry precedes each user-defined chain and holds its name. A final ERROR entry ends the table.
+  for (let offset = 0; offset < entries.length; offset = nextOffset(offset)) {
+    const { extension, info } = targetAt(offset);
+    if (extension === "ERROR") names.set(nextOffset(offset), cString(info));
   }
-  const starts = new Map([...names].map(([at, name]) => [name, at]));
+  const starts = new Map([...names].map(([offset, name]) => [name, offset]));
 
-  function verdictOf(code: number, at: number): Verdict {
+  function verdictOf(code: number, offset: number): Verdict {
     if (code === CODE.drop) return { kind: "drop" };
     if (code < 0) return { kind: code === CODE.return ? "return" : "accept" };
-    const chain = code === after(at) ? undefined : names.get(code);
+    const chain = code === nextOffset(offset) ? undefined : names.get(code);
     if (chain === undefined) return { kind: "continue" };
-    return { kind: (entries.readUInt8(at + layout.flags) & layout.goto) === 0 ? "jump" : "goto", chain };
+    return { kind: (entries.readUInt8(offset + layout.flags) & layout.goto) === 0 ? "jump" : "goto", chain };
   }
 
-  function ruleAt(at: number): FirewallRule {
-    const entry = entries.subarray(at, after(at));
+  function ruleAt(offset: number): FirewallRule {
+    const entry = entries.subarray(offset, nextOffset(offset));
     const inverted = entry.readUInt8(layout.flags + 1);
     const onlyFragments = (entry.readUInt8(layout.flags) & layout.fragment) !== 0 && (inverted & INVERT.fragment) === 0;
     if (onlyFragments) return [];
@@ -61,9 +61,9 @@ export function legacyForwardChain(family: 4 | 6, table: string, { entries, forw
       match += entry.readUInt16LE(match)
     )
       rule.push(extensionAt("match", entry, match));
-    const target = targetAt(at);
+    const target = targetAt(offset);
     if (target.extension !== "") return [...rule, target];
-    return [...rule, { name: "immediate", dreg: REG_VERDICT, data: verdictOf(target.info.readInt32LE(0), at) }];
+    return [...rule, { name: "immediate", dreg: REG_VERDICT, data: verdictOf(target.info.readInt32LE(0), offset) }];
   }
 
   return {
@@ -75,38 +75,38 @@ export function legacyForwardChain(family: 4 | 6, table: string, { entries, forw
     rules(chain) {
       const rules: FirewallRule[] = [];
       for (
-        let at = starts.get(chain) ?? forward.policy;
-        at !== forward.policy && targetAt(at).extension !== "ERROR";
-        at = after(at)
+        let offset = starts.get(chain) ?? forward.policy;
+        offset !== forward.policy && targetAt(offset).extension !== "ERROR";
+        offset = nextOffset(offset)
       )
-        rules.push(ruleAt(at));
+        rules.push(ruleAt(offset));
       return rules;
     },
     lookup: () => "unknown",
   };
 }
 
-/** The tests of addresses, interfaces and protocol that start every entry. */
+/** Translates the address, interface and protocol matches at the start of an iptables entry. */
 function headerTests(entry: Buffer, layout: Layout, inverted: number): Expression[] {
   const load = { direction: "load", register: REG_1 } as const;
-  const test = (value: Expression, wanted: Uint8Array, mask: Uint8Array, flag: number): Expression[] => {
+  const test = (value: Expression, expected: Uint8Array, mask: Uint8Array, flag: number): Expression[] => {
     const op = (inverted & flag) === 0 ? "eq" : "neq";
     if (op === "eq" && mask.every((byte) => byte === 0)) return [];
     return [
       value,
       { name: "bitwise", op: 0, sreg: REG_1, dreg: REG_1, mask, xor: new Uint8Array(mask.length) },
-      { name: "cmp", sreg: REG_1, op, data: wanted.map((byte, i) => byte & (mask[i] ?? 0)) },
+      { name: "cmp", sreg: REG_1, op, data: expected.map((byte, i) => byte & (mask[i] ?? 0)) },
     ];
   };
-  // Each pair of values is followed by its pair of masks.
-  const field = (value: Expression, at: number, bytes: number, flag: number): Expression[] =>
-    test(value, entry.subarray(at, at + bytes), entry.subarray(at + 2 * bytes, at + 3 * bytes), flag);
+  // In `struct ipt_ip`, the two addresses and the two interface names are each followed by their two masks.
+  const field = (value: Expression, offset: number, bytes: number, flag: number): Expression[] =>
+    test(value, entry.subarray(offset, offset + bytes), entry.subarray(offset + 2 * bytes, offset + 3 * bytes), flag);
   const length = layout.addressBytes;
-  const address = (at: number): Expression => ({
+  const address = (offset: number): Expression => ({
     name: "payload",
     ...load,
     base: "network",
-    offset: layout.source + at,
+    offset: layout.source + offset,
     length,
   });
   const meta = (key: number): Expression => ({ name: "meta", ...load, key });
@@ -121,12 +121,12 @@ function headerTests(entry: Buffer, layout: Layout, inverted: number): Expressio
 }
 
 /** Decodes a `struct xt_entry_match` or `struct xt_entry_target`. */
-function extensionAt(name: XtExtension["name"], bytes: Buffer, at: number): XtExtension {
+function extensionAt(name: XtExtension["name"], bytes: Buffer, offset: number): XtExtension {
   return {
     name,
-    extension: cString(bytes.subarray(at + 2, at + 31)),
-    revision: bytes.readUInt8(at + 31),
-    info: bytes.subarray(at + 32, at + bytes.readUInt16LE(at)),
+    extension: cString(bytes.subarray(offset + 2, offset + 31)),
+    revision: bytes.readUInt8(offset + 31),
+    info: bytes.subarray(offset + 32, offset + bytes.readUInt16LE(offset)),
   };
 }
 

@@ -8,12 +8,12 @@ import {
   readLegacyTable,
   writeNfgen,
 } from "@bulrush/netlink";
-import type { ReadExpression } from "../expression/expression.ts";
+import type { DecodedExpression } from "../expression/expression.ts";
 import { readChain, writeChain } from "../object/chain-codec.ts";
-import { type KernelElement, readElements, writeElements, writeElementsHead } from "../object/element-codec.ts";
-import { readRule, writeRulePlace } from "../object/rule-codec.ts";
+import { type KernelElement, readElements, writeElements, writeElementsHeader } from "../object/element-codec.ts";
+import { readRule, writeRuleRef } from "../object/rule-codec.ts";
 import { readSet, writeSetRef } from "../object/set-codec.ts";
-import { readIsAsleep, writeTable } from "../object/table-codec.ts";
+import { readIsDormant, writeTable } from "../object/table-codec.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 import type { FirewallRule, ForwardChain, ForwardChainRef } from "./forward-chain.ts";
 import { legacyForwardChain } from "./legacy-chain.ts";
@@ -24,7 +24,7 @@ export interface FirewallReader {
   list(): ForwardChainRef[];
   /** Returns undefined if the chain does not exist, is not on the forward hook, or is in a dormant table. */
   read(chain: ForwardChainRef): ForwardChain | undefined;
-  /** The FORWARD chains of iptables-legacy. */
+  /** Returns the FORWARD chains of iptables-legacy. */
   readLegacy(): ForwardChain[];
   close(): void;
 }
@@ -80,17 +80,17 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
     }
     return found;
   }
-  function getElement(set: string, wanted: KernelElement): KernelElement | undefined {
+  function getElement(set: string, element: KernelElement): KernelElement | undefined {
     const found: KernelElement[] = [];
     const build: Build = (writer) => {
-      writeElementsHead(writer, table, set);
-      writeElements(writer, [wanted], 0);
+      writeElementsHeader(writer, table, set);
+      writeElements(writer, [element], 0);
     };
     try {
       get(NFT_MSG.GETSETELEM, build, (message) => readElements(message, found));
     } catch (error) {
       // Kernels before 5.13 have no catch-all elements.
-      if (wanted.catchall !== true || !hasErrno(error, "EINVAL", "EOPNOTSUPP")) throw error;
+      if (element.catchall !== true || !hasErrno(error, "EINVAL", "EOPNOTSUPP")) throw error;
     }
     return found[0];
   }
@@ -101,7 +101,7 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
     (message) => readChain(message, family).base,
   );
   if (base?.hook !== "forward") return undefined;
-  if (get(NFT_MSG.GETTABLE, (writer) => writeTable(writer, table), readIsAsleep) !== false) return undefined;
+  if (get(NFT_MSG.GETTABLE, (writer) => writeTable(writer, table), readIsDormant) !== false) return undefined;
   const keyBytes = cached((set) => get(NFT_MSG.GETSET, (writer) => writeSetRef(writer, table, set), readSet)?.keyBytes);
   const catchAll = cached((set) => getElement(set, { key: new Uint8Array(0), end: false, catchall: true }));
   return {
@@ -114,7 +114,7 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
       socket.dump(
         op,
         NFT_MSG.GETRULE,
-        inFamily((writer) => writeRulePlace(writer, { table, chain })),
+        inFamily((writer) => writeRuleRef(writer, { table, chain })),
         (message) => readRule(message).expressions.map(decodeExtension),
       ),
     ),
@@ -127,10 +127,10 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
   };
 }
 
-/** enum nft_match_attributes, nft_target_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_match_attributes, nft_target_attributes. */
 const NFTA_XT = { NAME: 1, REVISION: 2, INFO: 3 } as const;
 
-function decodeExtension({ expression }: ReadExpression): FirewallRule[number] {
+function decodeExtension({ expression }: DecodedExpression): FirewallRule[number] {
   if (expression.name !== "unknown") return expression;
   const { kernelName: name, data } = expression;
   if (name !== "match" && name !== "target") return expression;

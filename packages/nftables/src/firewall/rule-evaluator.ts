@@ -26,11 +26,11 @@ const DROP: Verdict = { kind: "drop" };
 /** Marks a register or header byte whose value is not known. */
 const UNKNOWN = -1;
 const TCP = 6;
-/** enum nft_meta_keys */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_meta_keys. */
 const META = { protocol: 1, iif: 4, oif: 5 } as const;
 const IFNAMSIZ = 16;
 
-/** Runs single rules on a probe as the nftables virtual machine would, keeping track of what is not known. */
+/** Evaluates rules against a probe packet as the nftables virtual machine would, tracking unknown values. */
 export class RuleEvaluator {
   readonly #chain: ForwardChain;
   readonly #probe: Probe;
@@ -82,7 +82,7 @@ export class RuleEvaluator {
       case "meta":
       case "ct":
         if (expression.direction === "load")
-          return this.#store(expression.register, this.#fact(expression.name, expression.key));
+          return this.#store(expression.register, this.#loadMetadata(expression.name, expression.key));
         this.#mayBeMarked = true;
         return true;
       case "payload":
@@ -105,11 +105,11 @@ export class RuleEvaluator {
       case "target":
         return this.#target(expression);
       default:
-        return this.#other(expression.name === "unknown" ? expression.kernelName : expression.name);
+        return this.#evaluateByName(expression.name === "unknown" ? expression.kernelName : expression.name);
     }
   }
 
-  #other(name: string): Step {
+  #evaluateByName(name: string): Step {
     if (name === "counter" || name === "log") return true;
     if (name === "reject") return DROP;
     if (name === "queue") return ACCEPT;
@@ -124,7 +124,7 @@ export class RuleEvaluator {
     return true;
   }
 
-  #fact(source: "meta" | "ct", key: number): ArrayLike<number> | undefined {
+  #loadMetadata(source: "meta" | "ct", key: number): ArrayLike<number> | undefined {
     if (source === "meta") return key === META_KEY.mark ? this.#mark() : this.#meta.get(key);
     if (key === CT_KEY.mark) return this.#mark();
     if (key === CT_KEY.state) return [STATE_NEW];
@@ -168,7 +168,7 @@ export class RuleEvaluator {
     const element = this.#chain.lookup(set, (bytes) => this.#load(sreg, bytes));
     if (element === "unknown") return map ? ACCEPT : undefined;
     if (element === "absent") return inverted;
-    return map ? (element.verdict ?? this.#other("data map")) : !inverted;
+    return map ? (element.verdict ?? this.#evaluateByName("data map")) : !inverted;
   }
 
   #store(register: number, value: ArrayLike<number> | undefined): true {

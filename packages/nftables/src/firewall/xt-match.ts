@@ -4,8 +4,8 @@ const XT_CONNTRACK = { STATE: 1, STATE_ALIAS: 1 << 13 } as const;
 const XT_PHYSDEV_OP_BRIDGED = 4;
 
 /**
- * Whether an iptables match holds for a probe; undefined if that is not known. The offsets are those of the structures in
- * linux/netfilter/xt_*.h.
+ * Returns whether a probe packet satisfies an iptables match, or undefined if the result is unknown. The byte offsets
+ * follow the structures in linux/netfilter/xt_*.h.
  */
 export function xtMatches({ extension, revision, info }: XtExtension, probe: Probe): boolean | undefined {
   switch (extension) {
@@ -42,7 +42,7 @@ function conntrackMatches(info: Buffer): boolean | undefined {
 function tcpMatches(info: Buffer): boolean | undefined {
   if (info.readUInt8(8) !== 0) return undefined;
   const tests = [hasPort(info, 0, 2), hasPort(info, 4, 6), (TCP_SYN & info.readUInt8(9)) === info.readUInt8(10)];
-  return tests.every((holds, bit) => holds === ((info.readUInt8(11) & (1 << bit)) === 0));
+  return tests.every((matches, bit) => matches === ((info.readUInt8(11) & (1 << bit)) === 0));
 }
 
 function multiportMatches(info: Buffer): boolean {

@@ -3,7 +3,7 @@ import { hex } from "../wire/hex.ts";
 import { protocolNumber, protocolText } from "../wire/protocol.ts";
 import { FIB_TYPES, operandShape } from "../compile/operand-shape.ts";
 
-/** Text in nft's quotes, which know no escape: a quote inside becomes an apostrophe. */
+/** Quotes a string for nft. nft has no escape sequences, so embedded double quotes become apostrophes. */
 export function quoted(text: string): string {
   return `"${text.replaceAll('"', "'")}"`;
 }
@@ -12,7 +12,7 @@ export function hex32(value: number): string {
   return `0x${(value >>> 0).toString(16).padStart(8, "0")}`;
 }
 
-/** A value as nft writes it beside this operand. */
+/** Formats a value in the nft syntax for the operand's type. */
 export function formatLiteral(operand: Operand, value: Literal): string {
   switch (operand.kind) {
     case "meta":

@@ -46,7 +46,7 @@ export function formatMatch(match: Match): string {
   const left = formatOperand(match.left);
   const { right } = match;
   if (right.kind === "masked") return formatMasked(match.left, left, match.op, right);
-  // Without an operator nft reads a value of a bit field as "has one of these bits".
+  // Without an explicit ==, nft treats a bitmask value as "any of these bits is set".
   const isBits = match.left.kind === "ct" && (match.left.key === "state" || match.left.key === "status");
   const operator = match.op === "!=" ? " !=" : isBits && right.kind === "value" ? " ==" : "";
   return `${left}${operator} ${formatRight(match.left, right)}`;
@@ -83,7 +83,7 @@ function formatMasked(
   return `${left} & ${hex32(right.mask)} ${op} ${hex32(right.value)}`;
 }
 
-/** The names of all bits, or `undefined` when one of them has none. */
+/** Returns the names of the bits in `mask`, or `undefined` if the mask is empty or has an unnamed bit. */
 function bitNames(names: ReadonlyMap<number, string>, mask: number): string[] | undefined {
   const found: string[] = [];
   let rest = mask;
@@ -95,14 +95,14 @@ function bitNames(names: ReadonlyMap<number, string>, mask: number): string[] | 
   return rest === 0 && found.length > 0 ? found : undefined;
 }
 
-/** The elements sorted and joined as they are programmed. */
+/** Formats an anonymous set with its elements sorted and merged, as they are programmed in the kernel. */
 function formatAnonymous(operand: Operand, elements: Extract<Right, { kind: "anonymous" }>["elements"]): string {
   if (operand.kind === "concat") return "{ }";
   const shape = operandShape(operand);
-  // Values are sorted by their bytes, and printed as the caller gave them.
-  const given = elements.filter((element): element is Literal => typeof element !== "object");
+  // Values are sorted by their encoded bytes but printed in their original form.
+  const literals = elements.filter((element): element is Literal => typeof element !== "object");
   const textOf = (bytes: Uint8Array): string => {
-    const literal = given.find((value) => compareBytes(shape.encode(value), bytes) === 0);
+    const literal = literals.find((value) => compareBytes(shape.encode(value), bytes) === 0);
     return formatLiteral(operand, literal ?? bytes.reduce((sum, byte) => sum * 256 + byte, 0));
   };
   const texts = anonymousIntervals(shape, elements).map((interval) =>

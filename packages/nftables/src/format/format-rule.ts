@@ -6,13 +6,13 @@ import { hex32, quoted } from "./format-literal.ts";
 import { formatMatch, formatOperand } from "./format-match.ts";
 
 /**
- * One rule in nft syntax, on one line. nft reads it back as the same expressions, with one exception that no syntax
- * can avoid: a double quote in a log prefix or comment reads as an apostrophe. Throws NFT_INVALID as encoding does.
+ * Formats a rule as one line of nft syntax, which nft compiles to the same expressions. The exception is a double quote
+ * in a log prefix or comment, which becomes an apostrophe. May throw NFT_INVALID for an invalid value.
  */
 export function formatRule(rule: RuleState, family: TableFamily): string {
-  const words = rule.statements.map((statement) => formatStatement(statement, family));
-  if (rule.comment !== undefined) words.push(`comment ${quoted(rule.comment)}`);
-  return words.join(" ");
+  const parts = rule.statements.map((statement) => formatStatement(statement, family));
+  if (rule.comment !== undefined) parts.push(`comment ${quoted(rule.comment)}`);
+  return parts.join(" ");
 }
 
 function formatStatement(statement: Statement, family: TableFamily): string {
@@ -83,7 +83,7 @@ function portsText(ports: { readonly first: number; readonly last: number }): st
 function formatNat(statement: Extract<Statement, { kind: "nat" }>, family: TableFamily): string {
   const { type, address, ports } = statement;
   const isIPv6 = address.includes(":");
-  const which = family === "inet" ? ` ${isIPv6 ? "ip6" : "ip"}` : "";
-  if (ports === undefined) return `${type}${which} to ${address}`;
-  return `${type}${which} to ${isIPv6 ? `[${address}]` : address}:${portsText(ports)}`;
+  const familyKeyword = family === "inet" ? ` ${isIPv6 ? "ip6" : "ip"}` : "";
+  if (ports === undefined) return `${type}${familyKeyword} to ${address}`;
+  return `${type}${familyKeyword} to ${isIPv6 ? `[${address}]` : address}:${portsText(ports)}`;
 }

@@ -9,8 +9,8 @@ import { quoted } from "./format-literal.ts";
 import { formatRule } from "./format-rule.ts";
 
 /**
- * The table in nft syntax, as `nft -f` reads it: flow tables (without devices, which are not part of it), sets, maps and chains in the table's order, elements sorted. The same
- * statements are encoded and printed, so that this is what is programmed. Throws NFT_INVALID for what cannot be encoded.
+ * Formats a table as input for `nft -f`: flowtables (without devices), sets, maps and chains, with elements sorted.
+ * Throws NFT_INVALID for an element that cannot be encoded.
  */
 export function formatRuleset(table: TableState): string {
   const blocks = [
@@ -52,7 +52,7 @@ function formatMap(map: VerdictMapState): string {
   return block(`map ${map.name}`, lines);
 }
 
-/** Interface names stand in quotes. */
+/** Formats a set element, quoting any interface names. */
 function formatElement(key: readonly KeyField[], text: string): string {
   if (!key.includes("ifname")) return text;
   const parts = key.length === 1 ? [text] : text.split(" . ");
@@ -76,7 +76,7 @@ interface NamedPriority {
   readonly hook?: BaseChain["hook"];
 }
 
-/** nft's names, which it uses for priorities up to ten away. The two of NAT count at their own hook only. */
+/** nft's standard priority names, which it prints for values within 10. Each NAT name applies to only one hook. */
 const PRIORITIES: readonly NamedPriority[] = [
   { name: "raw", value: -300 },
   { name: "mangle", value: -150 },
@@ -87,7 +87,7 @@ const PRIORITIES: readonly NamedPriority[] = [
 ];
 
 function priorityText(base: BaseChain, family: TableFamily): string {
-  // The same names stand for different numbers in the bridge family.
+  // Priority names have different values in the bridge family, so print the number.
   if (family === "bridge") return String(base.priority);
   const known = family === "arp" ? PRIORITIES.filter(({ name }) => name === "filter") : PRIORITIES;
   for (const { name, value, hook } of known) {

@@ -3,22 +3,22 @@ import type { Transaction } from "../transaction.ts";
 import { BATCH_BEGIN, BATCH_END, BATCH_GENID, NFT_SUBSYSTEM } from "../wire/message-type.ts";
 import { OperationWriter } from "./operation-writer.ts";
 
-/** Where the answers to a batch belong. */
+/** The sequence numbers of an encoded batch, for matching kernel responses to operations. */
 export interface EncodedTransaction {
   readonly beginSeq: number;
-  /** Of the last operation's last message: the one that is acknowledged. */
+  /** The sequence number of the last operation's final message, the only message that requests an ACK. */
   readonly lastSeq: number;
-  /** Index of the operation that a message belongs to; -1 for the batch itself; `undefined` for other messages. */
+  /** Maps a sequence number to an operation index. Returns -1 for BATCH_BEGIN and `undefined` for other messages. */
   readonly operationOf: (seq: number) => number | undefined;
 }
 
 /**
- * Writes a transaction that is not empty as one batch:
+ * Encodes a non-empty transaction as one netlink batch:
  *
  *     BATCH_BEGIN [genid]   operation 0 ... operation n (NLM_F_ACK)   BATCH_END
  *
- * Only the last operation asks for an acknowledgement: the kernel answers after the commit, refusals come unasked, and
- * an answer for each would overrun the receive buffer.
+ * Only the last operation requests an ACK, because an ACK per operation would overflow the receive buffer. The kernel
+ * responds after the commit and reports errors even without NLM_F_ACK.
  */
 export function encodeTransaction(
   transaction: Transaction,
@@ -27,14 +27,14 @@ export function encodeTransaction(
   expectedGeneration: number | undefined,
 ): EncodedTransaction {
   writer.reset();
-  writer.reserve(guessBytes(transaction));
+  writer.reserve(estimateBytes(transaction));
   const beginSeq = nextSeq();
   writer.message(BATCH_BEGIN, NLM_F.REQUEST, beginSeq);
   writeNfgen(writer, 0, NFT_SUBSYSTEM);
   if (expectedGeneration !== undefined) writer.attrU32be(BATCH_GENID, expectedGeneration);
   writer.endMessage();
 
-  // Of each message behind the first, in order: sequence numbers follow one another.
+  // The operation index of each message after BATCH_BEGIN. Their sequence numbers are consecutive.
   const operations: number[] = [];
   let index = 0;
   let lastStart = 0;
@@ -55,15 +55,15 @@ export function encodeTransaction(
   writeNfgen(writer, 0, NFT_SUBSYSTEM);
   writer.endMessage();
   const operationOf = (seq: number): number | undefined => {
-    // They wrap after the largest, and leave out 0.
+    // Sequence numbers wrap at 2^32 and skip 0.
     const offset = seq >= beginSeq ? seq - beginSeq : seq - 1 + (0xffffffff - beginSeq) + 1;
     return offset === 0 ? -1 : operations[offset - 1];
   };
   return { beginSeq, lastSeq, operationOf };
 }
 
-/** About what it will need; none of it has to hold. */
-function guessBytes({ operations }: Transaction): number {
+/** Estimates the encoded size of a transaction for preallocation. The buffer grows if the estimate is too low. */
+function estimateBytes({ operations }: Transaction): number {
   let bytes = 256;
   for (const operation of operations) {
     if (operation.kind === "add-elements" || operation.kind === "delete-elements")

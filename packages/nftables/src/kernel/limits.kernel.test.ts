@@ -16,12 +16,12 @@ function addresses(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `10.${i >> 16}.${(i >> 8) & 255}.${i & 255}`);
 }
 
-function nftProgram(input: string): void {
+function runNft(input: string): void {
   execFileSync("nft", ["-f", "-"], { input });
 }
 
 kernelTests(import.meta.filename, () => {
-  test("run() of more than the send buffer fails with sizes, and the connection goes on", () => {
+  test("run() reports the sizes when a transaction exceeds the send buffer, and the connection stays usable", () => {
     const nft = openNftConnection({ sendBufferBytes: 1 });
     nft.run(new Transaction().addTable(T).addSet(T, SET));
     const generation = nft.generation();
@@ -38,7 +38,7 @@ kernelTests(import.meta.filename, () => {
     nft.close();
   });
 
-  test("run() cuts long element lists into messages of one transaction", () => {
+  test("run() splits long element lists into several messages of one transaction", () => {
     const nft = openNftConnection();
     const elements = addresses(20_000);
     const nets = elements.filter((_, i) => i % 2 === 0).map((address) => `${address}/32`);
@@ -60,7 +60,7 @@ kernelTests(import.meta.filename, () => {
     nft.close();
   });
 
-  test("run() with thousands of failing operations is refused, not lost", () => {
+  test("run() reports NFT_REFUSED when thousands of operations fail", () => {
     const nft = openNftConnection();
     const generation = nft.generation();
     const transaction = new Transaction().addTable(T);
@@ -74,8 +74,8 @@ kernelTests(import.meta.filename, () => {
     nft.close();
   });
 
-  test("readTable() reads what other programs left in the table, and says what it does not know", () => {
-    nftProgram(
+  test("readTable() reads objects written by other programs and marks unsupported objects", () => {
+    runNft(
       `
       table ip t {
         set timed { type ipv4_addr; flags timeout; elements = { 10.0.0.1 timeout 1h } }
@@ -106,39 +106,43 @@ kernelTests(import.meta.filename, () => {
     assert.match(keys[1] ?? "", /anonymous map/);
     assert.match(keys[2] ?? "", /ct set 3/);
     assert.match(keys[3] ?? "", /unknown quota/);
-    assert.match(keys[4] ?? "", /unknown log/, "a flag that we never write makes it foreign");
+    assert.match(
+      keys[4] ?? "an unsupported flag makes the expression unknown",
+      /unknown log/,
+      "a flag that we never write makes it foreign",
+    );
     nft.run(new Transaction().deleteTable(T));
     nft.close();
   });
 
-  test("readTable() and rules() list the rules of a large table in order, whole", () => {
+  test("readTable() and rules() list all rules of a large table in order", () => {
     const nft = openNftConnection();
     const transaction = new Transaction().addTable(T);
-    // So many that the chains are listed one by one, and each takes several datagrams.
+    // Use enough rules that each chain is dumped separately and spans several datagrams.
     const count = 7000;
     const names = ["a", "b", "c", "empty"];
     for (const name of names) transaction.addChain(T, name);
     for (const name of names.slice(0, 3))
       for (let i = 0; i < count; i++) transaction.addRule(T, name, { statements: [], comment: `${name} ${i}` });
     nft.run(transaction);
-    const wanted = (name: string): string[] => Array.from({ length: count }, (_, i) => `${name} ${i}`);
+    const expectedComments = (name: string): string[] => Array.from({ length: count }, (_, i) => `${name} ${i}`);
     const table = nft.readTable("ip", "t");
     for (const name of names.slice(0, 3))
       assert.deepEqual(
         table?.chains.get(name)?.rules.map(({ comment }) => comment),
-        wanted(name),
+        expectedComments(name),
       );
     assert.deepEqual(table?.chains.get("empty")?.rules, []);
     assert.deepEqual(
       nft.rules("ip", "t").map(({ comment }) => comment),
-      names.slice(0, 3).flatMap(wanted),
+      names.slice(0, 3).flatMap(expectedComments),
     );
     nft.run(new Transaction().deleteTable(T));
     nft.close();
   });
 
-  test("readTable() reads addresses that have more to them than other addresses of their set", () => {
-    nftProgram(`
+  test("readTable() reads an IPv4 set in which only some elements have comments", () => {
+    runNft(`
       table ip t {
         set plain { type ipv4_addr; elements = { 10.0.0.1, 192.0.2.254, 0.0.0.0 } }
         set noted { type ipv4_addr; elements = { 10.0.0.1, 10.0.0.2 comment "with a comment" } }
@@ -151,10 +155,8 @@ kernelTests(import.meta.filename, () => {
     nft.close();
   });
 
-  test("counters are read with their rules", async () => {
-    nftProgram(
-      "table ip t { chain out { type filter hook output priority 0; counter packets 5 bytes 400; accept; }; }",
-    );
+  test("readTable() returns rule counters", async () => {
+    runNft("table ip t { chain out { type filter hook output priority 0; counter packets 5 bytes 400; accept; }; }");
     const nft = openNftConnection();
     const rules = nft.readTable("ip", "t")?.chains.get("out")?.rules;
     assert.deepEqual(rules?.[0]?.counter, { packets: 5n, bytes: 400n });
@@ -163,19 +165,19 @@ kernelTests(import.meta.filename, () => {
     nft.close();
   });
 
-  test("run() says where in its message each refused operation is at fault", () => {
+  test("run() reports the offset of the offending attribute for each rejected operation", () => {
     const nft = openNftConnection();
     const transaction = new Transaction()
       .addTable(T)
       .addRule(T, "missing", { statements: [{ kind: "counter" }] })
       .deleteSet(T, "none");
-    // struct nlmsghdr and nfgenmsg have 20 bytes; then come the table, whose name "t" takes 8, and what is missing.
+    // The missing object's name is at offset 28: 20 bytes for nlmsghdr and nfgenmsg, plus 8 for the table name.
     assert.throws(
       () => nft.run(transaction),
       (error) => {
         assert.ok(error instanceof NftError);
-        const where = error.failures.map(({ errnoName, index, offset }) => [index, errnoName, offset]);
-        assert.deepEqual(where, [
+        const locations = error.failures.map(({ errnoName, index, offset }) => [index, errnoName, offset]);
+        assert.deepEqual(locations, [
           [1, "ENOENT", 28],
           [2, "ENOENT", 28],
         ]);
@@ -186,7 +188,7 @@ kernelTests(import.meta.filename, () => {
     nft.close();
   });
 
-  test("a closed connection fails with a code", () => {
+  test("a closed connection throws coded errors", () => {
     const nft = openNftConnection();
     nft.close();
     assert.throws(

@@ -4,7 +4,7 @@ import { Transaction } from "../transaction.ts";
 import { connectionCompliance } from "../testing/connection-compliance.ts";
 import { openNftConnection } from "./open-nft-connection.ts";
 
-/** Whether this kernel has flow tables (CONFIG_NF_FLOW_TABLE): nft itself finds out by making one. */
+/** Detects flowtable support (CONFIG_NF_FLOW_TABLE) by creating a flowtable with the nft command. */
 function hasFlowtables(): boolean {
   const input =
     "table ip probe { flowtable f { hook ingress priority 0; }; chain c { flow add @f; }; }\ndelete table ip probe";

@@ -1,7 +1,7 @@
 import { messageOf } from "@bulrush/base";
 import {
   errnoName,
-  type KernelAnswer,
+  type KernelAck,
   MessageWriter,
   NETLINK_ERROR_CODES,
   NETLINK_NETFILTER,
@@ -20,18 +20,23 @@ import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
 import { listCountedRules, listFlowtables, listTables, readTableOnce } from "./read-table.ts";
 
-/** Both have defaults that fit a host. */
 export interface NftConnectionOptions {
-  /** Wanted size of the send buffer, which bounds a transaction. Default 64 MiB: 300,000 messages, or 4M elements. */
+  /**
+   * The requested send buffer size, which limits the size of a transaction. Defaults to 64 MiB, enough for about
+   * 300,000 messages or 4 million IPv4 set elements.
+   */
   readonly sendBufferBytes?: number;
 }
 
 const SEND_BUFFER_BYTES = 64 * 1024 * 1024;
-const READ_TRIES = 10;
-/** The batch's buffer is let go after a transaction that needed more than this. */
-const KEEP_BUFFER_BYTES = 1024 * 1024;
+const MAX_READ_ATTEMPTS = 10;
+/** The batch buffer is released after a transaction larger than this many bytes. */
+const MAX_RETAINED_BUFFER_BYTES = 1024 * 1024;
 
-/** Opens nf_tables of a network namespace. The caller closes it. Throws a NetlinkError when there is no socket. */
+/**
+ * Opens an nftables connection in the current network namespace. The caller must close it. Throws a NetlinkError if the
+ * socket cannot be opened.
+ */
 export function openNftConnection(options: NftConnectionOptions = {}): NftConnection {
   const socket = NetlinkSocket.open(NETLINK_NETFILTER, {
     sendBufferBytes: options.sendBufferBytes ?? SEND_BUFFER_BYTES,
@@ -51,7 +56,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
       },
     );
     if (id === undefined)
-      throw new NetlinkError("Get generation failed: no generation in the answer", {
+      throw new NetlinkError("Failed to get the nftables generation: the response has no generation ID", {
         code: NETLINK_ERROR_CODES.malformed,
         op: "Get generation",
       });
@@ -65,32 +70,39 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     if (encoded.lastSeq === encoded.beginSeq) return;
     const bytes = batch.length;
     try {
-      const isMine = (seq: number): boolean => encoded.operationOf(seq) !== undefined;
-      const { refusals, lost } = socket.exchange("Run transaction", batch.bytes, encoded.lastSeq, isMine);
-      // Answers are refusals but for one acknowledgement: even when some are lost, one refusal means that all failed.
-      if (refusals.length > 0) throw refused(transaction, refusals, encoded.operationOf);
-      if (lost) throw outcomeUnknown(bytes, undefined);
+      const isInBatch = (seq: number): boolean => encoded.operationOf(seq) !== undefined;
+      const { rejections, lost } = socket.exchange("Run transaction", batch.bytes, encoded.lastSeq, isInBatch);
+      // Transactions are atomic, so a single rejection proves that the batch failed even if other responses were lost.
+      if (rejections.length > 0) throw rejectionError(transaction, rejections, encoded.operationOf);
+      if (lost) throw unknownOutcomeError(bytes, undefined);
     } catch (error) {
-      throw error instanceof NetlinkError ? translate(error, bytes) : error;
+      throw error instanceof NetlinkError ? translateError(error, bytes) : error;
     } finally {
-      if (bytes > KEEP_BUFFER_BYTES) batch = new MessageWriter(64 * 1024);
+      if (bytes > MAX_RETAINED_BUFFER_BYTES) batch = new MessageWriter(64 * 1024);
     }
   }
 
   function readTable(family: TableFamily, name: string): TableReadback | undefined {
     const op = `Read table ${family} ${name}`;
     try {
-      // Listings may be torn by changes without any sign of it: only an equal generation before and after proves one.
-      for (let tries = 0; tries < READ_TRIES; tries++) {
+      // A concurrent change can silently corrupt a dump, so accept it only if the generation is unchanged afterward.
+      for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
         const before = generation();
         const table = tryRead({ family, name }, before);
         if (table !== "changed" && generation() === before) return table;
       }
     } catch (error) {
       if (!(error instanceof NetlinkError)) throw error;
-      throw new NftError(`${op} failed: ${error.message}`, { code: NFT_ERROR_CODES.readFailed, op, cause: error });
+      throw new NftError(`Failed to read nftables table ${family} ${name}: ${error.message}`, {
+        code: NFT_ERROR_CODES.readFailed,
+        op,
+        cause: error,
+      });
     }
-    throw new NftError(`${op} failed: the ruleset kept changing`, { code: NFT_ERROR_CODES.unstable, op });
+    throw new NftError(`Failed to read nftables table ${family} ${name}: the ruleset changed during every attempt`, {
+      code: NFT_ERROR_CODES.unstable,
+      op,
+    });
   }
 
   function rules(family: TableFamily, name: string): CountedRule[] {
@@ -99,7 +111,11 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     } catch (error) {
       if (!(error instanceof NetlinkError)) throw error;
       const op = `Read rules of ${family} ${name}`;
-      throw new NftError(`${op} failed: ${error.message}`, { code: NFT_ERROR_CODES.readFailed, op, cause: error });
+      throw new NftError(`Failed to read the rules of nftables table ${family} ${name}: ${error.message}`, {
+        code: NFT_ERROR_CODES.readFailed,
+        op,
+        cause: error,
+      });
     }
   }
 
@@ -108,8 +124,12 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
       return listFlowtables(socket, { family, name });
     } catch (error) {
       if (!(error instanceof NetlinkError)) throw error;
-      const op = `Read flow tables of ${family} ${name}`;
-      throw new NftError(`${op} failed: ${error.message}`, { code: NFT_ERROR_CODES.readFailed, op, cause: error });
+      const op = `Read flowtables of ${family} ${name}`;
+      throw new NftError(`Failed to read the flowtables of nftables table ${family} ${name}: ${error.message}`, {
+        code: NFT_ERROR_CODES.readFailed,
+        op,
+        cause: error,
+      });
     }
   }
 
@@ -120,7 +140,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     try {
       return readTableOnce(socket, table, before);
     } catch (error) {
-      // A set or the table went while it was read, or a dump was interrupted to the end: the same as a change.
+      // A repeatedly interrupted dump, or a set or table deleted during the read, indicates a concurrent change.
       const interrupted = error instanceof NetlinkError && error.code === NETLINK_ERROR_CODES.dumpInterrupted;
       if (interrupted || (error instanceof NetlinkError && error.errnoName === "ENOENT" && generation() !== before))
         return "changed";
@@ -139,39 +159,43 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
   };
 }
 
-function refused(
+function rejectionError(
   transaction: Transaction,
-  refusals: readonly KernelAnswer[],
+  rejections: readonly KernelAck[],
   operationOf: (seq: number) => number | undefined,
 ): NftError {
   const op = "Run transaction";
-  const failures = refusals.map((answer): NftFailure => {
-    const index = operationOf(answer.seq) ?? -1;
+  const failures = rejections.map((ack): NftFailure => {
+    const index = operationOf(ack.seq) ?? -1;
     const operation = transaction.operations[index];
     return {
       index,
       operation: operation === undefined ? "the whole batch" : describeOperation(operation),
-      errno: answer.errno,
-      errnoName: errnoName(answer.errno),
-      ...(answer.extAck === undefined ? {} : { extAck: answer.extAck }),
-      ...(answer.offset === undefined ? {} : { offset: answer.offset }),
+      errno: ack.errno,
+      errnoName: errnoName(ack.errno),
+      ...(ack.extAck === undefined ? {} : { extAck: ack.extAck }),
+      ...(ack.offset === undefined ? {} : { offset: ack.offset }),
     };
   });
   const [first] = failures;
   if (failures.some((failure) => failure.index < 0 && failure.errnoName === "ERESTART"))
-    return new NftError("Transaction refused: the ruleset changed since it was planned", {
+    return new NftError("The kernel rejected the nftables transaction: the ruleset changed since it was planned", {
       code: NFT_ERROR_CODES.staleGeneration,
       op,
       failures,
     });
   const more = failures.length > 1 ? ` (and ${failures.length - 1} more)` : "";
-  const why = first === undefined ? "" : `: ${first.operation}: ${first.errnoName}${more}`;
-  return new NftError(`Transaction refused${why}`, { code: NFT_ERROR_CODES.refused, op, failures });
+  const detail = first === undefined ? "" : `: ${first.operation}: ${first.errnoName}${more}`;
+  return new NftError(`The kernel rejected the nftables transaction${detail}`, {
+    code: NFT_ERROR_CODES.refused,
+    op,
+    failures,
+  });
 }
 
-function outcomeUnknown(bytes: number, cause: unknown): NftError {
-  const why = cause === undefined ? "answers were lost" : messageOf(cause);
-  return new NftError(`Outcome of transaction unknown: ${why}`, {
+function unknownOutcomeError(bytes: number, cause: unknown): NftError {
+  const detail = cause === undefined ? "netlink responses were lost" : messageOf(cause);
+  return new NftError(`Cannot determine whether the nftables transaction was applied: ${detail}`, {
     code: NFT_ERROR_CODES.outcomeUnknown,
     op: "Run transaction",
     cause,
@@ -179,18 +203,21 @@ function outcomeUnknown(bytes: number, cause: unknown): NftError {
   });
 }
 
-function translate(error: NetlinkError, bytes: number): NftError | NetlinkError {
+function translateError(error: NetlinkError, bytes: number): NftError | NetlinkError {
   switch (error.code) {
     case NETLINK_ERROR_CODES.tooLarge:
-      return new NftError(`Transaction of ${bytes} bytes is over the limit of ${String(error.data["limit"])}`, {
-        code: NFT_ERROR_CODES.tooLarge,
-        op: "Run transaction",
-        cause: error,
-        data: { bytes, limit: error.data["limit"] },
-      });
-    case NETLINK_ERROR_CODES.noAnswer:
+      return new NftError(
+        `The nftables transaction of ${bytes} bytes exceeds the send buffer limit of ${String(error.data["limit"])} bytes`,
+        {
+          code: NFT_ERROR_CODES.tooLarge,
+          op: "Run transaction",
+          cause: error,
+          data: { bytes, limit: error.data["limit"] },
+        },
+      );
+    case NETLINK_ERROR_CODES.noResponse:
     case NETLINK_ERROR_CODES.malformed:
-      return outcomeUnknown(bytes, error);
+      return unknownOutcomeError(bytes, error);
     default:
       return error;
   }

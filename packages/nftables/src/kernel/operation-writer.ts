@@ -6,13 +6,13 @@ import { areIndependent } from "../compile/shared-statement.ts";
 import { keyShape } from "../element/key-shape.ts";
 import { encodeMapElements, encodeSetElements, ipv4Words, setKeyShape } from "../element/set-elements.ts";
 import { writeChain } from "../object/chain-codec.ts";
-import { type KernelElement, writeElements, writeElementsHead, writeIPv4Elements } from "../object/element-codec.ts";
+import { type KernelElement, writeElements, writeElementsHeader, writeIPv4Elements } from "../object/element-codec.ts";
 import { writeFlowtable, writeFlowtableDevices, writeFlowtableRef } from "../object/flowtable-codec.ts";
 import {
-  type RulePlace,
+  type RuleRef,
   writeRuleBody,
   writeRuleComment,
-  writeRulePlace,
+  writeRuleRef,
   writeRuleStatements,
 } from "../object/rule-codec.ts";
 import { type KernelSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
@@ -22,41 +22,41 @@ import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts
 import type { RuleState } from "../state.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
-/** How the operation's messages begin: called once for each, before its attributes are written. */
+/** Writes a netlink message header. Called once per message, before its attributes are written. */
 export type BeginMessage = (type: number, flags: number) => void;
 
 /**
- * Writes operations as messages of one batch. One operation may need several: a long element list is cut, and a rule's
- * anonymous sets are made before it.
+ * Encodes operations as the netlink messages of one batch. An operation can span several messages: long element lists
+ * are split, and anonymous sets are created before their rule.
  */
 export class OperationWriter {
   readonly #writer: MessageWriter;
   readonly #begin: BeginMessage;
   readonly #ids = new SetIds();
-  #lastPlace: { readonly table: string; readonly chain: string; readonly bytes: Uint8Array } | undefined;
+  #lastRuleRef: { readonly table: string; readonly chain: string; readonly bytes: Uint8Array } | undefined;
 
   constructor(writer: MessageWriter, begin: BeginMessage) {
     this.#writer = writer;
     this.#begin = begin;
   }
 
-  /** Throws NFT_INVALID for what cannot be encoded; the batch is then of no use. */
+  /** Encodes one operation. Throws NFT_INVALID for invalid input, after which the batch must be discarded. */
   write(operation: NftOperation): void {
     const { table } = operation;
     const writer = this.#writer;
     switch (operation.kind) {
       case "add-table":
-        return this.#message(NFT_MSG.NEWTABLE, add(operation), table, () =>
-          writeTable(writer, table.name, operation.asleep),
+        return this.#writeMessage(NFT_MSG.NEWTABLE, createFlags(operation), table, () =>
+          writeTable(writer, table.name, operation.dormant),
         );
       case "delete-table":
-        return this.#message(NFT_MSG.DELTABLE, 0, table, () => writeTable(writer, table.name));
+        return this.#writeMessage(NFT_MSG.DELTABLE, 0, table, () => writeTable(writer, table.name));
       case "add-chain":
-        return this.#message(NFT_MSG.NEWCHAIN, add(operation), table, () =>
+        return this.#writeMessage(NFT_MSG.NEWCHAIN, createFlags(operation), table, () =>
           writeChain(writer, table.family, table.name, operation.chain, operation.base),
         );
       case "delete-chain":
-        return this.#message(NFT_MSG.DELCHAIN, 0, table, () =>
+        return this.#writeMessage(NFT_MSG.DELCHAIN, 0, table, () =>
           writeChain(writer, table.family, table.name, operation.chain),
         );
       case "flush-chain":
@@ -64,51 +64,53 @@ export class OperationWriter {
       case "delete-rule":
         return this.#deleteRule(table, { table: table.name, chain: operation.chain, handle: operation.handle });
       case "add-rule":
-        return this.#rule(operation);
+        return this.#writeRule(operation);
       case "add-set":
-        return this.#message(NFT_MSG.NEWSET, add(operation), table, () => {
+        return this.#writeMessage(NFT_MSG.NEWSET, createFlags(operation), table, () => {
           const shape = setKeyShape(operation.set);
           const order = shape.fields[0]?.order ?? "big";
           writeSet(writer, table.name, kernelSet(operation.set), this.#ids.next(), order);
         });
       case "add-map":
-        return this.#message(NFT_MSG.NEWSET, add(operation), table, () => {
+        return this.#writeMessage(NFT_MSG.NEWSET, createFlags(operation), table, () => {
           const order = keyShape([operation.map.key]).fields[0]?.order ?? "big";
           writeSet(writer, table.name, kernelMap(operation.map), this.#ids.next(), order);
         });
       case "delete-set":
-        return this.#message(NFT_MSG.DELSET, 0, table, () => writeSetRef(writer, table.name, operation.set));
+        return this.#writeMessage(NFT_MSG.DELSET, 0, table, () => writeSetRef(writer, table.name, operation.set));
       case "delete-map":
-        return this.#message(NFT_MSG.DELSET, 0, table, () => writeSetRef(writer, table.name, operation.map));
+        return this.#writeMessage(NFT_MSG.DELSET, 0, table, () => writeSetRef(writer, table.name, operation.map));
       case "flush-set":
-        return this.#message(NFT_MSG.DELSETELEM, 0, table, () => writeElementsHead(writer, table.name, operation.set));
+        return this.#writeMessage(NFT_MSG.DELSETELEM, 0, table, () =>
+          writeElementsHeader(writer, table.name, operation.set),
+        );
       case "add-elements": {
         const flags = NLM_F.CREATE | (operation.exclusive === true ? NLM_F.EXCL : 0);
-        return this.#setElements(NFT_MSG.NEWSETELEM, flags, table, operation.set, operation.elements);
+        return this.#writeSetElements(NFT_MSG.NEWSETELEM, flags, table, operation.set, operation.elements);
       }
       case "delete-elements":
-        return this.#setElements(NFT_MSG.DELSETELEM, 0, table, operation.set, operation.elements);
+        return this.#writeSetElements(NFT_MSG.DELSETELEM, 0, table, operation.set, operation.elements);
       case "add-map-elements": {
         const elements = encodeMapElements(operation.map, operation.elements);
-        return this.#elements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, operation.map.name, elements);
+        return this.#writeElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, operation.map.name, elements);
       }
       case "delete-map-elements": {
         const elements = encodeMapElements(
           operation.map,
           operation.keys.map((key) => [key, undefined] as const),
         );
-        return this.#elements(NFT_MSG.DELSETELEM, 0, table, operation.map.name, elements);
+        return this.#writeElements(NFT_MSG.DELSETELEM, 0, table, operation.map.name, elements);
       }
       case "add-flowtable":
-        return this.#message(NFT_MSG.NEWFLOWTABLE, add(operation), table, () =>
+        return this.#writeMessage(NFT_MSG.NEWFLOWTABLE, createFlags(operation), table, () =>
           writeFlowtable(writer, table.name, operation.flowtable),
         );
       case "delete-flowtable":
-        return this.#message(NFT_MSG.DELFLOWTABLE, 0, table, () =>
+        return this.#writeMessage(NFT_MSG.DELFLOWTABLE, 0, table, () =>
           writeFlowtableRef(writer, table.name, operation.flowtable),
         );
       case "delete-flowtable-devices":
-        return this.#message(NFT_MSG.DELFLOWTABLE, 0, table, () =>
+        return this.#writeMessage(NFT_MSG.DELFLOWTABLE, 0, table, () =>
           writeFlowtableDevices(writer, table.name, operation.flowtable),
         );
       default:
@@ -116,23 +118,23 @@ export class OperationWriter {
     }
   }
 
-  #message(type: number, flags: number, table: TableRef, body: () => void): void {
+  #writeMessage(type: number, flags: number, table: TableRef, body: () => void): void {
     this.#begin(type, flags);
     writeNfgen(this.#writer, FAMILY_NUMBER[table.family]);
     body();
     this.#writer.endMessage();
   }
 
-  #deleteRule(table: TableRef, place: RulePlace): void {
-    this.#message(NFT_MSG.DELRULE, 0, table, () => writeRulePlace(this.#writer, place));
+  #deleteRule(table: TableRef, ref: RuleRef): void {
+    this.#writeMessage(NFT_MSG.DELRULE, 0, table, () => writeRuleRef(this.#writer, ref));
   }
 
-  #rule(operation: { readonly table: TableRef; readonly chain: string; readonly rule: RuleState }): void {
+  #writeRule(operation: { readonly table: TableRef; readonly chain: string; readonly rule: RuleState }): void {
     const { table, chain, rule } = operation;
     if (areIndependent(rule.statements, table.family)) {
       this.#begin(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND);
       writeNfgen(this.#writer, FAMILY_NUMBER[table.family]);
-      this.#rulePlace(table.name, chain);
+      this.#writeRuleRef(table.name, chain);
       writeRuleStatements(this.#writer, rule.statements, table.family);
       writeRuleComment(this.#writer, rule.comment);
       this.#writer.endMessage();
@@ -149,43 +151,43 @@ export class OperationWriter {
         verdicts: false,
         size: set.elements.length,
       };
-      this.#message(NFT_MSG.NEWSET, NLM_F.CREATE, table, () =>
+      this.#writeMessage(NFT_MSG.NEWSET, NLM_F.CREATE, table, () =>
         writeSet(this.#writer, table.name, anonymous, id, set.order),
       );
-      this.#elements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, ANONYMOUS_SET_NAME, set.elements, id);
+      this.#writeElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, ANONYMOUS_SET_NAME, set.elements, id);
       return id;
     });
-    this.#message(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND, table, () => {
-      writeRulePlace(this.#writer, { table: table.name, chain });
+    this.#writeMessage(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND, table, () => {
+      writeRuleRef(this.#writer, { table: table.name, chain });
       writeRuleBody(this.#writer, compiled, rule.comment, setIds);
     });
   }
 
-  /** Rules come chain by chain: what names the chain is copied from the rule before. */
-  #rulePlace(table: string, chain: string): void {
-    if (this.#lastPlace?.table === table && this.#lastPlace.chain === chain) {
-      this.#writer.raw(this.#lastPlace.bytes);
+  /** Writes a rule's table and chain attributes, reusing the previous rule's bytes if it is in the same chain. */
+  #writeRuleRef(table: string, chain: string): void {
+    if (this.#lastRuleRef?.table === table && this.#lastRuleRef.chain === chain) {
+      this.#writer.raw(this.#lastRuleRef.bytes);
       return;
     }
     const start = this.#writer.length;
-    writeRulePlace(this.#writer, { table, chain });
-    this.#lastPlace = { table, chain, bytes: this.#writer.bytes.slice(start) };
+    writeRuleRef(this.#writer, { table, chain });
+    this.#lastRuleRef = { table, chain, bytes: this.#writer.bytes.slice(start) };
   }
 
-  #setElements(type: number, flags: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
+  #writeSetElements(type: number, flags: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
     const words = ipv4Words(set, texts);
     if (words === undefined) {
-      this.#elements(type, flags, table, set.name, encodeSetElements(set, texts));
+      this.#writeElements(type, flags, table, set.name, encodeSetElements(set, texts));
       return;
     }
     for (let next = 0; next < words.length; )
-      this.#message(type, flags, table, () => {
-        writeElementsHead(this.#writer, table.name, set.name);
+      this.#writeMessage(type, flags, table, () => {
+        writeElementsHeader(this.#writer, table.name, set.name);
         next = writeIPv4Elements(this.#writer, words, next);
       });
   }
 
-  #elements(
+  #writeElements(
     type: number,
     flags: number,
     table: TableRef,
@@ -194,14 +196,14 @@ export class OperationWriter {
     id?: number,
   ): void {
     for (let next = 0; next < elements.length; )
-      this.#message(type, flags, table, () => {
-        writeElementsHead(this.#writer, table.name, set, id);
+      this.#writeMessage(type, flags, table, () => {
+        writeElementsHeader(this.#writer, table.name, set, id);
         next = writeElements(this.#writer, elements, next);
       });
   }
 }
 
-function add(operation: { readonly exclusive?: boolean }): number {
+function createFlags(operation: { readonly exclusive?: boolean }): number {
   return NLM_F.CREATE | (operation.exclusive === true ? NLM_F.EXCL : 0);
 }
 

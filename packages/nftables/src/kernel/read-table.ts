@@ -3,13 +3,13 @@ import { hasErrno, type MessageReader, type MessageWriter, type NetlinkSocket, w
 import { anonymousSetKey } from "../compile/anonymous-set.ts";
 import { keyFieldsOf, keyShape } from "../element/key-shape.ts";
 import { decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
-import { type Expression, expressionKey, type ReadExpression } from "../expression/expression.ts";
+import { type Expression, expressionKey, type DecodedExpression } from "../expression/expression.ts";
 import { type DecodedChain, readChain } from "../object/chain-codec.ts";
-import { type KernelElement, readElements, readIPv4Elements, writeElementsHead } from "../object/element-codec.ts";
+import { type KernelElement, readElements, readIPv4Elements, writeElementsHeader } from "../object/element-codec.ts";
 import { readFlowtable, writeFlowtableRef } from "../object/flowtable-codec.ts";
-import { type DecodedRule, readRule, writeRulePlace } from "../object/rule-codec.ts";
+import { type DecodedRule, readRule, writeRuleRef } from "../object/rule-codec.ts";
 import { type DecodedSet, readSet, SET_FLAG, writeSetRef } from "../object/set-codec.ts";
-import { readIsAsleep, readTableName, writeTable } from "../object/table-codec.ts";
+import { readIsDormant, readTableName, writeTable } from "../object/table-codec.ts";
 import type { TableRef } from "../operation.ts";
 import type {
   ChainReadback,
@@ -24,14 +24,14 @@ import type { KeyField } from "../state.ts";
 import { DATATYPE } from "../wire/datatype.ts";
 import { FAMILY_NAME, FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
-/** Flags of sets that we make, and NFT_SET_CONCAT, which nft adds. A set with any other is not one of ours. */
-const OWN_FLAGS = SET_FLAG.interval | SET_FLAG.map | 0x80;
+/** The set flags that Bulrush writes, plus NFT_SET_CONCAT, which nft adds. Sets with other flags are unsupported. */
+const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | 0x80;
 
-/** Reads a table, whatever the generation does meanwhile. `undefined` when there is none. */
+/** Reads a table without checking for concurrent changes. Returns `undefined` if the table does not exist. */
 export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation: number): TableReadback | undefined {
   const family = FAMILY_NUMBER[table.family];
-  const asleep = isAsleep(socket, family, table.name);
-  if (asleep === undefined) return undefined;
+  const dormant = isDormant(socket, family, table.name);
+  if (dormant === undefined) return undefined;
 
   const sets = list(
     socket,
@@ -66,7 +66,7 @@ export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation
     family: table.family,
     name: table.name,
     generation,
-    asleep,
+    dormant,
     chains,
     sets: new Map(named.filter((set) => !isMap(set)).map((set) => [set.name, setReadback(set, elements, addresses)])),
     maps: new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)])),
@@ -81,16 +81,16 @@ export function listTables(socket: NetlinkSocket): TableRef[] {
   );
 }
 
-/** The flow tables of a table; none when there is no table. A kernel without flow tables lists none. */
+/** Lists the flowtables of a table. The list is empty if the table is missing or the kernel lacks flowtable support. */
 export function listFlowtables(socket: NetlinkSocket, table: TableRef): FlowtableReadback[] {
   const attributes = (writer: MessageWriter): void => writeFlowtableRef(writer, table.name, "");
-  return list(socket, "List flow tables", NFT_MSG.GETFLOWTABLE, FAMILY_NUMBER[table.family], attributes, (message) => {
-    const { devices, isOwnKind, name, table: owner } = readFlowtable(message);
-    return owner === table.name ? { name, isOwnKind, devices } : undefined;
+  return list(socket, "List flowtables", NFT_MSG.GETFLOWTABLE, FAMILY_NUMBER[table.family], attributes, (message) => {
+    const { devices, isSupported, name, table: owner } = readFlowtable(message);
+    return owner === table.name ? { name, isSupported, devices } : undefined;
   });
 }
 
-/** All rules of a table with their counters; none when there is no table. */
+/** Lists the rules of a table with their counters. The list is empty if the table does not exist. */
 export function listCountedRules(socket: NetlinkSocket, table: TableRef): CountedRule[] {
   const counted: CountedRule[] = [];
   listRules(socket, table, listChains(socket, table), ({ chain, comment, expressions }) => {
@@ -114,30 +114,34 @@ function listChains(socket: NetlinkSocket, { family, name }: TableRef): DecodedC
 }
 
 /**
- * At each datagram of a listing, the kernel counts its way from the first rule of the table to where it was: beyond this
- * many rules it is asked for one chain at a time.
+ * Tables with more rules than this are dumped one chain at a time. The kernel rescans from the first rule for every
+ * datagram of a dump, so a whole-table dump takes quadratic time.
  */
-const LIST_TOGETHER = 20_000;
+const MAX_RULES_PER_DUMP = 20_000;
 
-/** Hands each rule of a table over, chain by chain, in order. */
+/** Calls `onRule` for each rule of a table in order, chain by chain. */
 function listRules(
   socket: NetlinkSocket,
   table: TableRef,
   chains: readonly DecodedChain[],
-  take: (rule: DecodedRule) => void,
+  onRule: (rule: DecodedRule) => void,
 ): void {
   let uses = 0;
   for (const chain of chains) uses += chain.uses;
-  const names = uses <= LIST_TOGETHER ? [""] : chains.filter((chain) => chain.uses > 0).map(({ name }) => name);
+  const names = uses <= MAX_RULES_PER_DUMP ? [""] : chains.filter((chain) => chain.uses > 0).map(({ name }) => name);
   for (const chain of names) {
-    const place = { table: table.name, chain };
-    const attributes = (writer: MessageWriter): void => writeRulePlace(writer, place);
+    const ref = { table: table.name, chain };
+    const attributes = (writer: MessageWriter): void => writeRuleRef(writer, ref);
     const rules = list(socket, "List rules", NFT_MSG.GETRULE, FAMILY_NUMBER[table.family], attributes, readRule);
-    for (const rule of rules) if (rule.table === table.name) take(rule);
+    for (const rule of rules) if (rule.table === table.name) onRule(rule);
   }
 }
 
-function countedRule(chain: string, comment: string | undefined, expressions: readonly ReadExpression[]): CountedRule {
+function countedRule(
+  chain: string,
+  comment: string | undefined,
+  expressions: readonly DecodedExpression[],
+): CountedRule {
   const counter = counterOf(expressions);
   let target: string | undefined;
   for (const { expression } of expressions) target ??= targetOf(expression);
@@ -155,9 +159,9 @@ function targetOf(expression: Expression): string | undefined {
   return "chain" in expression.data ? expression.data.chain : undefined;
 }
 
-/** `undefined`: there is no such table. */
-function isAsleep(socket: NetlinkSocket, family: number, name: string): boolean | undefined {
-  let asleep = false;
+/** Returns whether a table is dormant, or `undefined` if the table does not exist. */
+function isDormant(socket: NetlinkSocket, family: number, name: string): boolean | undefined {
+  let dormant = false;
   try {
     socket.request(
       "Get table",
@@ -168,10 +172,10 @@ function isAsleep(socket: NetlinkSocket, family: number, name: string): boolean 
         writeTable(writer, name);
       },
       (message) => {
-        asleep = readIsAsleep(message);
+        dormant = readIsDormant(message);
       },
     );
-    return asleep;
+    return dormant;
   } catch (error) {
     if (hasErrno(error, "ENOENT")) return undefined;
     throw error;
@@ -203,7 +207,7 @@ function listElements(socket: NetlinkSocket, family: number, { name, table }: De
     "List set elements",
     NFT_MSG.GETSETELEM,
     family,
-    (writer) => writeElementsHead(writer, table, name),
+    (writer) => writeElementsHeader(writer, table, name),
     (message) => {
       const chunk: KernelElement[] = [];
       readElements(message, chunk);
@@ -213,28 +217,28 @@ function listElements(socket: NetlinkSocket, family: number, { name, table }: De
   return chunks.length === 1 ? (chunks[0] ?? []) : chunks.flat();
 }
 
-/** A plain set of IPv4 addresses, as most sets are: read without an object for each element. */
+/** Returns whether a set holds single IPv4 addresses. This common case is read without allocating element objects. */
 function isPlainIPv4(set: DecodedSet): boolean {
   return set.flags === 0 && set.keyDatatype === DATATYPE.ipv4_addr && set.keyBytes === 4;
 }
 
-/** The canonical texts of such a set; `undefined` when an element has more to it than its address. */
+/** Lists the addresses in an IPv4 set. Returns `undefined` if an element has extra attributes, such as a comment. */
 function listAddresses(socket: NetlinkSocket, family: number, { name, table }: DecodedSet): Set<string> | undefined {
   let texts = new Set<string>();
   let isPlain = true;
   const decode = (message: MessageReader): undefined => {
     isPlain = isPlain && readIPv4Elements(message, texts);
   };
-  // A dump that was interrupted begins again.
+  // An interrupted dump restarts from the beginning, so discard the partial results.
   const begin = (writer: MessageWriter): void => {
     texts = new Set();
-    writeElementsHead(writer, table, name);
+    writeElementsHeader(writer, table, name);
   };
   list(socket, "List set elements", NFT_MSG.GETSETELEM, family, begin, decode);
   return isPlain ? texts : undefined;
 }
 
-/** What stands for each anonymous set in the keys of rules. */
+/** Returns the canonical text of each anonymous set by name, for use in rule keys. */
 function anonymousKeys(
   sets: readonly DecodedSet[],
   elements: ReadonlyMap<string, readonly KernelElement[]>,
@@ -248,27 +252,27 @@ function anonymousKeys(
       interval: (set.flags & SET_FLAG.interval) !== 0,
       elements: elements.get(set.name) ?? [],
     });
-    // A map's verdicts are not in that text; we make no anonymous maps, so its own name keeps it apart from ours.
+    // The canonical text omits verdicts. Identify an anonymous map by name, so that it never equals a desired set.
     keys.set(set.name, (set.flags & SET_FLAG.map) === 0 ? key : `anonymous map ${set.name}`);
   }
   return keys;
 }
 
-/** The first counter of a rule. */
-function counterOf(expressions: readonly ReadExpression[]): Extract<Expression, { name: "counter" }> | undefined {
+/** Returns the first counter expression of a rule, if any. */
+function counterOf(expressions: readonly DecodedExpression[]): Extract<Expression, { name: "counter" }> | undefined {
   for (const { expression } of expressions) if (expression.name === "counter") return expression;
   return undefined;
 }
 
-/** `keys` has those of the rules before: many rules of a host are alike, and are to share one text. */
+/** Converts a decoded rule to its readback form. `keys` is an interning table, because many rules have the same key. */
 function ruleReadback(
   rule: DecodedRule,
   anonymous: ReadonlyMap<string, string>,
   keys: Map<string, string>,
 ): RuleReadback {
-  const made = rule.expressions.map((read) => keyOf(read, anonymous)).join("; ");
-  const key = keys.get(made) ?? made;
-  if (key === made) keys.set(made, made);
+  const text = rule.expressions.map((decoded) => keyOf(decoded, anonymous)).join("; ");
+  const key = keys.get(text) ?? text;
+  if (key === text) keys.set(text, text);
   const counter = counterOf(rule.expressions);
   return {
     handle: rule.handle,
@@ -278,14 +282,17 @@ function ruleReadback(
   };
 }
 
-function keyOf({ expression, key }: ReadExpression, anonymous: ReadonlyMap<string, string>): string {
+function keyOf({ expression, key }: DecodedExpression, anonymous: ReadonlyMap<string, string>): string {
   if (expression.name !== "lookup") return key;
   const contents = anonymous.get(expression.set);
   return contents === undefined ? key : expressionKey(expression, () => contents);
 }
 
-/** The fields of the key, or `undefined` for a set that is not one of ours. Its type number may lie about its length. */
-function ownKey(set: DecodedSet, flags: number): KeyField[] | undefined {
+/**
+ * Returns the key fields of a set, or `undefined` if the set is unsupported. The key length is checked too, because the
+ * kernel does not validate it against the datatype.
+ */
+function supportedKey(set: DecodedSet, flags: number): KeyField[] | undefined {
   if ((set.flags & ~flags) !== 0) return undefined;
   const key = keyFieldsOf(set.keyDatatype);
   return key !== undefined && keyShape(key).bytes === set.keyBytes ? key : undefined;
@@ -297,7 +304,7 @@ function setReadback(
   addresses: ReadonlyMap<string, ReadonlySet<string>>,
 ): SetReadback {
   const interval = (set.flags & SET_FLAG.interval) !== 0;
-  const key = ownKey(set, OWN_FLAGS);
+  const key = supportedKey(set, SUPPORTED_SET_FLAGS);
   const size = set.size === undefined ? {} : { size: set.size };
   if (key === undefined || (interval && key.length > 1))
     return { name: set.name, key: undefined, interval, ...size, elements: new Set() };
@@ -308,7 +315,7 @@ function setReadback(
 }
 
 function mapReadback(set: DecodedSet, elements: ReadonlyMap<string, readonly KernelElement[]>): MapReadback {
-  const key = set.verdicts ? ownKey(set, SET_FLAG.map) : undefined;
+  const key = set.verdicts ? supportedKey(set, SET_FLAG.map) : undefined;
   const [only] = key ?? [];
   if (only === undefined || key?.length !== 1) return { name: set.name, key: undefined, elements: new Map() };
   const verdicts = decodeMapElements(keyShape([only]), must(elements.get(set.name), "the elements of a map"));

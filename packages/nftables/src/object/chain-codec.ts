@@ -2,16 +2,16 @@ import { type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/ne
 import { invalid } from "../invalid.ts";
 import type { BaseChain, TableFamily } from "../state.ts";
 
-/** enum nft_chain_attributes, nft_hook_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_chain_attributes, nft_hook_attributes. */
 const NFTA_CHAIN = { TABLE: 1, HANDLE: 2, NAME: 3, HOOK: 4, POLICY: 5, USE: 6, TYPE: 7 } as const;
 const NFTA_HOOK = { NUM: 1, PRIORITY: 2 } as const;
 
 type Hook = BaseChain["hook"];
-/** enum nf_inet_hooks: the index is the number. */
+/** Names for the kernel's `enum nf_inet_hooks`, indexed by value. */
 const IP_HOOKS: readonly Hook[] = ["prerouting", "input", "forward", "output", "postrouting"];
-/** NF_ARP_IN, NF_ARP_OUT */
+/** The hooks of the arp family, indexed by their kernel values (NF_ARP_IN, NF_ARP_OUT). */
 const ARP_HOOKS: readonly Hook[] = ["input", "output"];
-/** NF_DROP, NF_ACCEPT */
+/** Base chain policies, indexed by their kernel values (NF_DROP, NF_ACCEPT). */
 const POLICIES: readonly BaseChain["policy"][] = ["drop", "accept"];
 const TYPES: readonly BaseChain["type"][] = ["filter", "nat", "route"];
 
@@ -27,7 +27,7 @@ export function writeChain(
   if (base === undefined) return;
   const hooks = family === "arp" ? ARP_HOOKS : IP_HOOKS;
   const number = hooks.indexOf(base.hook);
-  if (number < 0) throw invalid(`hook of a chain of family ${family}:`, base.hook);
+  if (number < 0) throw invalid(`chain: the ${family} family has no hook`, base.hook);
   const hook = writer.nest(NFTA_CHAIN.HOOK);
   writer.attrU32be(NFTA_HOOK.NUM, number);
   writer.attrU32be(NFTA_HOOK.PRIORITY, base.priority >>> 0);
@@ -40,11 +40,11 @@ export interface DecodedChain {
   readonly table: string;
   readonly name: string;
   readonly base: BaseChain | undefined;
-  /** Its rules, and the jumps to it. */
+  /** The kernel's use count: the number of rules in the chain plus the number of jumps to it. */
   readonly uses: number;
 }
 
-/** A base chain of a kind that we never make (netdev, ingress) reads as one without hook: it can only be deleted. */
+/** Decodes a chain. A base chain on an unsupported hook, such as ingress, is returned without `base`. */
 export function readChain(message: MessageReader, family: TableFamily): DecodedChain {
   let table = "";
   let name = "";

@@ -8,14 +8,14 @@ import {
   readElements,
   readIPv4Elements,
   writeElements,
-  writeElementsHead,
+  writeElementsHeader,
 } from "./element-codec.ts";
 import { readFlowtable, writeFlowtable, writeFlowtableDevices, writeFlowtableRef } from "./flowtable-codec.ts";
 import { readRule } from "./rule-codec.ts";
 import { readSet } from "./set-codec.ts";
 import { readComment, ruleUserData } from "./user-data.ts";
 
-test("readers of random bytes throw nothing but NetlinkError, and end", () => {
+test("decoders terminate on random bytes and throw only NetlinkError", () => {
   fuzzReader([0xa06], (message) => readRule(message));
   fuzzReader([0xa03], (message) => {
     readChain(message, "ip");
@@ -30,12 +30,12 @@ test("readers of random bytes throw nothing but NetlinkError, and end", () => {
 test("ruleUserData() writes type, length and a NUL, and readComment() reads it", () => {
   assert.deepEqual([...ruleUserData("abc")], [0, 4, 97, 98, 99, 0]);
   for (const comment of ["", "x", "ü", "x".repeat(253)]) assert.equal(readComment(ruleUserData(comment)), comment);
-  assert.equal(ruleUserData("x".repeat(253)).length, 256, "the most that the kernel takes");
+  assert.equal(ruleUserData("x".repeat(253)).length, 256, "the kernel's maximum length");
   assert.throws(() => ruleUserData("x".repeat(254)), /Invalid comment/);
   assert.throws(() => ruleUserData("a\0b"), /Invalid comment/);
 });
 
-test("readComment() finds no comment in other notes, and survives broken ones", () => {
+test("readComment() ignores other user data entries and malformed data", () => {
   assert.equal(readComment(Uint8Array.of()), undefined);
   assert.equal(readComment(Uint8Array.of(1, 2, 9, 9)), undefined);
   assert.equal(readComment(Uint8Array.of(1, 1, 9, 0, 2, 97, 0)), "a");
@@ -43,7 +43,7 @@ test("readComment() finds no comment in other notes, and survives broken ones", 
   assert.equal(readComment(Uint8Array.of(0)), undefined);
 });
 
-test("writeElements() cuts a list where an attribute's length ends, and loses nothing", () => {
+test("writeElements() splits a list at the attribute size limit without losing elements", () => {
   const elements = Array.from(
     { length: 20_000 },
     (_, i): KernelElement => ({
@@ -52,24 +52,24 @@ test("writeElements() cuts a list where an attribute's length ends, and loses no
       ...(i % 3 === 0 ? { verdict: { kind: "goto", chain: "x".repeat(255) } as const } : {}),
     }),
   );
-  const read: KernelElement[] = [];
+  const decoded: KernelElement[] = [];
   let messages = 0;
   for (let next = 0; next < elements.length; messages++) {
     const writer = new MessageWriter();
     writer.message(0xa0c, 0, 1);
     writeNfgen(writer, 2);
-    writeElementsHead(writer, "t", "s");
+    writeElementsHeader(writer, "t", "s");
     next = writeElements(writer, elements, next);
     writer.endMessage();
     const reader = new MessageReader(writer.bytes);
     assert.ok(reader.next());
-    readElements(reader, read);
+    readElements(reader, decoded);
   }
   assert.ok(messages > 1);
-  assert.deepEqual(read, elements);
+  assert.deepEqual(decoded, elements);
 });
 
-/** A message of the family "ip", and its attributes as hexadecimal. */
+/** Builds a message in the ip family. Returns a reader for it and its attributes in hexadecimal. */
 function attributesOf(write: (writer: MessageWriter) => void): {
   readonly hex: string;
   readonly reader: MessageReader;
@@ -84,7 +84,7 @@ function attributesOf(write: (writer: MessageWriter) => void): {
   return { hex: Buffer.from(writer.bytes.subarray(20)).toString("hex"), reader };
 }
 
-/** What `nft --debug=mnl` shows that it sends, attribute by attribute. */
+/** The flowtable attributes that nft sends, captured with `nft --debug=mnl`. */
 const FLOWTABLES = {
   name: "06000100 74000000 06000200 66000000",
   devices: "28000380 08000100 00000000 08000200 00000000 14000380 07000100 76310000 07000100 76300000",
@@ -92,7 +92,7 @@ const FLOWTABLES = {
 };
 const hexOf = (...parts: string[]): string => parts.join("").replaceAll(" ", "");
 
-test("writeFlowtable() and its kin write what nft writes", () => {
+test("the flowtable encoders produce the same bytes as nft", () => {
   const flowtable = { name: "f", devices: ["v1", "v0"] };
   assert.equal(
     attributesOf((writer) => writeFlowtable(writer, "t", flowtable)).hex,
@@ -106,10 +106,10 @@ test("writeFlowtable() and its kin write what nft writes", () => {
   assert.equal(attributesOf((writer) => writeFlowtableRef(writer, "t", "")).hex, hexOf("06000100 74000000"));
 });
 
-test("readFlowtable() reads what was written, and knows what is none of ours", () => {
+test("readFlowtable() round-trips a flowtable and detects unsupported flags", () => {
   const flowtable = { name: "f", devices: ["v1", "v0"] };
-  const written = { table: "t", isOwnKind: true, ...flowtable };
+  const written = { table: "t", isSupported: true, ...flowtable };
   assert.deepEqual(readFlowtable(attributesOf((writer) => writeFlowtable(writer, "t", flowtable)).reader), written);
   const withoutCounter = attributesOf((writer) => writeFlowtableDevices(writer, "t", flowtable)).reader;
-  assert.equal(readFlowtable(withoutCounter).isOwnKind, false, "it does not count");
+  assert.equal(readFlowtable(withoutCounter).isSupported, false, "the counter flag is missing");
 });

@@ -9,30 +9,33 @@ import type { Boundary } from "../element/interval.ts";
 import type { Verdict } from "../statement.ts";
 import { NFTA_DATA_VALUE, readData, writeValue, writeVerdict } from "../wire/data-value.ts";
 
-/** enum nft_set_elem_list_attributes, nft_set_elem_attributes, nft_set_elem_flags */
+/**
+ * Constants from linux/netfilter/nf_tables.h:
+ * enum nft_set_elem_list_attributes, nft_set_elem_attributes, nft_set_elem_flags.
+ */
 const NFTA_LIST = { TABLE: 1, SET: 2, ELEMENTS: 3, SET_ID: 4 } as const;
 const NFTA_ELEM = { KEY: 1, DATA: 2, FLAGS: 3 } as const;
 const NFTA_LIST_ELEM = 1;
 const INTERVAL_END = 1;
 const CATCHALL = 2;
 
-/** An element as the kernel keeps it. `verdict` in maps only. */
+/** A set or map element in kernel form. Only map elements have a `verdict`. */
 export interface KernelElement extends Boundary {
   readonly verdict?: Verdict;
-  /** Stands for every key that is not in the set; foreign. The key is empty. */
+  /** Whether this is a catch-all element, which has an empty key and matches all keys not otherwise in the set. */
   readonly catchall?: boolean;
 }
 
-/** Which set: the head of every element message. `id` for one that is made in the same batch. */
-export function writeElementsHead(writer: MessageWriter, table: string, set: string, id?: number): void {
+/** Writes the table and set attributes of an element message. `id` identifies a set created in the same batch. */
+export function writeElementsHeader(writer: MessageWriter, table: string, set: string, id?: number): void {
   writer.attrString(NFTA_LIST.TABLE, table);
   writer.attrString(NFTA_LIST.SET, set);
   if (id !== undefined) writer.attrU32be(NFTA_LIST.SET_ID, id);
 }
 
 /**
- * Writes elements from `start` on, as many as one attribute can hold, and returns the index of the first that did not
- * fit. The length field of an attribute has 16 bits.
+ * Writes as many elements, beginning at `start`, as fit in the 16-bit length of one netlink attribute. Returns the
+ * index of the first unwritten element.
  */
 export function writeElements(writer: MessageWriter, elements: readonly KernelElement[], start: number): number {
   const list = writer.nest(NFTA_LIST.ELEMENTS);
@@ -47,8 +50,7 @@ export function writeElements(writer: MessageWriter, elements: readonly KernelEl
 }
 
 /**
- * The same for plain IPv4 addresses, which make up most sets: without an object for each. `words` are the addresses as
- * numbers.
+ * Writes IPv4 addresses, given as 32-bit integers, like {@link writeElements} but without allocating element objects.
  */
 export function writeIPv4Elements(writer: MessageWriter, words: Uint32Array, start: number): number {
   const list = writer.nest(NFTA_LIST.ELEMENTS);
@@ -59,25 +61,27 @@ export function writeIPv4Elements(writer: MessageWriter, words: Uint32Array, sta
   return start + count;
 }
 
-/** ELEM {KEY {VALUE}}: the heads of three attributes, each inside the one before, and four bytes. */
+/** The encoded size of an IPv4 element: three nested attribute headers (ELEM, KEY, VALUE) and a 4-byte address. */
 const IPV4_ELEMENT_BYTES = 16;
-const IPV4_ELEMENT_HEADS = [
+const IPV4_ELEMENT_HEADERS = [
   ((NLA_F_NESTED | NFTA_LIST_ELEM) << 16) | 16,
   ((NLA_F_NESTED | NFTA_ELEM.KEY) << 16) | 12,
   (NFTA_DATA_VALUE << 16) | 8,
 ] as const;
 
-/** Leaves room for one more element of any size: a key of 64 bytes, a chain name of 255. */
+/**
+ * The size at which an element list is split. The margin fits a final element with a 64-byte key and a 255-byte chain.
+ */
 const MAX_LIST_BYTES = 0xffff - 512;
 
 const IPV4_LIST_ELEMENTS = Math.floor(MAX_LIST_BYTES / IPV4_ELEMENT_BYTES);
 
-/** A whole list, of which only the addresses are ever written again. */
+/** A reusable element list with prefilled attribute headers. Each write overwrites only the addresses. */
 const ipv4List: DataView = new DataView(new ArrayBuffer(IPV4_LIST_ELEMENTS * IPV4_ELEMENT_BYTES));
 const ipv4ListBytes: Uint8Array = new Uint8Array(ipv4List.buffer);
 for (let i = 0; i < IPV4_LIST_ELEMENTS; i++)
-  for (const [word, head] of IPV4_ELEMENT_HEADS.entries())
-    ipv4List.setUint32(i * IPV4_ELEMENT_BYTES + word * 4, head, true);
+  for (const [word, header] of IPV4_ELEMENT_HEADERS.entries())
+    ipv4List.setUint32(i * IPV4_ELEMENT_BYTES + word * 4, header, true);
 
 function writeElement(writer: MessageWriter, element: KernelElement): void {
   const nest = writer.nest(NFTA_LIST_ELEM);
@@ -88,7 +92,7 @@ function writeElement(writer: MessageWriter, element: KernelElement): void {
   writer.endNest(nest);
 }
 
-/** Appends the elements of one message of a dump. */
+/** Decodes the set elements in one dump message and appends them to `into`. */
 export function readElements(message: MessageReader, into: KernelElement[]): void {
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next()) {
@@ -99,29 +103,30 @@ export function readElements(message: MessageReader, into: KernelElement[]): voi
 }
 
 /**
- * The same for plain IPv4 addresses: appends their texts. False, with some of them appended or none, when there is more
- * to an element than its address.
+ * Adds the IPv4 addresses in one dump message to `into` as text. Returns false, possibly after adding some addresses,
+ * if an element has attributes other than its key.
  */
 export function readIPv4Elements(message: MessageReader, into: Set<string>): boolean {
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next()) {
     if (attributes.type !== NFTA_LIST.ELEMENTS) continue;
     if (attributes.length % IPV4_ELEMENT_BYTES !== 0) return false;
-    for (let at = 0; at < attributes.length; at += IPV4_ELEMENT_BYTES) {
-      for (let i = 0; i < IPV4_ELEMENT_HEADS.length; i++)
-        if ((attributes.u32At(at + i * 4) & ~NESTED_BIT) !== ((IPV4_ELEMENT_HEADS[i] ?? 0) & ~NESTED_BIT)) return false;
-      into.add(ipv4Text(attributes.u32At(at + 12)));
+    for (let offset = 0; offset < attributes.length; offset += IPV4_ELEMENT_BYTES) {
+      for (let i = 0; i < IPV4_ELEMENT_HEADERS.length; i++)
+        if ((attributes.u32At(offset + i * 4) & ~NESTED_BIT) !== ((IPV4_ELEMENT_HEADERS[i] ?? 0) & ~NESTED_BIT))
+          return false;
+      into.add(ipv4Text(attributes.u32At(offset + 12)));
     }
   }
   return true;
 }
 
-/** The kernel leaves the flag out. */
+/** The NLA_F_NESTED bit of an attribute header. Comparisons ignore it because the kernel does not set it in dumps. */
 const NESTED_BIT = NLA_F_NESTED << 16;
 
 const OCTETS: readonly string[] = Array.from({ length: 256 }, (_, octet) => String(octet));
 
-/** Of an address in network order, read as a little-endian word. */
+/** Formats an IPv4 address whose network-order bytes were read as a little-endian integer. */
 function ipv4Text(word: number): string {
   return `${OCTETS[word & 255]}.${OCTETS[(word >>> 8) & 255]}.${OCTETS[(word >>> 16) & 255]}.${OCTETS[word >>> 24]}`;
 }

@@ -1,17 +1,20 @@
 import { type AttributeReader, type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/netlink";
 import type { FlowtableShape } from "../operation.ts";
 
-/** enum nft_flowtable_attributes, nft_flowtable_hook_attributes, nft_devices_attributes, nft_flowtable_flags */
+/**
+ * Constants from linux/netfilter/nf_tables.h:
+ * enum nft_flowtable_attributes, nft_flowtable_hook_attributes, nft_devices_attributes, nft_flowtable_flags.
+ */
 const NFTA_FLOWTABLE = { TABLE: 1, NAME: 2, HOOK: 3, FLAGS: 7 } as const;
 const NFTA_FLOWTABLE_HOOK = { NUM: 1, PRIORITY: 2, DEVS: 3 } as const;
 const NFTA_DEVICE_NAME = 1;
 const NFT_FLOWTABLE_COUNTER = 2;
 
-/** NF_NETDEV_INGRESS, the one hook of flow tables. */
+/** NF_NETDEV_INGRESS, the only hook that flowtables support. */
 const INGRESS = 0;
 const PRIORITY = 0;
 
-/** Which flow table; with an empty name, all of the table (to list them). */
+/** Writes the attributes that identify a flowtable. In a dump request, an empty name selects all flowtables. */
 export function writeFlowtableRef(writer: MessageWriter, table: string, name: string): void {
   writer.attrString(NFTA_FLOWTABLE.TABLE, table);
   if (name !== "") writer.attrString(NFTA_FLOWTABLE.NAME, name);
@@ -22,7 +25,7 @@ export function writeFlowtable(writer: MessageWriter, table: string, flowtable: 
   writer.attrU32be(NFTA_FLOWTABLE.FLAGS, NFT_FLOWTABLE_COUNTER);
 }
 
-/** The flow table, its hook and devices: what a delete of devices names. */
+/** Writes a flowtable's name, hook and devices, as required to add or remove devices. */
 export function writeFlowtableDevices(writer: MessageWriter, table: string, flowtable: FlowtableShape): void {
   writeFlowtableRef(writer, table, flowtable.name);
   const hook = writer.nest(NFTA_FLOWTABLE.HOOK);
@@ -39,8 +42,8 @@ export function writeFlowtableDevices(writer: MessageWriter, table: string, flow
 export interface DecodedFlowtable {
   readonly table: string;
   readonly name: string;
-  /** On the hook, with the priority and flags that we give. */
-  readonly isOwnKind: boolean;
+  /** Whether the flowtable has the hook, priority and flags that Bulrush uses. */
+  readonly isSupported: boolean;
   readonly devices: readonly string[];
 }
 
@@ -56,8 +59,8 @@ export function readFlowtable(message: MessageReader): DecodedFlowtable {
     else if (attributes.type === NFTA_FLOWTABLE.FLAGS) flags = attributes.u32be();
     else if (attributes.type === NFTA_FLOWTABLE.HOOK) hook = readHook(attributes.nested());
   }
-  const isOwnKind = hook.number === INGRESS && hook.priority === PRIORITY && flags === NFT_FLOWTABLE_COUNTER;
-  return { table, name, isOwnKind, devices: hook.devices };
+  const isSupported = hook.number === INGRESS && hook.priority === PRIORITY && flags === NFT_FLOWTABLE_COUNTER;
+  return { table, name, isSupported, devices: hook.devices };
 }
 
 interface HookParts {

@@ -1,30 +1,30 @@
 import { must } from "@bulrush/base";
 import { type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/netlink";
-import { type CompiledRule, compileOne } from "../compile/compile-rule.ts";
-import { sharedForms } from "../compile/shared-statement.ts";
-import { type Expression, type ReadExpression, readExpressions, writeExpression } from "../expression/expression.ts";
+import { type CompiledRule, compileStandalone } from "../compile/compile-rule.ts";
+import { getEncodingCache } from "../compile/shared-statement.ts";
+import { type Expression, type DecodedExpression, readExpressions, writeExpression } from "../expression/expression.ts";
 import type { TableFamily } from "../state.ts";
 import type { Statement } from "../statement.ts";
 import { readComment, ruleUserData } from "./user-data.ts";
 
-/** enum nft_rule_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_rule_attributes. */
 const NFTA_RULE = { TABLE: 1, CHAIN: 2, HANDLE: 3, EXPRESSIONS: 4, USERDATA: 7 } as const;
 
-/** Where a rule is: without `handle`, the whole chain. */
-export interface RulePlace {
+/** Identifies one rule or, without `handle`, all rules of a chain. */
+export interface RuleRef {
   readonly table: string;
   readonly chain: string;
-  /** The rule itself: to replace or delete it. */
+  /** The kernel's handle of the rule to replace or delete. */
   readonly handle?: number;
 }
 
-export function writeRulePlace(writer: MessageWriter, place: RulePlace): void {
-  writer.attrString(NFTA_RULE.TABLE, place.table);
-  if (place.chain !== "") writer.attrString(NFTA_RULE.CHAIN, place.chain);
-  if (place.handle !== undefined) writer.attrU64be(NFTA_RULE.HANDLE, place.handle);
+export function writeRuleRef(writer: MessageWriter, ref: RuleRef): void {
+  writer.attrString(NFTA_RULE.TABLE, ref.table);
+  if (ref.chain !== "") writer.attrString(NFTA_RULE.CHAIN, ref.chain);
+  if (ref.handle !== undefined) writer.attrU64be(NFTA_RULE.HANDLE, ref.handle);
 }
 
-/** `setIds` are the ids of the rule's anonymous sets, which were made before it in the same batch. */
+/** Writes a rule's expressions and comment. `setIds` identifies its anonymous sets, created earlier in the batch. */
 export function writeRuleBody(
   writer: MessageWriter,
   rule: CompiledRule,
@@ -37,7 +37,7 @@ export function writeRuleBody(
   writeRuleComment(writer, comment);
 }
 
-/** Statements that are independent of each other: shared ones are copied. Throws NFT_INVALID. */
+/** Writes mutually independent statements, using cached bytes for shared statements. May throw NFT_INVALID. */
 export function writeRuleStatements(
   writer: MessageWriter,
   statements: readonly Statement[],
@@ -45,15 +45,15 @@ export function writeRuleStatements(
 ): void {
   const list = writer.nest(NFTA_RULE.EXPRESSIONS);
   for (const statement of statements) {
-    const known = sharedForms(statement)?.bytes;
-    const bytes = known?.get(family);
+    const cache = getEncodingCache(statement)?.bytes;
+    const bytes = cache?.get(family);
     if (bytes !== undefined) {
       writer.raw(bytes);
       continue;
     }
     const start = writer.length;
-    for (const expression of compileOne(statement, family)) writeExpression(writer, expression);
-    known?.set(family, writer.bytes.slice(start));
+    for (const expression of compileStandalone(statement, family)) writeExpression(writer, expression);
+    cache?.set(family, writer.bytes.slice(start));
   }
   writer.endNest(list);
 }
@@ -71,7 +71,7 @@ export interface DecodedRule {
   readonly table: string;
   readonly chain: string;
   readonly handle: number;
-  readonly expressions: readonly ReadExpression[];
+  readonly expressions: readonly DecodedExpression[];
   readonly comment: string | undefined;
 }
 
@@ -79,7 +79,7 @@ export function readRule(message: MessageReader): DecodedRule {
   let table = "";
   let chain = "";
   let handle = 0;
-  let expressions: readonly ReadExpression[] = [];
+  let expressions: readonly DecodedExpression[] = [];
   let comment: string | undefined;
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next()) {

@@ -2,7 +2,7 @@ import { type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/ne
 import { DATATYPE_VERDICT } from "../wire/datatype.ts";
 import { setUserData } from "./user-data.ts";
 
-/** enum nft_set_attributes, nft_set_desc_attributes, nft_set_flags */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_set_attributes, nft_set_desc_attributes, nft_set_flags. */
 const NFTA_SET = {
   TABLE: 1,
   NAME: 2,
@@ -17,19 +17,19 @@ const NFTA_SET = {
 const NFTA_SET_DESC_SIZE = 1;
 export const SET_FLAG = { anonymous: 1, constant: 2, interval: 4, map: 8 } as const;
 
-/** A set as the kernel makes it. */
+/** The definition of a set or map in kernel form. */
 export interface KernelSet {
   readonly name: string;
-  /** Bits of {@link SET_FLAG}, and others for foreign sets. */
+  /** A bitmask of {@link SET_FLAG}. Sets created by other programs may have additional bits. */
   readonly flags: number;
   readonly keyDatatype: number;
   readonly keyBytes: number;
-  /** The data are verdicts, or (of foreign maps only) something else. */
+  /** Whether the set is a verdict map. */
   readonly verdicts: boolean;
   readonly size: number | undefined;
 }
 
-/** Which set; with an empty name, all of the table (to list them). */
+/** Writes the attributes that identify a set. In a dump request, an empty name selects all sets in the table. */
 export function writeSetRef(writer: MessageWriter, table: string, name: string): void {
   writer.attrString(NFTA_SET.TABLE, table);
   if (name !== "") writer.attrString(NFTA_SET.NAME, name);

@@ -1,4 +1,4 @@
-/** Gives the sets of one batch their ids, by which its other messages name them before the kernel has. */
+/** Allocates batch-local set IDs, which let later messages refer to a set that is not committed yet. */
 export class SetIds {
   #last = 0;
 

@@ -1,13 +1,13 @@
 import { type MessageReader, type MessageWriter, NFGEN_BYTES } from "@bulrush/netlink";
 
-/** enum nft_table_attributes, nft_table_flags */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_table_attributes, nft_table_flags. */
 const NFTA_TABLE = { NAME: 1, FLAGS: 2 } as const;
 const NFT_TABLE_F_DORMANT = 1;
 
-/** Without `asleep`, a table that is there stays as it is. */
-export function writeTable(writer: MessageWriter, name: string, asleep?: boolean): void {
+/** Writes a table's attributes. If `dormant` is undefined, the flags attribute is omitted. */
+export function writeTable(writer: MessageWriter, name: string, dormant?: boolean): void {
   writer.attrString(NFTA_TABLE.NAME, name);
-  if (asleep !== undefined) writer.attrU32be(NFTA_TABLE.FLAGS, asleep ? NFT_TABLE_F_DORMANT : 0);
+  if (dormant !== undefined) writer.attrU32be(NFTA_TABLE.FLAGS, dormant ? NFT_TABLE_F_DORMANT : 0);
 }
 
 export function readTableName(message: MessageReader): string | undefined {
@@ -16,8 +16,8 @@ export function readTableName(message: MessageReader): string | undefined {
   return undefined;
 }
 
-/** Whether no packet comes to the table's base chains. */
-export function readIsAsleep(message: MessageReader): boolean {
+/** Returns whether the table is dormant, which means that its base chains receive no packets. */
+export function readIsDormant(message: MessageReader): boolean {
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next())
     if (attributes.type === NFTA_TABLE.FLAGS) return (attributes.u32be() & NFT_TABLE_F_DORMANT) !== 0;

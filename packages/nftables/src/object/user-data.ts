@@ -1,26 +1,26 @@
 import { invalid } from "../invalid.ts";
 
 /**
- * The notes that nft leaves on objects for itself: {type u8, length u8, value}, repeated (libnftnl's udata).
+ * Entry types in the user data that nft stores on objects. Each entry is {type u8, length u8, value} (libnftnl udata).
  */
 const RULE_COMMENT = 0;
 const SET_KEY_BYTEORDER = 0;
-/** enum byteorder of nftables. */
+/** Values of `enum byteorder` in the nft source code. */
 const BYTEORDER = { host: 1, big: 2 } as const;
-/** With type, length and NUL this makes 256 (NFT_USERDATA_MAXLEN). */
+/** Maximum comment length: NFT_USERDATA_MAXLEN (256) minus the type, length and NUL bytes. */
 const MAX_COMMENT_BYTES = 253;
 
-/** Policies number their rules alike: most comments stand in many rules. */
-const MAX_KNOWN = 4096;
-const known = new Map<string, Uint8Array>();
+/** Maximum number of encoded comments to cache. Comments such as rule numbers repeat across policies. */
+const MAX_CACHED_COMMENTS = 4096;
+const commentCache = new Map<string, Uint8Array>();
 
-/** The same bytes each time: not to be changed. */
+/** Encodes a rule comment as user data. The result is cached and must not be modified. */
 export function ruleUserData(comment: string): Uint8Array {
-  const before = known.get(comment);
-  if (before !== undefined) return before;
-  if (known.size >= MAX_KNOWN) known.clear();
+  const cached = commentCache.get(comment);
+  if (cached !== undefined) return cached;
+  if (commentCache.size >= MAX_CACHED_COMMENTS) commentCache.clear();
   const data = encodeComment(comment);
-  known.set(comment, data);
+  commentCache.set(comment, data);
   return data;
 }
 
@@ -34,24 +34,24 @@ function encodeComment(comment: string): Uint8Array {
   return data;
 }
 
-/** The comment in a rule's user data, or `undefined`. Data of another form has none. */
+/** Returns the comment in a rule's user data, or `undefined` if the comment is missing or the data is malformed. */
 export function readComment(data: Uint8Array): string | undefined {
-  for (let at = 0; at + 2 <= data.length; ) {
-    const length = data[at + 1] ?? 0;
-    if (at + 2 + length > data.length) return undefined;
-    if (data[at] === RULE_COMMENT) {
-      const end = data.indexOf(0, at + 2);
-      const limit = at + 2 + length;
-      return Buffer.from(data.subarray(at + 2, end < 0 || end > limit ? limit : end)).toString("utf8");
+  for (let offset = 0; offset + 2 <= data.length; ) {
+    const length = data[offset + 1] ?? 0;
+    if (offset + 2 + length > data.length) return undefined;
+    if (data[offset] === RULE_COMMENT) {
+      const end = data.indexOf(0, offset + 2);
+      const limit = offset + 2 + length;
+      return Buffer.from(data.subarray(offset + 2, end < 0 || end > limit ? limit : end)).toString("utf8");
     }
-    at += 2 + length;
+    offset += 2 + length;
   }
   return undefined;
 }
 
 /**
- * Tells nft how to read the keys of a set. Of a map it says nothing about the data: nft 1.0 aborts when verdicts have a
- * byte order.
+ * Encodes the user data from which nft learns the byte order of a set's keys. The byte order of map values is omitted,
+ * because nft 1.0 aborts if verdicts have a byte order.
  */
 export function setUserData(keyOrder: "big" | "host"): Uint8Array {
   return Uint8Array.of(SET_KEY_BYTEORDER, 4, BYTEORDER[keyOrder], 0, 0, 0);

@@ -5,37 +5,44 @@ import { flowtableKey } from "./plan-flowtables.ts";
 import type { Statement } from "../statement.ts";
 import type { BaseChain, ChainState, RuleState, TableFamily, TableState } from "../state.ts";
 
-/** What to do to one chain. */
+/** The changes to apply to one chain. */
 export interface ChainPlan {
   readonly name: string;
   /**
-   * `create`: it is not there. `delete`: it is not wanted. `remake`: its hook, type or priority differs, which the
-   * kernel does not change. `update-policy`: only its policy differs. `keep`: only its rules differ.
+   * The change to the chain object, apart from its rules.
+   *
+   * - create: the chain does not exist.
+   * - delete: the chain is not in the desired state.
+   * - recreate: the hook, type or priority differs, which the kernel cannot update in place.
+   * - update-policy: the default policy differs.
+   * - keep: only the rules differ.
    */
-  readonly action: "create" | "delete" | "remake" | "update-policy" | "keep";
+  readonly action: "create" | "delete" | "recreate" | "update-policy" | "keep";
   readonly base?: BaseChain;
-  /** Take all rules out first. */
+  /** Whether to delete all existing rules first. */
   readonly flush: boolean;
-  /** Or only these. */
+  /** The handles of individual rules to delete if the chain is not flushed. */
   readonly removed: readonly RuleHandle[];
-  /** Rules to append then. */
+  /** The rules to append after the deletions. */
   readonly added: readonly RuleState[];
 }
 
 type CurrentChain = ChainState | ChainReadback;
 
 /**
- * Plans of the chains that differ; unchanged ones have none. `remade` names the sets, maps and ({@link flowtableKey})
- * flow tables that are deleted and made anew: chains that use them are written anew too, since no rule may hold on to the old ones.
+ * Returns a plan for each chain that needs changes.
+ *
+ * @param recreated The names of the sets, maps and flowtables (see {@link flowtableKey}) being recreated. Chains that
+ * use them are rewritten, because the kernel cannot delete an object that a rule refers to.
  */
 export function planChains(
   desired: TableState,
   current: TableState | TableReadback | undefined,
-  remade: ReadonlySet<string>,
+  recreated: ReadonlySet<string>,
 ): ChainPlan[] {
   const plans: ChainPlan[] = [];
   for (const chain of desired.chains.values()) {
-    const plan = planChain(chain, current?.chains.get(chain.name), desired.family, remade);
+    const plan = planChain(chain, current?.chains.get(chain.name), desired.family, recreated);
     if (plan !== undefined) plans.push(plan);
   }
   if (current === undefined) return plans;
@@ -49,17 +56,17 @@ function planChain(
   desired: ChainState,
   current: CurrentChain | undefined,
   family: TableFamily,
-  remade: ReadonlySet<string>,
+  recreated: ReadonlySet<string>,
 ): ChainPlan | undefined {
   const { name, base, rules } = desired;
   const withBase = base === undefined ? {} : { base };
   if (current === undefined) return { name, action: "create", ...withBase, flush: false, removed: [], added: rules };
-  const usesRemade = remade.size > 0 && rules.some((rule) => usesAny(rule, remade));
-  if (desired === current && !usesRemade) return undefined;
+  const usesRecreated = recreated.size > 0 && rules.some((rule) => usesAny(rule, recreated));
+  if (desired === current && !usesRecreated) return undefined;
   const flush = current.rules.length > 0;
-  if (!sameHook(base, current.base)) return { name, action: "remake", ...withBase, flush, removed: [], added: rules };
+  if (!sameHook(base, current.base)) return { name, action: "recreate", ...withBase, flush, removed: [], added: rules };
   const action = base?.policy === current.base?.policy ? "keep" : "update-policy";
-  if (usesRemade) return { name, action, ...withBase, flush, removed: [], added: rules };
+  if (usesRecreated) return { name, action, ...withBase, flush, removed: [], added: rules };
   const changes = planRules(rules, current.rules, family);
   if (changes === undefined && action === "keep") return undefined;
   return { name, action, ...withBase, ...(changes ?? { flush: false, removed: [], added: [] }) };
@@ -70,37 +77,39 @@ function sameHook(a: BaseChain | undefined, b: BaseChain | undefined): boolean {
   return a.type === b.type && a.hook === b.hook && a.priority === b.priority;
 }
 
-/** The rules that both begin with stay; what follows is taken out and written anew. `undefined` when nothing differs. */
+/**
+ * Plans to keep the common prefix of two rule lists and rewrite the rest. Returns `undefined` if the lists are equal.
+ */
 function planRules(
   desired: readonly RuleState[],
   current: readonly (RuleState | RuleReadback)[],
   family: TableFamily,
 ): Pick<ChainPlan, "flush" | "removed" | "added"> | undefined {
   if (desired === current) return undefined;
-  let same = 0;
-  while (same < desired.length && same < current.length) {
-    const [want, have] = [desired[same], current[same]];
-    if (want === undefined || have === undefined || !sameRule(want, have, family)) break;
-    same++;
+  let commonLength = 0;
+  while (commonLength < desired.length && commonLength < current.length) {
+    const [desiredRule, currentRule] = [desired[commonLength], current[commonLength]];
+    if (desiredRule === undefined || currentRule === undefined || !sameRule(desiredRule, currentRule, family)) break;
+    commonLength++;
   }
-  if (same === desired.length && same === current.length) return undefined;
-  const added = desired.slice(same);
-  if (same === current.length) return { flush: false, removed: [], added };
-  const handles = current.slice(same).map((rule) => ("handle" in rule ? rule.handle : undefined));
+  if (commonLength === desired.length && commonLength === current.length) return undefined;
+  const added = desired.slice(commonLength);
+  if (commonLength === current.length) return { flush: false, removed: [], added };
+  const handles = current.slice(commonLength).map((rule) => ("handle" in rule ? rule.handle : undefined));
   const removed = handles.filter((handle) => handle !== undefined);
-  // Without handles, or with most rules different, the whole chain is written anew.
-  if (same === 0 || removed.length !== handles.length) return { flush: true, removed: [], added: desired };
+  // Flush and rewrite the chain if its first rule differs or the rule handles are unknown.
+  if (commonLength === 0 || removed.length !== handles.length) return { flush: true, removed: [], added: desired };
   return { flush: false, removed, added };
 }
 
-function sameRule(want: RuleState, have: RuleState | RuleReadback, family: TableFamily): boolean {
-  if (want === have) return true;
-  if (want.comment !== have.comment) return false;
-  if ("statements" in have && sameObjects(want.statements, have.statements)) return true;
-  return ruleKey(want, family) === ("key" in have ? have.key : ruleKey(have, family));
+function sameRule(desiredRule: RuleState, currentRule: RuleState | RuleReadback, family: TableFamily): boolean {
+  if (desiredRule === currentRule) return true;
+  if (desiredRule.comment !== currentRule.comment) return false;
+  if ("statements" in currentRule && sameObjects(desiredRule.statements, currentRule.statements)) return true;
+  return ruleKey(desiredRule, family) === ("key" in currentRule ? currentRule.key : ruleKey(currentRule, family));
 }
 
-/** Rules that were rendered again share most of their statements. */
+/** Compares statements by identity, which is a fast path because re-rendered rules share most statement objects. */
 function sameObjects(a: readonly Statement[], b: readonly Statement[]): boolean {
   return a.length === b.length && a.every((statement, i) => statement === b[i]);
 }

@@ -2,14 +2,14 @@ import type { TableReadback } from "../readback.ts";
 import type { FlowtableState, TableState } from "../state.ts";
 import type { SetPlan } from "./plan-sets.ts";
 
-/** What to do about the flow tables of a table. A remade one is in all three. */
+/** The flowtable changes for a table. A recreated flowtable appears in all three lists. */
 export interface FlowtablePlans {
   readonly removed: readonly string[];
   readonly added: readonly string[];
-  readonly remade: readonly string[];
+  readonly recreated: readonly string[];
 }
 
-/** The name of a flow table beside those of sets and maps, which have no spaces. */
+/** Returns a key for a flowtable that cannot collide with set and map names, which contain no spaces. */
 export function flowtableKey(name: string): string {
   return `flowtable ${name}`;
 }
@@ -21,15 +21,15 @@ export function planFlowtables(
 ): FlowtablePlans {
   const removed: string[] = [];
   const added: string[] = [];
-  const remade: string[] = [];
+  const recreated: string[] = [];
   for (const name of current?.flowtables?.keys() ?? []) if (desired.flowtables?.has(name) !== true) removed.push(name);
   for (const flowtable of desired.flowtables?.values() ?? []) {
     const present = current?.flowtables?.get(flowtable.name);
     if (present === undefined) added.push(flowtable.name);
-    else if (("isOwnKind" in present && !present.isOwnKind) || gainsExceptions(flowtable, sets))
-      remade.push(flowtable.name);
+    else if (("isSupported" in present && !present.isSupported) || gainsExceptions(flowtable, sets))
+      recreated.push(flowtable.name);
   }
-  return { removed: [...removed, ...remade], added: [...added, ...remade], remade };
+  return { removed: [...removed, ...recreated], added: [...added, ...recreated], recreated };
 }
 
 function gainsExceptions({ except }: FlowtableState, sets: readonly SetPlan[]): boolean {

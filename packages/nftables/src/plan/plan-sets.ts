@@ -3,29 +3,29 @@ import type { MapReadback, SetReadback, TableReadback } from "../readback.ts";
 import type { SetState, TableState, VerdictMapState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
 
-/** What to do to one wanted set. */
+/** The changes to apply to one desired set. */
 export interface SetPlan {
   readonly shape: SetShape;
-  /** It is not there. */
+  /** Whether the set is missing and must be created. */
   readonly create: boolean;
-  /** It is there in another shape: delete it, make it again. Then all elements are in `added`. */
-  readonly remake: boolean;
+  /** Whether the set must be recreated because its type or size differs. If so, `added` lists all elements. */
+  readonly recreate: boolean;
   readonly added: readonly string[];
   readonly removed: readonly string[];
 }
 
-/** What to do to one wanted verdict map. A key whose verdict changes is in both lists. */
+/** The changes to apply to one desired verdict map. A key whose verdict changes is both removed and added. */
 export interface MapPlan {
   readonly shape: MapShape;
   readonly create: boolean;
-  readonly remake: boolean;
+  readonly recreate: boolean;
   readonly added: readonly (readonly [key: string, verdict: Verdict])[];
   readonly removed: readonly string[];
 }
 
 type Current = TableState | TableReadback | undefined;
 
-/** Plans of the sets that differ; unchanged ones have none. */
+/** Returns a plan for each desired set that is missing or differs. */
 export function planSets(desired: TableState, current: Current): SetPlan[] {
   const plans: SetPlan[] = [];
   for (const set of desired.sets.values()) {
@@ -38,13 +38,13 @@ export function planSets(desired: TableState, current: Current): SetPlan[] {
 function planSet(desired: SetState, current: SetState | SetReadback | undefined): SetPlan | undefined {
   if (desired === current) return undefined;
   const shape = shapeOf(desired);
-  if (current === undefined) return { shape, create: true, remake: false, added: [...desired.elements], removed: [] };
+  if (current === undefined) return { shape, create: true, recreate: false, added: [...desired.elements], removed: [] };
   if (!sameShape(desired, current))
-    return { shape, create: false, remake: true, added: [...desired.elements], removed: [] };
+    return { shape, create: false, recreate: true, added: [...desired.elements], removed: [] };
   if (desired.elements === current.elements) return undefined;
   const { added, removed } = difference(desired.elements, current.elements);
   if (added.length === 0 && removed.length === 0) return undefined;
-  return { shape, create: false, remake: false, added, removed };
+  return { shape, create: false, recreate: false, added, removed };
 }
 
 function shapeOf(set: SetState): SetShape {
@@ -69,13 +69,13 @@ function difference(
   const added: string[] = [];
   const removed: string[] = [];
   for (const element of desired) if (!current.has(element)) added.push(element);
-  // Nothing is left over when the sizes add up.
+  // If the additions account for the size difference, no element was removed and the scan can be skipped.
   if (current.size + added.length !== desired.size)
     for (const element of current) if (!desired.has(element)) removed.push(element);
   return { added, removed };
 }
 
-/** Plans of the maps that differ; unchanged ones have none. */
+/** Returns a plan for each desired verdict map that is missing or differs. */
 export function planMaps(desired: TableState, current: Current): MapPlan[] {
   const plans: MapPlan[] = [];
   for (const map of desired.maps.values()) {
@@ -88,22 +88,22 @@ export function planMaps(desired: TableState, current: Current): MapPlan[] {
 function planMap(desired: VerdictMapState, current: VerdictMapState | MapReadback | undefined): MapPlan | undefined {
   if (desired === current) return undefined;
   const shape: MapShape = { name: desired.name, key: desired.key };
-  if (current === undefined) return { shape, create: true, remake: false, added: [...desired.elements], removed: [] };
+  if (current === undefined) return { shape, create: true, recreate: false, added: [...desired.elements], removed: [] };
   if (desired.key !== current.key)
-    return { shape, create: false, remake: true, added: [...desired.elements], removed: [] };
+    return { shape, create: false, recreate: true, added: [...desired.elements], removed: [] };
   if (desired.elements === current.elements) return undefined;
   const added: [string, Verdict][] = [];
   const removed: string[] = [];
   for (const [key, verdict] of desired.elements) {
-    const now = current.elements.get(key);
-    if (now !== undefined && sameVerdict(verdict, now)) continue;
-    // The kernel refuses a key with another verdict: the old one goes first.
-    if (now !== undefined) removed.push(key);
+    const existing = current.elements.get(key);
+    if (existing !== undefined && sameVerdict(verdict, existing)) continue;
+    // The kernel cannot update a verdict in place, so delete the existing element first.
+    if (existing !== undefined) removed.push(key);
     added.push([key, verdict]);
   }
   for (const key of current.elements.keys()) if (!desired.elements.has(key)) removed.push(key);
   if (added.length === 0 && removed.length === 0) return undefined;
-  return { shape, create: false, remake: false, added, removed };
+  return { shape, create: false, recreate: false, added, removed };
 }
 
 function sameVerdict(a: Verdict, b: Verdict): boolean {

@@ -63,13 +63,13 @@ const accept = verdict({ kind: "accept" });
 const drop = verdict({ kind: "drop" });
 const goB: Verdict = { kind: "goto", chain: "b" };
 
-/** "kind name" of each operation. */
+/** Returns the planned operations, each formatted as "kind name". */
 function plan(desired: TableState, current: TableState | TableReadback | undefined): string[] {
   return planTable(desired, current).operations.map((operation) => describeOperation(operation).replace(" ip t", ""));
 }
 
-/** The same from a read-back. */
-function planFromRead(desired: TableState, current: TableState): string[] {
+/** Returns the operations planned after writing `current` to a fake kernel and reading it back. */
+function planFromReadback(desired: TableState, current: TableState): string[] {
   const nft = new FakeNft();
   nft.run(planTable(current, undefined));
   return planTable(desired, nft.readTable("ip", "t")).operations.map((operation) =>
@@ -77,7 +77,7 @@ function planFromRead(desired: TableState, current: TableState): string[] {
   );
 }
 
-test("planTable() of a new table makes everything, chains before what refers to them", () => {
+test("planTable() creates all objects of a new table, with chains before references to them", () => {
   const desired = table({
     chains: [chain("a", [inSet, verdict(goB)], INPUT), chain("b", [])],
     sets: [set("s", "10.0.0.1")],
@@ -99,32 +99,32 @@ test("planTable() of a new table makes everything, chains before what refers to 
 test("planTable() writes only the differences of a set", () => {
   const before = table({ sets: [set("s", "10.0.0.1", "10.0.0.2"), set("same", "10.0.0.1")] });
   const after = table({ sets: [set("s", "10.0.0.2", "10.0.0.3"), set("same", "10.0.0.1")] });
-  const wanted = ["delete-elements s (1)", "add-elements s (1)"];
-  assert.deepEqual(plan(after, before), wanted);
-  assert.deepEqual(planFromRead(after, before), wanted);
+  const expected = ["delete-elements s (1)", "add-elements s (1)"];
+  assert.deepEqual(plan(after, before), expected);
+  assert.deepEqual(planFromReadback(after, before), expected);
 });
 
-test("planTable() appends to a chain without touching what is there", () => {
+test("planTable() appends to a chain without rewriting its existing rules", () => {
   const before = table({ chains: [chain("a", [accept])] });
   const after = table({ chains: [chain("a", [accept, drop])] });
   assert.deepEqual(plan(after, before), ["add-rule a"]);
-  assert.deepEqual(planFromRead(after, before), ["add-rule a"]);
+  assert.deepEqual(planFromReadback(after, before), ["add-rule a"]);
 });
 
-test("planTable() rewrites a changed chain, from the first difference where it knows the handles", () => {
+test("planTable() rewrites a changed chain, from the first difference if handles are known", () => {
   const before = table({ chains: [chain("a", [accept, drop, accept]), chain("b", [accept])] });
   const after = table({ chains: [chain("a", [accept, accept]), chain("b", [accept])] });
   assert.deepEqual(plan(after, before), ["flush-chain a", "add-rule a", "add-rule a"]);
-  assert.deepEqual(planFromRead(after, before), ["delete-rule a handle 2", "delete-rule a handle 3", "add-rule a"]);
+  assert.deepEqual(planFromReadback(after, before), ["delete-rule a handle 2", "delete-rule a handle 3", "add-rule a"]);
 });
 
-test("planTable() sees a comment that differs", () => {
+test("planTable() rewrites a rule whose comment changed", () => {
   const before = table({ chains: [chain("a", [{ ...accept, comment: "1" }])] });
   const after = table({ chains: [chain("a", [{ ...accept, comment: "2" }])] });
   assert.deepEqual(plan(after, before), ["flush-chain a", "add-rule a"]);
 });
 
-test("planTable() takes references away before what they refer to", () => {
+test("planTable() removes references before deleting the referenced objects", () => {
   const before = table({
     chains: [
       chain("a", [verdict(goB), inSet], INPUT),
@@ -148,29 +148,29 @@ test("planTable() takes references away before what they refer to", () => {
 test("planTable() changes a verdict by a delete and an add", () => {
   const before = table({ chains: [chain("b", [])], maps: [map("m", ["x", goB], ["y", goB])] });
   const after = table({ chains: [chain("b", [])], maps: [map("m", ["x", { kind: "drop" }], ["y", goB])] });
-  const wanted = ["delete-map-elements m (1)", "add-map-elements m (1)"];
-  assert.deepEqual(plan(after, before), wanted);
-  assert.deepEqual(planFromRead(after, before), wanted);
+  const expected = ["delete-map-elements m (1)", "add-map-elements m (1)"];
+  assert.deepEqual(plan(after, before), expected);
+  assert.deepEqual(planFromReadback(after, before), expected);
 });
 
-test("planTable() makes a set of another type anew, with the rules that use it", () => {
+test("planTable() recreates a set and the rules that use it when the set type changes", () => {
   const before = table({ chains: [chain("a", [inSet]), chain("b", [accept])], sets: [set("s", "10.0.0.1")] });
   const after = table({
     chains: [chain("a", [inSet]), chain("b", [accept])],
     sets: [{ ...set("s", "10.0.0.0/8"), interval: true }],
   });
-  const wanted = ["flush-chain a", "delete-set s", "add-set s", "add-elements s (1)", "add-rule a"];
-  assert.deepEqual(plan(after, before), wanted);
-  assert.deepEqual(planFromRead(after, before), wanted);
+  const expected = ["flush-chain a", "delete-set s", "add-set s", "add-elements s (1)", "add-rule a"];
+  assert.deepEqual(plan(after, before), expected);
+  assert.deepEqual(planFromReadback(after, before), expected);
 });
 
-test("planTable() makes a set of another size anew", () => {
+test("planTable() recreates a set when its size changes", () => {
   const before = table({ sets: [{ ...set("s", "10.0.0.1"), size: 8 }] });
   const after = table({ sets: [{ ...set("s", "10.0.0.1"), size: 16 }] });
   assert.deepEqual(plan(after, before), ["delete-set s", "add-set s", "add-elements s (1)"]);
 });
 
-test("planTable() only sets a policy that differs, and remakes a base chain of another priority", () => {
+test("planTable() updates a base chain's policy in place but recreates it for a priority change", () => {
   const before = table({ chains: [chain("a", [accept], INPUT)] });
   assert.deepEqual(plan(table({ chains: [chain("a", [accept], { ...INPUT, policy: "drop" })] }), before), [
     "add-chain a",
@@ -183,14 +183,14 @@ test("planTable() only sets a policy that differs, and remakes a base chain of a
   ]);
 });
 
-test("planTable() deletes a set of a type that is none of ours and makes the wanted one", () => {
+test("planTable() replaces a set that has an unsupported type", () => {
   const desired = table({ sets: [set("s", "10.0.0.1")] });
   const foreign = { name: "s", key: undefined, interval: false, elements: new Set<string>() };
   const current = {
     ...table({}),
     kind: "readback" as const,
     generation: 1,
-    asleep: false,
+    dormant: false,
     chains: new Map(),
     maps: new Map(),
     flowtables: new Map(),
@@ -202,60 +202,66 @@ test("planTable() deletes a set of a type that is none of ours and makes the wan
   );
 });
 
-test("planTable() removes members of a form that nobody wants", () => {
-  const wanted = table({ sets: [{ ...set("s", "10.0.0.0/8"), interval: true }] });
+test("planTable() removes a non-CIDR range that another program added", () => {
+  const desired = table({ sets: [{ ...set("s", "10.0.0.0/8"), interval: true }] });
   const nft = new FakeNft();
-  nft.run(planTable(wanted, undefined));
-  nft.edit((tx) => tx.addElements(wanted, { name: "s", key: ["ipv4_addr"], interval: true }, ["192.0.2.1-192.0.2.3"]));
-  nft.run(planTable(wanted, nft.readTable("ip", "t")));
+  nft.run(planTable(desired, undefined));
+  nft.edit((tx) => tx.addElements(desired, { name: "s", key: ["ipv4_addr"], interval: true }, ["192.0.2.1-192.0.2.3"]));
+  nft.run(planTable(desired, nft.readTable("ip", "t")));
   assert.deepEqual([...(nft.readTable("ip", "t")?.sets.get("s")?.elements ?? [])], ["10.0.0.0/8"]);
 });
 
 const offload: RuleState = { statements: [{ kind: "flow-offload", flowtable: "f" }] };
 const FORWARD: BaseChain = { ...INPUT, hook: "forward" };
 
-test("planTable() makes a flow table ahead of the rules that use it, and takes it away after them", () => {
-  const with_ = table({ chains: [chain("fw", [offload, accept], FORWARD)], flowtables: [{ name: "f" }] });
-  const without = table({ chains: [chain("fw", [accept], FORWARD)] });
-  const made = ["flush-chain fw", "add-flowtable f (0)", "add-rule fw", "add-rule fw"];
-  assert.deepEqual(plan(with_, without), made);
-  const gone = ["flush-chain fw", "delete-flowtable f", "add-rule fw"];
-  assert.deepEqual(plan(without, with_), gone);
-  assert.deepEqual(planFromRead(without, with_), gone);
-  assert.deepEqual(planFromRead(with_, with_), [], "its devices are nobody's business here");
+test("planTable() creates a flowtable before the rules that use it and deletes it after them", () => {
+  const withFlowtable = table({ chains: [chain("fw", [offload, accept], FORWARD)], flowtables: [{ name: "f" }] });
+  const withoutFlowtable = table({ chains: [chain("fw", [accept], FORWARD)] });
+  const createOps = ["flush-chain fw", "add-flowtable f (0)", "add-rule fw", "add-rule fw"];
+  assert.deepEqual(plan(withFlowtable, withoutFlowtable), createOps);
+  const deleteOps = ["flush-chain fw", "delete-flowtable f", "add-rule fw"];
+  assert.deepEqual(plan(withoutFlowtable, withFlowtable), deleteOps);
+  assert.deepEqual(planFromReadback(withoutFlowtable, withFlowtable), deleteOps);
+  assert.deepEqual(planFromReadback(withFlowtable, withFlowtable), [], "devices are not compared");
 });
 
-test("planTable() makes a flow table anew with its rules when its exceptions grow, and for nothing less", () => {
+test("planTable() recreates a flowtable and its rules only when its exclusion set grows", () => {
   const state = (...exceptions: string[]): TableState =>
     table({
       chains: [chain("fw", [offload], FORWARD), chain("other", [accept])],
       sets: [set("s", ...exceptions)],
       flowtables: [{ name: "f", except: "s" }],
     });
-  const [none, one, two] = [state(), state("10.0.0.1"), state("10.0.0.1", "10.0.0.2")];
-  const anew = ["flush-chain fw", "delete-flowtable f", "add-flowtable f (0)", "add-elements s (1)", "add-rule fw"];
+  const [noExceptions, oneException, twoExceptions] = [state(), state("10.0.0.1"), state("10.0.0.1", "10.0.0.2")];
+  const recreateOps = [
+    "flush-chain fw",
+    "delete-flowtable f",
+    "add-flowtable f (0)",
+    "add-elements s (1)",
+    "add-rule fw",
+  ];
   for (const [before, after] of [
-    [none, one],
-    [one, two],
+    [noExceptions, oneException],
+    [oneException, twoExceptions],
   ] as const) {
-    assert.deepEqual(plan(after, before), anew);
-    assert.deepEqual(planFromRead(after, before), anew);
+    assert.deepEqual(plan(after, before), recreateOps);
+    assert.deepEqual(planFromReadback(after, before), recreateOps);
   }
-  assert.deepEqual(plan(one, two), ["delete-elements s (1)"]);
-  assert.deepEqual(planFromRead(one, one), []);
+  assert.deepEqual(plan(oneException, twoExceptions), ["delete-elements s (1)"]);
+  assert.deepEqual(planFromReadback(oneException, oneException), []);
 });
 
-test("planTable() makes a flow table of another kind anew", () => {
+test("planTable() recreates a flowtable that has unsupported settings", () => {
   const desired = table({ flowtables: [{ name: "f" }] });
   const current = {
     ...table({}),
     kind: "readback" as const,
     generation: 1,
-    asleep: false,
+    dormant: false,
     chains: new Map(),
     maps: new Map(),
     sets: new Map(),
-    flowtables: new Map([["f", { name: "f", isOwnKind: false, devices: ["eth0"] }]]),
+    flowtables: new Map([["f", { name: "f", isSupported: false, devices: ["eth0"] }]]),
   };
   assert.deepEqual(plan(desired, current), ["delete-flowtable f", "add-flowtable f (0)"]);
 });
@@ -266,14 +272,14 @@ test("planTable() appends to a transaction, so that two tables share one batch",
   assert.deepEqual(transaction.operations.map(describeOperation), ["add-table ip t", "add-table ip6 t"]);
 });
 
-test("planTable() wakes a table that somebody has put to sleep, ahead of what else differs", () => {
+test("planTable() reactivates a dormant table before any other change", () => {
   const desired = table({ chains: [chain("in", [accept], INPUT)] });
   const nft = new FakeNft();
   nft.run(planTable(table({ chains: [chain("in", [drop], INPUT)] }), undefined));
   nft.edit((transaction) => transaction.addTable({ family: "ip", name: "t" }, true));
   const plan = planTable(desired, nft.readTable("ip", "t")).operations;
   assert.deepEqual(plan.map(describeOperation), ["add-table ip t", "flush-chain ip t in", "add-rule ip t in"]);
-  assert.deepEqual(plan[0], { kind: "add-table", table: { family: "ip", name: "t" }, asleep: false });
+  assert.deepEqual(plan[0], { kind: "add-table", table: { family: "ip", name: "t" }, dormant: false });
   nft.run(planTable(desired, nft.readTable("ip", "t")));
   assert.deepEqual(planTable(desired, nft.readTable("ip", "t")).operations, []);
 });

@@ -8,17 +8,16 @@ const SETS = ["s0", "s1", "s2"];
 const MAPS = ["m0", "m1"];
 
 /**
- * A random table of family ip, small and dense, so that two of them share names with other contents. Its references are
- * all valid: rules jump only to later chains, only base chains use maps (so that nothing leads in circles), and only what
- * exists is looked into.
+ * Generates a random ip table. Names come from a small pool, so two tables often have different objects with the same
+ * name. All references are valid and loop-free: rules jump only to later chains, and only base chains use maps.
  */
 export function arbitraryTable(random: Random): TableState {
-  const some = <T>(items: readonly T[]): T[] => items.filter(() => random() < 0.7);
+  const subset = <T>(items: readonly T[]): T[] => items.filter(() => random() < 0.7);
   const pick = <T>(items: readonly T[]): T | undefined => items[Math.floor(random() * items.length)];
-  const chains = some(CHAINS);
-  const sets = some(SETS).map((name) => arbitrarySet(name, random));
-  const maps = some(MAPS).map((name): VerdictMapState => {
-    const keys = some(["eth0", "eth1", "cali1", "cali2"]);
+  const chains = subset(CHAINS);
+  const sets = subset(SETS).map((name) => arbitrarySet(name, random));
+  const maps = subset(MAPS).map((name): VerdictMapState => {
+    const keys = subset(["eth0", "eth1", "cali1", "cali2"]);
     return {
       name,
       key: "ifname",
@@ -43,7 +42,7 @@ export function arbitraryTable(random: Random): TableState {
       });
     if (map !== undefined && usesMaps)
       choices.push({ kind: "vmap", key: { kind: "meta", key: "iifname" }, map: map.name });
-    const ports = some([80, 443, 8080]);
+    const ports = subset([80, 443, 8080]);
     if (ports.length > 0)
       choices.push(
         { kind: "match", left: { kind: "meta", key: "l4proto" }, op: "==", right: { kind: "value", value: "tcp" } },
@@ -62,7 +61,7 @@ export function arbitraryTable(random: Random): TableState {
   const rules = (targets: readonly string[], usesMaps: boolean): RuleState[] =>
     Array.from({ length: Math.floor(random() * 4) }, () => arbitraryRule(targets, usesMaps));
   const states = new Map<string, ChainState>();
-  for (const name of some(BASES)) states.set(name, { name, base: arbitraryBase(random), rules: rules(chains, true) });
+  for (const name of subset(BASES)) states.set(name, { name, base: arbitraryBase(random), rules: rules(chains, true) });
   for (const [i, name] of chains.entries()) states.set(name, { name, rules: rules(chains.slice(i + 1), false) });
   return {
     family: "ip",
@@ -75,7 +74,7 @@ export function arbitraryTable(random: Random): TableState {
 
 function arbitrarySet(name: string, random: Random): SetState {
   const interval = random() < 0.5;
-  // No two of these overlap.
+  // The candidate elements must not overlap, because interval sets reject overlaps.
   const elements = interval
     ? ["10.0.0.0/25", "10.0.0.128/25", "10.1.0.0/16", "192.0.2.1"]
     : ["10.0.0.1", "10.0.0.2", "10.0.0.3"];

@@ -27,7 +27,7 @@ import { TABLE_CHAIN_RULE_CASES } from "./table-chain-rule-cases.ts";
 
 const CASES = [...TABLE_CHAIN_RULE_CASES, ...SET_MAP_CASES];
 
-/** Every kind of operation: the type checks that none is missing here, a test that each has its cases. */
+/** All operation kinds. The type keeps this list complete, and a test checks that each kind has a case. */
 const KINDS: Readonly<Record<NftOperation["kind"], true>> = {
   "add-table": true,
   "delete-table": true,
@@ -51,8 +51,8 @@ const KINDS: Readonly<Record<NftOperation["kind"], true>> = {
 };
 
 /**
- * Registers the tests that every {@link NftConnection} must pass. `open` gives a connection to an empty ruleset. Where the
- * kernel has no flow tables, their tests are skipped.
+ * Registers the tests that every {@link NftConnection} must pass. `open` must return a connection to an empty ruleset.
+ * Flowtable tests are skipped if `hasFlowtables` is false.
  */
 export function connectionCompliance(open: () => NftConnection, hasFlowtables = true): void {
   void test("every kind of operation has a case", () => {
@@ -63,7 +63,7 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
   });
   const skip = !hasFlowtables && "this kernel has no flow tables";
   for (const testCase of [...CASES, ...FLOWTABLE_CASES]) {
-    const { name, before, run, fails, idle } = testCase;
+    const { name, before, run, fails, isNoop } = testCase;
     void test(`run(): ${name}`, { skip: FLOWTABLE_CASES.includes(testCase) && skip }, () => {
       const nft = open();
       nft.run(build((tx) => tx.addTable(T)));
@@ -72,9 +72,9 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
       const state = nft.readTable(T.family, T.name);
       const failures = failuresOf(() => nft.run(build(run)));
       assert.deepEqual(failures, fails ?? []);
-      const changes = fails === undefined && idle !== true;
+      const changes = fails === undefined && isNoop !== true;
       assert.equal(nft.generation(), changes ? generation + 1 : generation);
-      // All or nothing.
+      // A failed or no-op transaction must leave the table unchanged.
       if (!changes) assert.deepEqual(nft.readTable(T.family, T.name), state);
       nft.close();
     });
@@ -89,7 +89,7 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
   readbackCompliance(open);
   flowtableCompliance(open, skip);
   if (!hasFlowtables)
-    void test("a kernel without flow tables refuses them with ENOENT and lists none", () => {
+    void test("a kernel without flowtable support rejects flowtables with ENOENT and lists none", () => {
       const nft = open();
       nft.run(build((tx) => tx.addTable(T)));
       assert.deepEqual(
@@ -107,7 +107,7 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
 }
 
 function flowtableCompliance(open: () => NftConnection, skip: string | false): void {
-  void test("flowtables() and readTable() give flow tables with their devices, and rules that hand flows to them", {
+  void test("flowtables() and readTable() return flowtables, their devices and offload rules", {
     skip,
   }, () => {
     const nft = open();
@@ -122,16 +122,16 @@ function flowtableCompliance(open: () => NftConnection, skip: string | false): v
           .addRule(T, "fw", offload("f")),
       ),
     );
-    const wanted = [
-      { name: "empty", isOwnKind: true, devices: [] },
-      { name: "f", isOwnKind: true, devices: ["lo"] },
+    const expected = [
+      { name: "empty", isSupported: true, devices: [] },
+      { name: "f", isSupported: true, devices: ["lo"] },
     ];
     assert.deepEqual(
       nft.flowtables("ip", "t").toSorted((a, b) => (a.name < b.name ? -1 : 1)),
-      wanted,
+      expected,
     );
     const table = nft.readTable("ip", "t");
-    assert.deepEqual(table?.flowtables.get("f"), wanted[1]);
+    assert.deepEqual(table?.flowtables.get("f"), expected[1]);
     assert.deepEqual(
       table?.chains.get("fw")?.rules.map(({ key }) => key),
       ["flow_offload f"],
@@ -152,7 +152,7 @@ function readbackCompliance(open: () => NftConnection): void {
     nft.close();
   });
 
-  void test("run() fails as stale when the generation moved on", () => {
+  void test("run() fails with NFT_STALE_GENERATION when the generation has changed", () => {
     const nft = open();
     const generation = nft.generation();
     nft.run(
@@ -171,7 +171,7 @@ function readbackCompliance(open: () => NftConnection): void {
     nft.close();
   });
 
-  void test("run() refuses what cannot be encoded before anything is done", () => {
+  void test("run() rejects invalid input before changing the ruleset", () => {
     const nft = open();
     nft.run(build((tx) => tx.addTable(T).addSet(T, HASH)));
     const generation = nft.generation();
@@ -185,7 +185,7 @@ function readbackCompliance(open: () => NftConnection): void {
     nft.close();
   });
 
-  void test("readTable() gives undefined for a table that is not there", () => {
+  void test("readTable() returns undefined for a missing table", () => {
     const nft = open();
     assert.equal(nft.readTable("ip", "t"), undefined);
     nft.run(build((tx) => tx.addTable(T)));
@@ -193,7 +193,7 @@ function readbackCompliance(open: () => NftConnection): void {
     nft.close();
   });
 
-  void test("rules() gives the rules in order, with what they say of themselves, where they lead and what they count", () => {
+  void test("rules() returns rules in order with their comments, targets and counters", () => {
     const nft = open();
     assert.deepEqual(nft.rules("ip", "t"), []);
     nft.run(
@@ -220,7 +220,7 @@ function readbackCompliance(open: () => NftConnection): void {
     nft.close();
   });
 
-  void test("readTable() gives back chains, rules, sets and maps as they were written", () => {
+  void test("readTable() returns chains, rules, sets and maps as they were written", () => {
     const nft = open();
     const commented: RuleState = { ...inSet("hash"), comment: "cali:abc; why not" };
     nft.run(
@@ -306,7 +306,7 @@ function build(fill: Build): Transaction {
   return transaction;
 }
 
-/** "index errno" of each failing operation. */
+/** Runs a transaction and returns "index errno" for each failed operation. */
 function failuresOf(run: () => void): string[] {
   try {
     run();

@@ -19,27 +19,27 @@ import type {
 import type { TableFamily } from "../state.ts";
 import type { Statement } from "../statement.ts";
 import { Transaction } from "../transaction.ts";
-import { FakeOperations, FakeRefusal } from "./fake-operations.ts";
+import { FakeOperations, FakeRejection } from "./fake-operations.ts";
 import { type FakeChain, type FakeMap, type FakeSet, type FakeTable, tableKey } from "./fake-state.ts";
 
-/** The kernel and machine that the fake stands for. */
+/** The limits and features of the simulated kernel. */
 export interface FakeNftOptions {
-  /** Largest transaction in bytes, as the send buffer bounds it. Default 64 MiB. */
+  /** The maximum transaction size in bytes, which simulates the send buffer. Defaults to 64 MiB. */
   readonly maxTransactionBytes?: number;
-  /** Whether there is a network device of this name, for flow tables. Default: there is. */
+  /** Returns whether a network device exists and can join a flowtable. By default, every device exists. */
   readonly hasDevice?: (name: string) => boolean;
-  /** False for a kernel without flow tables. Default: true. */
+  /** Whether the simulated kernel supports flowtables. Defaults to true. */
   readonly hasFlowtables?: boolean;
-  /** Statements that this kernel does not have (ENOENT). Default: none. */
+  /** Statement kinds that the simulated kernel does not support and rejects with ENOENT. */
   readonly missingStatements?: ReadonlySet<Statement["kind"]>;
 }
 
 /**
- * nf_tables in memory, held to the same tests as the kernel's: references, overlaps, verdict clashes, generations, all
- * or nothing. What it does not know: it runs no packets, counters stay zero, chains that lead in circles (EMLINK) and
- * statements at the wrong hook (EOPNOTSUPP) are not found.
+ * An in-memory nftables that passes the same compliance tests as the kernel for references, overlaps, verdict
+ * conflicts, generations and atomicity. It also records calls, injects errors and simulates edits by other programs.
  *
- * Besides, for tests: a count of calls, errors to be thrown by the next ones, and edits behind the program's back.
+ * It processes no packets, so counters stay at zero. It does not detect chain loops (EMLINK) or statements on the wrong
+ * hook (EOPNOTSUPP).
  */
 export class FakeNft implements NftConnection {
   readonly #maxBytes: number;
@@ -49,9 +49,9 @@ export class FakeNft implements NftConnection {
   #lastHandle = 0;
   #runErrors: Error[] = [];
   #readErrors: Error[] = [];
-  /** Transactions that were done, oldest first; those of {@link edit} are not among them. */
+  /** The committed transactions, oldest first, excluding changes made through {@link edit}. */
   readonly transactions: Transaction[] = [];
-  /** Tables that were read, with or without success. */
+  /** The number of `readTable()` calls, including failed calls. */
   reads = 0;
 
   constructor(options: FakeNftOptions = {}) {
@@ -70,7 +70,7 @@ export class FakeNft implements NftConnection {
     if (injected !== undefined) throw injected;
     this.#checkEncoding(transaction);
     if (options.expectedGeneration !== undefined && options.expectedGeneration !== this.#generation)
-      throw new NftError("Transaction refused: the ruleset changed since it was planned", {
+      throw new NftError("The kernel rejected the nftables transaction: the ruleset changed since it was planned", {
         code: NFT_ERROR_CODES.staleGeneration,
         op: "Run transaction",
       });
@@ -94,7 +94,7 @@ export class FakeNft implements NftConnection {
       family,
       name,
       generation: this.#generation,
-      asleep: table.asleep,
+      dormant: table.dormant,
       chains: new Map(Array.from(table.chains, ([chain, state]) => [chain, chainReadback(chain, state, family)])),
       sets: new Map(sets.filter((set) => set.kind === "set").map((set) => [set.shape.name, setReadback(set)])),
       maps: new Map(sets.filter((set) => set.kind === "map").map((map) => [map.shape.name, mapReadback(map)])),
@@ -125,7 +125,7 @@ export class FakeNft implements NftConnection {
     return table === undefined ? [] : flowtablesOf(table);
   }
 
-  /** A device goes, and with it its place in all flow tables: nothing is told of it. */
+  /** Simulates deleting a network device, which removes it from all flowtables without changing the generation. */
   dropDevice(device: string): void {
     for (const { flowtables } of this.#tables.values())
       for (const [name, devices] of flowtables)
@@ -134,12 +134,12 @@ export class FakeNft implements NftConnection {
 
   close(): void {}
 
-  /** The next `times` transactions that are not empty throw this, and nothing is done. */
+  /** Makes the next `times` non-empty transactions throw `error` without being applied. */
   failRuns(error: Error, times = 1): void {
     for (let i = 0; i < times; i++) this.#runErrors.push(error);
   }
 
-  /** The next `times` reads of a table throw this. */
+  /** Makes the next `times` calls to `readTable()` throw `error`. */
   failReads(error: Error, times = 1): void {
     for (let i = 0; i < times; i++) this.#readErrors.push(error);
   }
@@ -151,17 +151,20 @@ export class FakeNft implements NftConnection {
     this.#commit(transaction);
   }
 
-  /** What cannot be encoded, or is too large to send, fails as it does in front of the kernel. */
+  /** Rejects an invalid or oversized transaction in the same way as the real connection. */
   #checkEncoding(transaction: Transaction): void {
     const writer = new MessageWriter();
     let seq = 0;
     encodeTransaction(transaction, writer, () => ++seq, undefined);
     if (writer.length > this.#maxBytes)
-      throw new NftError(`Transaction of ${writer.length} bytes is over the limit of ${this.#maxBytes}`, {
-        code: NFT_ERROR_CODES.tooLarge,
-        op: "Run transaction",
-        data: { bytes: writer.length, limit: this.#maxBytes },
-      });
+      throw new NftError(
+        `The nftables transaction of ${writer.length} bytes exceeds the send buffer limit of ${this.#maxBytes} bytes`,
+        {
+          code: NFT_ERROR_CODES.tooLarge,
+          op: "Run transaction",
+          data: { bytes: writer.length, limit: this.#maxBytes },
+        },
+      );
   }
 
   #commit(transaction: Transaction): void {
@@ -172,14 +175,14 @@ export class FakeNft implements NftConnection {
       try {
         operations.apply(operation);
       } catch (error) {
-        if (!(error instanceof FakeRefusal)) throw error;
+        if (!(error instanceof FakeRejection)) throw error;
         const errno = constants.errno[error.errnoName];
         failures.push({ index, operation: describeOperation(operation), errno, errnoName: error.errnoName });
       }
     }
     const [first] = failures;
     if (first !== undefined)
-      throw new NftError(`Transaction refused: ${first.operation}: ${first.errnoName}`, {
+      throw new NftError(`The kernel rejected the nftables transaction: ${first.operation}: ${first.errnoName}`, {
         code: NFT_ERROR_CODES.refused,
         op: "Run transaction",
         failures,
@@ -191,7 +194,7 @@ export class FakeNft implements NftConnection {
 }
 
 function flowtablesOf({ flowtables }: FakeTable): FlowtableReadback[] {
-  return Array.from(flowtables, ([name, devices]) => ({ name, isOwnKind: true, devices: [...devices] }));
+  return Array.from(flowtables, ([name, devices]) => ({ name, isSupported: true, devices: [...devices] }));
 }
 
 function chainReadback(name: string, chain: FakeChain, family: TableFamily): ChainReadback {

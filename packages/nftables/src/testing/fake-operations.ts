@@ -22,9 +22,9 @@ import {
   verdictTarget,
 } from "./fake-state.ts";
 
-/** What the kernel would answer to an operation: an errno name. */
-export class FakeRefusal extends Error {
-  override readonly name = "FakeRefusal";
+/** A simulated kernel rejection of an operation, with its errno name. */
+export class FakeRejection extends Error {
+  override readonly name = "FakeRejection";
   readonly errnoName: FakeErrno;
 
   constructor(errnoName: FakeErrno) {
@@ -44,24 +44,24 @@ export type FakeErrno =
   | "ERANGE"
   | "ENAMETOOLONG";
 
-function refuse(errnoName: FakeErrno): never {
-  throw new FakeRefusal(errnoName);
+function reject(errnoName: FakeErrno): never {
+  throw new FakeRejection(errnoName);
 }
 
-/** NFT_NAME_MAXLEN less the NUL. */
+/** Maximum object name length: NFT_NAME_MAXLEN minus the terminating NUL. */
 const MAX_NAME_BYTES = 255;
 
-/** The tables while a transaction is carried out. Nothing of it is seen outside before it is committed. */
+/** Applies one transaction to a copy of the tables, so that changes are invisible until the commit. */
 export class FakeOperations {
   readonly tables: Map<string, FakeTable>;
   readonly #nextHandle: () => RuleHandle;
   readonly #hasDevice: (name: string) => boolean;
   readonly #hasFlowtables: boolean;
-  readonly #missing: ReadonlySet<string>;
+  readonly #missingStatements: ReadonlySet<string>;
   readonly #copied = new Set<string>();
-  /** Tables that were put to sleep or woken. */
-  readonly #turned = new Set<string>();
-  /** Some operation has done something. The kernel counts a generation for nothing less. */
+  /** The tables whose dormant flag changed in this transaction. */
+  readonly #dormantChanged = new Set<string>();
+  /** Whether any operation changed the ruleset. The kernel increments the generation only in that case. */
   changed = false;
 
   constructor(
@@ -73,25 +73,25 @@ export class FakeOperations {
       readonly missingStatements: ReadonlySet<string>;
     },
   ) {
-    this.#missing = kernel.missingStatements;
+    this.#missingStatements = kernel.missingStatements;
     this.#hasDevice = kernel.hasDevice;
     this.#hasFlowtables = kernel.hasFlowtables;
     this.tables = new Map(tables);
     this.#nextHandle = nextHandle;
   }
 
-  /** Carries out one operation, or throws {@link FakeRefusal} and changes nothing. */
+  /** Applies one operation, or throws {@link FakeRejection} without changing anything. */
   apply(operation: NftOperation): void {
     const key = tableKey(operation.table);
     if (operation.kind === "add-table") {
       if (this.tables.has(key)) {
-        if (operation.exclusive === true) refuse("EEXIST");
-        this.#putToSleep(key, operation.asleep);
+        if (operation.exclusive === true) reject("EEXIST");
+        this.#setDormant(key, operation.dormant);
         return;
       }
       checkName(operation.table.name);
-      const { asleep = false, table: ref } = operation;
-      this.tables.set(key, { ref, asleep, chains: new Map(), sets: new Map(), flowtables: new Map() });
+      const { dormant = false, table: ref } = operation;
+      this.tables.set(key, { ref, dormant, chains: new Map(), sets: new Map(), flowtables: new Map() });
       this.#copied.add(key);
       this.changed = true;
       return;
@@ -100,25 +100,25 @@ export class FakeOperations {
     this.changed = this.#applyTo(table, operation) || this.changed;
   }
 
-  /** As it is, where nothing is asked for. */
-  #putToSleep(key: string, asleep: boolean | undefined): void {
+  /** Sets or clears a table's dormant flag. Does nothing if `dormant` is undefined. */
+  #setDormant(key: string, dormant: boolean | undefined): void {
     const table = this.#table(key);
-    if (asleep === undefined || asleep === table.asleep) return;
-    // Hooks are taken and given back when the transaction is done: until then nothing else may touch them.
-    if (this.#turned.has(key)) refuse("EINVAL");
-    this.#turned.add(key);
-    table.asleep = asleep;
+    if (dormant === undefined || dormant === table.dormant) return;
+    // The kernel rejects further hook changes while a change to the dormant flag is uncommitted.
+    if (this.#dormantChanged.has(key)) reject("EINVAL");
+    this.#dormantChanged.add(key);
+    table.dormant = dormant;
     this.changed = true;
   }
 
-  /** Returns whether anything was done. */
+  /** Applies an operation to a table and returns whether it counts as a change. */
   #applyTo(table: FakeTable, operation: Exclude<NftOperation, { kind: "add-table" }>): boolean {
     switch (operation.kind) {
       case "delete-table":
         this.tables.delete(tableKey(table.ref));
         return true;
       case "add-chain":
-        if (operation.base !== undefined && this.#turned.has(tableKey(table.ref))) refuse("EINVAL");
+        if (operation.base !== undefined && this.#dormantChanged.has(tableKey(table.ref))) reject("EINVAL");
         return addChain(table, operation.chain, operation.base, operation.exclusive === true);
       case "delete-chain":
         return deleteChain(table, operation.chain);
@@ -150,7 +150,7 @@ export class FakeOperations {
       case "delete-map-elements":
         return deleteMapElements(table, operation.map, operation.keys);
       case "add-flowtable":
-        if (!this.#hasFlowtables || !operation.flowtable.devices.every(this.#hasDevice)) refuse("ENOENT");
+        if (!this.#hasFlowtables || !operation.flowtable.devices.every(this.#hasDevice)) reject("ENOENT");
         return addFlowtable(table, operation.flowtable, operation.exclusive === true);
       case "delete-flowtable":
         return deleteFlowtable(table, operation.flowtable);
@@ -162,7 +162,7 @@ export class FakeOperations {
   }
 
   #table(key: string): FakeTable {
-    const table = this.tables.get(key) ?? refuse("ENOENT");
+    const table = this.tables.get(key) ?? reject("ENOENT");
     if (this.#copied.has(key)) return table;
     const copy = copyTable(table);
     this.tables.set(key, copy);
@@ -171,56 +171,57 @@ export class FakeOperations {
   }
 
   #addRule(table: FakeTable, chain: string, rule: RuleState): boolean {
-    if (!table.chains.has(chain)) refuse("ENOENT");
-    if (rule.statements.some(({ kind }) => this.#missing.has(kind))) refuse("ENOENT");
+    if (!table.chains.has(chain)) reject("ENOENT");
+    if (rule.statements.some(({ kind }) => this.#missingStatements.has(kind))) reject("ENOENT");
     for (const { name, use } of ruleSets(rule)) {
-      const set = table.sets.get(name) ?? refuse("ENOENT");
-      if (use === "map" && set.kind !== "map") refuse("EINVAL");
+      const set = table.sets.get(name) ?? reject("ENOENT");
+      if (use === "map" && set.kind !== "map") reject("EINVAL");
     }
     for (const target of ruleTargets(rule)) checkTarget(table, target);
     const flowtable = ruleFlowtable(rule);
-    if (flowtable !== undefined && !table.flowtables.has(flowtable)) refuse("ENOENT");
+    if (flowtable !== undefined && !table.flowtables.has(flowtable)) reject("ENOENT");
     const added: FakeRule = { handle: this.#nextHandle(), rule };
     return setRules(table, chain, (rules) => [...rules, added]);
   }
 }
 
 function checkName(name: string): void {
-  if (Buffer.byteLength(name) > MAX_NAME_BYTES) refuse("ERANGE");
+  if (Buffer.byteLength(name) > MAX_NAME_BYTES) reject("ERANGE");
 }
 
-/** A verdict may lead to any chain that hangs on no hook. */
+/** Checks that the target of a jump or goto exists and is not a base chain. */
 function checkTarget(table: FakeTable, name: string): void {
-  const chain = table.chains.get(name) ?? refuse("ENOENT");
-  if (chain.base !== undefined) refuse("EOPNOTSUPP");
+  const chain = table.chains.get(name) ?? reject("ENOENT");
+  if (chain.base !== undefined) reject("EOPNOTSUPP");
 }
 
 function addChain(table: FakeTable, name: string, base: BaseChain | undefined, exclusive: boolean): boolean {
   checkName(name);
-  const present = table.chains.get(name);
-  if (present === undefined) {
+  const existing = table.chains.get(name);
+  if (existing === undefined) {
     table.chains.set(name, { base, rules: [] });
     return true;
   }
-  if (exclusive) refuse("EEXIST");
+  if (exclusive) reject("EEXIST");
   if (base === undefined) return true;
-  const now = present.base ?? refuse("EOPNOTSUPP");
-  if (now.type !== base.type || now.hook !== base.hook || now.priority !== base.priority) refuse("EOPNOTSUPP");
-  table.chains.set(name, { ...present, base });
+  const currentBase = existing.base ?? reject("EOPNOTSUPP");
+  if (currentBase.type !== base.type || currentBase.hook !== base.hook || currentBase.priority !== base.priority)
+    reject("EOPNOTSUPP");
+  table.chains.set(name, { ...existing, base });
   return true;
 }
 
 function findChain(table: FakeTable, name: string): FakeChain {
-  return table.chains.get(name) ?? refuse("ENOENT");
+  return table.chains.get(name) ?? reject("ENOENT");
 }
 
 function deleteChain(table: FakeTable, name: string): boolean {
   findChain(table, name);
   for (const [other, chain] of table.chains)
-    if (other !== name && chain.rules.some(({ rule }) => ruleTargets(rule).includes(name))) refuse("EBUSY");
+    if (other !== name && chain.rules.some(({ rule }) => ruleTargets(rule).includes(name))) reject("EBUSY");
   for (const set of table.sets.values())
     if (set.kind === "map")
-      for (const { verdict } of set.elements.values()) if (verdictTarget(verdict) === name) refuse("EBUSY");
+      for (const { verdict } of set.elements.values()) if (verdictTarget(verdict) === name) reject("EBUSY");
   table.chains.delete(name);
   return true;
 }
@@ -238,17 +239,17 @@ function setRules(
 
 function indexOfHandle(rules: readonly FakeRule[], handle: RuleHandle): number {
   const index = rules.findIndex((rule) => rule.handle === handle);
-  return index < 0 ? refuse("ENOENT") : index;
+  return index < 0 ? reject("ENOENT") : index;
 }
 
 function addSet(table: FakeTable, set: FakeSet | FakeMap, exclusive: boolean): boolean {
   checkName(set.shape.name);
-  const present = table.sets.get(set.shape.name);
-  if (present === undefined) {
+  const existing = table.sets.get(set.shape.name);
+  if (existing === undefined) {
     table.sets.set(set.shape.name, set);
     return true;
   }
-  if (exclusive || shapeText(present) !== shapeText(set)) refuse("EEXIST");
+  if (exclusive || shapeText(existing) !== shapeText(set)) reject("EEXIST");
   return true;
 }
 
@@ -259,13 +260,13 @@ function shapeText(set: FakeSet | FakeMap): string {
 }
 
 function findSet(table: FakeTable, name: string): FakeSet | FakeMap {
-  return table.sets.get(name) ?? refuse("ENOENT");
+  return table.sets.get(name) ?? reject("ENOENT");
 }
 
 function deleteSet(table: FakeTable, name: string): boolean {
   findSet(table, name);
   for (const chain of table.chains.values())
-    if (chain.rules.some(({ rule }) => ruleSets(rule).some((set) => set.name === name))) refuse("EBUSY");
+    if (chain.rules.some(({ rule }) => ruleSets(rule).some((set) => set.name === name))) reject("EBUSY");
   table.sets.delete(name);
   return true;
 }
@@ -283,20 +284,20 @@ function sameRange(a: Interval, b: Interval): boolean {
 
 function addElements(table: FakeTable, shape: SetShape, texts: readonly string[], exclusive: boolean): boolean {
   const set = findSet(table, shape.name);
-  if (set.kind !== "set") refuse("EINVAL");
+  if (set.kind !== "set") reject("EINVAL");
   const elements = new Map<string, FakeElement>(set.elements);
   for (const text of texts) {
     const range = rangeOf(set.shape, text);
-    const present = elements.get(hex(range.first));
-    if (present !== undefined && sameRange(present.range, range)) {
-      if (exclusive) refuse("EEXIST");
+    const existing = elements.get(hex(range.first));
+    if (existing !== undefined && sameRange(existing.range, range)) {
+      if (exclusive) reject("EEXIST");
       continue;
     }
     for (const other of set.shape.interval ? elements.values() : [])
       if (compareBytes(range.first, other.range.last) <= 0 && compareBytes(other.range.first, range.last) <= 0)
-        refuse("EEXIST");
+        reject("EEXIST");
     elements.set(hex(range.first), { range });
-    if (set.shape.size !== undefined && elements.size > set.shape.size) refuse("ENFILE");
+    if (set.shape.size !== undefined && elements.size > set.shape.size) reject("ENFILE");
   }
   table.sets.set(shape.name, { ...set, elements });
   return elements.size !== set.elements.size;
@@ -304,12 +305,12 @@ function addElements(table: FakeTable, shape: SetShape, texts: readonly string[]
 
 function deleteElements(table: FakeTable, shape: SetShape, texts: readonly string[]): boolean {
   const set = findSet(table, shape.name);
-  if (set.kind !== "set") refuse("EINVAL");
+  if (set.kind !== "set") reject("EINVAL");
   const elements = new Map<string, FakeElement>(set.elements);
   for (const text of texts) {
     const range = rangeOf(set.shape, text);
-    const present = elements.get(hex(range.first)) ?? refuse("ENOENT");
-    if (!sameRange(present.range, range)) refuse("ENOENT");
+    const existing = elements.get(hex(range.first)) ?? reject("ENOENT");
+    if (!sameRange(existing.range, range)) reject("ENOENT");
     elements.delete(hex(range.first));
   }
   table.sets.set(shape.name, { ...set, elements });
@@ -318,15 +319,15 @@ function deleteElements(table: FakeTable, shape: SetShape, texts: readonly strin
 
 function addMapElements(table: FakeTable, shape: MapShape, added: readonly (readonly [string, Verdict])[]): boolean {
   const map = findSet(table, shape.name);
-  if (map.kind !== "map") refuse("EINVAL");
+  if (map.kind !== "map") reject("EINVAL");
   const elements = new Map(map.elements);
   for (const [text, verdict] of added) {
     const key = encodeKey(keyShape([map.shape.key]), text);
     const target = verdictTarget(verdict);
     if (target !== undefined) checkTarget(table, target);
-    const present = elements.get(hex(key));
-    if (present === undefined) elements.set(hex(key), { key, verdict });
-    else if (present.verdict.kind !== verdict.kind || verdictTarget(present.verdict) !== target) refuse("EEXIST");
+    const existing = elements.get(hex(key));
+    if (existing === undefined) elements.set(hex(key), { key, verdict });
+    else if (existing.verdict.kind !== verdict.kind || verdictTarget(existing.verdict) !== target) reject("EEXIST");
   }
   table.sets.set(shape.name, { ...map, elements });
   return elements.size !== map.elements.size;
@@ -334,34 +335,34 @@ function addMapElements(table: FakeTable, shape: MapShape, added: readonly (read
 
 function deleteMapElements(table: FakeTable, shape: MapShape, keys: readonly string[]): boolean {
   const map = findSet(table, shape.name);
-  if (map.kind !== "map") refuse("EINVAL");
+  if (map.kind !== "map") reject("EINVAL");
   const elements = new Map(map.elements);
-  for (const text of keys) if (!elements.delete(hex(encodeKey(keyShape([map.shape.key]), text)))) refuse("ENOENT");
+  for (const text of keys) if (!elements.delete(hex(encodeKey(keyShape([map.shape.key]), text)))) reject("ENOENT");
   table.sets.set(shape.name, { ...map, elements });
   return true;
 }
 
 function addFlowtable(table: FakeTable, { devices, name }: FlowtableShape, exclusive: boolean): boolean {
   checkName(name);
-  const present = table.flowtables.get(name);
-  if (present !== undefined && exclusive) refuse("EEXIST");
-  for (const [other, taken] of table.flowtables)
-    if (other !== name && devices.some((device) => taken.has(device))) refuse("EEXIST");
-  table.flowtables.set(name, new Set([...(present ?? []), ...devices]));
+  const existing = table.flowtables.get(name);
+  if (existing !== undefined && exclusive) reject("EEXIST");
+  for (const [other, attached] of table.flowtables)
+    if (other !== name && devices.some((device) => attached.has(device))) reject("EEXIST");
+  table.flowtables.set(name, new Set([...(existing ?? []), ...devices]));
   return true;
 }
 
 function deleteFlowtable(table: FakeTable, name: string): boolean {
-  if (!table.flowtables.has(name)) refuse("ENOENT");
+  if (!table.flowtables.has(name)) reject("ENOENT");
   for (const { rules } of table.chains.values())
-    if (rules.some(({ rule }) => ruleFlowtable(rule) === name)) refuse("EBUSY");
+    if (rules.some(({ rule }) => ruleFlowtable(rule) === name)) reject("EBUSY");
   table.flowtables.delete(name);
   return true;
 }
 
 function deleteFlowtableDevices(table: FakeTable, { devices, name }: FlowtableShape): boolean {
-  const rest = new Set(table.flowtables.get(name) ?? refuse("ENOENT"));
-  for (const device of devices) if (!rest.delete(device)) refuse("ENOENT");
+  const rest = new Set(table.flowtables.get(name) ?? reject("ENOENT"));
+  for (const device of devices) if (!rest.delete(device)) reject("ENOENT");
   table.flowtables.set(name, rest);
   return true;
 }

@@ -4,14 +4,14 @@ import type { MapShape, RuleHandle, SetShape, TableRef } from "../operation.ts";
 import type { BaseChain, RuleState } from "../state.ts";
 import type { Verdict } from "../statement.ts";
 
-/** One table of the fake. Copied before a transaction works on it. */
+/** A table in the fake kernel. A transaction copies the table before modifying it. */
 export interface FakeTable {
   readonly ref: TableRef;
-  asleep: boolean;
+  dormant: boolean;
   readonly chains: Map<string, FakeChain>;
-  /** Sets and maps share their names. */
+  /** Sets and maps by name. As in the kernel, they share one namespace. */
   readonly sets: Map<string, FakeSet | FakeMap>;
-  /** Devices by name of the flow table. */
+  /** The attached devices, keyed by flowtable name. */
   readonly flowtables: Map<string, ReadonlySet<string>>;
 }
 
@@ -28,7 +28,7 @@ export interface FakeRule {
 export interface FakeSet {
   readonly kind: "set";
   readonly shape: SetShape;
-  /** By the key's bytes (of a range, its first), in hexadecimal. */
+  /** The elements, keyed by the hexadecimal bytes of their key or range start. */
   readonly elements: ReadonlyMap<string, FakeElement>;
 }
 
@@ -46,23 +46,23 @@ export function tableKey(table: TableRef): string {
   return `${table.family} ${table.name}`;
 }
 
-/** A copy that can be changed without changing the original: what is inside the maps is never changed in place. */
+/** Returns a shallow copy of a table. This is sufficient because chains, sets and device lists are immutable. */
 export function copyTable(table: FakeTable): FakeTable {
   return {
     ref: table.ref,
-    asleep: table.asleep,
+    dormant: table.dormant,
     chains: new Map(table.chains),
     sets: new Map(table.sets),
     flowtables: new Map(table.flowtables),
   };
 }
 
-/** Chains that a verdict leads to. */
+/** Returns the target chain of a jump or goto verdict. */
 export function verdictTarget(verdict: Verdict): string | undefined {
   return verdict.kind === "jump" || verdict.kind === "goto" ? verdict.chain : undefined;
 }
 
-/** Chains that a rule's verdicts lead to. */
+/** Returns the target chains of a rule's jump and goto verdicts. */
 export function ruleTargets(rule: RuleState): string[] {
   const targets: string[] = [];
   for (const statement of rule.statements) {
@@ -73,13 +73,13 @@ export function ruleTargets(rule: RuleState): string[] {
   return targets;
 }
 
-/** How a rule uses a named set or map. */
+/** A rule's reference to a named set or map. */
 interface SetUse {
   readonly name: string;
   readonly use: "set" | "map";
 }
 
-/** Named sets and maps that a rule uses. */
+/** Returns the named sets and maps that a rule refers to. */
 export function ruleSets(rule: RuleState): SetUse[] {
   const sets: SetUse[] = [];
   for (const statement of rule.statements) {
@@ -90,7 +90,7 @@ export function ruleSets(rule: RuleState): SetUse[] {
   return sets;
 }
 
-/** The flow table that a rule hands flows to. */
+/** Returns the flowtable that a rule offloads connections to, if any. */
 export function ruleFlowtable(rule: RuleState): string | undefined {
   for (const statement of rule.statements) if (statement.kind === "flow-offload") return statement.flowtable;
   return undefined;

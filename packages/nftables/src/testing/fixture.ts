@@ -41,14 +41,14 @@ export const ACCEPT: RuleState = verdict({ kind: "accept" });
 
 export type Build = (transaction: Transaction) => void;
 
-/** What one transaction must do, whoever runs it. */
+/** A transaction with the result that both the kernel and the fake must produce. */
 export interface ComplianceCase {
   readonly name: string;
-  /** Done first, in a transaction of its own; the table `t` is made before it. */
+  /** A setup transaction, which runs after table `t` is created. */
   readonly before?: Build;
   readonly run: Build;
-  /** "index errno" of each operation that must fail, or nothing when all must work. */
+  /** The expected failures, each as "index errno". Absent if the transaction must succeed. */
   readonly fails?: readonly string[];
-  /** It works and changes nothing, so that the generation stays. */
-  readonly idle?: boolean;
+  /** Whether the transaction must succeed without changing the ruleset or its generation. */
+  readonly isNoop?: boolean;
 }

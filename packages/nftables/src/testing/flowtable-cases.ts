@@ -6,22 +6,21 @@ const DEVICE = "lo";
 const EMPTY = { name: "f", devices: [] };
 const WITH_DEVICE = { name: "f", devices: [DEVICE] };
 
-/** Flow tables. */
 export const FLOWTABLE_CASES: readonly ComplianceCase[] = [
-  { name: "N17: add-flowtable without devices works", run: (tx) => tx.addFlowtable(T, EMPTY) },
-  { name: "add-flowtable with a device works", run: (tx) => tx.addFlowtable(T, WITH_DEVICE) },
+  { name: "add-flowtable without devices succeeds", run: (tx) => tx.addFlowtable(T, EMPTY) },
+  { name: "add-flowtable with a device succeeds", run: (tx) => tx.addFlowtable(T, WITH_DEVICE) },
   {
-    name: "add-flowtable again works, and adds devices",
+    name: "add-flowtable adds devices to an existing flowtable",
     before: (tx) => tx.addFlowtable(T, EMPTY),
     run: (tx) => tx.addFlowtable(T, WITH_DEVICE),
   },
   {
-    name: "add-flowtable with a device that it has works",
+    name: "add-flowtable accepts a device that is already attached",
     before: (tx) => tx.addFlowtable(T, WITH_DEVICE),
     run: (tx) => tx.addFlowtable(T, WITH_DEVICE),
   },
   {
-    name: "add-flowtable exclusive fails when it is there",
+    name: "add-flowtable exclusive fails if the object exists",
     before: (tx) => tx.addFlowtable(T, EMPTY),
     run: (tx) => tx.push({ kind: "add-flowtable", table: T, flowtable: EMPTY, exclusive: true }),
     fails: ["0 EEXIST"],
@@ -32,48 +31,52 @@ export const FLOWTABLE_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENOENT"],
   },
   {
-    name: "add-flowtable with a device that another one has fails",
+    name: "add-flowtable fails if a device belongs to another flowtable",
     before: (tx) => tx.addFlowtable(T, { ...WITH_DEVICE, name: "other" }),
     run: (tx) => tx.addFlowtable(T, WITH_DEVICE),
     fails: ["0 EEXIST"],
   },
-  { name: "delete-flowtable of a missing one fails", run: (tx) => tx.deleteFlowtable(T, "none"), fails: ["0 ENOENT"] },
   {
-    name: "delete-flowtable takes its devices along",
+    name: "delete-flowtable fails for a missing flowtable",
+    run: (tx) => tx.deleteFlowtable(T, "none"),
+    fails: ["0 ENOENT"],
+  },
+  {
+    name: "delete-flowtable releases its devices",
     before: (tx) => tx.addFlowtable(T, WITH_DEVICE),
     run: (tx) => tx.deleteFlowtable(T, "f").addFlowtable(T, { ...WITH_DEVICE, name: "other" }),
   },
   {
-    name: "delete-flowtable that a rule uses fails",
+    name: "delete-flowtable fails while a rule refers to the flowtable",
     before: (tx) => tx.addFlowtable(T, EMPTY).addChain(T, "fw", FORWARD).addRule(T, "fw", offload("f")),
     run: (tx) => tx.deleteFlowtable(T, "f"),
     fails: ["0 EBUSY"],
   },
   {
-    name: "a flow table is remade in one transaction with the rule that uses it",
+    name: "a flowtable is recreated in one transaction with the rule that uses it",
     before: (tx) => tx.addFlowtable(T, WITH_DEVICE).addChain(T, "fw", FORWARD).addRule(T, "fw", offload("f")),
     run: (tx) =>
       tx.flushChain(T, "fw").deleteFlowtable(T, "f").addFlowtable(T, WITH_DEVICE).addRule(T, "fw", offload("f")),
   },
   {
-    name: "delete-flowtable-devices works",
+    name: "delete-flowtable-devices detaches a device",
     before: (tx) => tx.addFlowtable(T, WITH_DEVICE),
     run: (tx) => tx.deleteFlowtableDevices(T, WITH_DEVICE),
   },
   {
-    name: "delete-flowtable-devices of one that it has not fails",
+    name: "delete-flowtable-devices fails for a device that is not attached",
     before: (tx) => tx.addFlowtable(T, EMPTY),
     run: (tx) => tx.deleteFlowtableDevices(T, WITH_DEVICE),
     fails: ["0 ENOENT"],
   },
   {
-    name: "add-rule that hands flows to a missing flow table fails",
+    name: "add-rule fails if it offloads to a missing flowtable",
     before: (tx) => tx.addChain(T, "fw", FORWARD),
     run: (tx) => tx.addRule(T, "fw", offload("f")),
     fails: ["0 ENOENT"],
   },
   {
-    name: "delete-table takes a flow table with it",
+    name: "delete-table also deletes its flowtables",
     before: (tx) => tx.addFlowtable(T, WITH_DEVICE).addChain(T, "fw", FORWARD).addRule(T, "fw", offload("f")),
     run: (tx) => tx.deleteTable(T).addTable(T).addFlowtable(T, WITH_DEVICE),
   },

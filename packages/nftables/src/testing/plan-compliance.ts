@@ -8,8 +8,8 @@ import type { RuleReadback, TableReadback } from "../readback.ts";
 import type { RuleState, TableState } from "../state.ts";
 import { arbitraryTable } from "./arbitrary-table.ts";
 
-/** The table without what a state and a reading of it differ in by nature. */
-function contents(table: TableState | TableReadback | undefined): unknown {
+/** Normalizes a desired state or readback for comparison, dropping handles, counters and the generation. */
+function normalize(table: TableState | TableReadback | undefined): unknown {
   if (table === undefined) return undefined;
   const keyOf = (rule: RuleState | RuleReadback): string => ("key" in rule ? rule.key : ruleKey(rule, table.family));
   return {
@@ -30,23 +30,23 @@ function byName(a: { readonly name: string }, b: { readonly name: string }): num
 }
 
 /**
- * Registers tests that planTable() leads from any table to any other, on whatever carries out its plans. `open` gives a
- * connection to an empty ruleset. Each of the random walks goes through `steps` tables.
+ * Registers tests that apply planTable() along `walks` random sequences of `steps` tables each. `open` must return a
+ * connection to an empty ruleset.
  */
 export function planCompliance(open: () => NftConnection, walks: number, steps: number): void {
-  for (const knowledge of ["the last state", "a read-back"] as const)
+  for (const baseline of ["the last state", "a read-back"] as const)
     for (let seed = 1; seed <= walks; seed++)
-      void test(`planTable() from ${knowledge} leads through random tables, seed ${seed}`, () => {
+      void test(`planTable() from ${baseline} converges on random tables, seed ${seed}`, () => {
         const random = seededRandom(seed);
         const nft = open();
         let last: TableState | undefined;
         for (let step = 0; step < steps; step++) {
           const desired = arbitraryTable(random);
-          const current = knowledge === "the last state" ? last : nft.readTable("ip", "t");
+          const current = baseline === "the last state" ? last : nft.readTable("ip", "t");
           nft.run(planTable(desired, current));
-          const read = nft.readTable("ip", "t");
-          assert.deepEqual(contents(read), contents(desired), `step ${step}`);
-          assert.deepEqual(planTable(desired, read).operations, [], `step ${step}: nothing is left to do`);
+          const readback = nft.readTable("ip", "t");
+          assert.deepEqual(normalize(readback), normalize(desired), `step ${step}`);
+          assert.deepEqual(planTable(desired, readback).operations, [], `step ${step}: nothing is left to do`);
           assert.deepEqual(planTable(structuredClone(desired), desired).operations, []);
           last = desired;
         }

@@ -1,8 +1,7 @@
 import { type ComplianceCase, HASH, INPUT, inSet, MAP, NETS, PORTS, SIZED, T, VMAP } from "./fixture.ts";
 
-/** Sets and maps, and their elements. */
 export const SET_MAP_CASES: readonly ComplianceCase[] = [
-  { name: "add-set again works", before: (tx) => tx.addSet(T, HASH), run: (tx) => tx.addSet(T, HASH) },
+  { name: "add-set is idempotent", before: (tx) => tx.addSet(T, HASH), run: (tx) => tx.addSet(T, HASH) },
   {
     name: "add-set with another key fails",
     before: (tx) => tx.addSet(T, HASH),
@@ -16,36 +15,36 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     fails: ["0 EEXIST"],
   },
   {
-    name: "add-set over a map fails",
+    name: "add-set fails if a map has the same name",
     before: (tx) => tx.addMap(T, MAP),
     run: (tx) => tx.addSet(T, { name: "map", key: ["ifname"], interval: false }),
     fails: ["0 EEXIST"],
   },
   {
-    name: "add-set exclusive fails when it is there",
+    name: "add-set exclusive fails if the object exists",
     before: (tx) => tx.addSet(T, HASH),
     run: (tx) => tx.push({ kind: "add-set", table: T, set: HASH, exclusive: true }),
     fails: ["0 EEXIST"],
   },
   { name: "delete-set of a missing set fails", run: (tx) => tx.deleteSet(T, "none"), fails: ["0 ENOENT"] },
   {
-    name: "delete-set with elements works",
+    name: "delete-set with elements succeeds",
     before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
     run: (tx) => tx.deleteSet(T, "hash"),
   },
   {
-    name: "delete-set that a rule looks into fails",
+    name: "delete-set fails while a rule refers to the set",
     before: (tx) => tx.addSet(T, HASH).addChain(T, "a").addRule(T, "a", inSet("hash")),
     run: (tx) => tx.deleteSet(T, "hash"),
     fails: ["0 EBUSY"],
   },
   {
-    name: "delete-set works when the rule went first",
+    name: "delete-set succeeds after the referring rule is deleted",
     before: (tx) => tx.addSet(T, HASH).addChain(T, "a").addRule(T, "a", inSet("hash")),
     run: (tx) => tx.flushChain(T, "a").deleteSet(T, "hash"),
   },
   {
-    name: "a set is remade with another key in one transaction",
+    name: "a set is recreated with another key in one transaction",
     before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
     run: (tx) =>
       tx
@@ -59,12 +58,12 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENOENT"],
   },
   {
-    name: "add-elements again works",
+    name: "add-elements accepts a mix of new and existing elements",
     before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
     run: (tx) => tx.addElements(T, HASH, ["10.0.0.1", "10.0.0.2"]),
   },
   {
-    name: "add-elements exclusive fails when one is there",
+    name: "add-elements exclusive fails if an element exists",
     before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
     run: (tx) => tx.push({ kind: "add-elements", table: T, set: HASH, elements: ["10.0.0.1"], exclusive: true }),
     fails: ["0 EEXIST"],
@@ -81,29 +80,29 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENFILE"],
   },
   {
-    name: "delete-elements of a missing one fails",
+    name: "delete-elements fails for a missing element",
     before: (tx) => tx.addSet(T, HASH),
     run: (tx) => tx.deleteElements(T, HASH, ["10.0.0.1"]),
     fails: ["0 ENOENT"],
   },
   {
-    name: "flush-set empties it",
+    name: "flush-set succeeds for a non-empty set",
     before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
     run: (tx) => tx.flushSet(T, "hash"),
   },
   {
-    name: "intervals side by side work",
+    name: "adjacent intervals are accepted",
     before: (tx) => tx.addSet(T, NETS),
     run: (tx) => tx.addElements(T, NETS, ["10.0.0.0/25", "10.0.0.128/25", "10.0.1.0", "0.0.0.0/8", "255.255.255.255"]),
   },
   {
-    name: "the whole range works",
+    name: "a /0 interval is accepted",
     before: (tx) => tx.addSet(T, NETS),
     run: (tx) => tx.addElements(T, NETS, ["0.0.0.0/0"]),
   },
   {
-    name: "the same interval again works",
-    idle: true,
+    name: "adding an existing interval is a no-op",
+    isNoop: true,
     before: (tx) => tx.addSet(T, NETS).addElements(T, NETS, ["10.0.0.0/24"]),
     run: (tx) => tx.addElements(T, NETS, ["10.0.0.0/24"]),
   },
@@ -114,13 +113,13 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     fails: ["0 EEXIST"],
   },
   {
-    name: "an interval around another fails",
+    name: "an interval that contains another fails",
     before: (tx) => tx.addSet(T, NETS).addElements(T, NETS, ["10.1.0.0/16"]),
     run: (tx) => tx.addElements(T, NETS, ["10.0.0.0/8"]),
     fails: ["0 EEXIST"],
   },
   {
-    name: "an interval with another's start fails",
+    name: "an interval with the same start as another fails",
     before: (tx) => tx.addSet(T, NETS).addElements(T, NETS, ["10.0.0.0/16"]),
     run: (tx) => tx.addElements(T, NETS, ["10.0.0.0/8"]),
     fails: ["0 EEXIST"],
@@ -132,41 +131,41 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     fails: ["0 EEXIST"],
   },
   {
-    name: "an overlapping interval works when the other went first",
+    name: "an overlapping interval is accepted after the existing interval is deleted",
     before: (tx) => tx.addSet(T, NETS).addElements(T, NETS, ["10.0.0.0/8", "11.0.0.0/8"]),
     run: (tx) => tx.deleteElements(T, NETS, ["10.0.0.0/8"]).addElements(T, NETS, ["10.1.0.0/16", "10.2.0.0/16"]),
   },
   {
-    name: "deleting an interval that is not there fails",
+    name: "deleting a missing interval fails",
     before: (tx) => tx.addSet(T, NETS).addElements(T, NETS, ["10.0.0.0/8"]),
     run: (tx) => tx.deleteElements(T, NETS, ["11.0.0.0/8"]),
     fails: ["0 ENOENT"],
   },
   {
-    name: "a range that is no CIDR works, and can be deleted",
+    name: "a non-CIDR range can be added and deleted",
     before: (tx) => tx.addSet(T, NETS).addElements(T, NETS, ["10.0.0.1-10.0.0.5"]),
     run: (tx) => tx.deleteElements(T, NETS, ["10.0.0.1-10.0.0.5"]),
   },
   {
-    name: "concatenations keep protocols apart",
+    name: "concatenated keys may differ only in protocol",
     before: (tx) => tx.addSet(T, PORTS),
     run: (tx) => tx.addElements(T, PORTS, ["10.0.0.1 . tcp . 80", "10.0.0.1 . udp . 80", "10.0.0.1 . 200 . 80"]),
   },
-  { name: "add-map again works", before: (tx) => tx.addMap(T, MAP), run: (tx) => tx.addMap(T, MAP) },
+  { name: "add-map is idempotent", before: (tx) => tx.addMap(T, MAP), run: (tx) => tx.addMap(T, MAP) },
   {
-    name: "add-map-elements that lead nowhere fail",
+    name: "add-map-elements fails if the target chain is missing",
     before: (tx) => tx.addMap(T, MAP),
     run: (tx) => tx.addMapElements(T, MAP, [["x", { kind: "goto", chain: "none" }]]),
     fails: ["0 ENOENT"],
   },
   {
-    name: "add-map-elements that lead to a base chain fail",
+    name: "add-map-elements fails if the target is a base chain",
     before: (tx) => tx.addMap(T, MAP).addChain(T, "in", INPUT),
     run: (tx) => tx.addMapElements(T, MAP, [["x", { kind: "goto", chain: "in" }]]),
     fails: ["0 EOPNOTSUPP"],
   },
   {
-    name: "add-map-elements again works",
+    name: "add-map-elements accepts a mix of new and existing elements",
     before: (tx) => tx.addMap(T, MAP).addMapElements(T, MAP, [["x", { kind: "drop" }]]),
     run: (tx) =>
       tx.addMapElements(T, MAP, [
@@ -175,13 +174,13 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
       ]),
   },
   {
-    name: "add-map-elements with another verdict fail",
+    name: "add-map-elements fails if the key has a different verdict",
     before: (tx) => tx.addMap(T, MAP).addMapElements(T, MAP, [["x", { kind: "drop" }]]),
     run: (tx) => tx.addMapElements(T, MAP, [["x", { kind: "accept" }]]),
     fails: ["0 EEXIST"],
   },
   {
-    name: "add-map-elements with another chain fail",
+    name: "add-map-elements fails if the key has a different target chain",
     before: (tx) =>
       tx
         .addMap(T, MAP)
@@ -203,13 +202,13 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENOENT"],
   },
   {
-    name: "delete-map that a rule looks into fails",
+    name: "delete-map fails while a rule refers to the map",
     before: (tx) => tx.addMap(T, MAP).addChain(T, "a").addRule(T, "a", VMAP),
     run: (tx) => tx.deleteMap(T, "map"),
     fails: ["0 EBUSY"],
   },
   {
-    name: "delete-map lets go of its chains",
+    name: "delete-map releases its references to chains",
     before: (tx) =>
       tx
         .addMap(T, MAP)
@@ -219,21 +218,21 @@ export const SET_MAP_CASES: readonly ComplianceCase[] = [
   },
 
   {
-    name: "add-elements of what is there works",
+    name: "add-elements is a no-op for existing elements",
     before: (tx) => tx.addSet(T, HASH).addElements(T, HASH, ["10.0.0.1"]),
     run: (tx) => tx.addElements(T, HASH, ["10.0.0.1"]),
-    idle: true,
+    isNoop: true,
   },
   {
-    name: "add-map-elements of what is there works",
+    name: "add-map-elements is a no-op for existing elements",
     before: (tx) => tx.addMap(T, MAP).addMapElements(T, MAP, [["x", { kind: "drop" }]]),
     run: (tx) => tx.addMapElements(T, MAP, [["x", { kind: "drop" }]]),
-    idle: true,
+    isNoop: true,
   },
   {
-    name: "flush-set of an empty set works",
+    name: "flush-set of an empty set succeeds",
     before: (tx) => tx.addSet(T, HASH),
     run: (tx) => tx.flushSet(T, "hash"),
-    idle: true,
+    isNoop: true,
   },
 ];

@@ -1,39 +1,38 @@
 import { ACCEPT, type ComplianceCase, HASH, INPUT, inSet, jump, MAP, OUTPUT, T, VMAP } from "./fixture.ts";
 
-/** Tables, chains and rules. */
 export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
-  { name: "add-table again works", idle: true, run: (tx) => tx.addTable(T) },
+  { name: "add-table is idempotent", isNoop: true, run: (tx) => tx.addTable(T) },
   {
-    name: "add-table puts a table to sleep",
+    name: "add-table makes a table dormant",
     before: (tx) => tx.addChain(T, "in", INPUT).addRule(T, "in", ACCEPT),
     run: (tx) => tx.addTable(T, true),
   },
   {
-    name: "add-table again leaves a table asleep",
+    name: "add-table without flags leaves a table dormant",
     before: (tx) => tx.addTable(T, true),
-    idle: true,
+    isNoop: true,
     run: (tx) => tx.addTable(T),
   },
   {
-    name: "add-table wakes a table, beside changes of chains and rules",
+    name: "add-table reactivates a table in a transaction with chain and rule changes",
     before: (tx) => tx.addTable(T, true),
     run: (tx) => tx.addTable(T, false).addChain(T, "a").addRule(T, "a", ACCEPT),
   },
   {
-    name: "add-chain hangs no chain on a hook in a transaction that wakes the table",
+    name: "add-chain fails for a base chain in a transaction that reactivates the table",
     before: (tx) => tx.addTable(T, true),
     run: (tx) => tx.addTable(T, false).addChain(T, "in", INPUT),
     fails: ["1 EINVAL"],
   },
   {
-    name: "add-table does not wake a table and put it to sleep in one transaction",
+    name: "add-table cannot change the dormant flag twice in one transaction",
     before: (tx) => tx.addTable(T, true),
     run: (tx) => tx.addTable(T, false).addTable(T, true),
     fails: ["1 EINVAL"],
   },
-  { name: "add-table wakes no table that is awake", idle: true, run: (tx) => tx.addTable(T, false) },
+  { name: "reactivating an active table is a no-op", isNoop: true, run: (tx) => tx.addTable(T, false) },
   {
-    name: "add-table exclusive fails when it is there",
+    name: "add-table exclusive fails if the object exists",
     run: (tx) => tx.push({ kind: "add-table", table: T, exclusive: true }),
     fails: ["0 EEXIST"],
   },
@@ -48,7 +47,7 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENOENT"],
   },
   {
-    name: "delete-table takes everything with it, and can be followed by its making",
+    name: "a non-empty table can be deleted and recreated in one transaction",
     before: (tx) =>
       tx
         .addChain(T, "in", INPUT)
@@ -64,17 +63,17 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENOENT"],
   },
   {
-    name: "add-chain again works",
+    name: "add-chain is idempotent",
     before: (tx) => tx.addChain(T, "a").addRule(T, "a", ACCEPT),
     run: (tx) => tx.addChain(T, "a"),
   },
   {
-    name: "add-chain exclusive fails when it is there",
+    name: "add-chain exclusive fails if the object exists",
     before: (tx) => tx.addChain(T, "a"),
     run: (tx) => tx.push({ kind: "add-chain", table: T, chain: "a", exclusive: true }),
     fails: ["0 EEXIST"],
   },
-  { name: "add-chain with a name of 255 bytes works", run: (tx) => tx.addChain(T, "x".repeat(255)) },
+  { name: "add-chain with a name of 255 bytes succeeds", run: (tx) => tx.addChain(T, "x".repeat(255)) },
   {
     name: "add-chain with a name of 256 bytes fails",
     run: (tx) => tx.addChain(T, "x".repeat(256)),
@@ -98,24 +97,24 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 EOPNOTSUPP"],
   },
   {
-    name: "add-chain cannot hang a chain on a hook",
+    name: "add-chain cannot convert a regular chain to a base chain",
     before: (tx) => tx.addChain(T, "a"),
     run: (tx) => tx.addChain(T, "a", INPUT),
     fails: ["0 EOPNOTSUPP"],
   },
   {
-    name: "a base chain is remade in one transaction",
+    name: "a base chain is recreated in one transaction",
     before: (tx) => tx.addChain(T, "in", INPUT),
     run: (tx) => tx.deleteChain(T, "in").addChain(T, "in", { ...INPUT, priority: 5 }),
   },
   { name: "delete-chain of a missing chain fails", run: (tx) => tx.deleteChain(T, "none"), fails: ["0 ENOENT"] },
   {
-    name: "delete-chain with rules works",
+    name: "delete-chain with rules succeeds",
     before: (tx) => tx.addChain(T, "a").addChain(T, "b").addRule(T, "a", jump("b")),
     run: (tx) => tx.deleteChain(T, "a"),
   },
   {
-    name: "delete-chain that is jumped to fails",
+    name: "delete-chain fails while a rule jumps to the chain",
     before: (tx) => tx.addChain(T, "a").addChain(T, "b").addRule(T, "a", jump("b")),
     run: (tx) => tx.deleteChain(T, "b"),
     fails: ["0 EBUSY"],
@@ -127,12 +126,12 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 EBUSY"],
   },
   {
-    name: "delete-chain works when the flush comes first",
+    name: "delete-chain succeeds when the flush comes first",
     before: (tx) => tx.addChain(T, "a").addChain(T, "b").addRule(T, "a", jump("b")),
     run: (tx) => tx.flushChain(T, "a").deleteChain(T, "b"),
   },
   {
-    name: "delete-chain that a map leads to fails",
+    name: "delete-chain fails while a map refers to the chain",
     before: (tx) =>
       tx
         .addChain(T, "a")
@@ -142,7 +141,7 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 EBUSY"],
   },
   {
-    name: "delete-chain works when the map element went first",
+    name: "delete-chain succeeds after the referring map element is deleted",
     before: (tx) =>
       tx
         .addChain(T, "a")
@@ -153,7 +152,7 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
   { name: "flush-chain of a missing chain fails", run: (tx) => tx.flushChain(T, "none"), fails: ["0 ENOENT"] },
   { name: "add-rule to a missing chain fails", run: (tx) => tx.addRule(T, "none", ACCEPT), fails: ["0 ENOENT"] },
   {
-    name: "add-rule that jumps nowhere fails",
+    name: "add-rule fails if the jump target is missing",
     before: (tx) => tx.addChain(T, "a"),
     run: (tx) => tx.addRule(T, "a", jump("none")),
     fails: ["0 ENOENT"],
@@ -165,19 +164,19 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 EOPNOTSUPP"],
   },
   {
-    name: "add-rule that looks into a missing set fails",
+    name: "add-rule fails if it refers to a missing set",
     before: (tx) => tx.addChain(T, "a"),
     run: (tx) => tx.addRule(T, "a", inSet("none")),
     fails: ["0 ENOENT"],
   },
   {
-    name: "add-rule with a vmap of a set fails",
+    name: "add-rule fails if it uses a set as a verdict map",
     before: (tx) => tx.addChain(T, "a").addSet(T, { name: "map", key: ["ifname"], interval: false }),
     run: (tx) => tx.addRule(T, "a", VMAP),
     fails: ["0 EINVAL"],
   },
   {
-    name: "add-rule works with set, map and chain of the same transaction",
+    name: "add-rule can refer to a set, map and chain created in the same transaction",
     run: (tx) =>
       tx
         .addChain(T, "a")
@@ -195,14 +194,14 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENOENT"],
   },
   {
-    name: "every failing operation is named",
+    name: "every failed operation is reported",
     run: (tx) => tx.addChain(T, "a").deleteChain(T, "none").addRule(T, "a", jump("none")).deleteSet(T, "none"),
     fails: ["1 ENOENT", "2 ENOENT", "3 ENOENT"],
   },
   {
-    name: "flush-chain of an empty chain works",
+    name: "flush-chain of an empty chain succeeds",
     before: (tx) => tx.addChain(T, "a"),
     run: (tx) => tx.flushChain(T, "a"),
-    idle: true,
+    isNoop: true,
   },
 ];

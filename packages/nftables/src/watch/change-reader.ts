@@ -2,18 +2,19 @@ import { type MessageReader, NFGEN_BYTES } from "@bulrush/netlink";
 import { FAMILY_NAME, NFT_MSG, NFT_SUBSYSTEM, NFTA_GEN_PROC_NAME, NFTA_GEN_PROC_PID } from "../wire/message-type.ts";
 import type { NftChange } from "./nft-watch.ts";
 
-/** NFTA_TABLE_NAME, and the table's name in every other object's message: the first attribute of all of them. */
+/** The attribute type of the table name, which is 1 in the messages of every object type. */
 const NFTA_TABLE = 1;
 
 /**
- * Makes changes of the kernel's notices: one message an object, then one that names the new generation and whose it is.
+ * Groups nftables notifications into transactions. The kernel sends one message per changed object, followed by a
+ * NEWGEN message that identifies the committing process.
  *
- * Invariant: `#tables` is what was told since the last generation.
+ * Invariant: `#tables` holds the tables changed since the last NEWGEN message.
  */
 export class ChangeReader {
   #tables = new Set<string>();
 
-  /** Changes that this datagram completes. Throws NETLINK_MALFORMED. */
+  /** Returns the transactions that this datagram completes. Throws NETLINK_MALFORMED for a malformed message. */
   read(reader: MessageReader): NftChange[] {
     const changes: NftChange[] = [];
     while (reader.next()) {
@@ -29,7 +30,7 @@ export class ChangeReader {
     return changes;
   }
 
-  /** Something was lost: what was told of the transaction at hand is not the whole. */
+  /** Discards the partially received transaction. Call this method after notifications are lost. */
   reset(): void {
     this.#tables = new Set();
   }

@@ -7,18 +7,18 @@ import { Transaction } from "../transaction.ts";
 import type { NftChange } from "./nft-watch.ts";
 import { openNftWatch } from "./open-nft-watch.ts";
 
-const OURS = { family: "ip", name: "ours" } as const;
+const OWN_TABLE = { family: "ip", name: "ours" } as const;
 
 kernelTests(import.meta.filename, () => {
   const nft = (rules: string): void => void execFileSync("nft", ["-f", "-"], { input: rules });
 
-  test("openNftWatch() tells what others change and who they are, and nothing of what is done while it is paused", async () => {
+  test("openNftWatch() reports changed tables and the committing process, except while paused", async () => {
     const changes: NftChange[] = [];
     const watch = openNftWatch({
       onChange: (change) => {
         changes.push(change);
       },
-      onLost: () => assert.fail("lost"),
+      onLost: () => assert.fail("notifications were lost"),
       onError: (error) => assert.fail(error),
     });
     nft(
@@ -30,9 +30,9 @@ kernelTests(import.meta.filename, () => {
 
     const connection = openNftConnection();
     watch.pause();
-    connection.run(new Transaction().addTable(OURS).addChain(OURS, "c"));
+    connection.run(new Transaction().addTable(OWN_TABLE).addChain(OWN_TABLE, "c"));
     watch.resume();
-    connection.run(new Transaction().addChain(OURS, "d"));
+    connection.run(new Transaction().addChain(OWN_TABLE, "d"));
     nft("delete table ip a");
     await waitFor(() => changes.length >= 3);
     assert.deepEqual(

@@ -1,31 +1,31 @@
-/** What others changed in one transaction. */
+/** A summary of one committed nftables transaction. */
 export interface NftChange {
-  /** Tables that it touched: "ip calico". */
+  /** The changed tables as "family name", such as "ip calico". */
   readonly tables: ReadonlySet<string>;
-  /** The program and its process id, as the kernel names them: "nft (1234)". "" on kernels that do not say. */
+  /** The name and PID of the committing process, such as "nft (1234)", or "" if the kernel does not report them. */
   readonly by: string;
 }
 
-/** Callbacks run on the thread that opened the watch, never from inside one of its calls. */
+/** Watch callbacks. They run on the thread that opened the watch, and never synchronously from a watch method. */
 export interface NftWatchOptions {
   readonly onChange: (change: NftChange) => void;
-  /** Some changes did not fit into the buffer: anything may have been touched. */
+  /** Called when the receive buffer overflowed and notifications were lost. Any table may have changed. */
   readonly onLost: () => void;
-  /** The watch has ended by itself. */
+  /** Called when the watch stops because of an error. */
   readonly onError: (error: Error) => void;
 }
 
 /**
- * Listens to what others change in nf_tables.
+ * Watches for nftables changes by other processes.
  *
- * A listener makes every transaction dearer for whoever runs it (the kernel writes one message an element), so a program
- * that writes itself pauses its own watch meanwhile: it is told nothing of what it did, and pays nothing. What others do
- * in that moment is not told either: compare `generation` before and after.
+ * A subscriber slows down every transaction, because the kernel sends a notification per changed element. Pause the
+ * watch while writing to avoid that cost. Changes by other processes are also missed while paused, so compare the
+ * ruleset generation before and after.
  */
 export interface NftWatch {
-  /** Calls do not nest: one `resume` is enough. */
+  /** Suspends notifications. Pauses do not nest: a single `resume()` ends any number of them. */
   pause(): void;
   resume(): void;
-  /** Stops at once; no callback comes after it. Resolves when the file descriptor is closed. */
+  /** Stops the watch and its callbacks immediately. Resolves when the file descriptor is closed. */
   close(): Promise<void>;
 }

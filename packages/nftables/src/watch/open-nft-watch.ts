@@ -2,10 +2,10 @@ import { NETLINK_NETFILTER, openMonitor } from "@bulrush/netlink";
 import { ChangeReader } from "./change-reader.ts";
 import type { NftChange, NftWatch, NftWatchOptions } from "./nft-watch.ts";
 
-/** NFNLGRP_NFTABLES, enum nfnetlink_groups of linux/netfilter/nfnetlink.h */
+/** The multicast group for nftables notifications (NFNLGRP_NFTABLES in linux/netfilter/nfnetlink.h). */
 const GROUP = 7;
 
-/** Watches nf_tables of a network namespace; see {@link NftWatch}. It holds one thread of libuv's pool while it lives. */
+/** Opens an {@link NftWatch} in the current network namespace. It occupies one libuv pool thread until closed. */
 export function openNftWatch(options: NftWatchOptions): NftWatch {
   const reader = new ChangeReader();
   let changes: NftChange[] = [];

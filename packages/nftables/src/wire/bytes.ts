@@ -1,4 +1,4 @@
-/** Unsigned big-endian. */
+/** Encodes an unsigned integer as `length` big-endian bytes. */
 export function bigEndian(value: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   let rest = value;
@@ -9,12 +9,12 @@ export function bigEndian(value: number, length: number): Uint8Array {
   return bytes;
 }
 
-/** Unsigned little-endian: host order on every machine that Bulrush runs on. */
+/** Encodes an unsigned integer as `length` little-endian bytes, the host byte order on all supported platforms. */
 export function littleEndian(value: number, length: number): Uint8Array {
   return bigEndian(value, length).reverse();
 }
 
-/** By memory order; the shorter of two equal beginnings first. */
+/** Compares byte arrays lexicographically. A prefix sorts before the longer array. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
@@ -24,7 +24,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** The next larger number of the same length, or `undefined` after the largest. */
+/** Returns a big-endian integer plus one, or `undefined` on overflow. */
 export function successor(bytes: Uint8Array): Uint8Array | undefined {
   const next = bytes.slice();
   for (let i = next.length - 1; i >= 0; i--) {
@@ -37,7 +37,7 @@ export function successor(bytes: Uint8Array): Uint8Array | undefined {
   return undefined;
 }
 
-/** The next smaller number of the same length. Not for zero. */
+/** Returns a big-endian integer minus one. The input must not be zero. */
 export function predecessor(bytes: Uint8Array): Uint8Array {
   const next = bytes.slice();
   for (let i = next.length - 1; i >= 0; i--) {
@@ -50,7 +50,7 @@ export function predecessor(bytes: Uint8Array): Uint8Array {
   return next;
 }
 
-/** Interface names end with NULs, in 16 bytes. `undefined` when the name does not fit. */
+/** Encodes an interface name as 16 NUL-padded bytes. Returns `undefined` if it is empty or longer than 15 bytes. */
 export function ifnameBytes(name: string): Uint8Array | undefined {
   const bytes = new Uint8Array(16);
   const text = Buffer.from(name, "utf8");

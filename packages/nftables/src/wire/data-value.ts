@@ -1,12 +1,12 @@
 import type { AttributeReader, MessageWriter } from "@bulrush/netlink";
 import type { Verdict } from "../statement.ts";
 
-/** enum nft_data_attributes, nft_verdict_attributes */
+/** Constants from linux/netfilter/nf_tables.h: enum nft_data_attributes, nft_verdict_attributes. */
 export const NFTA_DATA_VALUE = 1;
 const NFTA_DATA = { VALUE: NFTA_DATA_VALUE, VERDICT: 2 } as const;
 const NFTA_VERDICT = { CODE: 1, CHAIN: 2 } as const;
 
-/** enum nft_verdicts and linux/netfilter.h */
+/** Verdict codes from `enum nft_verdicts` and linux/netfilter.h. */
 const VERDICT_CODES: Readonly<Record<Verdict["kind"], number>> = {
   drop: 0,
   accept: 1,
@@ -32,7 +32,7 @@ export function writeVerdict(writer: MessageWriter, attribute: number, verdict: 
   writer.endNest(data);
 }
 
-/** A register value (a copy) or a verdict; `undefined` for a verdict that we have no name for. */
+/** Decodes a data attribute as a copy of its bytes or as a verdict. Returns `undefined` for an unsupported verdict. */
 export function readData(attribute: AttributeReader): Uint8Array | Verdict | undefined {
   const nested = attribute.nested();
   while (nested.next()) {
@@ -42,7 +42,7 @@ export function readData(attribute: AttributeReader): Uint8Array | Verdict | und
   return undefined;
 }
 
-/** The value of an attribute that must hold one; empty when it does not. */
+/** Decodes a data attribute as bytes. Returns an empty array if the attribute has no value. */
 export function readValue(attribute: AttributeReader): Uint8Array {
   const data = readData(attribute);
   return data instanceof Uint8Array ? data : new Uint8Array(0);
@@ -73,7 +73,7 @@ function readVerdict(attributes: AttributeReader): Verdict | undefined {
   }
 }
 
-/** The verdict as nft writes it. */
+/** Formats a verdict in nft syntax. */
 export function verdictText(verdict: Verdict): string {
   return verdict.kind === "jump" || verdict.kind === "goto" ? `${verdict.kind} ${verdict.chain}` : verdict.kind;
 }

@@ -1,6 +1,6 @@
 /**
- * Numbers by which nft's own library knows types (include/datatype.h of nftables). The kernel keeps them for it; they
- * make `nft list` print elements as what they are.
+ * The datatype numbers of the nft tool (include/datatype.h). The kernel stores them without interpreting them, and `nft
+ * list` uses them to format set elements.
  */
 export const DATATYPE = {
   nfproto: 2,
@@ -24,7 +24,7 @@ export const DATATYPE = {
   ifname: 41,
 } as const;
 
-/** Fields of a concatenation stand side by side in 6 bits each. */
+/** The number of bits per field in the datatype number of a concatenation. */
 export const DATATYPE_BITS = 6;
 
 /** NFT_DATA_VERDICT: the data type of a verdict map. */

@@ -1,6 +1,6 @@
 const DIGITS = "0123456789abcdef";
 
-/** "0x0a000001": bytes in the order in which they lie in memory. */
+/** Formats bytes as hexadecimal in memory order, such as "0x0a000001". */
 export function hex(bytes: Uint8Array): string {
   let text = "0x";
   for (let i = 0; i < bytes.length; i++) {

@@ -1,14 +1,14 @@
 import type { TableFamily } from "../state.ts";
 
-/** NFNL_SUBSYS_NFTABLES, linux/netfilter/nfnetlink.h */
+/** The nfnetlink subsystem ID of nftables (NFNL_SUBSYS_NFTABLES in linux/netfilter/nfnetlink.h). */
 export const NFT_SUBSYSTEM = 10;
-/** NFNL_MSG_BATCH_BEGIN and _END: control messages, outside every subsystem. */
+/** The message types that delimit a batch (NFNL_MSG_BATCH_BEGIN and NFNL_MSG_BATCH_END). They have no subsystem ID. */
 export const BATCH_BEGIN = 16;
 export const BATCH_END = 17;
-/** NFNL_BATCH_GENID */
+/** The batch attribute that carries the expected ruleset generation (NFNL_BATCH_GENID). */
 export const BATCH_GENID = 1;
 
-/** enum nf_tables_msg_types (linux/netfilter/nf_tables.h) with the subsystem in the high byte. */
+/** Message types from `enum nf_tables_msg_types` (linux/netfilter/nf_tables.h), with the subsystem in the high byte. */
 export const NFT_MSG = {
   NEWTABLE: 0x0a00,
   GETTABLE: 0x0a01,
@@ -32,12 +32,12 @@ export const NFT_MSG = {
   DELFLOWTABLE: 0x0a18,
 } as const;
 
-/** enum nft_gen_attributes: NFTA_GEN_ID, and, in notices, whose generation it is. */
+/** Attributes for the generation ID and the committing process (`enum nft_gen_attributes`). */
 export const NFTA_GEN_ID = 1;
 export const NFTA_GEN_PROC_PID = 2;
 export const NFTA_GEN_PROC_NAME = 3;
 
-/** NFPROTO_ numbers of linux/netfilter.h. */
+/** The protocol family number of each table family (NFPROTO_* in linux/netfilter.h). */
 export const FAMILY_NUMBER: Readonly<Record<TableFamily, number>> = { inet: 1, ip: 2, arp: 3, bridge: 7, ip6: 10 };
 export const FAMILY_NAME: ReadonlyMap<number, TableFamily> = new Map(
   Object.entries(FAMILY_NUMBER).map(([name, number]) => [number, name as TableFamily]),

@@ -1,4 +1,4 @@
-/** Protocols that nft knows by keyword, whatever /etc/protocols says. */
+/** Protocols that nft recognizes by keyword, independently of /etc/protocols. */
 const NUMBERS: ReadonlyMap<string, number> = new Map([
   ["icmp", 1],
   ["tcp", 6],
@@ -13,7 +13,7 @@ const NUMBERS: ReadonlyMap<string, number> = new Map([
 ]);
 const NAMES: ReadonlyMap<number, string> = new Map(Array.from(NUMBERS, ([name, number]) => [number, name]));
 
-/** The number of a protocol given by name or number, or `undefined`. */
+/** Returns the IP protocol number for a name or number, or `undefined` if the value is invalid. */
 export function protocolNumber(value: string | number): number | undefined {
   if (typeof value === "number") return value >= 0 && value <= 255 && Number.isInteger(value) ? value : undefined;
   const named = NUMBERS.get(value);
@@ -21,7 +21,7 @@ export function protocolNumber(value: string | number): number | undefined {
   return /^(0|[1-9][0-9]{0,2})$/.test(value) ? protocolNumber(Number(value)) : undefined;
 }
 
-/** The name where nft has a keyword for it, else the number. */
+/** Returns the nft keyword for a protocol, or its number as a string if there is no keyword. */
 export function protocolText(number: number): string {
   return NAMES.get(number) ?? String(number);
 }

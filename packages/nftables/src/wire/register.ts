@@ -1,10 +1,11 @@
-/** The verdict register. */
+/** The register that holds a rule's verdict (NFT_REG_VERDICT). */
 export const REG_VERDICT = 0;
-/** The first of the data registers. */
+/** The first 16-byte data register (NFT_REG_1). */
 export const REG_1 = 1;
 
 /**
- * The register at the n-th 4-byte word of the register file (0 to 15), under the name that the kernel itself uses:
+ * Returns the register number for a 4-byte word index (0 to 15). Like kernel dumps, it uses the 16-byte register number
+ * for aligned words:
  *
  *     word      0  1  2  3 | 4  5  6  7 | 8 ...
  *     16 bytes  1          | 2          | 3

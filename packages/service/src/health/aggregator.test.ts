@@ -3,25 +3,25 @@ import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import { HealthAggregator } from "./aggregator.ts";
 
-test("summary() is live and ready, when there is no reporter", () => {
+test("summary() is live and ready when there is no reporter", () => {
   assert.deepEqual(new HealthAggregator(new ManualClock()).summary(), { live: true, ready: true, text: "" });
 });
 
-test("summary() is live but not ready, before the first report", () => {
+test("summary() is live but not ready before the first report", () => {
   const health = new HealthAggregator(new ManualClock());
   health.register("cache");
   const { live, ready } = health.summary();
   assert.deepEqual([live, ready], [true, false]);
 });
 
-test("summary() counts only what a reporter answers for", () => {
+test("summary() considers only the probes that a reporter registered for", () => {
   const health = new HealthAggregator(new ManualClock());
   health.register("live only", { ready: false }).report({ live: true, ready: false });
   health.register("ready only", { live: false }).report({ live: false, ready: true });
   assert.deepEqual([health.summary().live, health.summary().ready], [true, true]);
 });
 
-test("summary() fails for both, when a report is older than its time-out, and recovers", async () => {
+test("summary() fails both probes when a report times out, and recovers on the next report", async () => {
   const clock = new ManualClock();
   const health = new HealthAggregator(clock);
   const reporter = health.register("loop", { timeoutMs: 20_000 });
@@ -35,7 +35,7 @@ test("summary() fails for both, when a report is older than its time-out, and re
   assert.equal(health.summary().live, true);
 });
 
-test("overrideTimeouts() counts for reporters before and after it", async () => {
+test("overrideTimeouts() applies to existing and future reporters", async () => {
   const clock = new ManualClock();
   const health = new HealthAggregator(clock);
   health.register("early", { timeoutMs: 1000 }).report({ live: true, ready: true });
@@ -52,7 +52,7 @@ test("overrideTimeouts() counts for reporters before and after it", async () => 
   assert.equal(health.summary().live, false);
 });
 
-test("remove() takes a reporter out and frees its name", () => {
+test("remove() unregisters a reporter and frees its name", () => {
   const health = new HealthAggregator(new ManualClock());
   health.register("x").remove();
   assert.equal(health.summary().ready, true);
@@ -60,7 +60,7 @@ test("remove() takes a reporter out and frees its name", () => {
   assert.throws(() => health.register("x"), { name: "AssertionError" });
 });
 
-test("text is an aligned table in words, sorted by name", () => {
+test("summary() renders an aligned table sorted by name", () => {
   const health = new HealthAggregator(new ManualClock());
   health
     .register("sync", { live: false, timeoutMs: 20_000 })

@@ -1,58 +1,56 @@
 import { assert, type Clock, compareStrings } from "@bulrush/base";
 import { type HealthRow, renderHealthTable } from "./table.ts";
 
-/** What a reporter answers for. */
+/** The probes that a health reporter affects, and its timeout. */
 export interface ReporterOptions {
-  /** Its word counts for /liveness. Default true. */
+  /** Whether the reporter affects /liveness. Defaults to true. */
   readonly live?: boolean;
-  /** Its word counts for /readiness. Default true. */
+  /** Whether the reporter affects /readiness. Defaults to true. */
   readonly ready?: boolean;
-  /** A report older than this fails everything that the reporter answers for. 0 (default): reports never age. */
+  /** A report older than this fails the reporter's probes. The default, 0, disables the timeout. */
   readonly timeoutMs?: number;
 }
 
-/** What one part of the process says of itself. It holds until the next one, or until it is too old. */
+/** The health of one component. A report is valid until it is replaced or times out. */
 export interface HealthReport {
-  /** Ignored from a reporter that does not answer for it; likewise `ready`. */
+  /** Whether the component is live. `live` and `ready` are ignored unless the reporter affects that probe. */
   readonly live: boolean;
   readonly ready: boolean;
-  /** Why, in words: "waiting for the first snapshot from typha-2 (10.0.0.7:5473)". */
+  /** Explanation for operators, such as "waiting for the first snapshot from typha-2 (10.0.0.7:5473)". */
   readonly detail?: string;
 }
 
-/** The handle of one part, which owns it: nobody else reports under its name. */
+/** The handle through which a single component reports its health. */
 export interface HealthReporter {
   readonly name: string;
-  /** Replaces the last report and starts its age anew. After `remove`, does nothing. */
+  /** Replaces the last health report and resets its timeout. Has no effect after `remove`. */
   report(report: HealthReport): void;
-  /** Takes the reporter out. */
+  /** Unregisters the health reporter and frees its name. */
   remove(): void;
 }
 
-/** What the health server answers from. */
+/** The combined health of all components, as served by the probe endpoints. */
 export interface HealthSummary {
   readonly live: boolean;
   readonly ready: boolean;
-  /** The table of all reporters by name, "" when there are none. */
+  /** A text table of all health reporters, sorted by name, or "" if there are none. */
   readonly text: string;
 }
 
 interface Entry {
   readonly name: string;
-  readonly answersLive: boolean;
-  readonly answersReady: boolean;
-  /** Its own, when nothing overrides it. */
-  readonly ownTimeoutMs: number;
+  readonly affectsLiveness: boolean;
+  readonly affectsReadiness: boolean;
+  /** The timeout that the reporter registered with, used when there is no override. */
+  readonly defaultTimeoutMs: number;
   timeoutMs: number;
   reportedAtMs: number;
   report: HealthReport;
 }
 
 /**
- * Collects the reports of a process's parts. A reporter that has not reported yet is live but not ready. Live when all
- * that answer for liveness are; ready likewise; with no reporter at all, both.
- *
- * Invariant: `#entries` holds exactly the reporters that were registered and not removed.
+ * Combines the health reports of a process's components. A probe passes if every reporter that affects it passes, or if
+ * there are no reporters. A reporter is live but not ready until its first report.
  */
 export class HealthAggregator {
   readonly #clock: Clock;
@@ -63,14 +61,14 @@ export class HealthAggregator {
     this.#clock = clock;
   }
 
-  /** A name may be taken once; a second reporter of that name is a bug. */
+  /** Registers a health reporter. Throws an assertion error if the name is already in use. */
   register(name: string, options: ReporterOptions = {}): HealthReporter {
     assert(!this.#entries.has(name), () => `Health reporter ${name} is registered twice`);
     const entry: Entry = {
       name,
-      answersLive: options.live ?? true,
-      answersReady: options.ready ?? true,
-      ownTimeoutMs: options.timeoutMs ?? 0,
+      affectsLiveness: options.live ?? true,
+      affectsReadiness: options.ready ?? true,
+      defaultTimeoutMs: options.timeoutMs ?? 0,
       timeoutMs: this.#overridesMs.get(name) ?? options.timeoutMs ?? 0,
       reportedAtMs: this.#clock.monotonicMs(),
       report: { live: true, ready: false, detail: "no report yet" },
@@ -88,10 +86,10 @@ export class HealthAggregator {
     };
   }
 
-  /** The time-outs of these reporters, now and when they register later, in place of all that were given before. */
+  /** Overrides the timeouts of current and future reporters by name, replacing all previous overrides. */
   overrideTimeouts(timeoutsMs: ReadonlyMap<string, number>): void {
     this.#overridesMs = timeoutsMs;
-    for (const entry of this.#entries.values()) entry.timeoutMs = timeoutsMs.get(entry.name) ?? entry.ownTimeoutMs;
+    for (const entry of this.#entries.values()) entry.timeoutMs = timeoutsMs.get(entry.name) ?? entry.defaultTimeoutMs;
   }
 
   summary(): HealthSummary {
@@ -103,7 +101,7 @@ export class HealthAggregator {
     };
   }
 
-  /** The reporters as they stand, by name. */
+  /** Returns the current status of each reporter, sorted by name. */
   rows(): readonly HealthRow[] {
     const nowMs = this.#clock.monotonicMs();
     return [...this.#entries.values()]
@@ -114,8 +112,8 @@ export class HealthAggregator {
         return {
           name: entry.name,
           timeoutMs: entry.timeoutMs,
-          live: entry.answersLive ? entry.report.live && !overdue : undefined,
-          ready: entry.answersReady ? entry.report.ready && !overdue : undefined,
+          live: entry.affectsLiveness ? entry.report.live && !overdue : undefined,
+          ready: entry.affectsReadiness ? entry.report.ready && !overdue : undefined,
           overdueMs: overdue ? ageMs : undefined,
           detail: entry.report.detail ?? "",
         };

@@ -7,7 +7,7 @@ import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { HealthAggregator } from "./aggregator.ts";
 import { serveHealth } from "./health-server.ts";
 
-test("serveHealth() answers 204, 200 and 503 with words", async () => {
+test("serveHealth() returns 204 without reporters, and otherwise 200 or 503 with the health table", async () => {
   const health = new HealthAggregator(new ManualClock());
   const server = serveHealth({ health, host: "localhost", port: 0, clock: systemClock(), logger: recordingLogger() });
   const { port } = await server.listening;
@@ -33,7 +33,7 @@ test("serveHealth() answers 204, 200 and 503 with words", async () => {
   }
 });
 
-test("serveHealth() asks no resolver what localhost is", async (t) => {
+test("serveHealth() binds localhost without a DNS lookup", async (t) => {
   const { mock } = t.mock.method(dns, "lookup");
   const clock = systemClock();
   const health = new HealthAggregator(clock);
@@ -44,7 +44,7 @@ test("serveHealth() asks no resolver what localhost is", async (t) => {
   assert.ok(!mock.calls.some(({ arguments: [name] }) => name === "localhost"));
 });
 
-test("serveHealth() tries again every second and says so once, when the port is taken", async () => {
+test("serveHealth() retries every second and warns once when the port is in use", async () => {
   // Parallel tests bind 127.0.0.1 and could take the port once it is released.
   const host = "127.83.12.8";
   const blocker = createServer();
@@ -53,12 +53,12 @@ test("serveHealth() tries again every second and says so once, when the port is 
   const clock = new ManualClock();
   const logger = recordingLogger();
   const server = serveHealth({ health: new HealthAggregator(clock), host, port, clock, logger });
-  const failed = async (): Promise<void> => {
+  const waitForRetryTimer = async (): Promise<void> => {
     while (clock.pending === 0) await new Promise((resolve) => setImmediate(resolve));
   };
-  await failed();
+  await waitForRetryTimer();
   await clock.advance(1000);
-  await failed();
+  await waitForRetryTimer();
   await new Promise<void>((resolve) => blocker.close(() => resolve()));
   await clock.advance(1000);
   assert.equal((await server.listening).port, port);

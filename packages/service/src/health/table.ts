@@ -1,24 +1,24 @@
-/** One line of the table. Undefined where the reporter does not answer for it. */
+/** A row of the health table. `live` or `ready` is undefined if the reporter does not affect that probe. */
 export interface HealthRow {
   readonly name: string;
   readonly timeoutMs: number;
   readonly live: boolean | undefined;
   readonly ready: boolean | undefined;
-  /** How long ago the last report was, when that is too long. */
+  /** Age of the last health report if it has timed out, and otherwise undefined. */
   readonly overdueMs: number | undefined;
   readonly detail: string;
 }
 
 const HEADER = ["COMPONENT", "TIMEOUT", "LIVENESS", "READINESS", "DETAIL"] as const;
 
-/** The reporters as a plain text table with aligned columns; "" for none. */
+/** Renders health rows as a text table with aligned columns. Returns "" if there are no rows. */
 export function renderHealthTable(rows: readonly HealthRow[]): string {
   if (rows.length === 0) return "";
   const cells = rows.map((row) => [
     row.name,
     row.timeoutMs === 0 ? "-" : `${row.timeoutMs / 1000}s`,
-    word(row.live, "live", "NOT LIVE", row),
-    word(row.ready, "ready", "NOT READY", row),
+    formatProbe(row.live, "live", "NOT LIVE", row),
+    formatProbe(row.ready, "ready", "NOT READY", row),
     row.detail.replaceAll(/\s+/g, " ") || "-",
   ]);
   const table = [[...HEADER], ...cells];
@@ -34,7 +34,7 @@ export function renderHealthTable(rows: readonly HealthRow[]): string {
     .join("");
 }
 
-function word(state: boolean | undefined, good: string, bad: string, row: HealthRow): string {
+function formatProbe(state: boolean | undefined, good: string, bad: string, row: HealthRow): string {
   if (state === undefined) return "-";
   if (state) return good;
   return row.overdueMs === undefined ? bad : `${bad} (last report ${Math.round(row.overdueMs / 1000)}s ago)`;

@@ -20,7 +20,7 @@ function rig() {
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("liveServer() closes the old server before it makes another, and only where something differs", async () => {
+test("liveServer() restarts the server only when its settings change, closing the old server first", async () => {
   const { log, server } = rig();
   server.update({ port: 1 });
   await settled();
@@ -36,7 +36,7 @@ test("liveServer() closes the old server before it makes another, and only where
   await server.close();
 });
 
-test("liveServer() passes over settings that others have replaced, and makes none once it is closed", async () => {
+test("liveServer() skips superseded settings and ignores updates after close()", async () => {
   const { log, server } = rig();
   server.update({ port: 1 });
   server.update({ port: 2 });

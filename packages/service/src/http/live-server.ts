@@ -1,20 +1,23 @@
 import { isDeepStrictEqual } from "node:util";
 import type { HttpServerHandle } from "./server.ts";
 
-/** A server that follows its settings. */
+/** An HTTP server that restarts when its settings change. */
 export interface LiveServer<S> {
-  /** Without effect where the settings are as before; else the server is closed, and made anew once it is. */
+  /** Closes the server and then starts a new server with `settings`. Does nothing if the settings are unchanged. */
   update(settings: S): void;
-  /** Ends it; later updates have no effect. */
+  /** Closes the server. Later updates are ignored. */
   close(): Promise<void>;
 }
 
-/** `make` gives undefined where these settings ask for no server. Nothing listens before the first `update`. */
-export function liveServer<S>(make: (settings: S) => HttpServerHandle | undefined): LiveServer<S> {
-  let known: { readonly settings: S } | undefined;
+/**
+ * Creates a reconfigurable server, which starts at the first `update`. `create` returns undefined if the settings
+ * disable the server.
+ */
+export function liveServer<S>(create: (settings: S) => HttpServerHandle | undefined): LiveServer<S> {
+  let desired: { readonly settings: S } | undefined;
   let server: HttpServerHandle | undefined;
   let closed = false;
-  let turn: Promise<void> = Promise.resolve();
+  let pendingRestart: Promise<void> = Promise.resolve();
   const closeServer = async (): Promise<void> => {
     const old = server;
     server = undefined;
@@ -22,16 +25,16 @@ export function liveServer<S>(make: (settings: S) => HttpServerHandle | undefine
   };
   return {
     update(settings) {
-      if (closed || (known !== undefined && isDeepStrictEqual(known.settings, settings))) return;
-      known = { settings };
-      turn = turn.then(closeServer).then(() => {
-        // Another update, or the end, may have come while the old one closed.
-        if (!closed && known?.settings === settings) server = make(settings);
+      if (closed || (desired !== undefined && isDeepStrictEqual(desired.settings, settings))) return;
+      desired = { settings };
+      pendingRestart = pendingRestart.then(closeServer).then(() => {
+        // Another update or close() may have been called while the old server was closing.
+        if (!closed && desired?.settings === settings) server = create(settings);
       });
     },
     async close() {
       closed = true;
-      await turn;
+      await pendingRestart;
       await closeServer();
     },
   };

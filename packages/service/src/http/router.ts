@@ -6,7 +6,7 @@ import type { Logger } from "../log/logger.ts";
 export interface Reply {
   readonly status: number;
   readonly contentType: string;
-  /** A stream is destroyed when the client disconnects. */
+  /** The response body. A stream is destroyed when the client disconnects. */
   readonly body: string | Readable;
 }
 

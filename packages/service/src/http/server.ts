@@ -11,18 +11,18 @@ interface ServerOptions {
   /** Identifies the server in the log. */
   readonly name: string;
   readonly handler: RequestListener;
-  /** Default: plain HTTP. */
+  /** TLS settings. Without them, the server uses plain HTTP. */
   readonly tls?: HttpTlsOptions | undefined;
-  /** Further connections are refused. Default: 64. */
+  /** Limit on concurrent connections; further connections are refused. Defaults to 64. */
   readonly maxConnections?: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 export interface TcpAddress {
-  /** Empty for all addresses. */
+  /** The address to listen on, or "" for all addresses. */
   readonly host: string;
-  /** 0 for any free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
 }
 
@@ -94,7 +94,7 @@ function serve<Address>(options: ServerOptions, bind: (server: Server) => Promis
     async close() {
       closing.abort();
       const server = await started;
-      // This releases the address at once. The close event would also wait for stalled TLS handshakes.
+      // close() releases the address immediately. Do not await the close event, which waits for stalled TLS handshakes.
       server?.close();
       server?.closeAllConnections();
     },

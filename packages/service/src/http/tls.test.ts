@@ -30,10 +30,10 @@ function start(clientAuth: ClientAuthMode, files = { keyFile: data("server.key")
   };
 }
 
-/** The status and the server's name, or "refused". */
+/** Requests /metrics. Returns the status code and the server certificate's common name, or "refused" and the error. */
 function scrape(
   port: number,
-  client: "none" | "client" | "stranger",
+  client: "none" | "client" | "untrusted",
 ): Promise<{ status: number | "refused"; peer: string }> {
   const identity =
     client === "none" ? {} : { key: readFileSync(data(`${client}.key`)), cert: readFileSync(data(`${client}.pem`)) };
@@ -49,28 +49,28 @@ function scrape(
   });
 }
 
-const rows: readonly [mode: ClientAuthMode, none: number | "refused", signed: number, stranger: number | "refused"][] =
+const rows: readonly [mode: ClientAuthMode, none: number | "refused", signed: number, untrusted: number | "refused"][] =
   [
     ["NoClientCert", 200, 200, 200],
     ["RequireAnyClientCert", 403, 200, 200],
     ["VerifyClientCertIfGiven", 200, 200, 403],
     ["RequireAndVerifyClientCert", "refused", 200, "refused"],
   ];
-for (const [mode, none, signed, stranger] of rows) {
-  test(`serveHttp() with ${mode} serves whom it says`, async () => {
+for (const [mode, none, signed, untrusted] of rows) {
+  test(`serveHttp() enforces ${mode} for missing, trusted and untrusted client certificates`, async () => {
     const { server } = start(mode);
     const { port } = await server.listening;
     try {
       assert.equal((await scrape(port, "none")).status, none);
       assert.equal((await scrape(port, "client")).status, signed);
-      assert.equal((await scrape(port, "stranger")).status, stranger);
+      assert.equal((await scrape(port, "untrusted")).status, untrusted);
     } finally {
       await server.close();
     }
   });
 }
 
-test("serveHttp() uses a renewed certificate at the next connection and keeps the old one, when the new is bad", async () => {
+test("serveHttp() uses a rotated certificate for the next connection and ignores an invalid replacement", async () => {
   const files = { keyFile: join(directory, "tls.key"), certFile: join(directory, "tls.crt") };
   copyFileSync(data("server.key"), files.keyFile);
   copyFileSync(data("server.pem"), files.certFile);
@@ -89,7 +89,7 @@ test("serveHttp() uses a renewed certificate at the next connection and keeps th
   }
 });
 
-test("serveHttp() names the file, when a certificate is missing at the start", async () => {
+test("serveHttp() logs the path of a key file that is missing at startup", async () => {
   const { server, logger } = start("NoClientCert", { keyFile: "/nonexistent.key", certFile: data("server.pem") });
   const failure = logger.records.find((record) => record.level === "warn");
   assert.match(messageOf(failure?.fields["error"]), /^Failed to load key "\/nonexistent\.key"/);

@@ -9,15 +9,17 @@ import type { FelixConfig } from "@bulrush/config";
 import { ServiceError } from "../errors.ts";
 import type { Logger } from "../log/logger.ts";
 
-/** Whether a client has to show a certificate, and whether that is verified; upstream's words, which are Go's. */
+/**
+ * Whether a client certificate is required and verified. As in Calico, the names are from Go's `tls.ClientAuthType`.
+ */
 export type ClientAuthMode = Exclude<FelixConfig["PrometheusMetricsClientAuth"], "">;
 
-/** Files are read again when they change: a new certificate needs no restart. */
+/** TLS settings of an HTTP server. Changed files are reloaded, so certificate rotation needs no restart. */
 export interface HttpTlsOptions {
-  /** Paths of PEM files. */
+  /** Path of the server's private key. The key, certificate and CA files are in PEM format. */
   readonly keyFile: string;
   readonly certFile: string;
-  /** Empty: no client can be verified. */
+  /** Path of the CA bundle for client certificates, or "" if none is configured. */
   readonly caFile: string;
   readonly clientAuth: ClientAuthMode;
 }
@@ -40,7 +42,7 @@ export function createHttpsServer(
     ...options,
     ...loadCertificates(tls),
     requestCert: tls.clientAuth !== "NoClientCert",
-    // The other modes are checked per request, so that the response can give the reason.
+    // Other client authentication modes are checked per request, so that the response can explain a rejection.
     rejectUnauthorized: tls.clientAuth === "RequireAndVerifyClientCert",
   });
   server.on("request", (request, response) => {
@@ -83,16 +85,16 @@ function loadCertificates({ keyFile, certFile, caFile }: HttpTlsOptions): Secure
   }
 }
 
-/** Why a client with this connection may not be served; undefined when it may. */
+/** Returns the reason to reject a client under the authentication mode, or undefined if the client is allowed. */
 function clientRefusal(socket: Socket, mode: ClientAuthMode): string | undefined {
   if (mode === "NoClientCert" || !(socket instanceof TLSSocket)) return undefined;
-  const given = Object.keys(socket.getPeerCertificate()).length > 0;
-  if (!given) return mode === "VerifyClientCertIfGiven" ? undefined : "A client certificate is required";
+  const hasCertificate = Object.keys(socket.getPeerCertificate()).length > 0;
+  if (!hasCertificate) return mode === "VerifyClientCertIfGiven" ? undefined : "A client certificate is required";
   if (mode === "RequireAnyClientCert" || socket.authorized) return undefined;
   return `The client certificate is not accepted: ${socket.authorizationError?.message ?? "unknown reason"}`;
 }
 
-/** Changes when a file is written, replaced or removed. */
+/** Returns a string that changes when any of the files is written, replaced or removed. */
 function fingerprint(files: readonly string[]): string {
   return files
     .map((path) => {

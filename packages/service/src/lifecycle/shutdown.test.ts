@@ -4,15 +4,15 @@ import { test } from "node:test";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { createShutdown, type Shutdown } from "./shutdown.ts";
 
-function make(): { shutdown: Shutdown; signals: EventEmitter; clock: ManualClock; logger: RecordingLogger } {
+function setup(): { shutdown: Shutdown; signals: EventEmitter; clock: ManualClock; logger: RecordingLogger } {
   const signals = new EventEmitter();
   const clock = new ManualClock();
   const logger = recordingLogger();
   return { shutdown: createShutdown({ logger, clock, timeoutMs: 5000, signals }), signals, clock, logger };
 }
 
-test("SIGTERM runs the steps one by one, the last registered first, and ends with 0", async () => {
-  const { shutdown, signals } = make();
+test("runs the steps in reverse order on SIGTERM and resolves with exit code 0", async () => {
+  const { shutdown, signals } = setup();
   const order: string[] = [];
   shutdown.onStop("first", () => void order.push("first"));
   shutdown.onStop("second", async () => {
@@ -27,16 +27,16 @@ test("SIGTERM runs the steps one by one, the last registered first, and ends wit
   assert.deepEqual([signals.listenerCount("SIGTERM"), signals.listenerCount("SIGINT")], [0, 0]);
 });
 
-test("request() ends with its exit code, and later ones change nothing", async () => {
-  const { shutdown, signals } = make();
+test("uses the exit code of the first request() and ignores later requests", async () => {
+  const { shutdown, signals } = setup();
   shutdown.request({ reason: "config changed", exitCode: 129 });
   shutdown.request({ reason: "other", exitCode: 1 });
   signals.emit("SIGTERM");
   assert.equal(await shutdown.done, 129);
 });
 
-test("a step that fails is logged and the next one runs", async () => {
-  const { shutdown, logger } = make();
+test("logs a failed step and runs the next step", async () => {
+  const { shutdown, logger } = setup();
   let ran = false;
   shutdown.onStop("good", () => {
     ran = true;
@@ -48,16 +48,16 @@ test("a step that fails is logged and the next one runs", async () => {
   assert.deepEqual(logger.records.find((record) => record.level === "error")?.fields["part"], "bad");
 });
 
-test("the time-out skips what hangs", async () => {
-  const { shutdown, clock } = make();
+test("abandons a hung step at the timeout", async () => {
+  const { shutdown, clock } = setup();
   shutdown.onStop("hangs", () => new Promise(() => {}));
   shutdown.request({ reason: "test", exitCode: 0 });
   await clock.advance(5000);
   assert.equal(await shutdown.done, 0);
 });
 
-test("a second SIGINT skips what hangs, a second SIGTERM does not", async () => {
-  const { shutdown, signals, clock } = make();
+test("abandons a hung step on a second SIGINT, but not on a second SIGTERM", async () => {
+  const { shutdown, signals, clock } = setup();
   shutdown.onStop("hangs", () => new Promise(() => {}));
   let ended = false;
   void shutdown.done.then(() => {

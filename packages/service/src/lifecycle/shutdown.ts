@@ -1,32 +1,31 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { Logger } from "../log/logger.ts";
 
-/** The part of `process` that shutdown uses: tests hand in their own. */
+/** The signal methods of `process`, which tests can replace. */
 export interface SignalSource {
   on(signal: NodeJS.Signals, handler: () => void): unknown;
   off(signal: NodeJS.Signals, handler: () => void): unknown;
 }
 
-/** What ends a process, and how long that may take. */
 export interface ShutdownOptions {
   readonly logger: Logger;
   readonly clock: Clock;
-  /** All steps together; what is left after it is skipped. In milliseconds. */
+  /** Timeout in milliseconds for all shutdown steps together. Steps that remain afterward are abandoned. */
   readonly timeoutMs: number;
-  /** Default: this process. */
+  /** The emitter of SIGTERM and SIGINT. Defaults to `process`. */
   readonly signals?: SignalSource;
 }
 
-/** Why a process ends, and with what. */
+/** The cause of a shutdown and the resulting exit code. */
 export interface ShutdownReason {
-  /** For the log, in words. */
+  /** Description of the shutdown's cause, for the log. */
   readonly reason: string;
   readonly exitCode: number;
 }
 
 /**
- * The ordered end of a process. Parts register a step as they start; the steps run one after the other, the last
- * registered first, once a signal or `request` comes. The caller awaits `done` and exits with its code.
+ * Coordinates graceful shutdown. Components register a stop step as they start. The steps run sequentially, in
+ * reverse order, after a signal or `request`. The caller awaits `done` and exits with its code.
  *
  * ```
  *  running --SIGTERM, SIGINT, request()--> stopping --last step, timeout, second SIGINT--> done
@@ -35,15 +34,17 @@ export interface ShutdownReason {
 export interface Shutdown {
   /** Aborts when the shutdown starts. */
   readonly signal: AbortSignal;
-  /** The exit code, once all steps have run or the time is over. Never rejects. */
+  /** Resolves with the exit code once all shutdown steps have run or the timeout expires. Never rejects. */
   readonly done: Promise<number>;
-  /** A step that fails is logged and the next one runs. A step registered while stopping is not run. */
+  /**
+   * Registers a shutdown step. A failure is logged and does not block other steps. Ignored once shutdown has started.
+   */
   onStop(name: string, step: () => void | Promise<void>): void;
   /** Starts the shutdown. Later calls and signals change nothing, but a second SIGINT skips the remaining steps. */
   request(reason: ShutdownReason): void;
 }
 
-/** Signals end with exit code 0: a process that was asked to stop and did has not failed. */
+/** Installs SIGTERM and SIGINT handlers. A shutdown caused by a signal is not a failure, so its exit code is 0. */
 export function createShutdown(options: ShutdownOptions): Shutdown {
   const { logger, clock } = options;
   const signals = options.signals ?? process;
@@ -60,24 +61,24 @@ export function createShutdown(options: ShutdownOptions): Shutdown {
     signals.off("SIGINT", onInt);
     resolve(exitCode);
   };
-  const request = (why: ShutdownReason): void => {
+  const request = (cause: ShutdownReason): void => {
     if (controller.signal.aborted) return;
-    exitCode = why.exitCode;
-    logger.info("Stopping", { reason: why.reason, exitCode });
-    controller.abort(new Error(why.reason));
+    exitCode = cause.exitCode;
+    logger.info("Stopping", { reason: cause.reason, exitCode });
+    controller.abort(new Error(cause.reason));
     cancelTimeout = clock.after(options.timeoutMs, () => {
-      logger.warn("Stopping took too long, the rest is skipped", { timeoutMs: options.timeoutMs });
+      logger.warn("Shutdown timed out; skipping the remaining steps", { timeoutMs: options.timeoutMs });
       finish();
     });
     void runSteps().then(finish);
   };
   const runSteps = async (): Promise<void> => {
     for (const { name, step } of steps.toReversed()) {
-      logger.debug("Stopping part", { part: name });
+      logger.debug("Stopping component", { part: name });
       try {
         await step();
       } catch (error) {
-        logger.error("Part did not stop cleanly", { part: name, error });
+        logger.error("Failed to stop component", { part: name, error });
       }
     }
   };

@@ -16,7 +16,7 @@ function capture(level: LogLevel): { logger: RootLogger; lines: Record<string, u
   return { logger, lines };
 }
 
-test("createLogger() writes one JSON object a line with level, time, program and fields", () => {
+test("createLogger() writes one JSON object per line with level, time, program and fields", () => {
   const { logger, lines } = capture("info");
   logger.info("Client connected", { peer: "10.0.0.7", lag: 3 });
   const { time, ...rest } = lines[0] ?? {};
@@ -24,7 +24,7 @@ test("createLogger() writes one JSON object a line with level, time, program and
   assert.match(String(time), /^\d{4}-\d\d-\d\dT[\d:.]+Z$/);
 });
 
-test("createLogger() writes to each output what is severe enough for it", () => {
+test("createLogger() filters each output by its own level", () => {
   const seen: string[] = [];
   const logger = createLogger({
     program: "test",
@@ -40,7 +40,7 @@ test("createLogger() writes to each output what is severe enough for it", () => 
   assert.equal(logger.errors, 1);
 });
 
-test("createLogger() counts errors that no output shows", () => {
+test("createLogger() counts errors even without an output", () => {
   const logger = createLogger({ program: "test", outputs: [] });
   logger.error("Unseen");
   logger.child({ part: "x" }).fatal("Unseen too");
@@ -54,7 +54,7 @@ test("child() adds its fields to each line", () => {
   assert.deepEqual([lines[0]?.["part"], lines[0]?.["peer"]], ["server", "a"]);
 });
 
-test("fields are cleaned: errors, maps, secrets, depth, cycles", () => {
+test("serializes errors and collections, redacts secrets and truncates cycles", () => {
   const { logger, lines } = capture("info");
   const cycle: Record<string, unknown> = {};
   cycle["self"] = cycle;
@@ -83,7 +83,7 @@ test("fields are cleaned: errors, maps, secrets, depth, cycles", () => {
   assert.deepEqual([line["set"], line["big"], line["bytes"], line["password"]], [[1], "10", "(3 bytes)", "(redacted)"]);
   assert.deepEqual(line["nested"], { EtcdPassword: "(redacted)", keyFile: "/etc/key" });
   assert.ok(!("missing" in line));
-  assert.match(JSON.stringify(line["cycle"]), /\(deeper\)/);
+  assert.match(JSON.stringify(line["cycle"]), /\(truncated\)/);
 });
 
 test("createLogger() appends to a file and closes it", () => {
@@ -101,9 +101,9 @@ test("createLogger() appends to a file and closes it", () => {
   );
 });
 
-test("createLogger() throws with the path, when the file cannot be opened", () => {
+test("createLogger() throws an error with the path when the file cannot be opened", () => {
   assert.throws(
     () => createLogger({ program: "test", outputs: [{ to: { file: "/nonexistent/dir/x.log" }, level: "info" }] }),
-    { code: "SERVICE_LOG_FILE", message: /^Open log file "\/nonexistent\/dir\/x\.log"/ },
+    { code: "SERVICE_LOG_FILE", message: /^Failed to open log file "\/nonexistent\/dir\/x\.log"/ },
   );
 });

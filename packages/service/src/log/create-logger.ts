@@ -11,44 +11,43 @@ import { LOG_LEVELS, type LogFields, type Logger, type LogLevel } from "./logger
 
 /** A log destination. A terminal receives formatted text; any other destination receives JSON lines. */
 export interface LogOutput {
-  /** A file is opened for appending and made when missing. */
+  /** The log destination. A file is opened for appending and created if missing. */
   readonly to: "stdout" | "stderr" | { readonly file: string } | { readonly write: (line: string) => void };
-  /** The least level that is written here. */
+  /** The minimum log level that this output receives. */
   readonly level: LogLevel;
 }
 
-/** Where lines go, and what a slow reader costs. */
 export interface LoggerOptions {
-  /** Stands in each line as "program". */
+  /** Value of the "program" field in every log line. */
   readonly program: string;
   readonly outputs: readonly LogOutput[];
   /**
-   * True: a reader that does not read costs lines, never time. False (default): writing waits. Beyond 1 MiB of waiting
-   * text a line is dropped and counted.
+   * If true, a blocked output never stalls the process: up to 1 MiB is buffered, and further lines are dropped and
+   * counted. By default, writes block.
    */
   readonly dropWhenBlocked?: boolean;
 }
 
 /** The logger of the process, which owns the outputs. */
 export interface RootLogger extends Logger {
-  /** Writes what waits, before it returns. */
+  /** Writes buffered log lines synchronously. */
   flush(): void;
-  /** Lines given up because an output was blocked. */
+  /** Number of log lines dropped because an output was blocked. */
   readonly dropped: number;
-  /** Lines of level error and fatal so far. */
+  /** Number of lines logged at level error or fatal. */
   readonly errors: number;
   /** Flushes and closes the files. Nothing may be logged after it. */
   close(): void;
 }
 
-/** Throws SERVICE_LOG_FILE when a file cannot be opened. */
+/** Creates the root logger of a process. Throws SERVICE_LOG_FILE if a log file cannot be opened. */
 export function createLogger(options: LoggerOptions): RootLogger {
   const outputs = options.outputs.map((output) => openOutput(output, options.dropWhenBlocked === true));
   const counts = { errors: 0 };
-  const least = LOG_LEVELS.find((level) => options.outputs.some((output) => output.level === level));
+  const minLevel = LOG_LEVELS.find((level) => options.outputs.some((output) => output.level === level));
   const root = pino(
     {
-      level: least ?? "silent",
+      level: minLevel ?? "silent",
       base: { program: options.program },
       timestamp: stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
@@ -121,7 +120,7 @@ function openOutput(output: LogOutput, dropWhenBlocked: boolean): OpenOutput {
 }
 
 function prettyPrint(sink: LogSink): DestinationStream {
-  // Loaded on demand: production processes do not log to a terminal.
+  // Load pino-pretty on demand: production processes do not log to a terminal.
   const require = createRequire(import.meta.url);
   const { prettyFactory } = require("pino-pretty") as typeof PinoPretty;
   const format = prettyFactory({ singleLine: true, ignore: "program" });
@@ -132,7 +131,7 @@ function openLogFile(path: string): number {
   try {
     return openSync(path, "a", 0o640);
   } catch (error) {
-    throw new ServiceError(`Open log file "${path}": ${messageOf(error)}`, {
+    throw new ServiceError(`Failed to open log file "${path}": ${messageOf(error)}`, {
       code: "SERVICE_LOG_FILE",
       op: "Open log file",
       cause: error,

@@ -5,8 +5,8 @@ const MAX_DEPTH = 5;
 const MAX_ITEMS = 100;
 
 /**
- * Fields as plain JSON data: errors with message, code and stack, Maps as objects, Sets as arrays, secrets redacted by
- * their name, everything bounded in depth and number. Never throws, also not on cycles.
+ * Converts log fields to plain JSON data. Errors keep their message, code and stack, Maps become objects and Sets
+ * become arrays. Secrets are redacted by field name. Depth and item count are limited, so cycles are safe.
  */
 export function cleanFields(fields: LogFields): Record<string, unknown> {
   return cleanEntries(Object.entries(fields), 0);
@@ -40,7 +40,7 @@ function clean(value: unknown, depth: number): unknown {
       return value;
   }
   if (value === null) return null;
-  if (depth > MAX_DEPTH) return "(deeper)";
+  if (depth > MAX_DEPTH) return "(truncated)";
   if (value instanceof Error) return cleanError(value, depth);
   if (value instanceof Map) return cleanEntries(value, depth);
   if (value instanceof Set || Array.isArray(value)) {

@@ -4,48 +4,49 @@ import { type RootLogger } from "./create-logger.ts";
 import { type LogSettings, openLog } from "./open-log.ts";
 import type { SwitchableLogger } from "./switchable-logger.ts";
 
-/** The log of a process, which follows its settings. */
+/** A process log that is reopened when its settings change. */
 export interface LiveLog {
-  /** Lines of level error and above, and lines given up, since the start. */
+  /** Number of lines logged at level error or fatal since startup. */
   readonly errors: number;
+  /** Number of log lines dropped since startup. */
   readonly dropped: number;
-  /** Without effect where the settings are as before. A log that cannot be opened leaves the one before, and says so. */
+  /** Reopens the log if its settings changed. On failure, logs an error and keeps the previous log. */
   update(loaded: LoadedConfig<LogSettings>): void;
-  /** Writes what waits, before it returns. */
+  /** Writes buffered log lines synchronously. */
   flush(): void;
 }
 
-/** `logger` writes to `first` from now on, and to what later settings ask for. */
+/** Redirects `logger` to the initial log and returns a handle that applies later changes to the log settings. */
 export function liveLog(
   program: string,
   logger: SwitchableLogger,
-  first: { readonly log: RootLogger; readonly loaded: LoadedConfig<LogSettings> },
+  initial: { readonly log: RootLogger; readonly loaded: LoadedConfig<LogSettings> },
 ): LiveLog {
-  let current = first.log;
-  let settings = settingsOf(first.loaded.values);
-  const earlier = { errors: 0, dropped: 0 };
+  let current = initial.log;
+  let settings = settingsOf(initial.loaded.values);
+  const previousTotals = { errors: 0, dropped: 0 };
   logger.switchTo(current);
   return {
     get errors() {
-      return earlier.errors + current.errors;
+      return previousTotals.errors + current.errors;
     },
     get dropped() {
-      return earlier.dropped + current.dropped;
+      return previousTotals.dropped + current.dropped;
     },
     update(loaded) {
-      const wanted = settingsOf(loaded.values);
-      if (isDeepStrictEqual(wanted, settings)) return;
-      settings = wanted;
+      const desired = settingsOf(loaded.values);
+      if (isDeepStrictEqual(desired, settings)) return;
+      settings = desired;
       try {
         const next = openLog(program, loaded, logger);
         const previous = current;
         current = next;
         logger.switchTo(next);
-        earlier.errors += previous.errors;
-        earlier.dropped += previous.dropped;
+        previousTotals.errors += previous.errors;
+        previousTotals.dropped += previous.dropped;
         previous.close();
       } catch (error) {
-        logger.error("Cannot open the log that the settings ask for, the one before stays", { error });
+        logger.error("Failed to apply new log settings; keeping the previous log", { error });
       }
     },
     flush: () => current.flush(),

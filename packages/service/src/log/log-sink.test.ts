@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { tempDirectory } from "@bulrush/testkit";
 import { LogSink } from "./log-sink.ts";
 
-test("a disk that is full neither holds up who writes, flushes and closes, nor the end of the process", () => {
+test("a full disk does not block write, flush, close or process exit", () => {
   const url = new URL("./log-sink.ts", import.meta.url).href;
   const code = `
     import { openSync } from "node:fs";
@@ -26,7 +26,7 @@ test("a disk that is full neither holds up who writes, flushes and closes, nor t
   assert.deepEqual({ status, stdout }, { status: 0, stdout: "done\n" });
 });
 
-test("lines that nothing takes are dropped beyond 1 MiB", () => {
+test("drops lines once 1 MiB is buffered", () => {
   const sink = new LogSink({ fd: openSync("/dev/full", "a"), isAsync: false });
   const line = `${"x".repeat(65_535)}\n`;
   for (let n = 0; n < 20; n++) sink.write(line);
@@ -34,15 +34,15 @@ test("lines that nothing takes are dropped beyond 1 MiB", () => {
   sink.close();
 });
 
-test("what waits is written once somebody takes it, though 1 MiB has come since", { timeout: 300_000 }, async () => {
+test("drains a full buffer when a reader reconnects", { timeout: 300_000 }, async () => {
   const directory = tempDirectory();
   const path = join(directory, "pipe");
   execFileSync("mkfifo", [path]);
   const open = (flags: number): number => openSync(path, flags | constants.O_NONBLOCK);
-  const gone = open(constants.O_RDONLY);
+  const firstReader = open(constants.O_RDONLY);
   const sink = new LogSink({ fd: open(constants.O_WRONLY), isAsync: true });
-  // EPIPE from now on.
-  closeSync(gone);
+  // Closing the only reader makes writes fail with EPIPE.
+  closeSync(firstReader);
   const line = `${"x".repeat(65_535)}\n`;
   while (sink.dropped === 0) {
     sink.write(line);
@@ -50,25 +50,25 @@ test("what waits is written once somebody takes it, though 1 MiB has come since"
   }
   const reader = open(constants.O_RDONLY);
   try {
-    const part = Buffer.alloc(line.length);
-    let seen = 0;
-    while (seen === 0) {
+    const chunk = Buffer.alloc(line.length);
+    let received = 0;
+    while (received === 0) {
       sink.write(line);
       await setImmediate();
       try {
-        seen = readSync(reader, part);
+        received = readSync(reader, chunk);
       } catch (error) {
         assert.equal((error as NodeJS.ErrnoException).code, "EAGAIN");
       }
     }
-    assert.equal(part.toString("latin1", 0, seen), line.slice(0, seen));
+    assert.equal(chunk.toString("latin1", 0, received), line.slice(0, received));
   } finally {
     sink.close();
     closeSync(reader);
   }
 });
 
-test("a reader that is slow gets all lines, in order", async () => {
+test("delivers all lines in order to a slow reader", async () => {
   const directory = tempDirectory();
   const path = join(directory, "pipe");
   execFileSync("mkfifo", [path]);
@@ -78,17 +78,17 @@ test("a reader that is slow gets all lines, in order", async () => {
     const lines = Array.from({ length: 3000 }, (_, n) => `${n} ${"x".repeat(90)}\n`);
     for (const line of lines) sink.write(line);
     const expected = lines.join("");
-    const part = Buffer.alloc(4096);
-    let seen = "";
-    while (seen.length < expected.length) {
+    const chunk = Buffer.alloc(4096);
+    let received = "";
+    while (received.length < expected.length) {
       await setImmediate();
       try {
-        seen += part.toString("latin1", 0, readSync(reader, part));
+        received += chunk.toString("latin1", 0, readSync(reader, chunk));
       } catch (error) {
         assert.equal((error as NodeJS.ErrnoException).code, "EAGAIN");
       }
     }
-    assert.ok(seen === expected);
+    assert.ok(received === expected);
     assert.equal(sink.dropped, 0);
   } finally {
     sink.close();

@@ -7,7 +7,7 @@ interface LogSinkOptions {
   readonly isAsync: boolean;
 }
 
-const MAX_WAITING_BYTES: number = 1024 * 1024;
+const MAX_BUFFERED_BYTES: number = 1024 * 1024;
 const FLUSH_TIMEOUT_MS = 1000;
 const IN_FLIGHT_WRITE_MS = 20;
 
@@ -28,7 +28,7 @@ export class LogSink {
     this.#stream = new sonicBoom.SonicBoom({
       fd,
       sync: !isAsync,
-      maxLength: MAX_WAITING_BYTES,
+      maxLength: MAX_BUFFERED_BYTES,
       retryEAGAIN: () => performance.now() < this.#retryUntilMs,
     });
     // The stream keeps the unwritten data and retries on the next write.

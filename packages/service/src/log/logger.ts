@@ -1,24 +1,23 @@
-/** From least to most severe. */
+/** The log levels, from least to most severe. */
 export const LOG_LEVELS = ["debug", "info", "warn", "error", "fatal"] as const;
-/** From the least to the gravest, in the order of {@link LOG_LEVELS}. */
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** Facts beside the message. An Error is written with its message, code and stack. */
+/** Structured fields of a log line. An Error is written with its message, code and stack. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 /**
- * What every package logs through. Messages start upper case, have no full stop and never carry values that vary: those
- * go into the fields. Never throws. Fields whose names look like secrets are redacted.
+ * The logging interface of all packages. Messages are capitalized, have no final period and contain no variable values,
+ * which belong in the fields. Never throws. Fields whose names suggest a secret are redacted.
  */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
-  /** For what ends the process. Does not end it. */
+  /** Logs an unrecoverable error. Does not exit the process. */
   fatal(message: string, fields?: LogFields): void;
-  /** A logger that adds these fields to each of its lines. */
+  /** Returns a logger that adds `fields` to every line. */
   child(fields: LogFields): Logger;
-  /** True when a line of this level is written anywhere: asks before costly fields are made. */
+  /** Returns whether any output accepts `level`. Check this before computing expensive fields. */
   isEnabled(level: LogLevel): boolean;
 }

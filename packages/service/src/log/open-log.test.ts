@@ -10,7 +10,7 @@ import { switchableLogger } from "./switchable-logger.ts";
 
 const directory = tempDirectory();
 
-function loaded(values: Partial<LogSettings>, isAskedFor = false): LoadedConfig<LogSettings> {
+function loaded(values: Partial<LogSettings>, isExplicit = false): LoadedConfig<LogSettings> {
   return {
     values: {
       LogFilePath: "",
@@ -19,14 +19,14 @@ function loaded(values: Partial<LogSettings>, isAskedFor = false): LoadedConfig<
       DebugDisableLogDropping: true,
       ...values,
     },
-    origins: new Map(isAskedFor ? [["LogFilePath", { source: "environment", text: "x" }]] : []),
+    origins: new Map(isExplicit ? [["LogFilePath", { source: "environment", text: "x" }]] : []),
     rejected: new Set(),
     warnings: [],
     errors: [],
   };
 }
 
-test("openLog() writes from the severity on into the file", () => {
+test("openLog() writes lines at or above the configured severity to the file", () => {
   const path = join(directory, "a.log");
   const log = openLog("p", loaded({ LogFilePath: path, LogSeverityFile: "WARNING" }), recordingLogger());
   log.info("Too little");
@@ -35,23 +35,23 @@ test("openLog() writes from the severity on into the file", () => {
   assert.match(readFileSync(path, "utf8"), /^\{"level":"warn".*"program":"p","msg":"Enough"\}\n$/);
 });
 
-test("openLog() goes without a default file that cannot be opened, and says so", () => {
+test("openLog() logs a notice and continues when the default file cannot be opened", () => {
   const early = recordingLogger();
   openLog("p", loaded({ LogFilePath: join(directory, "missing", "a.log") }), early).close();
   assert.deepEqual(
     early.records.map(({ message }) => message),
-    ["No log file: the default one cannot be opened"],
+    ["Cannot open the default log file; file logging is disabled"],
   );
 });
 
-test("openLog() throws where the file was asked for", () => {
+test("openLog() throws when an explicitly configured file cannot be opened", () => {
   const path = join(directory, "missing", "a.log");
   assert.throws(() => openLog("p", loaded({ LogFilePath: path }, true), recordingLogger()), {
     code: "SERVICE_LOG_FILE",
   });
 });
 
-test("liveLog() follows its settings, keeps what was counted, and the old log where the new one cannot be opened", () => {
+test("liveLog() applies new settings, preserves counters and keeps the previous log on failure", () => {
   const path = join(directory, "live.log");
   const first = loaded({ LogFilePath: path, LogSeverityFile: "ERROR" }, true);
   const logger = switchableLogger(recordingLogger());
@@ -73,7 +73,7 @@ test("liveLog() follows its settings, keeps what was counted, and the old log wh
     "One",
     "Enough",
     "Two",
-    "Cannot open the log that the settings ask for, the one before stays",
+    "Failed to apply new log settings; keeping the previous log",
     "Still here",
   ]);
   assert.equal(live.errors, 3);

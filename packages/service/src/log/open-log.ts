@@ -3,7 +3,7 @@ import { createLogger, type LogOutput, type RootLogger } from "./create-logger.t
 import type { Logger } from "./logger.ts";
 import { type LogSeverity, logLevelOf } from "./severity.ts";
 
-/** What the settings of a process say of its log. */
+/** The logging settings that Typha and the agent share. */
 export interface LogSettings {
   readonly LogFilePath: string;
   readonly LogSeverityFile: LogSeverity;
@@ -12,23 +12,25 @@ export interface LogSettings {
 }
 
 /**
- * The log that the settings ask for. Throws SERVICE_LOG_FILE when a file that was asked for cannot be opened; when the
- * default one cannot, there is no file, and `early` says so.
+ * Opens the configured log outputs. If the default log file cannot be opened, reports that to `startupLogger` and
+ * continues without a file.
+ *
+ * @throws ServiceError SERVICE_LOG_FILE if an explicitly configured file cannot be opened.
  */
-export function openLog(program: string, loaded: LoadedConfig<LogSettings>, early: Logger): RootLogger {
+export function openLog(program: string, loaded: LoadedConfig<LogSettings>, startupLogger: Logger): RootLogger {
   const { LogFilePath, LogSeverityFile, LogSeverityScreen, DebugDisableLogDropping } = loaded.values;
   const screen: LogOutput[] = LogSeverityScreen === "" ? [] : [{ to: "stdout", level: logLevelOf(LogSeverityScreen) }];
   const file: LogOutput[] =
     LogSeverityFile === "" || LogFilePath === ""
       ? []
       : [{ to: { file: LogFilePath }, level: logLevelOf(LogSeverityFile) }];
-  const make = (outputs: readonly LogOutput[]): RootLogger =>
+  const create = (outputs: readonly LogOutput[]): RootLogger =>
     createLogger({ program, outputs, dropWhenBlocked: !DebugDisableLogDropping });
   try {
-    return make([...screen, ...file]);
+    return create([...screen, ...file]);
   } catch (error) {
     if (loaded.origins.has("LogFilePath")) throw error;
-    early.info("No log file: the default one cannot be opened", { path: LogFilePath });
-    return make(screen);
+    startupLogger.info("Cannot open the default log file; file logging is disabled", { path: LogFilePath });
+    return create(screen);
   }
 }

@@ -1,7 +1,7 @@
 import type { FelixConfig } from "@bulrush/config";
 import type { LogLevel } from "./logger.ts";
 
-/** Empty: that output is off. */
+/** A value of Calico's LogSeverity settings. An empty string disables the output. */
 export type LogSeverity = FelixConfig["LogSeverityScreen"];
 
 const LEVELS: Readonly<Record<Exclude<LogSeverity, "">, LogLevel>> = {
@@ -14,7 +14,7 @@ const LEVELS: Readonly<Record<Exclude<LogSeverity, "">, LogLevel>> = {
   FATAL: "fatal",
 };
 
-/** The level that a severity stands for. */
+/** Converts a Calico log severity to a log level. */
 export function logLevelOf(severity: Exclude<LogSeverity, "">): LogLevel {
   return LEVELS[severity];
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { recordingLogger } from "@bulrush/testkit";
 import { switchableLogger } from "./switchable-logger.ts";
 
-test("switchableLogger() sends later lines to the new logger, also those of older children", () => {
+test("switchableLogger() redirects itself and its existing children to the new logger", () => {
   const early = recordingLogger();
   const late = recordingLogger();
   const logger = switchableLogger(early);

@@ -1,12 +1,12 @@
 import type { Logger } from "./logger.ts";
 
-/** A logger whose lines go elsewhere from one moment on: from the early log to the one that the settings ask for. */
+/** A logger whose destination can be replaced, for example when the configured log takes over from the startup log. */
 export interface SwitchableLogger extends Logger {
-  /** Later lines, also those of children made before, go to `next`. */
+  /** Redirects this logger and its existing children to `next`. */
   switchTo(next: Logger): void;
 }
 
-/** Lines go to `first` until it is switched. Neither logger is closed by it. */
+/** Creates a logger that forwards to `first` until `switchTo` is called. It never closes a destination. */
 export function switchableLogger(first: Logger): SwitchableLogger {
   let current = first;
   return {

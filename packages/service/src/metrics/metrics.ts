@@ -1,13 +1,13 @@
-/** Only grows. */
+/** A Prometheus counter, which only increases. */
 export interface Counter {
-  /** Adds `by`, 1 by default; never negative. */
+  /** Increments the counter. `by` defaults to 1 and must not be negative. */
   inc(by?: number): void;
 }
 
-/** A number that goes up and down. Starts at 0. */
+/** A Prometheus gauge, which can increase and decrease. Starts at 0. */
 export interface Gauge {
   set(value: number): void;
-  /** Adds `by`, 1 by default; negative to shrink. */
+  /** Adds to the gauge. `by` defaults to 1 and may be negative. */
   add(by?: number): void;
 }
 
@@ -16,64 +16,62 @@ export interface Observer {
   observe(value: number): void;
 }
 
-/** A metric with labels: one child per combination of label values. Keep the child where it is used often. */
+/** A labeled metric, with one child series per combination of label values. Cache the child on hot paths. */
 export interface Family<Child, Label extends string> {
-  /** The child of these values, made when there is none yet. All labels must be given. */
+  /** Returns the series with these label values, creating it if needed. All labels are required. */
   with(labels: Readonly<Record<Label, string>>): Child;
-  /** Forgets one child, so that a gone object leaves the page. Unknown labels: nothing happens. */
+  /** Stops exporting the series with these label values, if it exists. */
   remove(labels: Readonly<Record<Label, string>>): void;
-  /** Forgets all children. */
+  /** Removes all series of the metric. */
   reset(): void;
 }
 
-/** Name and meaning, as the page shows them. */
+/** The name and help text of a metric. */
 export interface MetricOptions {
-  /** Prometheus name: `typha_*` and `felix_*` as upstream has them, `bulrush_*` for new ones. */
+  /** Prometheus metric name: `typha_*` or `felix_*` for Calico's metrics, and `bulrush_*` for new metrics. */
   readonly name: string;
   readonly help: string;
 }
 
-/** The labels of a family. Their values must be few: each combination is a line of the page. */
-export interface LabelledOptions<Label extends string> extends MetricOptions {
+/** Options of a labeled metric. Keep cardinality low, because each combination of label values is a series. */
+export interface LabeledOptions<Label extends string> extends MetricOptions {
   readonly labels: readonly Label[];
 }
 
-/** Each between 0 and 1. */
 export interface QuantileOptions {
-  /** Default 0.5, 0.9, 0.99. */
+  /** Quantiles of a summary, each between 0 and 1. Defaults to 0.5, 0.9 and 0.99. */
   readonly quantiles?: readonly number[];
 }
 
-/** In the unit of the metric: seconds for a time. */
 export interface BucketOptions {
-  /** Upper bounds, growing. Default: 0.005 to 10 seconds. */
+  /** Ascending upper bounds of the histogram buckets, in the metric's unit. Defaults to 0.005 to 10 seconds. */
   readonly buckets?: readonly number[];
 }
 
-/** One child of a family: its labels and its value. */
+/** The label values and current value of one series. */
 export type Sample<Label extends string> = readonly [labels: Readonly<Record<Label, string>>, value: number];
 
 /**
- * The metrics of one process. Each name may be made once; a second time is a bug. Everybody gets the registry as an
- * argument, so that tests have their own.
+ * The metrics registry of a process. Registering a name twice throws an assertion error. The registry is passed as an
+ * argument, so that each test can have its own.
  */
 export interface Metrics {
   counter(options: MetricOptions): Counter;
-  counterFamily<L extends string>(options: LabelledOptions<L>): Family<Counter, L>;
-  /** A counter that is kept elsewhere and read when the page is made. Must be quick, never shrink and not throw. */
+  counterFamily<L extends string>(options: LabeledOptions<L>): Family<Counter, L>;
+  /** Registers a counter that calls `read` on each scrape. `read` must be fast, never decrease and never throw. */
   counterFrom(options: MetricOptions, read: () => number): void;
   gauge(options: MetricOptions): Gauge;
-  /** A gauge whose value is read when the page is made. Must be quick and must not throw. */
+  /** Registers a gauge that calls `read` on each scrape. `read` must be fast and never throw. */
   gaugeFrom(options: MetricOptions, read: () => number): void;
-  gaugeFamily<L extends string>(options: LabelledOptions<L>): Family<Gauge, L>;
-  /** A family that is kept elsewhere: `read` gives all children when the page is made. */
-  counterFamilyFrom<L extends string>(options: LabelledOptions<L>, read: () => Iterable<Sample<L>>): void;
-  gaugeFamilyFrom<L extends string>(options: LabelledOptions<L>, read: () => Iterable<Sample<L>>): void;
-  /** Quantiles over the last 10 minutes. */
+  gaugeFamily<L extends string>(options: LabeledOptions<L>): Family<Gauge, L>;
+  /** Registers a labeled counter whose series are all returned by `read` on each scrape. */
+  counterFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>): void;
+  gaugeFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>): void;
+  /** Registers a summary with quantiles over the last 10 minutes. */
   summary(options: MetricOptions & QuantileOptions): Observer;
-  summaryFamily<L extends string>(options: LabelledOptions<L> & QuantileOptions): Family<Observer, L>;
-  /** Buckets, since the start. */
-  histogramFamily<L extends string>(options: LabelledOptions<L> & BucketOptions): Family<Observer, L>;
-  /** The page in Prometheus text format. */
+  summaryFamily<L extends string>(options: LabeledOptions<L> & QuantileOptions): Family<Observer, L>;
+  /** Registers a labeled histogram whose buckets accumulate from process start. */
+  histogramFamily<L extends string>(options: LabeledOptions<L> & BucketOptions): Family<Observer, L>;
+  /** Returns all metrics in the Prometheus text format. */
   text(): Promise<string>;
 }

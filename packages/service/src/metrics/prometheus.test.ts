@@ -5,7 +5,7 @@ import { createMetrics } from "./prometheus.ts";
 const samples = (page: string, name: string): string[] =>
   page.split("\n").filter((line) => line.startsWith(name) && !line.startsWith("#"));
 
-test("createMetrics() shows each kind of metric on the page", async () => {
+test("createMetrics() exports counters, gauges, summaries and histograms", async () => {
   const metrics = createMetrics();
   const counter = metrics.counter({ name: "c_total", help: "Counts" });
   counter.inc();
@@ -41,7 +41,7 @@ test("createMetrics() shows each kind of metric on the page", async () => {
   ]);
 });
 
-test("Family keeps a child per label value, until it is removed", async () => {
+test("Family exports a series per label value until it is removed", async () => {
   const metrics = createMetrics();
   const family = metrics.gaugeFamily({ name: "f", help: "Family", labels: ["syncer"] });
   const felix = family.with({ syncer: "felix" });
@@ -56,7 +56,7 @@ test("Family keeps a child per label value, until it is removed", async () => {
   assert.deepEqual(samples(await metrics.text(), "f"), []);
 });
 
-test("gaugeFamilyFrom() and counterFamilyFrom() read all children at each page", async () => {
+test("gaugeFamilyFrom() and counterFamilyFrom() read all series on each scrape", async () => {
   const metrics = createMetrics();
   const counts = new Map([
     ["a", 1],
@@ -73,7 +73,7 @@ test("gaugeFamilyFrom() and counterFamilyFrom() read all children at each page",
   assert.deepEqual(samples(page, "cf"), ['cf{kind="b"} 5']);
 });
 
-test("createMetrics() refuses a name that is made twice", () => {
+test("createMetrics() rejects a duplicate metric name", () => {
   const metrics = createMetrics();
   metrics.counter({ name: "twice", help: "x" });
   assert.throws(() => metrics.gauge({ name: "twice", help: "x" }), { name: "AssertionError" });

@@ -11,7 +11,7 @@ import type {
   Counter,
   Family,
   Gauge,
-  LabelledOptions,
+  LabeledOptions,
   MetricOptions,
   Metrics,
   Observer,
@@ -19,27 +19,27 @@ import type {
   Sample,
 } from "./metrics.ts";
 
-/** As the client libraries of upstream have it. */
+/** The default histogram buckets of the Prometheus Go client, which Calico uses. */
 const DEFAULT_BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 const DEFAULT_QUANTILES = [0.5, 0.9, 0.99];
-/** Quantiles look back 10 minutes, in slices of 2. */
+/** Summaries compute quantiles over a sliding 10-minute window that advances every 2 minutes. */
 const SUMMARY_WINDOW = { maxAgeSeconds: 600, ageBuckets: 5 };
 
-/** What all prom-client metrics share, as far as families need it. */
+/** The methods of a prom-client metric that a labeled family needs. */
 interface PromMetric<Child, L extends string> {
   labels(labels: Partial<Record<L, string | number>>): Child;
   remove(labels: Partial<Record<L, string | number>>): void;
   reset(): void;
 }
 
-/** A registry of its own, on prom-client. */
+/** Creates an independent metrics registry backed by prom-client. */
 export function createMetrics(): Metrics {
   const registry = new Registry();
   const common = (options: MetricOptions) => {
-    assert(registry.getSingleMetric(options.name) === undefined, () => `Metric ${options.name} is made twice`);
+    assert(registry.getSingleMetric(options.name) === undefined, () => `Metric ${options.name} is already registered`);
     return { name: options.name, help: options.help, registers: [registry] };
   };
-  const labelled = <L extends string>(options: LabelledOptions<L>) => ({
+  const labeled = <L extends string>(options: LabeledOptions<L>) => ({
     ...common(options),
     labelNames: [...options.labels],
   });
@@ -52,7 +52,7 @@ export function createMetrics(): Metrics {
 
   return {
     counter: (options) => counter(new PromCounter(common(options))),
-    counterFamily: (options) => family(new PromCounter(labelled(options)), counter),
+    counterFamily: (options) => family(new PromCounter(labeled(options)), counter),
     counterFrom(options, read) {
       const metric: PromCounter = new PromCounter({
         ...common(options),
@@ -66,19 +66,19 @@ export function createMetrics(): Metrics {
     gaugeFrom(options, read) {
       const metric: PromGauge = new PromGauge({ ...common(options), collect: () => metric.set(read()) });
     },
-    gaugeFamily: (options) => family(new PromGauge(labelled(options)), gauge),
-    counterFamilyFrom<L extends string>(options: LabelledOptions<L>, read: () => Iterable<Sample<L>>) {
+    gaugeFamily: (options) => family(new PromGauge(labeled(options)), gauge),
+    counterFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>) {
       const metric: PromCounter<L> = new PromCounter<L>({
-        ...labelled(options),
+        ...labeled(options),
         collect: () => {
           metric.reset();
           for (const [labels, value] of read()) metric.labels(labels).inc(value);
         },
       });
     },
-    gaugeFamilyFrom<L extends string>(options: LabelledOptions<L>, read: () => Iterable<Sample<L>>) {
+    gaugeFamilyFrom<L extends string>(options: LabeledOptions<L>, read: () => Iterable<Sample<L>>) {
       const metric: PromGauge<L> = new PromGauge<L>({
-        ...labelled(options),
+        ...labeled(options),
         collect: () => {
           metric.reset();
           for (const [labels, value] of read()) metric.labels(labels).set(value);
@@ -86,8 +86,8 @@ export function createMetrics(): Metrics {
       });
     },
     summary: (options) => observer(new PromSummary({ ...common(options), ...quantiles(options) })),
-    summaryFamily: (options) => family(new PromSummary({ ...labelled(options), ...quantiles(options) }), observer),
-    histogramFamily: (options) => family(new PromHistogram({ ...labelled(options), ...buckets(options) }), observer),
+    summaryFamily: (options) => family(new PromSummary({ ...labeled(options), ...quantiles(options) }), observer),
+    histogramFamily: (options) => family(new PromHistogram({ ...labeled(options), ...buckets(options) }), observer),
     text: () => registry.metrics(),
   };
 }

@@ -7,7 +7,7 @@ import type { ClientAuthMode, HttpTlsOptions } from "../http/tls.ts";
 import type { Logger } from "../log/logger.ts";
 import type { Metrics } from "./metrics.ts";
 
-/** What the settings of a process say of its metrics. */
+/** The metrics settings that Typha and the agent share. */
 export interface MetricsSettings {
   readonly PrometheusMetricsEnabled: boolean;
   readonly PrometheusMetricsHost: string;
@@ -20,11 +20,11 @@ export interface MetricsSettings {
   readonly PrometheusProcessMetricsEnabled: boolean;
 }
 
-/** A metrics server that follows its settings. The caller must close it. */
-interface StartedMetrics {
-  /** Takes up other settings. */
+/** A metrics server that can be reconfigured at run time. The caller must close it. */
+interface MetricsServer {
+  /** Applies new settings, starting, restarting or stopping the metrics server as needed. */
   readonly update: (settings: MetricsSettings) => void;
-  /** Ends the server, if the settings ask for one. */
+  /** Stops the metrics server if it is running. */
   close(): Promise<void>;
 }
 
@@ -39,7 +39,7 @@ interface MetricsDependencies {
 export function startMetrics(
   initial: MetricsSettings,
   { metrics, router = simpleRouter, clock, logger }: MetricsDependencies,
-): StartedMetrics {
+): MetricsServer {
   const runtime = createRuntimeRegistry();
   let settings = initial;
 
@@ -71,7 +71,7 @@ export function startMetrics(
   return { update, close: () => server.close() };
 }
 
-/** The standard `process_*` and `nodejs_*` metrics. */
+/** Creates a registry with the standard `process_*` and `nodejs_*` metrics. */
 function createRuntimeRegistry(): Registry {
   const register = new Registry();
   // Sampling event loop lag every 10 ms costs an idle process 0.8% of a core and cannot be disabled. Sample rarely,
@@ -94,7 +94,7 @@ function createRuntimeRegistry(): Registry {
   return register;
 }
 
-/** HTTPS when a key or a certificate is set. */
+/** Returns the metrics server's TLS options, or undefined if neither a key nor a certificate is set. */
 function tlsOf(settings: MetricsSettings): HttpTlsOptions | undefined {
   const { PrometheusMetricsKeyFile: keyFile, PrometheusMetricsCertFile: certFile } = settings;
   if (keyFile === "" && certFile === "") return undefined;

@@ -3,23 +3,23 @@ import { lookup } from "node:dns/promises";
 import { parseServerAddress } from "../server-address.ts";
 import type { ServerSource } from "../server-source.ts";
 
-/** Looks a name up: its addresses, in any order. Rejects if there is none. */
-export type LookUp = (name: string) => Promise<readonly string[]>;
+/** Resolves a host name to its addresses, in any order. Rejects if it has none. */
+export type ResolveHost = (name: string) => Promise<readonly string[]>;
 
-const systemLookUp: LookUp = async (name) => (await lookup(name, { all: true })).map(({ address }) => address);
+const systemResolver: ResolveHost = async (name) => (await lookup(name, { all: true })).map(({ address }) => address);
 
 /**
- * The servers at `host:port`. A name is looked up before each choice, and each of its addresses is a server: a name that
- * stands for several can be told apart, tried one after the other, and left for another.
+ * Returns a server source for `host:port`. A host name is resolved before each server selection, and each of its
+ * addresses counts as a separate server, so the client can fail over between them.
  *
  * @throws SyncClientError SYNC_CLIENT_BAD_ADDRESS.
  */
-export function addressServers(text: string, lookUp: LookUp = systemLookUp): ServerSource {
+export function addressServers(text: string, resolveHost: ResolveHost = systemResolver): ServerSource {
   const { host, port } = parseServerAddress(text);
   if (isIP(host) !== 0) return { list: () => Promise.resolve([{ host, port }]) };
   return {
     async list() {
-      const addresses = await lookUp(host);
+      const addresses = await resolveHost(host);
       return [...new Set(addresses)].map((address) => ({ host: address, port }));
     },
   };

@@ -7,24 +7,24 @@ import { addressServers } from "./address-servers.ts";
 import { type ServiceServers, serviceServers, type SliceEvent } from "./service-servers.ts";
 import { sliceServers } from "./slice-servers.ts";
 
-const WANTED = { serviceName: "calico-typha", portName: "calico-typha" };
+const SERVICE = { serviceName: "calico-typha", portName: "calico-typha" };
 
 type Endpoint = NonNullable<EndpointSliceResource["endpoints"]>[number];
 
-function slice(name: string, endpoints: readonly Endpoint[], more: Partial<EndpointSliceResource> = {}) {
+function slice(name: string, endpoints: readonly Endpoint[], overrides: Partial<EndpointSliceResource> = {}) {
   const resource: EndpointSliceResource = {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",
     metadata: { name, namespace: "kube-system", labels: { "kubernetes.io/service-name": "calico-typha" } },
     ports: [{ name: "calico-typha", protocol: "TCP", port: 5473 }],
     endpoints,
-    ...more,
+    ...overrides,
   };
   return resource;
 }
 
-function at(address: string, more: Partial<Endpoint> = {}): Endpoint {
-  return { addresses: [address], conditions: { ready: true }, ...more };
+function endpoint(address: string, overrides: Partial<Endpoint> = {}): Endpoint {
+  return { addresses: [address], conditions: { ready: true }, ...overrides };
 }
 
 function names(servers: readonly ServerAddress[]): string[] {
@@ -33,47 +33,51 @@ function names(servers: readonly ServerAddress[]): string[] {
   );
 }
 
-const rows: readonly [title: string, slices: readonly EndpointSliceResource[], want: readonly string[]][] = [
-  ["nothing in no slices", [], []],
+const cases: readonly [title: string, slices: readonly EndpointSliceResource[], expected: readonly string[]][] = [
+  ["returns no servers when there are no slices", [], []],
   [
-    "ready endpoints and their nodes",
-    [slice("a", [at("10.0.0.1", { nodeName: "n1" }), at("fd00::1")])],
+    "returns ready endpoints with their nodes",
+    [slice("a", [endpoint("10.0.0.1", { nodeName: "n1" }), endpoint("fd00::1")])],
     ["10.0.0.1:5473 n1", "[fd00::1]:5473"],
   ],
-  ["no endpoint that is not ready", [slice("a", [at("10.0.0.1", { conditions: { ready: false } })])], []],
-  ["an endpoint of unknown readiness", [slice("a", [{ addresses: ["10.0.0.1"] }])], ["10.0.0.1:5473"]],
-  ["one endpoint in two slices once", [slice("a", [at("10.0.0.1")]), slice("b", [at("10.0.0.1")])], ["10.0.0.1:5473"]],
+  ["skips an endpoint that is not ready", [slice("a", [endpoint("10.0.0.1", { conditions: { ready: false } })])], []],
+  ["includes an endpoint with unknown readiness", [slice("a", [{ addresses: ["10.0.0.1"] }])], ["10.0.0.1:5473"]],
   [
-    "those of the slices that have the port",
-    [slice("a", [at("10.0.0.1")]), slice("b", [at("10.0.0.2")], { ports: [{ port: 1 }] })],
+    "deduplicates an endpoint that is in two slices",
+    [slice("a", [endpoint("10.0.0.1")]), slice("b", [endpoint("10.0.0.1")])],
     ["10.0.0.1:5473"],
   ],
-  ["nothing of another Service", [slice("a", [at("10.0.0.1")], { metadata: { name: "a" } })], []],
+  [
+    "skips slices that lack the named port",
+    [slice("a", [endpoint("10.0.0.1")]), slice("b", [endpoint("10.0.0.2")], { ports: [{ port: 1 }] })],
+    ["10.0.0.1:5473"],
+  ],
+  ["skips slices of another Service", [slice("a", [endpoint("10.0.0.1")], { metadata: { name: "a" } })], []],
 ];
-for (const [title, slices, want] of rows)
-  test(`sliceServers() finds ${title}`, () => assert.deepEqual(names(sliceServers(slices, WANTED)), want));
+for (const [title, slices, expected] of cases)
+  test(`sliceServers() ${title}`, () => assert.deepEqual(names(sliceServers(slices, SERVICE)), expected));
 
-test("addressServers() takes an address as it is, and each address of a name, looked up each time", async () => {
-  const asked: string[] = [];
-  let answer = ["10.0.0.1", "fd00::1", "10.0.0.1"];
-  const lookUp = (name: string): Promise<string[]> => {
-    asked.push(name);
-    return answer.length === 0 ? Promise.reject(new Error("ENOTFOUND")) : Promise.resolve(answer);
+test("addressServers() uses an IP address directly and resolves a host name on every call", async () => {
+  const queries: string[] = [];
+  let addresses = ["10.0.0.1", "fd00::1", "10.0.0.1"];
+  const resolveHost = (name: string): Promise<string[]> => {
+    queries.push(name);
+    return addresses.length === 0 ? Promise.reject(new Error("ENOTFOUND")) : Promise.resolve(addresses);
   };
-  assert.deepEqual(names(await addressServers("10.0.0.9:5473", lookUp).list()), ["10.0.0.9:5473"]);
-  assert.deepEqual(names(await addressServers("[fd00::9]:5473", lookUp).list()), ["[fd00::9]:5473"]);
-  assert.deepEqual(asked, []);
-  const byName = addressServers("typha.example:5473", lookUp);
+  assert.deepEqual(names(await addressServers("10.0.0.9:5473", resolveHost).list()), ["10.0.0.9:5473"]);
+  assert.deepEqual(names(await addressServers("[fd00::9]:5473", resolveHost).list()), ["[fd00::9]:5473"]);
+  assert.deepEqual(queries, []);
+  const byName = addressServers("typha.example:5473", resolveHost);
   assert.deepEqual(names(await byName.list()), ["10.0.0.1:5473", "[fd00::1]:5473"]);
-  answer = ["10.0.0.2"];
+  addresses = ["10.0.0.2"];
   assert.deepEqual(names(await byName.list()), ["10.0.0.2:5473"]);
-  answer = [];
+  addresses = [];
   await assert.rejects(byName.list(), /ENOTFOUND/);
-  assert.deepEqual(asked, ["typha.example", "typha.example", "typha.example"]);
+  assert.deepEqual(queries, ["typha.example", "typha.example", "typha.example"]);
   assert.throws(() => addressServers("typha.example"), { code: "SYNC_CLIENT_BAD_ADDRESS" });
 });
 
-/** An API that does what it is told. */
+/** A fake EndpointSlice API that the test controls. */
 class FakeApi {
   readonly calls: string[] = [];
   slices: readonly EndpointSliceResource[] | Error = [];
@@ -94,33 +98,35 @@ class FakeApi {
     }
   }
 
-  /** undefined: the stream ends. */
+  /** Sends events to the open watch, or ends the watch if `events` is undefined. */
   send(events: readonly SliceEvent[] | undefined): void {
     this.#send?.(events);
   }
 }
 
-function follow(api: FakeApi): { servers: ServiceServers; clock: ManualClock; changes: () => number } {
+function startDiscovery(api: FakeApi): { servers: ServiceServers; clock: ManualClock; changes: () => number } {
   const clock = new ManualClock();
-  const servers = serviceServers({ ...WANTED, feed: api, clock, random: () => 0 });
+  const servers = serviceServers({ ...SERVICE, feed: api, clock, random: () => 0 });
   let changes = 0;
-  servers.follow(() => void changes++);
+  servers.subscribe(() => void changes++);
   return { servers, clock, changes: () => changes };
 }
 
-test("serviceServers() lists once, and then follows what changes", async () => {
+test("serviceServers() lists once and then watches for changes", async () => {
   const api = new FakeApi();
-  api.slices = [slice("a", [at("10.0.0.1")])];
-  const { servers, clock, changes } = follow(api);
+  api.slices = [slice("a", [endpoint("10.0.0.1")])];
+  const { servers, clock, changes } = startDiscovery(api);
   assert.deepEqual(names(await servers.list()), ["10.0.0.1:5473"]);
   await clock.advance(0);
-  api.send([{ type: "set", slice: slice("b", [at("10.0.0.2")]) }]);
+  api.send([{ type: "set", slice: slice("b", [endpoint("10.0.0.2")]) }]);
   await clock.advance(0);
   assert.deepEqual(names(await servers.list()), ["10.0.0.1:5473", "10.0.0.2:5473"]);
   const before = changes();
-  api.send([{ type: "set", slice: slice("b", [at("10.0.0.2"), at("10.0.0.3", { conditions: { ready: false } })]) }]);
+  api.send([
+    { type: "set", slice: slice("b", [endpoint("10.0.0.2"), endpoint("10.0.0.3", { conditions: { ready: false } })]) },
+  ]);
   await clock.advance(0);
-  assert.equal(changes(), before, "what is not ready is no news");
+  assert.equal(changes(), before, "an unready endpoint triggers no notification");
   api.send([{ type: "deleted", name: "a" }]);
   await clock.advance(0);
   assert.deepEqual(names(await servers.list()), ["10.0.0.2:5473"]);
@@ -129,10 +135,10 @@ test("serviceServers() lists once, and then follows what changes", async () => {
   servers.close();
 });
 
-test("serviceServers() lists anew after the end of a watch, and keeps what it knows while the API is away", async () => {
+test("serviceServers() relists after a watch ends and keeps its servers during an API outage", async () => {
   const api = new FakeApi();
-  api.slices = [slice("a", [at("10.0.0.1")])];
-  const { servers, clock } = follow(api);
+  api.slices = [slice("a", [endpoint("10.0.0.1")])];
+  const { servers, clock } = startDiscovery(api);
   await servers.list();
   await clock.advance(0);
   api.slices = new Error("connection refused");
@@ -141,26 +147,29 @@ test("serviceServers() lists anew after the end of a watch, and keeps what it kn
   assert.deepEqual(api.calls, ["list", "watch r1", "list"]);
   assert.deepEqual(names(await servers.list()), ["10.0.0.1:5473"]);
   api.slices = [];
-  // One second, doubled after each failure.
+  // The retry delay starts at one second and doubles after each failure.
   await clock.advance(2000);
   assert.equal(api.calls.at(-2), "list");
   assert.deepEqual(await servers.list(), []);
   servers.close();
 });
 
-test("serviceServers() fails with what the API says until it has a first list, and never waits for ever", async () => {
+test("serviceServers() reports the API error or a timeout until the first list succeeds", async () => {
   const api = new FakeApi();
   api.slices = new Error("endpointslices is forbidden");
-  const { servers, clock } = follow(api);
+  const { servers, clock } = startDiscovery(api);
   await assert.rejects(servers.list(), /EndpointSlices of calico-typha: endpointslices is forbidden/);
   servers.close();
   const silent = serviceServers({
-    ...WANTED,
-    feed: { list: () => new Promise(() => {}), watch: () => assert.fail("no list, no watch") },
+    ...SERVICE,
+    feed: {
+      list: () => new Promise(() => {}),
+      watch: () => assert.fail("watch must not be called before a list succeeds"),
+    },
     clock,
     random: () => 0,
   });
-  const listed = assert.rejects(silent.list(), /no answer in 10 s/);
+  const listed = assert.rejects(silent.list(), /timed out after 10 s/);
   await clock.advance(10_000);
   await listed;
   silent.close();

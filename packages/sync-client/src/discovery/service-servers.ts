@@ -5,15 +5,15 @@ import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import type { ServerSource } from "../server-source.ts";
 import { sliceServers } from "./slice-servers.ts";
 
-/** One change of one EndpointSlice. "set" is a new one or a new version. */
+/** A change to an EndpointSlice. "set" covers both creation and modification. */
 export type SliceEvent =
   | { readonly type: "set"; readonly slice: EndpointSliceResource }
   | { readonly type: "deleted"; readonly name: string };
 
-/** The EndpointSlices of one namespace, as a Kubernetes API gives them. Everything may fail, and is then begun anew. */
+/** Lists and watches EndpointSlices in one namespace. After any failure, the caller starts again with a list. */
 export interface SliceFeed {
   list(signal: AbortSignal): Promise<{ readonly slices: readonly EndpointSliceResource[]; readonly revision: string }>;
-  /** What changed after the revision, until the stream ends. */
+  /** Yields the changes after `revision` until the watch ends. */
   watch(revision: string, signal: AbortSignal): AsyncIterable<readonly SliceEvent[]>;
 }
 
@@ -22,44 +22,44 @@ export interface ServiceServersOptions {
   readonly serviceName: string;
   readonly portName: string;
   readonly clock: Clock;
-  /** Numbers in [0, 1). */
+  /** Returns a random number in [0, 1), used for retry jitter. */
   readonly random: () => number;
   readonly logger?: Logger;
 }
 
-/** The servers of a Service, and the end of what follows them. */
+/** A server source that watches a Kubernetes Service and must be closed after use. */
 export interface ServiceServers extends ServerSource {
-  /** Calls `changed` after each change of the list, until the returned function is called. */
-  follow(changed: () => void): () => void;
-  /** Ends list and watch. The list stays as it was. */
+  /** Calls `onChange` whenever the server list changes. Returns a function that unsubscribes. */
+  subscribe(onChange: () => void): () => void;
+  /** Stops listing and watching. The last server list remains available. */
   close(): void;
 }
 
-/** A list that takes longer has failed; nobody waits longer for the first one. */
+/** The timeout for listing EndpointSlices, which also bounds the wait for the first server list. */
 const LIST_TIMEOUT_MS = 10_000;
 
 /**
- * Follows the endpoints of a Service. Begins at the first `list`, which waits for them for at most 10 s and fails with
- * what the API says. Once known, a list stays until the next one: an API that is away takes no server away.
+ * Discovers servers by watching a Service's EndpointSlices. The first `list` call starts the watch, waits up to 10 s,
+ * and rejects with the API error on failure. During a later API outage, `list` returns the last known servers.
  *
  * ```
- *  list --slices--> watch --end--> list ...      any failure: 1 s doubling to 30 s, half of it random
+ *  list --slices--> watch --end--> list ...      backoff: 1 s doubling to 30 s, with 50% jitter
  * ```
  */
 export function serviceServers(options: ServiceServersOptions): ServiceServers {
-  return new Follower(options);
+  return new ServiceWatcher(options);
 }
 
-class Follower implements ServiceServers {
+class ServiceWatcher implements ServiceServers {
   readonly #options: ServiceServersOptions;
   readonly #backoff: Backoff;
   readonly #abort = new AbortController();
   readonly #listeners = new Set<() => void>();
   #slices = new Map<string, EndpointSliceResource>();
   #servers: readonly ServerAddress[] | undefined;
-  #problem = "not listed yet";
-  /** Resolves when the first list has come or failed. */
-  readonly #first = Promise.withResolvers<void>();
+  #lastError = "not listed yet";
+  /** Resolves when the first list request succeeds or fails. */
+  readonly #firstList = Promise.withResolvers<void>();
   #isRunning = false;
 
   constructor(options: ServiceServersOptions) {
@@ -72,20 +72,21 @@ class Follower implements ServiceServers {
       this.#isRunning = true;
       void this.#run();
     }
-    await this.#first.promise;
+    await this.#firstList.promise;
     const { serviceName } = this.#options;
-    if (this.#servers === undefined) throw new Error(`EndpointSlices of ${serviceName}: ${this.#problem}`);
+    if (this.#servers === undefined)
+      throw new Error(`Cannot list the EndpointSlices of ${serviceName}: ${this.#lastError}`);
     return this.#servers;
   }
 
-  follow(changed: () => void): () => void {
-    this.#listeners.add(changed);
-    return () => void this.#listeners.delete(changed);
+  subscribe(onChange: () => void): () => void {
+    this.#listeners.add(onChange);
+    return () => void this.#listeners.delete(onChange);
   }
 
   close(): void {
-    this.#abort.abort(new Error("Closed"));
-    this.#first.resolve();
+    this.#abort.abort(new Error("Service discovery was stopped"));
+    this.#firstList.resolve();
   }
 
   async #run(): Promise<void> {
@@ -100,30 +101,31 @@ class Follower implements ServiceServers {
         }
       } catch (error) {
         if (signal.aborted) return;
-        const problem = messageOf(error);
-        // The same again and again is said once.
-        if (problem !== this.#problem) logger?.warn("Cannot follow the servers of the Service", { serviceName, error });
-        this.#problem = problem;
+        const message = messageOf(error);
+        // Log a repeated error only once.
+        if (message !== this.#lastError)
+          logger?.warn("Failed to watch the Service's EndpointSlices", { serviceName, error });
+        this.#lastError = message;
       }
-      this.#first.resolve();
+      this.#firstList.resolve();
       await sleep(clock, this.#backoff.nextMs(), signal).catch(() => undefined);
     }
   }
 
   async #list(): Promise<string> {
     const { feed, clock } = this.#options;
-    const late = new AbortController();
+    const timeout = new AbortController();
     const { promise, reject } = Promise.withResolvers<never>();
     const cancel = clock.after(LIST_TIMEOUT_MS, () => {
-      const error = new Error(`no answer in ${LIST_TIMEOUT_MS / 1000} s`);
-      late.abort(error);
+      const error = new Error(`timed out after ${LIST_TIMEOUT_MS / 1000} s`);
+      timeout.abort(error);
       reject(error);
     });
     try {
-      const signal = AbortSignal.any([this.#abort.signal, late.signal]);
+      const signal = AbortSignal.any([this.#abort.signal, timeout.signal]);
       const { slices, revision } = await Promise.race([feed.list(signal), promise]);
       this.#slices = new Map(slices.map((slice) => [slice.metadata.name, slice]));
-      this.#problem = "";
+      this.#lastError = "";
       this.#update();
       return revision;
     } finally {
@@ -142,13 +144,13 @@ class Follower implements ServiceServers {
   #update(): void {
     const before = this.#servers;
     this.#servers = sliceServers(this.#slices.values(), this.#options);
-    this.#first.resolve();
-    if (before !== undefined && textOf(before) === textOf(this.#servers)) return;
-    for (const changed of this.#listeners) changed();
+    this.#firstList.resolve();
+    if (before !== undefined && serializeServers(before) === serializeServers(this.#servers)) return;
+    for (const onChange of this.#listeners) onChange();
   }
 }
 
-function textOf(servers: readonly ServerAddress[]): string {
+function serializeServers(servers: readonly ServerAddress[]): string {
   return servers
     .map((server) => `${formatServerAddress(server)} ${server.nodeName ?? ""}`)
     .toSorted((a, b) => (a < b ? -1 : 1))

@@ -17,20 +17,20 @@ before(() => {
   writeFileSync(join(authority.directory, "ca.crt"), authority.ca);
 });
 
-interface Scene {
+interface Fixture {
   readonly feed: SliceFeed;
   readonly clock: ManualClock;
-  readonly seen: IncomingMessage[];
+  readonly requests: IncomingMessage[];
 }
 
 async function serve(
   t: TestContext,
-  answer: (request: IncomingMessage, response: ServerResponse) => void,
-): Promise<Scene> {
-  const seen: IncomingMessage[] = [];
+  handler: (request: IncomingMessage, response: ServerResponse) => void,
+): Promise<Fixture> {
+  const requests: IncomingMessage[] = [];
   const server = createServer({ cert: pair.cert, key: pair.key }, (request, response) => {
-    seen.push(request);
-    answer(request, response);
+    requests.push(request);
+    handler(request, response);
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => {
@@ -48,42 +48,42 @@ async function serve(
     serviceName: "calico-typha",
     clock,
   });
-  return { feed, clock, seen };
+  return { feed, clock, requests };
 }
 
-function sliceNamed(name: string, more: object = {}): object {
-  return { metadata: { name }, endpoints: [{ addresses: ["10.0.0.1"] }], ports: [], ...more };
+function sliceNamed(name: string, overrides: object = {}): object {
+  return { metadata: { name }, endpoints: [{ addresses: ["10.0.0.1"] }], ports: [], ...overrides };
 }
 
 const signal = new AbortController().signal;
 
-async function all(feed: SliceFeed): Promise<SliceEvent[]> {
+async function collectEvents(feed: SliceFeed): Promise<SliceEvent[]> {
   const events: SliceEvent[] = [];
-  for await (const some of feed.watch("7", signal)) events.push(...some);
+  for await (const batch of feed.watch("7", signal)) events.push(...batch);
   return events;
 }
 
-test("sliceFeed() lists the slices of the Service with the pod's token, which is read anew", async (t) => {
+test("sliceFeed() lists the Service's slices and picks up a rotated ServiceAccount token", async (t) => {
   const list = {
     metadata: { resourceVersion: "42" },
     items: [sliceNamed("a"), { metadata: {} }, sliceNamed("b", { ports: 7 })],
   };
-  const { feed, seen } = await serve(t, (_, response) => void response.end(JSON.stringify(list)));
+  const { feed, requests } = await serve(t, (_, response) => void response.end(JSON.stringify(list)));
   const { slices, revision } = await feed.list(signal);
   assert.deepEqual([slices.map(({ metadata }) => metadata.name), revision], [["a"], "42"]);
   writeFileSync(join(authority.directory, "token"), "secret-2\n");
   await feed.list(signal);
   assert.deepEqual(
-    seen.map(({ headers }) => headers.authorization),
+    requests.map(({ headers }) => headers.authorization),
     ["Bearer secret-1", "Bearer secret-2"],
   );
   assert.equal(
-    seen[0]?.url,
+    requests[0]?.url,
     "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=kubernetes.io%2Fservice-name%3Dcalico-typha&limit=500",
   );
 });
 
-test("sliceFeed() follows what changes, line by line, until the server ends it", async (t) => {
+test("sliceFeed() yields watch events until the server ends the watch", async (t) => {
   const events = [
     { type: "ADDED", object: sliceNamed("a") },
     { type: "BOOKMARK", object: { metadata: { resourceVersion: "8" } } },
@@ -91,29 +91,29 @@ test("sliceFeed() follows what changes, line by line, until the server ends it",
     { type: "DELETED", object: sliceNamed("a") },
   ];
   const text = events.map((event) => `${JSON.stringify(event)}\n`).join("");
-  const { feed, seen } = await serve(t, (_, response) => {
+  const { feed, requests } = await serve(t, (_, response) => {
     response.write(text.slice(0, 70));
     response.end(text.slice(70));
   });
-  const found = await all(feed);
+  const received = await collectEvents(feed);
   assert.deepEqual(
-    found.map((event) => (event.type === "set" ? event.slice.metadata.name : `-${event.name}`)),
+    received.map((event) => (event.type === "set" ? event.slice.metadata.name : `-${event.name}`)),
     ["a", "b", "-a"],
   );
-  assert.match(seen[0]?.url ?? "", /&watch=true&allowWatchBookmarks=true&timeoutSeconds=300&resourceVersion=7$/);
+  assert.match(requests[0]?.url ?? "", /&watch=true&allowWatchBookmarks=true&timeoutSeconds=300&resourceVersion=7$/);
 });
 
-test("sliceFeed() fails with what the server says", async (t) => {
+test("sliceFeed() rejects with the API server's error message", async (t) => {
   const expired = { type: "ERROR", object: { kind: "Status", code: 410, message: "too old resource version" } };
   const { feed } = await serve(t, ({ url }, response) => {
     if (url?.includes("watch") === true) response.end(`${JSON.stringify(expired)}\n`);
     else response.writeHead(403).end(JSON.stringify({ kind: "Status", message: "endpointslices is forbidden" }));
   });
   await assert.rejects(feed.list(signal), /endpointslices is forbidden/);
-  await assert.rejects(all(feed), /too old resource version/);
+  await assert.rejects(collectEvents(feed), /too old resource version/);
 });
 
-test("sliceFeed() gives a watch up that is silent for longer than the server lets one live", async (t) => {
+test("sliceFeed() ends a watch that is idle for longer than the server-side timeout", async (t) => {
   const event = JSON.stringify({ type: "ADDED", object: sliceNamed("a") });
   const { feed, clock } = await serve(t, (_, response) => void response.write(`${event}\n`));
   const watch = feed.watch("7", signal)[Symbol.asyncIterator]();
@@ -125,7 +125,7 @@ test("sliceFeed() gives a watch up that is silent for longer than the server let
   assert.equal(clock.pending, 0);
 });
 
-test("sliceFeed() fails where the pod has no account, and does not trust another CA", async (t) => {
+test("sliceFeed() fails with an untrusted CA or missing ServiceAccount credentials", async (t) => {
   const { feed } = await serve(t, (_, response) => void response.end("{}"));
   const foreign = new CertificateAuthority("foreign");
   writeFileSync(join(authority.directory, "ca.crt"), foreign.ca);

@@ -1,18 +1,18 @@
 import type { EndpointSliceResource } from "@bulrush/model";
 import type { ServerAddress } from "../server-address.ts";
 
-/** kubernetes.io: the label of the slices of a Service. */
+/** The well-known label that links an EndpointSlice to its Service. */
 const SERVICE_LABEL = "kubernetes.io/service-name";
 
 /**
- * The ready endpoints of a Service, each once. An endpoint that says nothing of its readiness counts as ready
- * (discovery.k8s.io/v1: EndpointConditions). A slice of another Service, or without the port, counts for nothing.
+ * Returns the distinct ready endpoints of a Service. Unknown readiness counts as ready, as discovery.k8s.io/v1
+ * EndpointConditions specifies. Ignores slices that belong to another Service or lack the named port.
  */
 export function sliceServers(
   slices: Iterable<EndpointSliceResource>,
   { serviceName, portName }: { readonly serviceName: string; readonly portName: string },
 ): readonly ServerAddress[] {
-  const found = new Map<string, ServerAddress>();
+  const servers = new Map<string, ServerAddress>();
   for (const { metadata, endpoints, ports } of slices) {
     if (metadata.labels?.[SERVICE_LABEL] !== serviceName) continue;
     const port = ports?.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
@@ -20,8 +20,8 @@ export function sliceServers(
     for (const { addresses = [], conditions = {}, nodeName } of endpoints ?? []) {
       if (conditions.ready === false) continue;
       for (const host of addresses)
-        found.set(`${host} ${port}`, { host, port, ...(nodeName !== undefined && { nodeName }) });
+        servers.set(`${host} ${port}`, { host, port, ...(nodeName !== undefined && { nodeName }) });
     }
   }
-  return [...found.values()];
+  return [...servers.values()];
 }

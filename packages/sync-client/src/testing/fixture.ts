@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import type { KV, ServerMessage, Welcome } from "@bulrush/proto";
 import { ManualClock, waitFor } from "@bulrush/testkit";
 import { createSyncClient } from "../client.ts";
-import type { HeldState, SyncClient, SyncClientOptions } from "../options.ts";
+import type { RestoredState, SyncClient, SyncClientOptions } from "../options.ts";
 import type { ServerAddress } from "../server-address.ts";
 import { Recorder } from "./recorder.ts";
 import type { Peer, ScriptedServer } from "./scripted-server.ts";
 
-/** For tests: a client with a clock that stands still and callbacks that write down. */
+/** A test client with a manual clock and callbacks that record their calls. */
 export interface Fixture {
   readonly client: SyncClient;
   readonly clock: ManualClock;
@@ -16,8 +16,8 @@ export interface Fixture {
 
 export function startClient(
   servers: readonly ServerAddress[],
-  more: Partial<SyncClientOptions> = {},
-  held?: HeldState,
+  overrides: Partial<SyncClientOptions> = {},
+  restored?: RestoredState,
 ): Fixture {
   const clock = new ManualClock(1_000_000);
   const recorder = new Recorder();
@@ -29,33 +29,33 @@ export function startClient(
     callbacks: recorder,
     clock,
     random: () => 0.5,
-    ...more,
+    ...overrides,
   });
-  if (held !== undefined) client.hold(held);
+  if (restored !== undefined) client.restore(restored);
   client.start();
   return { client, clock, recorder };
 }
 
 /**
- * Waits until the client waits, and lets exactly that delay pass, in steps of 25 ms. Returns the delay. No time passes
- * while a socket is at work: that would be a time-out.
+ * Waits for the client to back off, then advances the clock in 25 ms steps until the backoff ends. Returns the elapsed
+ * milliseconds. The clock does not advance during socket I/O, which could trigger a timeout.
  */
-export async function waitOut({ client, clock }: Fixture): Promise<number> {
-  await waitFor("the client waits", () => client.state().phase === "waiting");
+export async function skipBackoff({ client, clock }: Fixture): Promise<number> {
+  await waitFor("the client backs off", () => client.state().phase === "waiting");
   const startMs = clock.nowMs();
   const { failures } = client.state().counts;
-  // A dial that fails at once may be over before this looks again.
+  // Also check the failure count, because a dial can start and fail between two checks of the phase.
   while (client.state().phase === "waiting" && client.state().counts.failures === failures) await clock.advance(25);
   return clock.nowMs() - startMs;
 }
 
-/** Waits for the loss of the connection, lets the delay pass, and takes the next connection. */
-export async function reaccept(fixture: Fixture, server: ScriptedServer): Promise<Peer> {
-  await waitOut(fixture);
+/** Waits for a disconnect, skips the backoff and accepts the client's next connection. */
+export async function acceptReconnect(fixture: Fixture, server: ScriptedServer): Promise<Peer> {
+  await skipBackoff(fixture);
   return await server.accept();
 }
 
-export function welcome(more: Partial<Welcome> = {}): Welcome {
+export function welcome(overrides: Partial<Welcome> = {}): Welcome {
   return {
     type: "welcome",
     version: 1,
@@ -65,17 +65,17 @@ export function welcome(more: Partial<Welcome> = {}): Welcome {
     sequence: 10,
     connectionId: "k",
     serverName: "typha-1",
-    ...more,
+    ...overrides,
   };
 }
 
-/** A configuration key of this name; the value is its text. */
+/** Returns a KV for the global configuration key `name`. */
 export function kv(name: string, value: unknown = "1"): KV {
   return { path: `/calico/v1/config/${name}`, value, revision: "r", updateType: "unknown" };
 }
 
-/** A key that is gone. */
-export function gone(name: string): KV {
+/** Returns a KV that deletes the global configuration key `name`. */
+export function deletedKV(name: string): KV {
   return { ...kv(name), value: undefined };
 }
 

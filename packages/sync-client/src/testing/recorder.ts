@@ -1,12 +1,12 @@
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { SyncClientCallbacks } from "../options.ts";
 
-/** For tests: callbacks that write down what they get, in short form: `+path` new, `~path` updated, `-path` deleted. */
+/** Test callbacks that record each call as a short string: `+name` (new), `~name` (updated) or `-name` (deleted). */
 export class Recorder implements SyncClientCallbacks {
   readonly calls: string[] = [];
   readonly state: Map<string, unknown> = new Map();
   sequence = 0;
-  /** While set, every call waits for it. */
+  /** While set, every callback returns this promise, which simulates a slow consumer. */
   gate: Promise<void> | undefined;
 
   onStatusUpdated(status: SyncStatus): void | Promise<void> {
@@ -31,7 +31,7 @@ export class Recorder implements SyncClientCallbacks {
     return this.gate;
   }
 
-  /** What came since the last call. */
+  /** Returns and clears the recorded calls. */
   take(): string[] {
     return this.calls.splice(0);
   }

@@ -19,13 +19,13 @@ export interface ServerTLS {
   readonly key: Buffer;
 }
 
-/** What does not come in this time does not come: no test waits so long, on a busy machine neither. */
-const LIMIT_MS = 60_000;
+/** The deadline for an expected connection or message, generous enough for a busy machine. */
+const TIMEOUT_MS = 60_000;
 
-/** For tests: a sync server that does what it is told, over a real websocket. */
+/** A sync server over a real WebSocket that sends only the messages that the test specifies. */
 export class ScriptedServer {
   readonly #server: HttpServer;
-  readonly #connections = new Mailbox<Peer>();
+  readonly #connections = new AsyncQueue<Peer>();
   readonly #sockets = new Set<Socket>();
   accepted = 0;
 
@@ -37,12 +37,12 @@ export class ScriptedServer {
       this.accepted++;
       this.#connections.put(new Peer(websocket, request.socket));
     });
-    const keep = (socket: Socket): void => {
+    const track = (socket: Socket): void => {
       this.#sockets.add(socket);
       socket.on("close", () => this.#sockets.delete(socket));
       socket.on("error", () => undefined);
     };
-    server.on("connection", keep);
+    server.on("connection", track);
     server.on("tlsClientError", () => undefined);
   }
 
@@ -60,7 +60,7 @@ export class ScriptedServer {
     return { host: "127.0.0.1", port: (this.#server.address() as AddressInfo).port };
   }
 
-  /** The next connection, in order of arrival. */
+  /** Resolves with the next connection, in order of arrival. */
   accept(): Promise<Peer> {
     return this.#connections.take("a connection");
   }
@@ -75,8 +75,8 @@ export class ScriptedServer {
 export class Peer {
   readonly websocket: WebSocket;
   readonly socket: Socket;
-  readonly #messages = new Mailbox<ClientMessage>();
-  /** Resolves with the close code. */
+  readonly #messages = new AsyncQueue<ClientMessage>();
+  /** Resolves with the WebSocket close code when the connection closes. */
   readonly closed: Promise<number>;
 
   constructor(websocket: WebSocket, socket: Socket) {
@@ -89,36 +89,36 @@ export class Peer {
     });
   }
 
-  /** The next message, which must be of this type. */
+  /** Resolves with the client's next message and asserts its type. */
   async next<Type extends ClientMessage["type"]>(type: Type): Promise<ClientMessage & { type: Type }> {
-    const message = await this.#messages.take(`a message ${type}`);
+    const message = await this.#messages.take(`a message of type ${type}`);
     assert.equal(message.type, type);
     return message as ClientMessage & { type: Type };
   }
 
-  /** As a server sends: the shared frame straight to the socket. */
+  /** Writes framed messages directly to the socket, as Typha does. */
   send(...messages: readonly ServerMessage[]): void {
     for (const message of messages) this.socket.write(frameMessage(message));
   }
 }
 
-/** Things that come, and those who wait for them. */
-class Mailbox<T> {
+/** A FIFO queue whose `take` waits for the next item. */
+class AsyncQueue<T> {
   readonly #items: T[] = [];
-  readonly #waiting: ((item: T) => void)[] = [];
+  readonly #waiters: ((item: T) => void)[] = [];
 
   put(item: T): void {
-    const waiting = this.#waiting.shift();
-    if (waiting === undefined) this.#items.push(item);
-    else waiting(item);
+    const waiter = this.#waiters.shift();
+    if (waiter === undefined) this.#items.push(item);
+    else waiter(item);
   }
 
-  take(what: string): Promise<T> {
+  take(description: string): Promise<T> {
     const item = this.#items.shift();
     if (item !== undefined) return Promise.resolve(item);
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error(`Waited in vain for ${what}`)), LIMIT_MS);
-      this.#waiting.push((arrived) => {
+      const timer = setTimeout(() => reject(new Error(`Timed out waiting for ${description}`)), TIMEOUT_MS);
+      this.#waiters.push((arrived) => {
         clearTimeout(timer);
         resolve(arrived);
       });

@@ -2,30 +2,30 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { messageOf } from "@bulrush/base";
 
-/** Whose files or certificate a finding is about. */
+/** The side of the connection whose files or certificate a finding describes. */
 export type TLSSide = "client" | "server";
 
-/** One rule that was looked at. */
+/** The result of one TLS check. */
 export interface TLSFinding {
   readonly side: TLSSide;
-  /** What is asked for, in short: "key fits certificate". */
+  /** The name of the check, such as "key matches certificate". */
   readonly rule: string;
   readonly ok: boolean;
-  /** What was found, with names and dates. */
+  /** An explanation of the result, including relevant names and dates. */
   readonly detail: string;
-  /** ISO 8601: the dates of the certificate that this is about. */
+  /** The validity period of the checked certificate, in ISO 8601 format. */
   readonly validFrom?: string;
   readonly validTo?: string;
 }
 
-/** The paths, as the settings name them. */
+/** The configured paths of the PEM files. */
 export interface TLSFiles {
   readonly caFile: string;
   readonly certFile: string;
   readonly keyFile: string;
 }
 
-/** What was read, as far as it can be used. */
+/** The results of checking TLS files, with the certificates that could be parsed. */
 export interface InspectedFiles {
   readonly findings: readonly TLSFinding[];
   readonly certificate: X509Certificate | undefined;
@@ -33,45 +33,50 @@ export interface InspectedFiles {
   readonly authorities: readonly X509Certificate[];
 }
 
-/** RFC 5280 section 4.2.1.12: what a certificate may be used for. */
+/** The extended key usage that each side requires (RFC 5280 section 4.2.1.12). */
 const PURPOSES: Readonly<Record<TLSSide, { readonly oid: string; readonly name: string }>> = {
   server: { oid: "1.3.6.1.5.5.7.3.1", name: "TLS server (serverAuth)" },
   client: { oid: "1.3.6.1.5.5.7.3.2", name: "TLS client (clientAuth)" },
 };
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** Looks at the files of one side, without any connection: readable, of one another, in their dates. */
+/** Checks one side's TLS files offline: readability, key match, validity period, extended key usage and CA chain. */
 export async function inspectFiles(side: TLSSide, files: TLSFiles, nowMs: number): Promise<InspectedFiles> {
   const findings: TLSFinding[] = [];
-  const find = (rule: string, ok: boolean, detail: string): void => void findings.push({ side, rule, ok, detail });
-  const read = async <T>(what: string, file: string, parse: (text: string) => T): Promise<T | undefined> => {
+  const addFinding = (rule: string, ok: boolean, detail: string): void =>
+    void findings.push({ side, rule, ok, detail });
+  const read = async <T>(label: string, file: string, parse: (text: string) => T): Promise<T | undefined> => {
     try {
       const parsed = parse(await readFile(file, "utf8"));
-      find(`${what} can be read`, true, file);
+      addFinding(`${label} can be read`, true, file);
       return parsed;
     } catch (error) {
-      find(`${what} can be read`, false, `${file}: ${messageOf(error)}`);
+      addFinding(`${label} can be read`, false, `${file}: ${messageOf(error)}`);
       return undefined;
     }
   };
   const authorities = (await read("CA file", files.caFile, readCertificates)) ?? [];
   const chain = await read("certificate", files.certFile, readCertificates);
   const key = await read<KeyObject>("key", files.keyFile, (text) => createPrivateKey(text));
-  const [certificate, ...between] = chain ?? [];
+  const [certificate, ...intermediates] = chain ?? [];
   if (certificate !== undefined && key !== undefined) {
-    const fits = certificate.checkPrivateKey(key);
-    find("key fits certificate", fits, `${files.keyFile} ${fits ? "is" : "is not"} the key of ${files.certFile}`);
+    const matches = certificate.checkPrivateKey(key);
+    addFinding(
+      "key matches certificate",
+      matches,
+      `${files.keyFile} ${matches ? "is" : "is not"} the key of ${files.certFile}`,
+    );
   }
-  for (const authority of authorities) findings.push(datesOf(side, "CA", authority, nowMs));
+  for (const authority of authorities) findings.push(checkValidity(side, "CA", authority, nowMs));
   if (certificate !== undefined) {
-    findings.push(datesOf(side, "certificate", certificate, nowMs), purposeOf(side, certificate));
-    if (authorities.length > 0) findings.push(chainOf(side, certificate, [...between, ...authorities]));
+    findings.push(checkValidity(side, "certificate", certificate, nowMs), checkKeyUsage(side, certificate));
+    if (authorities.length > 0) findings.push(checkChain(side, certificate, [...intermediates, ...authorities]));
   }
   return { findings, certificate, authorities };
 }
 
-/** Whether now is within the dates of a certificate. */
-export function datesOf(side: TLSSide, what: string, certificate: X509Certificate, nowMs: number): TLSFinding {
+/** Checks that `nowMs` is within a certificate's validity period. */
+export function checkValidity(side: TLSSide, label: string, certificate: X509Certificate, nowMs: number): TLSFinding {
   const [fromMs, toMs] = [Date.parse(certificate.validFrom), Date.parse(certificate.validTo)];
   const [validFrom, validTo] = [fromMs, toMs].map((ms) => new Date(ms).toISOString()) as [string, string];
   const days = Math.floor((toMs - nowMs) / 86_400_000);
@@ -81,10 +86,10 @@ export function datesOf(side: TLSSide, what: string, certificate: X509Certificat
       : nowMs > toMs
         ? `expired at ${validTo}`
         : `valid until ${validTo} (${days} days)`;
-  const name = nameOf(certificate);
+  const name = subjectOf(certificate);
   return {
     side,
-    rule: `${what} is in its dates`,
+    rule: `${label} is within its validity period`,
     ok: nowMs >= fromMs && nowMs <= toMs,
     detail: `${name}: ${detail}`,
     validFrom,
@@ -92,36 +97,41 @@ export function datesOf(side: TLSSide, what: string, certificate: X509Certificat
   };
 }
 
-/** Whether the certificate of a side goes up to one of these. */
-export function chainOf(side: TLSSide, certificate: X509Certificate, issuers: readonly X509Certificate[]): TLSFinding {
+/** Checks that a certificate chains to a CA in `issuers`. */
+export function checkChain(
+  side: TLSSide,
+  certificate: X509Certificate,
+  issuers: readonly X509Certificate[],
+): TLSFinding {
   const rule = "certificate chains to the CA";
-  let at = certificate;
+  let current = certificate;
   for (let depth = 0; depth < 8; depth++) {
-    const issuer = issuers.find((one) => at.checkIssued(one) && at.verify(one.publicKey));
+    const issuer = issuers.find((candidate) => current.checkIssued(candidate) && current.verify(candidate.publicKey));
     if (issuer === undefined) {
-      const known = issuers.map(nameOf).join("; ");
-      const detail = `${nameOf(at)} was issued by ${oneLine(at.issuer)}, which is not among: ${known}`;
+      const issuerNames = issuers.map(subjectOf).join("; ");
+      const detail = `${subjectOf(current)} was issued by ${oneLine(current.issuer)}, which is not among: ${issuerNames}`;
       return { side, rule, ok: false, detail };
     }
-    if (issuer.ca || issuer.raw.equals(at.raw)) return { side, rule, ok: true, detail: `issued by ${nameOf(issuer)}` };
-    at = issuer;
+    if (issuer.ca || issuer.raw.equals(current.raw))
+      return { side, rule, ok: true, detail: `issued by ${subjectOf(issuer)}` };
+    current = issuer;
   }
   return { side, rule, ok: false, detail: "the chain has more than 8 certificates" };
 }
 
-/** Whether the certificate may be used on this side. One that names no purposes may be used for all. */
-export function purposeOf(side: TLSSide, certificate: X509Certificate): TLSFinding {
+/** Checks that the extended key usage allows this side's role. A certificate without the extension allows any role. */
+export function checkKeyUsage(side: TLSSide, certificate: X509Certificate): TLSFinding {
   const { oid, name } = PURPOSES[side];
-  // The types promise an array; a certificate without the extension has none.
+  // Despite its declared type, `keyUsage` is undefined if the certificate lacks the extension.
   const purposes = certificate.keyUsage as readonly string[] | undefined;
   const ok = purposes === undefined || purposes.includes(oid);
   const detail =
-    purposes === undefined ? "no purposes are named: all are allowed" : ok ? name : `${name} is not among its purposes`;
-  return { side, rule: "certificate is for this side", ok, detail };
+    purposes === undefined ? "no extended key usage restriction" : ok ? name : `extended key usage lacks ${name}`;
+  return { side, rule: "certificate has the required key usage", ok, detail };
 }
 
-/** The subject in one line. */
-export function nameOf(certificate: X509Certificate): string {
+/** Returns the certificate's subject on a single line. */
+export function subjectOf(certificate: X509Certificate): string {
   return oneLine(certificate.subject);
 }
 
@@ -130,7 +140,7 @@ function oneLine(name: string): string {
 }
 
 function readCertificates(text: string): readonly X509Certificate[] {
-  const found = text.match(PEM) ?? [];
-  if (found.length === 0) throw new Error("it has no certificate in PEM form");
-  return found.map((pem) => new X509Certificate(pem));
+  const blocks = text.match(PEM) ?? [];
+  if (blocks.length === 0) throw new Error("no PEM certificate found");
+  return blocks.map((pem) => new X509Certificate(pem));
 }

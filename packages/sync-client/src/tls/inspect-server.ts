@@ -7,40 +7,40 @@ import { Connection } from "../connection.ts";
 import { SyncClientError } from "../errors.ts";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import type { TLSMaterial } from "../tls.ts";
-import { datesOf, nameOf, purposeOf, type TLSFinding, type TLSSide } from "./inspect-files.ts";
+import { checkValidity, subjectOf, checkKeyUsage, type TLSFinding, type TLSSide } from "./inspect-files.ts";
 
-/** Whom to dial, with what, and for how long. */
+/** The server address, client credentials and timeouts for {@link inspectServer}. */
 export interface InspectOptions {
   readonly address: ServerAddress;
   readonly tls: TLSMaterial;
   readonly clock: Clock;
-  /** For each step. Default 10,000. */
+  /** The timeout for each connection step. Defaults to 10 s. */
   readonly timeoutMs?: number;
-  /** A server that would refuse us says so at once; who is not refused for this long is accepted. Default 1,000. */
+  /** How long to wait for a reject before assuming that the client certificate was accepted. Defaults to 1 s. */
   readonly silenceMs?: number;
 }
 
 /**
- * Dials a server and says of each rule whether it holds: what is wrong with the server's certificate, and whether the
- * server takes ours. No stream is begun. Never rejects.
+ * Connects to a server, checks its certificate, and checks that it accepts the client certificate. Does not start a
+ * sync stream. Reports failures as findings and never rejects.
  */
 export async function inspectServer(options: InspectOptions): Promise<readonly TLSFinding[]> {
   const { address, tls, clock } = options;
-  const where = formatServerAddress(address);
-  let seen: Seen;
+  const serverAddress = formatServerAddress(address);
+  let handshake: HandshakeResult;
   try {
-    seen = await look(options);
+    handshake = await fetchCertificate(options);
   } catch (error) {
-    return [{ side: "server", rule: "TLS handshake", ok: false, detail: `${where}: ${messageOf(error)}` }];
+    return [{ side: "server", rule: "TLS handshake", ok: false, detail: `${serverAddress}: ${messageOf(error)}` }];
   }
-  const { certificate, problem } = seen;
+  const { certificate, problem } = handshake;
   const findings: TLSFinding[] = [
-    { side: "server", rule: "TLS handshake", ok: true, detail: `${where} shows ${nameOf(certificate)}` },
-    datesOf("server", "certificate", certificate, clock.nowMs()),
-    purposeOf("server", certificate),
+    { side: "server", rule: "TLS handshake", ok: true, detail: `${serverAddress} presented ${subjectOf(certificate)}` },
+    checkValidity("server", "certificate", certificate, clock.nowMs()),
+    checkKeyUsage("server", certificate),
     {
       side: "server",
-      rule: "certificate chains to our CA",
+      rule: "certificate chains to the trusted CA",
       ok: problem === undefined,
       detail: problem ?? `issued by ${certificate.issuer.replaceAll("\n", ", ")}`,
     },
@@ -49,31 +49,31 @@ export async function inspectServer(options: InspectOptions): Promise<readonly T
       ...(tls.serverURISAN !== undefined && { uri: tls.serverURISAN }),
     }),
   ];
-  if (findings.every(({ ok }) => ok)) findings.push(await askAcceptance(options));
+  if (findings.every(({ ok }) => ok)) findings.push(await checkClientAccepted(options));
   return findings;
 }
 
-/** Whether a certificate has the name that the other side requires. */
+/** Checks that a certificate has the common name or URI SAN that the other side requires. */
 export function identityFinding(side: TLSSide, certificate: X509Certificate, rule: IdentityRule): TLSFinding {
   const identity = identityOf(certificate);
   const problem = checkIdentity(identity, rule);
   const names = [...(identity.commonName === undefined ? [] : [identity.commonName]), ...identity.uris];
   return {
     side,
-    rule: "certificate has the name required",
+    rule: "certificate has the required identity",
     ok: problem === undefined,
     detail: problem ?? names.join(", "),
   };
 }
 
-interface Seen {
+interface HandshakeResult {
   readonly certificate: X509Certificate;
-  /** OpenSSL's word on the chain. */
+  /** OpenSSL's chain verification error, if any. */
   readonly problem: string | undefined;
 }
 
-/** The handshake as a look: whatever certificate the server has is taken. */
-function look({ address, tls, clock, timeoutMs = 10_000 }: InspectOptions): Promise<Seen> {
+/** Performs a TLS handshake that accepts any server certificate, so that an invalid certificate can be inspected. */
+function fetchCertificate({ address, tls, clock, timeoutMs = 10_000 }: InspectOptions): Promise<HandshakeResult> {
   return new Promise((resolve, reject) => {
     const { host, port } = address;
     const servername = isIP(host) === 0 ? host : "";
@@ -89,7 +89,7 @@ function look({ address, tls, clock, timeoutMs = 10_000 }: InspectOptions): Prom
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     });
-    const cancel = clock.after(timeoutMs, () => socket.destroy(new Error(`no answer in ${timeoutMs / 1000} s`)));
+    const cancel = clock.after(timeoutMs, () => socket.destroy(new Error(`timed out after ${timeoutMs / 1000} s`)));
     socket.on("error", (error) => {
       cancel();
       reject(error);
@@ -99,20 +99,23 @@ function look({ address, tls, clock, timeoutMs = 10_000 }: InspectOptions): Prom
       const certificate = socket.getPeerX509Certificate();
       const problem = socket.authorized ? undefined : String(socket.authorizationError);
       socket.destroy();
-      if (certificate === undefined) reject(new Error("the server shows no certificate"));
+      if (certificate === undefined) reject(new Error("the server presented no certificate"));
       else resolve({ certificate, problem });
     });
   });
 }
 
-/** In TLS 1.3 a server looks at our certificate after our part is done: only its words, or its silence, tell. */
-function askAcceptance(options: InspectOptions): Promise<TLSFinding> {
+/**
+ * Checks that the server accepts the client certificate by waiting briefly for a rejection. A completed handshake is
+ * not proof, because a TLS 1.3 server verifies the certificate afterward.
+ */
+function checkClientAccepted(options: InspectOptions): Promise<TLSFinding> {
   const { address, tls, clock, timeoutMs = 10_000, silenceMs = 1000 } = options;
   return new Promise((resolve) => {
     const end = (ok: boolean, detail: string): void => {
       cancel();
       connection.close();
-      resolve({ side: "client", rule: "server accepts our certificate", ok, detail });
+      resolve({ side: "client", rule: "server accepts the client certificate", ok, detail });
     };
     let cancel = (): void => undefined;
     const connection: Connection = new Connection({
@@ -134,7 +137,8 @@ function askAcceptance(options: InspectOptions): Promise<TLSFinding> {
 
 function verdictOf(message: ServerMessage): readonly [boolean, string] {
   if (message.type !== "reject") return [true, message.type];
-  // Other reasons to reject come after the look at the certificate.
-  if (message.code !== "identity") return [true, `accepted, though rejected for another reason: ${message.reason}`];
+  // The server checks identity first, so any other reject code means that it accepted the certificate.
+  if (message.code !== "identity")
+    return [true, `certificate accepted, but the connection was rejected: ${message.reason}`];
   return [false, message.reason];
 }

@@ -9,66 +9,69 @@ import type { TLSMaterial } from "../tls.ts";
 import { inspectFiles, type TLSFinding } from "./inspect-files.ts";
 import { identityFinding, inspectServer } from "./inspect-server.ts";
 
-let ours: CertificateAuthority;
-let foreign: CertificateAuthority;
+let trustedCA: CertificateAuthority;
+let untrustedCA: CertificateAuthority;
 let client: Identity;
 before(() => {
-  ours = new CertificateAuthority("ours");
-  foreign = new CertificateAuthority("foreign");
-  client = ours.issue({ commonName: "typha-client" });
+  trustedCA = new CertificateAuthority("ours");
+  untrustedCA = new CertificateAuthority("foreign");
+  client = trustedCA.issue({ commonName: "typha-client" });
 });
 
-/** What does not hold, as "side rule: detail". */
-function wrong(findings: readonly TLSFinding[]): string[] {
+/** Formats the failed checks as "side rule: detail". */
+function formatFailures(findings: readonly TLSFinding[]): string[] {
   return findings.filter(({ ok }) => !ok).map(({ side, rule, detail }) => `${side} ${rule}: ${detail}`);
 }
 
-test("inspectFiles() finds nothing wrong with good files, and says until when they are good", async () => {
-  const files = { caFile: ours.caFile, certFile: client.certFile, keyFile: client.keyFile };
+test("inspectFiles() passes valid files and reports their expiration date", async () => {
+  const files = { caFile: trustedCA.caFile, certFile: client.certFile, keyFile: client.keyFile };
   const { findings, certificate } = await inspectFiles("client", files, Date.now());
-  assert.deepEqual(wrong(findings), []);
+  assert.deepEqual(formatFailures(findings), []);
   assert.match(certificate?.subject ?? "", /CN=typha-client/);
-  const dates = findings.find(({ rule }) => rule === "certificate is in its dates");
+  const dates = findings.find(({ rule }) => rule === "certificate is within its validity period");
   assert.ok(Date.parse(dates?.validTo ?? "") > Date.now());
   assert.match(dates?.detail ?? "", /CN=typha-client: valid until 20.*Z \([01] days\)/);
 });
 
-test("inspectFiles() names the file, the rule and the date of what is wrong", async () => {
-  const expired = ours.issue({ commonName: "old", isExpired: true });
-  const other = foreign.issue({ commonName: "stranger" });
-  const empty = join(ours.directory, "empty.pem");
+test("inspectFiles() reports the check and the file or date for each failure", async () => {
+  const expired = trustedCA.issue({ commonName: "old", isExpired: true });
+  const other = untrustedCA.issue({ commonName: "untrusted" });
+  const empty = join(trustedCA.directory, "empty.pem");
   writeFileSync(empty, "nothing\n");
-  const rows: readonly [caFile: string, certFile: string, keyFile: string, want: readonly RegExp[]][] = [
+  const cases: readonly [caFile: string, certFile: string, keyFile: string, expected: readonly RegExp[]][] = [
     [
-      ours.caFile,
+      trustedCA.caFile,
       expired.certFile,
       expired.keyFile,
-      [/^server certificate is in its dates: .*CN=old: expired at 20.*Z$/],
+      [/^server certificate is within its validity period: .*CN=old: expired at 20.*Z$/],
     ],
     [
-      ours.caFile,
+      trustedCA.caFile,
       client.certFile,
       expired.keyFile,
-      [/^server key fits certificate: .*leaf-\d+\.key is not the key of /],
+      [/^server key matches certificate: .*leaf-\d+\.key is not the key of /],
     ],
     [
-      ours.caFile,
+      trustedCA.caFile,
       other.certFile,
       other.keyFile,
-      [/certificate chains to the CA: .*stranger was issued by CN=foreign, which is not among: CN=ours/],
+      [/certificate chains to the CA: .*untrusted was issued by CN=foreign, which is not among: CN=ours/],
     ],
-    [empty, client.certFile, client.keyFile, [/CA file can be read: .*empty\.pem: it has no certificate in PEM form/]],
-    [ours.caFile, client.certFile, `${client.keyFile}.gone`, [/key can be read: .*\.gone: ENOENT/]],
+    [empty, client.certFile, client.keyFile, [/CA file can be read: .*empty\.pem: no PEM certificate found/]],
+    [trustedCA.caFile, client.certFile, `${client.keyFile}.missing`, [/key can be read: .*\.missing: ENOENT/]],
   ];
-  for (const [caFile, certFile, keyFile, want] of rows) {
+  for (const [caFile, certFile, keyFile, expected] of cases) {
     const { findings } = await inspectFiles("server", { caFile, certFile, keyFile }, Date.now());
-    const found = wrong(findings);
-    assert.equal(found.length, want.length, found.join("\n"));
-    for (const [index, pattern] of want.entries()) assert.match(found[index] ?? "", pattern);
+    const found = formatFailures(findings);
+    assert.equal(found.length, expected.length, found.join("\n"));
+    for (const [index, pattern] of expected.entries()) assert.match(found[index] ?? "", pattern);
   }
-  const files = { caFile: ours.caFile, certFile: client.certFile, keyFile: client.keyFile };
+  const files = { caFile: trustedCA.caFile, certFile: client.certFile, keyFile: client.keyFile };
   const early = await inspectFiles("client", files, Date.now() - 30 * 86_400_000);
-  assert.match(wrong(early.findings).join("\n"), /CA is in its dates: CN=ours: not valid before 20/);
+  assert.match(
+    formatFailures(early.findings).join("\n"),
+    /CA is within its validity period: CN=ours: not valid before 20/,
+  );
 });
 
 async function inspect(
@@ -77,68 +80,74 @@ async function inspect(
   tls: Partial<TLSMaterial> = {},
   silenceMs = 30_000,
 ) {
-  const server = await ScriptedServer.start({ ca: ours.ca, cert: pair.cert, key: pair.key });
+  const server = await ScriptedServer.start({ ca: trustedCA.ca, cert: pair.cert, key: pair.key });
   t.after(() => server.close());
-  const material: TLSMaterial = { ca: ours.ca, cert: client.cert, key: client.key, serverCN: "typha-server", ...tls };
+  const material: TLSMaterial = {
+    ca: trustedCA.ca,
+    cert: client.cert,
+    key: client.key,
+    serverCN: "typha-server",
+    ...tls,
+  };
   const clock = systemClock({ keepAlive: true });
   const options = { address: server.address, tls: material, clock, timeoutMs: 60_000, silenceMs };
   return { server, findings: inspectServer(options) };
 }
 
-test("inspectServer() finds nothing wrong with a good server that says nothing against us", async (t) => {
-  const { findings } = await inspect(t, ours.issue({ commonName: "typha-server" }), {}, 1);
+test("inspectServer() passes a valid server that does not reject the client", async (t) => {
+  const { findings } = await inspect(t, trustedCA.issue({ commonName: "typha-server" }), {}, 1);
   const all = await findings;
-  assert.deepEqual(wrong(all), []);
-  assert.equal(all.at(-1)?.rule, "server accepts our certificate");
+  assert.deepEqual(formatFailures(all), []);
+  assert.equal(all.at(-1)?.rule, "server accepts the client certificate");
 });
 
-test("inspectServer() tells what is wrong with the server's certificate", async (t) => {
-  const rows: readonly [pair: Identity, tls: Partial<TLSMaterial>, want: RegExp][] = [
+test("inspectServer() reports problems with the server certificate", async (t) => {
+  const cases: readonly [pair: Identity, tls: Partial<TLSMaterial>, expected: RegExp][] = [
     [
-      ours.issue({ commonName: "other" }),
+      trustedCA.issue({ commonName: "other" }),
       {},
-      /^server certificate has the name required: .*"other", required is "typha-server"/,
+      /^server certificate has the required identity: .*"other", expected "typha-server"/,
     ],
-    [foreign.issue({ commonName: "typha-server" }), {}, /^server certificate chains to our CA: UNABLE_TO/],
+    [untrustedCA.issue({ commonName: "typha-server" }), {}, /^server certificate chains to the trusted CA: UNABLE_TO/],
     [
-      ours.issue({ commonName: "typha-server", isExpired: true }),
+      trustedCA.issue({ commonName: "typha-server", isExpired: true }),
       {},
-      /^server certificate is in its dates: .*expired at 20/m,
+      /^server certificate is within its validity period: .*expired at 20/m,
     ],
   ];
-  for (const [pair, tls, want] of rows) {
+  for (const [pair, tls, expected] of cases) {
     const { findings } = await inspect(t, pair, tls);
-    assert.match(wrong(await findings).join("\n"), want);
+    assert.match(formatFailures(await findings).join("\n"), expected);
   }
 });
 
-test("inspectServer() tells that the server does not take our certificate, and why", async (t) => {
-  const pair = ours.issue({ commonName: "typha-server" });
-  const polite = await inspect(t, pair);
-  const peer = await polite.server.accept();
+test("inspectServer() reports why the server rejected the client certificate", async (t) => {
+  const pair = trustedCA.issue({ commonName: "typha-server" });
+  const identityRejection = await inspect(t, pair);
+  const peer = await identityRejection.server.accept();
   peer.send({ type: "reject", code: "identity", reason: "Certificate has common name x", retryAfterMs: 0, peers: [] });
-  assert.deepEqual(wrong(await polite.findings), [
-    "client server accepts our certificate: Certificate has common name x",
+  assert.deepEqual(formatFailures(await identityRejection.findings), [
+    "client server accepts the client certificate: Certificate has common name x",
   ]);
-  const stranger = foreign.issue({ commonName: "typha-client" });
-  const rude = await inspect(t, pair, { cert: stranger.cert, key: stranger.key });
+  const untrustedClient = untrustedCA.issue({ commonName: "typha-client" });
+  const handshakeRejection = await inspect(t, pair, { cert: untrustedClient.cert, key: untrustedClient.key });
   assert.match(
-    wrong(await rude.findings).join("\n"),
-    /^client server accepts our certificate: SYNC_CLIENT_TLS_REFUSED|^server TLS handshake/,
+    formatFailures(await handshakeRejection.findings).join("\n"),
+    /^client server accepts the client certificate: SYNC_CLIENT_TLS_REFUSED|^server TLS handshake/,
   );
 });
 
-test("inspectServer() says that nobody answers", async () => {
+test("inspectServer() reports a refused connection", async () => {
   const address = { host: "127.0.0.1", port: 1 };
-  const tls = { ca: ours.ca, cert: client.cert, key: client.key, serverCN: "x" };
-  const gone = await inspectServer({ address, tls, clock: systemClock({ keepAlive: true }) });
-  assert.match(wrong(gone).join("\n"), /^server TLS handshake: 127.*ECONNREFUSED/);
+  const tls = { ca: trustedCA.ca, cert: client.cert, key: client.key, serverCN: "x" };
+  const findings = await inspectServer({ address, tls, clock: systemClock({ keepAlive: true }) });
+  assert.match(formatFailures(findings).join("\n"), /^server TLS handshake: 127.*ECONNREFUSED/);
 });
 
-test("identityFinding() is the rule of the protocol", async () => {
-  const files = { caFile: ours.caFile, certFile: client.certFile, keyFile: client.keyFile };
+test("identityFinding() applies the protocol's identity rule", async () => {
+  const files = { caFile: trustedCA.caFile, certFile: client.certFile, keyFile: client.keyFile };
   const { certificate } = await inspectFiles("client", files, Date.now());
   assert.ok(certificate);
   assert.equal(identityFinding("client", certificate, { commonName: "typha-client" }).ok, true);
-  assert.match(identityFinding("client", certificate, { uri: "spiffe://x" }).detail, /has no URI, required is/);
+  assert.match(identityFinding("client", certificate, { uri: "spiffe://x" }).detail, /has no URI, expected/);
 });

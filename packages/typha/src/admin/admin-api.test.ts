@@ -26,7 +26,7 @@ const STATUS: StatusView = {
   problems: [],
 };
 
-/** More than one frame of them, with Maps in the values as the cache has them. */
+/** Enough KVs for several frames. The values contain Maps, as real cache values do. */
 const SOME_KVS: readonly KV[] = Array.from({ length: 600 }, (_, i) => ({
   path: `/calico/v1/netset/set-${i}`,
   value: { nets: [`10.0.${i >> 8}.${i & 255}/32`], labels: new Map([["number", String(i)]]) },
@@ -65,12 +65,12 @@ async function serve(options: AdminApiOptions) {
   return { ...server, address: await server.listening };
 }
 
-interface Answer {
+interface JsonResponse {
   readonly code: number;
   readonly body: unknown;
 }
 
-function fetchJson(port: number, path: string, headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
+function fetchJson(port: number, path: string, headers: Readonly<Record<string, string>> = {}): Promise<JsonResponse> {
   return new Promise((resolve, reject) => {
     get({ port, host: "127.0.0.1", path, headers }, (response) => {
       let text = "";
@@ -90,7 +90,7 @@ test("serveAdminApi() serves clients, caches and status as JSON on loopback", as
   await api.close();
 });
 
-test("serveAdminApi() refuses a Host header that is not this machine, as a rebound name would send", async () => {
+test("serveAdminApi() rejects a non-loopback Host header to prevent DNS rebinding", async () => {
   const api = await serve(OPTIONS);
   const { port } = api.address;
   assert.equal((await fetchJson(port, "/api/v1/status", { host: `evil.example:${port}` })).code, 403);
@@ -112,7 +112,7 @@ test("proto/openapi.json matches the served document (BULRUSH_REWRITE=1 regenera
   assertGolden(new URL("../../../../proto/openapi.json", import.meta.url), `${JSON.stringify(body, null, 2)}\n`);
 });
 
-test("serveAdminApi() wants a client certificate of the CA elsewhere than on loopback", async () => {
+test("serveAdminApi() requires a trusted client certificate on a non-loopback address", async () => {
   const api = await serve({ ...OPTIONS, host: "0.0.0.0", tls: TLS });
   const status = (tls: ConnectionOptions): Promise<number> =>
     new Promise((resolve, reject) => {
@@ -125,42 +125,45 @@ test("serveAdminApi() wants a client certificate of the CA elsewhere than on loo
   await api.close();
 });
 
-function post(port: number, body: string): Promise<Answer> {
+function post(port: number, body: string): Promise<JsonResponse> {
   return new Promise((resolve, reject) => {
     const headers = { "content-type": "application/json", "content-length": Buffer.byteLength(body) };
-    const asked = request({ port, host: "127.0.0.1", path: "/api/v1/compare", method: "POST", headers }, (response) => {
-      let text = "";
-      response.on("data", (chunk) => (text += String(chunk)));
-      response.on("end", () => resolve({ code: response.statusCode ?? 0, body: JSON.parse(text) }));
-    });
-    asked.on("error", reject);
-    asked.end(body);
+    const outgoing = request(
+      { port, host: "127.0.0.1", path: "/api/v1/compare", method: "POST", headers },
+      (response) => {
+        let text = "";
+        response.on("data", (chunk) => (text += String(chunk)));
+        response.on("end", () => resolve({ code: response.statusCode ?? 0, body: JSON.parse(text) }));
+      },
+    );
+    outgoing.on("error", reject);
+    outgoing.end(body);
   });
 }
 
-test("serveAdminApi() compares KVs with a stream, and says what is wrong with a question", async () => {
+test("serveAdminApi() compares KVs with a cache and rejects invalid requests", async () => {
   const api = await serve(OPTIONS);
   const { port } = api.address;
-  const ask = (syncer: unknown, kvs: unknown): Promise<Answer> => post(port, JSON.stringify({ syncer, kvs }));
-  assert.deepEqual(await ask("felix", [{ path: "/a", hash: "x" }]), {
+  const compare = (syncer: unknown, kvs: unknown): Promise<JsonResponse> => post(port, JSON.stringify({ syncer, kvs }));
+  assert.deepEqual(await compare("felix", [{ path: "/a", hash: "x" }]), {
     code: 200,
     body: { epoch: "e", sequence: 7, status: "in-sync", differing: ["/a"] },
   });
-  assert.equal((await ask("gossip", [])).code, 404);
+  assert.equal((await compare("gossip", [])).code, 404);
   const bad = [undefined, "x", [{ path: "/a" }], [{ path: 1, hash: "x" }], [null]];
-  for (const kvs of bad) assert.equal((await ask("felix", kvs)).code, 400, JSON.stringify(kvs));
-  assert.equal((await ask("felix", Array(10_001).fill({ path: "/a", hash: null }))).code, 400);
-  assert.equal((await ask(7, [])).code, 400);
+  for (const kvs of bad) assert.equal((await compare("felix", kvs)).code, 400, JSON.stringify(kvs));
+  assert.equal((await compare("felix", Array(10_001).fill({ path: "/a", hash: null }))).code, 400);
+  assert.equal((await compare(7, [])).code, 400);
   await api.close();
 });
 
-interface RawAnswer {
+interface RawResponse {
   readonly code: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
 }
 
-function fetchRaw(port: number, path: string): Promise<RawAnswer> {
+function fetchRaw(port: number, path: string): Promise<RawResponse> {
   return new Promise((resolve, reject) => {
     get({ port, host: "127.0.0.1", path }, (response) => {
       const parts: Buffer[] = [];
@@ -172,7 +175,7 @@ function fetchRaw(port: number, path: string): Promise<RawAnswer> {
   });
 }
 
-test("serveAdminApi() gives a stream's snapshot as frames that are not compressed", async () => {
+test("serveAdminApi() returns a snapshot as uncompressed frames", async () => {
   const api = await serve(OPTIONS);
   const { code, headers, body } = await fetchRaw(api.address.port, "/api/v1/snapshot/felix");
   assert.equal(code, 200);
@@ -181,12 +184,12 @@ test("serveAdminApi() gives a stream's snapshot as frames that are not compresse
     ["e", "7", "600"],
   );
   const messages: ServerMessage[] = [];
-  for (let at = 0; at < body.length; ) {
-    const length = body.readUInt32BE(at);
-    const frame = body.subarray(at + 4, at + 4 + length);
-    assert.equal(frame[0], 0, "the codec without compression");
+  for (let offset = 0; offset < body.length; ) {
+    const length = body.readUInt32BE(offset);
+    const frame = body.subarray(offset + 4, offset + 4 + length);
+    assert.equal(frame[0], 0, "the frame is uncompressed");
     messages.push(decodeServerMessage(frame));
-    at += 4 + length;
+    offset += 4 + length;
   }
   const kvs = messages.flatMap((message) => (message.type === "snapshot" ? message.kvs : []));
   assert.deepEqual(kvs, SOME_KVS);
@@ -198,7 +201,7 @@ test("serveAdminApi() gives a stream's snapshot as frames that are not compresse
   await api.close();
 });
 
-/** Far more than the sockets' buffers hold, so that a reader who does not read keeps his place. */
+/** A snapshot far larger than the socket buffers, so that a stalled download stays in progress. */
 const LARGE: SnapshotView = {
   epoch: "e",
   sequence: 1,
@@ -211,17 +214,17 @@ const LARGE: SnapshotView = {
   }),
 };
 
-/** A reader who has the head of the answer, and nothing of its body before it asks. */
+/** Starts a snapshot download and resolves once the headers arrive, without reading the body. */
 function beginSnapshot(port: number): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     get({ port, host: "127.0.0.1", path: "/api/v1/snapshot/felix", agent: false }, (response) =>
-      // Cut is an error to the one who reads.
+      // An aborted download emits an error, which the tests expect.
       resolve(response.on("error", () => {})),
     ).on("error", reject);
   });
 }
 
-test("serveAdminApi() gives two snapshots at a time, and the next when one is read or left", async () => {
+test("serveAdminApi() limits snapshot downloads to two and frees a slot when a client disconnects", async () => {
   const api = await serve({ ...OPTIONS, snapshot: () => LARGE });
   const begin = (): Promise<IncomingMessage> => beginSnapshot(api.address.port);
   const [first, second] = [await begin(), await begin()];
@@ -240,7 +243,7 @@ test("serveAdminApi() gives two snapshots at a time, and the next when one is re
   await api.close();
 });
 
-test("serveAdminApi() cuts readers of a snapshot who do not read, and gives others their places", {
+test("serveAdminApi() aborts stalled snapshot downloads and frees their slots", {
   timeout: 300_000,
 }, async (t) => {
   const api = await serve({ ...OPTIONS, snapshot: () => LARGE, stalledReaderMs: 1000 });
@@ -254,24 +257,24 @@ test("serveAdminApi() cuts readers of a snapshot who do not read, and gives othe
     stalled.map(({ statusCode }) => statusCode),
     [200, 200],
   );
-  // They stay, and their places come free all the same.
-  for (let got: number | undefined; got !== 200; ) {
+  // The download slots must become free even though the stalled clients never disconnect.
+  for (let status: number | undefined; status !== 200; ) {
     const next = await beginSnapshot(port);
-    got = next.statusCode;
+    status = next.statusCode;
     next.destroy();
     await new Promise((resolve) => setImmediate(resolve));
   }
 });
 
-test("serveAdminApi() says what the limit would be, as the server works it out", async () => {
+test("serveAdminApi() forecasts the connection limit and validates the query", async () => {
   const api = await serve(OPTIONS);
-  const ask = (query: string): Promise<Answer> => fetchJson(api.address.port, `/api/v1/forecast?${query}`);
-  // 4 * (1 + floor(1.2 * 1000 / 6)) is 804.
-  const { code, body } = await ask("typhas=7&nodes=1000");
+  const forecast = (query: string): Promise<JsonResponse> => fetchJson(api.address.port, `/api/v1/forecast?${query}`);
+  // The connection limit is 4 * (1 + floor(1.2 * 1000 / 6)) = 804.
+  const { code, body } = await forecast("typhas=7&nodes=1000");
   const { limit, reason, connections, mean } = body as Record<string, unknown>;
   assert.deepEqual([code, limit, reason, connections], [200, 804, "fraction+20%", 4000]);
   assert.equal(Math.round(Number(mean)), 571);
-  assert.equal(((await ask("typhas=3&nodes=1000&lower=5000")).body as { limit: number }).limit, 5000);
+  assert.equal(((await forecast("typhas=3&nodes=1000&lower=5000")).body as { limit: number }).limit, 5000);
   const bad: readonly (readonly [string, RegExp])[] = [
     ["nodes=3", /typhas: required/],
     ["typhas=1&nodes=-3", /nodes: must be an integer from 0/],
@@ -281,18 +284,18 @@ test("serveAdminApi() says what the limit would be, as the server works it out",
     ["typhas=1&typhas=2&nodes=3", /typhas: must be/],
   ];
   for (const [query, message] of bad) {
-    const answer = await ask(query);
-    assert.equal(answer.code, 400, query);
-    assert.match((answer.body as { error: string }).error, message);
+    const response = await forecast(query);
+    assert.equal(response.code, 400, query);
+    assert.match((response.body as { error: string }).error, message);
   }
   await api.close();
 });
 
-test("serveAdminApi() serves the console that it is given, which may load nothing from elsewhere", async (t) => {
-  const none = await serve(OPTIONS);
-  const without = await fetchRaw(none.address.port, "/");
-  assert.deepEqual([without.code, String(without.body).includes("TYPHA_CONSOLEDIR")], [404, true]);
-  await none.close();
+test("serveAdminApi() serves the console with a restrictive Content-Security-Policy", async (t) => {
+  const noConsoleApi = await serve(OPTIONS);
+  const notFound = await fetchRaw(noConsoleApi.address.port, "/");
+  assert.deepEqual([notFound.code, String(notFound.body).includes("TYPHA_CONSOLEDIR")], [404, true]);
+  await noConsoleApi.close();
   const directory = tempDirectory();
   for (const name of ["index.html", "console.css", "console.js", "graph-worker.js"])
     writeFileSync(join(directory, name), `the ${name}`);
@@ -326,7 +329,7 @@ test("serveAdminApi() reloads certificates, unless the new ones are expired or m
   };
   install("server");
   const api = await serve({ ...OPTIONS, host: "0.0.0.0", tls });
-  const shown = (): Promise<string> =>
+  const servedCommonName = (): Promise<string> =>
     new Promise((resolve, reject) => {
       const socket = connect({ port: api.address.port, host: "127.0.0.1", ...clientTls("client-cn") }, () => {
         resolve(String(socket.getPeerCertificate().subject.CN));
@@ -334,13 +337,13 @@ test("serveAdminApi() reloads certificates, unless the new ones are expired or m
       });
       socket.on("error", reject);
     });
-  const before = await shown();
+  const before = await servedCommonName();
   install("client-expired");
-  assert.equal(await shown(), before);
+  assert.equal(await servedCommonName(), before);
   install("client-both");
   writeFileSync(tls.caFile, "malformed");
-  assert.equal(await shown(), before);
+  assert.equal(await servedCommonName(), before);
   install("client-both");
-  assert.notEqual(await shown(), before);
+  assert.notEqual(await servedCommonName(), before);
   await api.close();
 });

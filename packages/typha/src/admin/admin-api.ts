@@ -29,7 +29,7 @@ export interface AdminViews {
 
 export interface AdminApiOptions extends AdminViews {
   readonly host: string;
-  /** 0 for any free port. */
+  /** Port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly tls: SyncTlsSettings | undefined;
   /** Directory of the built console, or empty for none. */
@@ -41,9 +41,9 @@ export interface AdminApiOptions extends AdminViews {
 }
 
 const MAX_CONNECTIONS = 1024;
-/** Each download keeps its snapshot in memory. */
+/** Maximum number of concurrent snapshot downloads. Each download keeps its snapshot in memory. */
 const MAX_SNAPSHOTS = 2;
-/** Fits 10,000 KVs with the longest paths. */
+/** Maximum body size of a compare request. It fits 10,000 KVs with the longest paths. */
 const MAX_COMPARE_BYTES = 24 * 1024 * 1024;
 const LOOPBACK_HOSTS: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "[::1]"]);
 const CONSOLE_HEADERS = {
@@ -94,7 +94,7 @@ function addJsonRoutes(app: HttpApp, views: AdminViews): void {
   app.route({ ...ROUTES.clients, handler: views.clients });
   app.route({ ...ROUTES.caches, handler: views.caches });
   app.route({ ...ROUTES.nodes, handler: views.nodes });
-  // Rarely requested, so its libraries are loaded on demand.
+  // The OpenAPI document is rarely requested, so its libraries are loaded on demand.
   app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });
   app.route({
     ...ROUTES.forecast,

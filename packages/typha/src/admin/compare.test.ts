@@ -11,11 +11,11 @@ const hashOf = (path: string, value: unknown): string =>
   Buffer.from(hashValue(path, value), "latin1").toString("base64");
 
 function emptyCache(): SnapshotCache {
-  const yieldTurn = (): Promise<void> => Promise.resolve();
-  return new SnapshotCache({ syncer: "felix", epoch: "e", nowMs: 0, encodeFrame: encodeText, yieldTurn });
+  const yieldToEventLoop = (): Promise<void> => Promise.resolve();
+  return new SnapshotCache({ syncer: "felix", epoch: "e", nowMs: 0, encodeFrame: encodeText, yieldToEventLoop });
 }
 
-test("compareWith() names what is another, missing, or still there, as of one sequence", () => {
+test("compareWith() lists changed, missing and unexpected keys at one sequence", () => {
   const cache = emptyCache();
   cache.publish({ updates: ["same=1@1", "other=1@1", "there=1@1"].map(settingUpdate), status: "in-sync", nowMs: 1 });
   const kvs = [
@@ -33,35 +33,35 @@ test("compareWith() names what is another, missing, or still there, as of one se
   });
 });
 
-/** A resource as a store gives it back. */
+/** A Node resource as the datastore returns it. */
 const STORED = {
   metadata: { name: "node-a", uid: "u", labels: { rack: "1", zone: "b" } },
   spec: { bgp: { asNumber: 64512 }, addresses: [{ address: "10.0.0.1", type: "InternalIP" }] },
 };
 
-const PARTS: readonly [name: string, includes: unknown, isHeld: boolean][] = [
-  ["some of its fields", { metadata: { name: "node-a" }, spec: { bgp: { asNumber: 64512 } } }, true],
-  ["an item of a list with fewer fields", { spec: { addresses: [{ address: "10.0.0.1" }] } }, true],
-  ["a field that is empty, where there is one", { metadata: { labels: {} } }, true],
-  ["a field that is empty, where there is none", { spec: { orchRefs: [] }, status: null }, true],
-  ["another value", { spec: { bgp: { asNumber: 64513 } } }, false],
-  ["a field that is not there", { spec: { bgp: { routeReflectorClusterID: "1.1.1.1" } } }, false],
-  ["fewer items of a list", { spec: { addresses: [{ address: "10.0.0.1" }, { address: "10.0.0.2" }] } }, false],
-  ["an item where there is none", { spec: { addresses: {}, bgp: [1] } }, false],
-  ["a text in place of a field", { spec: "bgp" }, false],
+const SUBSET_CASES: readonly [name: string, includes: unknown, matches: boolean][] = [
+  ["a subset of the fields", { metadata: { name: "node-a" }, spec: { bgp: { asNumber: 64512 } } }, true],
+  ["a list item with fewer fields", { spec: { addresses: [{ address: "10.0.0.1" }] } }, true],
+  ["an empty object for an existing field", { metadata: { labels: {} } }, true],
+  ["an empty value for an absent field", { spec: { orchRefs: [] }, status: null }, true],
+  ["a different value", { spec: { bgp: { asNumber: 64513 } } }, false],
+  ["an absent field", { spec: { bgp: { routeReflectorClusterID: "1.1.1.1" } } }, false],
+  ["a longer list", { spec: { addresses: [{ address: "10.0.0.1" }, { address: "10.0.0.2" }] } }, false],
+  ["a list in place of an object", { spec: { addresses: {}, bgp: [1] } }, false],
+  ["a string in place of an object", { spec: "bgp" }, false],
 ];
 
-for (const [name, includes, isHeld] of PARTS) {
-  test(`compareWith() ${isHeld ? "finds" : "misses"} ${name} in a resource that is held`, () => {
+for (const [name, includes, matches] of SUBSET_CASES) {
+  test(`compareWith() ${matches ? "matches" : "reports a difference for"} ${name}`, () => {
     const cache = emptyCache();
     const update = { ...settingUpdate("node=1@1"), path: "node", value: STORED } as unknown as Update;
     cache.publish({ updates: [update], status: "in-sync", nowMs: 1 });
-    const question = { syncer: "felix", kvs: [{ path: "node", includes }] };
-    assert.deepEqual(compareWith(cache, question).differing, isHeld ? [] : ["node"]);
+    const request = { syncer: "felix", kvs: [{ path: "node", includes }] };
+    assert.deepEqual(compareWith(cache, request).differing, matches ? [] : ["node"]);
   });
 }
 
-test("compareWith() misses a resource that is not there at all", () => {
+test("compareWith() reports a difference for a missing resource", () => {
   const kvs = [{ path: "node", includes: {} }];
   assert.deepEqual(compareWith(emptyCache(), { syncer: "felix", kvs }).differing, ["node"]);
 });

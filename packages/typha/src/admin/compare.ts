@@ -5,29 +5,31 @@ import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
 /** Lists the requested KVs that differ from the head of the cache. */
 export function compareWith(cache: SnapshotCache, { kvs }: CompareRequest): CompareResponse {
-  const differing = kvs.filter((kv) => !isHeld(cache, kv)).map(({ path }) => path);
+  const differing = kvs.filter((kv) => !matchesCache(cache, kv)).map(({ path }) => path);
   const { sequence, status } = cache.head;
   return { epoch: cache.epoch, sequence, status, differing };
 }
 
-function isHeld(cache: SnapshotCache, kv: ComparedKV): boolean {
-  const held = cache.head.snapshot.get(kv.path);
-  if ("includes" in kv) return held !== undefined && isPartOf(kv.includes, plainValue(held.value as Value));
-  const hash = held === undefined ? null : Buffer.from(hashValue(kv.path, held.value), "latin1").toString("base64");
+function matchesCache(cache: SnapshotCache, kv: ComparedKV): boolean {
+  const cached = cache.head.snapshot.get(kv.path);
+  if ("includes" in kv) return cached !== undefined && isSubset(kv.includes, plainValue(cached.value as Value));
+  const hash = cached === undefined ? null : Buffer.from(hashValue(kv.path, cached.value), "latin1").toString("base64");
   return hash === kv.hash;
 }
 
-/** Every field of `part` is in `whole`, lists item by item. An empty or null field is as good as none. */
-function isPartOf(part: unknown, whole: unknown): boolean {
-  if (isEmpty(part)) return isEmpty(whole) || typeof whole === "object";
-  if (Array.isArray(part))
+/** Returns whether `actual` contains every field of `expected`. Lists match by index; empty fields count as absent. */
+function isSubset(expected: unknown, actual: unknown): boolean {
+  if (isEmpty(expected)) return isEmpty(actual) || typeof actual === "object";
+  if (Array.isArray(expected))
     return (
-      Array.isArray(whole) && part.length === whole.length && part.every((item, index) => isPartOf(item, whole[index]))
+      Array.isArray(actual) &&
+      expected.length === actual.length &&
+      expected.every((item, index) => isSubset(item, actual[index]))
     );
-  if (typeof part !== "object" || part === null) return part === whole;
-  if (typeof whole !== "object" || whole === null) return false;
-  return Object.entries(part).every(([name, field]) =>
-    isPartOf(field, (whole as Readonly<Record<string, unknown>>)[name]),
+  if (typeof expected !== "object" || expected === null) return expected === actual;
+  if (typeof actual !== "object" || actual === null) return false;
+  return Object.entries(expected).every(([name, field]) =>
+    isSubset(field, (actual as Readonly<Record<string, unknown>>)[name]),
   );
 }
 

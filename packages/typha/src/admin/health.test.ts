@@ -6,13 +6,18 @@ import { ManualClock } from "@bulrush/testkit";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import { TyphaHealth } from "./health.ts";
 
-const WORDS = "Tier is not in sync: List failed (DATASTORE_UNAUTHORIZED, since 2026-11-30T12:00:00Z)";
+const KIND_PROBLEM = "Tier is not in sync: List failed (DATASTORE_UNAUTHORIZED, since 2026-11-30T12:00:00Z)";
 
-/** Health of one pipeline, of which a test says what it is like. */
+/** Creates a TyphaHealth for one fake pipeline, which the test controls through `state`. */
 function harness(staleAfterMs = 0) {
   const clock = new ManualClock(0);
   const health = new HealthAggregator(clock);
-  const state = { problem: undefined as string | undefined, words: [] as string[], isReady: false, ages: [0, 0] };
+  const state = {
+    problem: undefined as string | undefined,
+    kindProblems: [] as string[],
+    isReady: false,
+    ages: [0, 0],
+  };
   const kind = (name: KindReport["kind"], upstreamAgeMs = 0): KindReport => ({
     kind: name,
     status: "in-sync",
@@ -23,8 +28,8 @@ function harness(staleAfterMs = 0) {
     type: "felix",
     status: "resync",
     cache: { onPublish: () => undefined },
-    words: () => state.words,
-    readiness: () => ({ ready: state.isReady, detail: ["of the pipeline", ...state.words].join("; ") }),
+    kindProblems: () => state.kindProblems,
+    readiness: () => ({ ready: state.isReady, detail: ["pipeline detail", ...state.kindProblems].join("; ") }),
     kinds: () => [kind("Tier", state.ages[0]), kind("Node", state.ages[1])],
     upstreamAgeMs: () => Math.max(...state.ages),
   } as unknown as Pipeline;
@@ -40,37 +45,43 @@ function harness(staleAfterMs = 0) {
     onReport: () => undefined,
   });
   typha.report();
-  /** What the table says now, in a second from the last look. */
-  const said = async (): Promise<string | undefined> => {
+  /** Advances the clock by one second and returns the readiness text of the felix cache. */
+  const nextReadiness = async (): Promise<string | undefined> => {
     await clock.advance(1000);
     return /felix-cache +\S+ +live +((?:NOT )?READY.*|ready.*)/i
       .exec(health.summary().text)?.[1]
       ?.replaceAll(/ +/g, " ");
   };
-  return { state, said, close: () => typha.close() };
+  return { state, nextReadiness, close: () => typha.close() };
 }
 
-test("TyphaHealth says what is amiss with single kinds also while the datastore as a whole is not to be served", async () => {
-  const { state, said, close } = harness();
-  assert.equal(await said(), "NOT READY of the pipeline");
+test("TyphaHealth reports degraded kinds together with a datastore-wide problem", async () => {
+  const { state, nextReadiness, close } = harness();
+  assert.equal(await nextReadiness(), "NOT READY pipeline detail");
   state.problem = "The datastore cannot be opened";
-  assert.equal(await said(), "NOT READY The datastore cannot be opened (since 1970-01-01T00:00:02Z)");
-  // Other words for it do not make it younger.
-  state.problem = "The datastore is not initialised";
-  state.words = [WORDS];
-  assert.equal(await said(), `NOT READY The datastore is not initialised (since 1970-01-01T00:00:02Z); ${WORDS}`);
+  assert.equal(await nextReadiness(), "NOT READY The datastore cannot be opened (since 1970-01-01T00:00:02Z)");
+  // A change of the message does not reset the problem's start time.
+  state.problem = "The datastore is not initialized";
+  state.kindProblems = [KIND_PROBLEM];
+  assert.equal(
+    await nextReadiness(),
+    `NOT READY The datastore is not initialized (since 1970-01-01T00:00:02Z); ${KIND_PROBLEM}`,
+  );
   state.problem = undefined;
-  assert.equal(await said(), `NOT READY of the pipeline; ${WORDS}`);
+  assert.equal(await nextReadiness(), `NOT READY pipeline detail; ${KIND_PROBLEM}`);
   close();
 });
 
-test("TyphaHealth names the kinds of which nothing was heard for too long", async () => {
-  const { state, said, close } = harness(120_000);
+test("TyphaHealth lists the kinds whose last datastore response is too old", async () => {
+  const { state, nextReadiness, close } = harness(120_000);
   state.isReady = true;
   state.ages = [120_000, 5000];
-  assert.equal(await said(), "ready of the pipeline");
+  assert.equal(await nextReadiness(), "ready pipeline detail");
   state.ages = [130_400, 5000];
-  state.words = [WORDS];
-  assert.equal(await said(), `NOT READY stale: no answer from the datastore for 130 s about Tier; ${WORDS}`);
+  state.kindProblems = [KIND_PROBLEM];
+  assert.equal(
+    await nextReadiness(),
+    `NOT READY stale: no response from the datastore for 130 s (kinds: Tier); ${KIND_PROBLEM}`,
+  );
   close();
 });

@@ -1,38 +1,39 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
-import { timeText } from "../pipeline/kind-status.ts";
+import { formatTimestamp } from "../pipeline/kind-status.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 
 export interface TyphaHealthOptions {
   readonly health: HealthAggregator;
   readonly clock: Clock;
   readonly pipelines: readonly Pipeline[];
-  /** Without an answer from the datastore for this long, a cache is not ready; 0: never. */
+  /** Time without a datastore response after which a cache is not ready. 0 disables the check. */
   readonly staleAfterMs: number;
-  /** Why there is no datastore, in words; undefined when there is one. */
+  /** Returns why the datastore is unusable, or undefined if it is usable. */
   readonly datastoreProblem: () => string | undefined;
-  /** Why nobody can connect, in words; undefined when all is well. */
+  /** Returns why clients cannot connect, or undefined if they can. */
   readonly serverProblem: () => string | undefined;
-  /** What an operator should see to while all is well. */
+  /** Returns warnings for the operator that do not affect readiness. */
   readonly serverNotices: () => readonly string[];
-  /** How many clients are served. */
+  /** Returns the number of client streams. */
   readonly streams: () => number;
-  /** Called with each report. */
+  /** Called after each health report. */
   readonly onReport: () => void;
 }
 
-/** Health is reported this often, and is too old after twenty seconds: a blocked event loop is not alive. */
+/** Interval between health reports. */
 const REPORT_MS = 1000;
+/** Age at which a health report expires, so that a blocked event loop fails the liveness probe. */
 const TIMEOUT_MS = 20_000;
 
-/** What a Typha says about itself to its probes: a reporter per cache (`felix-cache` and so on), and one for the sync server, in words. */
+/** Reports liveness and readiness for the sync server and for each cache (for example, `felix-cache`). */
 export class TyphaHealth {
   readonly #options: TyphaHealthOptions;
   readonly #server: HealthReporter;
   readonly #caches: ReadonlyMap<Pipeline, HealthReporter>;
   #cancelTimer: CancelTimer = () => {};
   #statuses = "";
-  /** Since when there has been a problem with the datastore as a whole, whatever its words; undefined: there is none. */
+  /** Unix time at which the datastore became unusable, or undefined while it is usable. */
   #datastoreSinceMs: number | undefined;
 
   constructor(options: TyphaHealthOptions) {
@@ -45,7 +46,7 @@ export class TyphaHealth {
     for (const { cache } of pipelines) cache.onPublish(() => this.#onPublish());
   }
 
-  /** Reports now, and every second from now on. */
+  /** Reports health immediately, and then every second. */
   report(): void {
     const { clock, datastoreProblem, serverProblem, serverNotices, streams, onReport } = this.#options;
     this.#cancelTimer();
@@ -59,13 +60,13 @@ export class TyphaHealth {
     this.#cancelTimer = clock.after(REPORT_MS, () => this.report());
   }
 
-  /** Ends the reports and takes the reporters out. */
+  /** Stops reporting and unregisters the health reporters. */
   close(): void {
     this.#cancelTimer();
     for (const reporter of [this.#server, ...this.#caches.values()]) reporter.remove();
   }
 
-  /** A probe sees a change of status at once. */
+  /** Reports health immediately if a sync status changed, so that probes do not lag behind. */
   #onPublish(): void {
     if (this.#readStatuses() !== this.#statuses) this.report();
   }
@@ -78,15 +79,15 @@ export class TyphaHealth {
     const { datastoreProblem, staleAfterMs } = this.#options;
     const problem = datastoreProblem();
     if (problem !== undefined) {
-      const since = ` (since ${timeText(this.#datastoreSinceMs ?? 0)})`;
-      return { ready: false, detail: [`${problem}${since}`, ...pipeline.words()].join("; ") };
+      const since = ` (since ${formatTimestamp(this.#datastoreSinceMs ?? 0)})`;
+      return { ready: false, detail: [`${problem}${since}`, ...pipeline.kindProblems()].join("; ") };
     }
     const readiness = pipeline.readiness();
     const ageMs = pipeline.upstreamAgeMs();
     if (!readiness.ready || staleAfterMs <= 0 || ageMs <= staleAfterMs) return readiness;
-    const silent = pipeline.kinds().filter(({ upstreamAgeMs }) => (upstreamAgeMs ?? ageMs) > staleAfterMs);
-    const about = silent.map(({ kind }) => kind).join(", ");
-    const stale = `stale: no answer from the datastore for ${Math.round(ageMs / 1000)} s about ${about}`;
-    return { ready: false, detail: [stale, ...pipeline.words()].join("; ") };
+    const staleKinds = pipeline.kinds().filter(({ upstreamAgeMs }) => (upstreamAgeMs ?? ageMs) > staleAfterMs);
+    const kindNames = staleKinds.map(({ kind }) => kind).join(", ");
+    const stale = `stale: no response from the datastore for ${Math.round(ageMs / 1000)} s (kinds: ${kindNames})`;
+    return { ready: false, detail: [stale, ...pipeline.kindProblems()].join("; ") };
   }
 }

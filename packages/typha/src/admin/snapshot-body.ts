@@ -3,7 +3,7 @@ import type { SyncStatus } from "@bulrush/model";
 import { encodeMessage, type KV } from "@bulrush/proto";
 import { encodeSnapshotFrames } from "../cache/frames.ts";
 
-/** What a stream holds at one sequence. */
+/** The contents of a cache at one sequence number. */
 export interface SnapshotView {
   readonly epoch: string;
   readonly sequence: number;
@@ -11,19 +11,18 @@ export interface SnapshotView {
   readonly kvs: readonly KV[];
 }
 
-/** KVs that are encoded together: some 100 KB. */
+/** Number of KVs per frame, typically about 100 KB. */
 const KVS_PER_FRAME = 256;
 const LENGTH_BYTES = 4;
 
 /**
- * GET /api/v1/snapshot/STREAM: the sync protocol's frames for those who speak HTTP only, such as a browser. Nothing is
- * compressed in them.
+ * Streams a snapshot as uncompressed sync protocol frames, for HTTP clients such as the console.
  *
  * ```
  *   body  = { length (uint32, big endian) | frame }
  *   frame = snapshot ..., snapshot-end, status
  * ```
- * A frame is made when there is room for it, so that a slow reader costs the KVs that it was promised and no more.
+ * Frames are encoded on demand, so a slow reader applies backpressure and retains only the snapshot's KVs.
  */
 export function snapshotBody(view: SnapshotView): Readable {
   return Readable.from(framesOf(view), { objectMode: false });

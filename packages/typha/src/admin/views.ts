@@ -3,7 +3,7 @@ import { formatProblem, type Problem } from "@bulrush/convert";
 import type { CacheView, ClientsView, ClientView, PropagationView, StatusView } from "@bulrush/proto/admin";
 import type { HealthAggregator } from "@bulrush/service";
 import type { DatastoreConnection } from "../pipeline/datastore-connection.ts";
-import { timeText } from "../pipeline/kind-status.ts";
+import { formatTimestamp } from "../pipeline/kind-status.ts";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { Balancer } from "../rebalance/balancer.ts";
 import type { NodeCounter } from "../rebalance/node-counter.ts";
@@ -73,10 +73,10 @@ function statusView(components: Components, startedAt: string): StatusView {
 
 function problemLine(problem: Problem): string {
   const { sinceMs } = problem;
-  return `${formatProblem(problem)}${sinceMs === undefined ? "" : ` (since ${timeText(sinceMs)})`}`;
+  return `${formatProblem(problem)}${sinceMs === undefined ? "" : ` (since ${formatTimestamp(sinceMs)})`}`;
 }
 
-/** All streams, oldest first, beside the newest sequence of each one's cache. */
+/** Lists the connected clients, oldest first, each with the newest sequence number of its cache. */
 export function clientsView(server: SyncServer, pipelines: readonly Pipeline[]): ClientsView {
   const heads = new Map(pipelines.map(({ type, cache }) => [type, cache.head.sequence]));
   return {
@@ -84,16 +84,18 @@ export function clientsView(server: SyncServer, pipelines: readonly Pipeline[]):
       .sessions()
       .flatMap((session) => clientView(session, server.isDuplicate(session)) ?? [])
       .map((client) => ({ ...client, serverSequence: heads.get(client.syncer) ?? 0 }))
-      // ISO 8601 of one length: in the order of time.
+      // ISO 8601 timestamps of equal length sort chronologically.
       .toSorted((a, b) => (a.connectedAt < b.connectedAt ? -1 : Number(a.connectedAt > b.connectedAt))),
   };
 }
 
-/** A session without a hello is nobody yet. `duplicate`: another live client has its node name. */
+/**
+ * Returns a session's admin API entry, or undefined until its hello is accepted. `duplicate` flags a shared node name.
+ */
 function clientView(session: ClientSession, duplicate: boolean): ClientView | undefined {
   const { hello, stream } = session;
   if (hello === undefined || stream === undefined) return undefined;
-  const place = stream.place();
+  const progress = stream.progress();
   return {
     connectionId: session.id,
     hostname: hello.hostname,
@@ -102,14 +104,14 @@ function clientView(session: ClientSession, duplicate: boolean): ClientView | un
     clientId: hello.clientId,
     peer: session.transport.peer,
     connectedAt: new Date(session.connectedAtMs).toISOString(),
-    begunWith: place.begunWith ?? null,
-    inSnapshot: place.inSnapshot,
+    startedWith: progress.startedWith ?? null,
+    inSnapshot: progress.inSnapshot,
     serverSequence: 0,
-    sentSequence: place.sentSequence,
-    appliedSequence: place.appliedSequence ?? null,
-    ...(place.protection && { protection: place.protection }),
-    lagMs: Math.round(place.lagMs),
-    bytesSent: place.bytesSent,
+    sentSequence: progress.sentSequence,
+    appliedSequence: progress.appliedSequence ?? null,
+    ...(progress.protection && { protection: progress.protection }),
+    lagMs: Math.round(progress.lagMs),
+    bytesSent: progress.bytesSent,
     duplicate,
   };
 }
@@ -132,13 +134,13 @@ function cacheView(pipeline: Pipeline, propagation: PropagationView): CacheView 
     snapshotsGenerated: counters.snapshots.generated,
     snapshotsReused: counters.snapshots.reused,
     propagation,
-    kinds: pipeline.kinds().map(({ kind, status, reason, code, sinceMs, unusable, upstreamAgeMs, keys }) => ({
+    kinds: pipeline.kinds().map(({ kind, status, reason, code, sinceMs, invalid, upstreamAgeMs, keys }) => ({
       kind,
       status,
       reason: reason ?? null,
       code: code ?? null,
       since: sinceMs === undefined ? null : new Date(sinceMs).toISOString(),
-      unusable: unusable?.items ?? 0,
+      invalid: invalid?.items ?? 0,
       upstreamAgeMs: upstreamAgeMs === undefined ? null : Math.round(upstreamAgeMs),
       keys,
     })),

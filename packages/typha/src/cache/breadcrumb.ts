@@ -9,7 +9,7 @@ import type { Snapshot } from "./snapshot.ts";
  * Invariant: `next.snapshot` equals `snapshot` with `next.deltas` applied. Only `next` changes, and only once.
  */
 export interface Breadcrumb {
-  /** Starts at 0, the empty cache, and has no gaps. */
+  /** Position in the breadcrumb chain. Starts at 0 for the empty cache and has no gaps. */
   readonly sequence: number;
   /** The status of the stream after the deltas. */
   readonly status: SyncStatus;
@@ -17,7 +17,7 @@ export interface Breadcrumb {
   readonly snapshot: Snapshot;
   /** The changes since the previous breadcrumb, in order. Empty if only the status changed. */
   readonly deltas: readonly KV[];
-  /** Undefined while this breadcrumb is the head. */
+  /** The next breadcrumb, or undefined while this breadcrumb is the newest. */
   readonly next: Breadcrumb | undefined;
 
   /** The deltas as a WebSocket frame. All clients share it, so it must not be modified. */

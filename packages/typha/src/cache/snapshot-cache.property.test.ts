@@ -34,7 +34,13 @@ const settings = fc.record({
 });
 
 function createCache(options: Partial<SnapshotCacheOptions>): SnapshotCache {
-  const defaults = { syncer: "felix", epoch: "e", nowMs: 0, encodeFrame: encodeMessage, yieldTurn: turn } as const;
+  const defaults = {
+    syncer: "felix",
+    epoch: "e",
+    nowMs: 0,
+    encodeFrame: encodeMessage,
+    yieldToEventLoop: turn,
+  } as const;
   return new SnapshotCache({ ...defaults, ...options });
 }
 

@@ -14,7 +14,13 @@ import { type PublishResult, SnapshotCache, type SnapshotCacheOptions } from "./
 const DIRECTORY = new URL("testdata/", import.meta.url);
 
 function createCache(options: Partial<SnapshotCacheOptions> = {}): SnapshotCache {
-  const defaults = { syncer: "felix", epoch: "e", nowMs: 0, encodeFrame: encodeMessage, yieldTurn: turn } as const;
+  const defaults = {
+    syncer: "felix",
+    epoch: "e",
+    nowMs: 0,
+    encodeFrame: encodeMessage,
+    yieldToEventLoop: turn,
+  } as const;
   return new SnapshotCache({ ...defaults, ...options });
 }
 
@@ -107,8 +113,8 @@ test("snapshots of different sequences share the frames of unchanged chunks", as
 
 test("requests that wait together share one encoding while the head moves", async () => {
   let revision = 0;
-  const yieldTurn = async (): Promise<void> => void publish(cache, { k0: ++revision });
-  const cache = createCache({ chunkBytes: 1000, reuseBytes: 0, yieldTurn });
+  const yieldToEventLoop = async (): Promise<void> => void publish(cache, { k0: ++revision });
+  const cache = createCache({ chunkBytes: 1000, reuseBytes: 0, yieldToEventLoop });
   publish(cache, manyKeys(200, "1"));
   await Promise.all(Array.from({ length: 50 }, () => cache.encodeSnapshot()));
   assert.ok(revision > 20, "Encoding yields between chunks");

@@ -29,7 +29,7 @@ export interface PublishInput {
   readonly updates: readonly Update[];
   /** The status after the updates. Default: unchanged. */
   readonly status?: SyncStatus | undefined;
-  /** Unix time. */
+  /** Current Unix time in milliseconds. */
   readonly nowMs: number;
   /** Unix time at which the newest update arrived from the syncer. Default `nowMs`. */
   readonly seenAtMs?: number;
@@ -111,7 +111,9 @@ export class SnapshotCache {
     return { count: this.#retained.size, oldestSequence: sequence, bytes: this.#head.offsetBytes - offsetBytes };
   }
 
-  /** Returns the breadcrumb with this sequence if it is retained. The head always is. */
+  /**
+   * Returns the breadcrumb with this sequence number, or undefined if it is not retained. The head is always retained.
+   */
   at(sequence: number): Breadcrumb | undefined {
     return this.#retained.get(sequence);
   }
@@ -175,7 +177,8 @@ export class SnapshotCache {
     const frame = encodeFrame({ type: "delta", fromSequence: head.sequence, sequence, kvs: deltas, seenAtMs });
     if (frame.length > MAX_FRAME_BYTES && deltas.length > 1)
       throw new ProtoError("PROTO_TOO_BIG", "The deltas do not fit in one frame");
-    // The container limit depends on the frame's size. A KV that passes only next to others would break snapshots.
+    // The protocol's limit on arrays and maps scales with frame size. Check that each large KV is also valid alone,
+    // because a snapshot may put it in a smaller frame.
     for (const kv of deltas) if (kv.bytes > LARGE_KV_BYTES) encodeFrame({ type: "snapshot", kvs: [kv] });
 
     const offsetBytes = head.offsetBytes + BREADCRUMB_BYTES + frame.length + unsharedBytes;

@@ -7,7 +7,7 @@ import { entriesOf, type Subtree, split, type TrieNode } from "./trie.ts";
 export interface SnapshotEncoderOptions {
   readonly encodeFrame: FrameEncoder;
   /** Resolves on a later turn of the event loop. */
-  readonly yieldTurn: () => Promise<void>;
+  readonly yieldToEventLoop: () => Promise<void>;
   /** Heap size of the KVs that are compressed together, and that are processed between two yields. Default 1.5 MiB. */
   readonly chunkBytes?: number;
   /** How far behind the head an `allowStale` snapshot may be, in `offsetBytes`. Default 2 MiB. */
@@ -34,7 +34,7 @@ export interface EncodedSnapshot {
 export interface SnapshotCounters {
   generated: number;
   reused: number;
-  /** Encoded size of the latest one. */
+  /** Encoded size of the latest full snapshot. */
   bytes: number;
 }
 
@@ -55,7 +55,7 @@ export class SnapshotEncoder {
   readonly #options: Required<SnapshotEncoderOptions>;
   readonly #head: () => Breadcrumb;
   readonly #digests = new WeakMap<TrieNode, string>();
-  /** Keyed by subtree ID, not by node, so that the retained history does not keep outdated frames alive. */
+  /** Cached frames by subtree ID. Keying by node would let the retained history keep outdated frames alive. */
   readonly #chunks = new Map<number, { readonly node: WeakRef<TrieNode>; readonly frames: readonly Buffer[] }>();
   /** The breadcrumb that the latest request used, and its full snapshot once encoded. */
   #current: { readonly crumb: Breadcrumb; frames?: readonly Buffer[] } | undefined;
@@ -158,7 +158,7 @@ export class SnapshotEncoder {
     this.#bytesSinceYield += bytes;
     if (this.#bytesSinceYield <= this.#options.chunkBytes) return;
     this.#bytesSinceYield = bytes;
-    await this.#options.yieldTurn();
+    await this.#options.yieldToEventLoop();
   }
 }
 

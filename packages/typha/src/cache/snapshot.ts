@@ -63,7 +63,7 @@ const OBJECT_BYTES = 56;
 const FIELD_BYTES = 8;
 const MAP_BYTES = 200;
 const MAP_ENTRY_BYTES = 32;
-/** Deeper than the protocol allows. */
+/** Recursion limit that detects cyclic values. It exceeds the nesting depth that the protocol allows. */
 const MAX_DEPTH = 64;
 
 /** Estimates the heap size of a value, assuming that it shares nothing with other values. */

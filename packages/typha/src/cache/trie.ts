@@ -16,7 +16,7 @@ export interface Entry extends KV {
 interface Totals {
   /** The number of entries in the subtree. */
   readonly size: number;
-  /** The sum of their `bytes`. */
+  /** Estimated heap size of all entries in the subtree. */
   readonly bytes: number;
 }
 
@@ -56,10 +56,11 @@ export interface Position {
   readonly leaf: Leaf;
   /** The index of the entry in the leaf, or the index at which to add it. */
   readonly index: number;
-  /** Undefined if the path does not exist. */
+  /** The entry at the path, or undefined if the path does not exist. */
   readonly entry: Entry | undefined;
 }
 
+/** Returns the position at which `path` is stored in the trie, or would be inserted. */
 export function locate(root: TrieNode, path: string): Position {
   const hash = bucketOf(path, 2 * TOP_BIT);
   let node = root;

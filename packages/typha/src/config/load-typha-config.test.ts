@@ -5,22 +5,22 @@ import { loadTyphaConfig, syncPort, syncServerSettings, syncTlsSettings } from "
 const load = (env: Readonly<Record<string, string>>, fileText?: string): ReturnType<typeof loadTyphaConfig> =>
   loadTyphaConfig({ env, fileText, fileExists: (path) => !path.includes("missing") });
 
-test("loadTyphaConfig() without any source has nothing to say", () => {
+test("loadTyphaConfig() reports no warnings or errors without any source", () => {
   const { warnings, errors, origins } = load({});
   assert.deepEqual([warnings, errors, origins.size], [[], [], 0]);
 });
 
-test("loadTyphaConfig() takes a variable of any case, with its value as it is, before the file", () => {
+test("loadTyphaConfig() prefers case-insensitive environment variables to the file", () => {
   const { values, origins } = load(
     { TyPHA_clientcn: "a=b" },
     "[global]\nCLIENTCN = file\nHealthPort = 1\n[x]\nHealthPort = 2\n",
   );
   assert.equal(values.ClientCN, "a=b");
-  assert.equal(values.HealthPort, 2, "the last duplicate wins, over sections");
+  assert.equal(values.HealthPort, 2, "the last duplicate wins across sections");
   assert.equal(origins.get("ClientCN")?.source, "environment");
 });
 
-test("loadTyphaConfig() warns of unknown names with the nearest one, and not of service links", () => {
+test("loadTyphaConfig() suggests a name for an unknown setting and ignores Service link variables", () => {
   const { warnings, errors } = load({
     TYPHA_HEALTHPROT: "1",
     TYPHA_SERVICE_HOST: "10.0.0.1",
@@ -32,12 +32,12 @@ test("loadTyphaConfig() warns of unknown names with the nearest one, and not of 
   assert.match(warnings[0]?.message ?? "", /TYPHA_HEALTHPROT.*HealthPort/);
 });
 
-test("loadTyphaConfig() stops at a datastore type that it does not know, or at none", () => {
+test("loadTyphaConfig() rejects an unknown datastore type and the value none", () => {
   for (const text of ["oracle", "none"])
     assert.match(load({ TYPHA_DATASTORETYPE: text }).errors[0]?.message ?? "", /TYPHA_DATASTORETYPE/);
 });
 
-test("loadTyphaConfig() says which settings are accepted without effect", () => {
+test("loadTyphaConfig() warns about settings that have no effect", () => {
   const { warnings } = load({ TYPHA_DEBUGPORT: "6060" });
   assert.match(warnings[0]?.message ?? "", /accepted, no effect, because/);
 });
@@ -68,12 +68,12 @@ for (const [name, env, missing] of TLS) {
   });
 }
 
-test("syncTlsSettings() requires what is set, and only that", () => {
+test("syncTlsSettings() requires only the configured client identity", () => {
   const { values } = load({ ...FILES, TYPHA_CLIENTURISAN: "spiffe://x" });
   assert.deepEqual(syncTlsSettings(values)?.clientRule, { uri: "spiffe://x" });
 });
 
-test("syncServerSettings() turns seconds into milliseconds and bad times into defaults", () => {
+test("syncServerSettings() converts seconds to milliseconds and replaces invalid durations with defaults", () => {
   const { values } = load({
     TYPHA_SERVERPINGINTERVALSECS: "20",
     TYPHA_SERVERPONGTIMEOUTSECS: "40",
@@ -82,15 +82,15 @@ test("syncServerSettings() turns seconds into milliseconds and bad times into de
     TYPHA_SHUTDOWNTIMEOUTSECS: "2.5",
   });
   const settings = syncServerSettings(values, "me");
-  assert.equal(settings.pongTimeoutMs, 120_000, "at most twice the ping interval counts as six times it");
+  assert.equal(settings.pongTimeoutMs, 120_000, "a pong timeout of up to two ping intervals becomes six intervals");
   assert.equal(settings.writeTimeoutMs, 120_000);
   assert.equal(settings.handshakeTimeoutMs, 10_000);
   assert.equal(settings.shutdownTimeoutMs, 2500);
   const rare = syncServerSettings(load({ TYPHA_SERVERPINGINTERVALSECS: "7200" }).values, "me");
-  assert.equal(rare.pingIntervalMs, 600_000, "clients wait for no ping that comes less often");
+  assert.equal(rare.pingIntervalMs, 600_000, "the ping interval is capped at 10 minutes");
 });
 
-test("syncPort() is the well-known port unless another is set", () => {
+test("syncPort() defaults to 5473", () => {
   assert.equal(syncPort(load({}).values), 5473);
   assert.equal(syncPort(load({ TYPHA_SERVERPORT: "6000" }).values), 6000);
 });

@@ -5,10 +5,10 @@ import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/sett
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { TYPHA_TABLE, type TyphaConfig } from "./typha-table.ts";
 
-/** Clients go by this at most when they wait for the next ping. */
+/** The longest ping interval that clients accept. */
 const MAX_PING_INTERVAL_MS = 600_000;
 
-/** Upstream's path. It may be missing. */
+/** Default path of the optional settings file, the same as in Calico. */
 export const DEFAULT_CONFIG_FILE = "/etc/calico/typha.cfg";
 
 /** Reads all settings: environment, then file, then defaults. Never throws; see `errors` of the result. */
@@ -16,7 +16,7 @@ export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfi
   return loadConfig(TYPHA_TABLE, { prefix: "TYPHA_", rules: typhaRules, ...sources });
 }
 
-/** The rules over several settings. Each string is an error that names the settings. */
+/** Validates the node selector and the completeness of the TLS settings. Returns error messages. */
 function typhaRules(config: TyphaConfig): readonly string[] {
   const selector = tryParseSelector(config.AgentNodeSelector);
   return [...tlsRules(config), ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`])];
@@ -26,7 +26,7 @@ function tlsRules({ ServerKeyFile, ServerCertFile, CAFile, ClientCN, ClientURISA
   return incompleteTls({ ServerKeyFile, ServerCertFile, CAFile, "ClientCN or ClientURISAN": ClientCN + ClientURISAN });
 }
 
-/** The TLS of the sync port; undefined when no TLS setting is there. */
+/** Returns the TLS settings of the sync port, or undefined if TLS is not configured. */
 export function syncTlsSettings(config: TyphaConfig): SyncTlsSettings | undefined {
   if (config.ServerKeyFile === "") return undefined;
   return {
@@ -40,7 +40,7 @@ export function syncTlsSettings(config: TyphaConfig): SyncTlsSettings | undefine
   };
 }
 
-/** The sync server's settings, in milliseconds. Times of 0 and less are their defaults. */
+/** Returns the sync server's settings, with durations in milliseconds. Timeouts of 0 or less use their defaults. */
 export function syncServerSettings(config: TyphaConfig, serverName: string): SyncServerSettings {
   const defaults = DEFAULT_SERVER_SETTINGS;
   const ms = (secs: number, defaultMs: number): number => (secs > 0 ? secs * 1000 : defaultMs);
@@ -63,10 +63,10 @@ export function syncServerSettings(config: TyphaConfig, serverName: string): Syn
   };
 }
 
-/** A port of this value means any free one: for tests, as no setting can say it. */
+/** Port value that selects any free port. For tests only: the settings parser rejects it. */
 export const RANDOM_PORT: number = -1;
 
-/** Where the sync server listens: 0 in the settings means the well-known port. */
+/** Returns the port that the sync server listens on. A ServerPort of 0 means 5473. */
 export function syncPort(config: TyphaConfig): number {
   if (config.ServerPort === RANDOM_PORT) return 0;
   return config.ServerPort === 0 ? SYNC_PORT : config.ServerPort;

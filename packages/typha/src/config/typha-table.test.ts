@@ -3,34 +3,34 @@ import { test } from "node:test";
 import { loadTyphaConfig } from "./load-typha-config.ts";
 import { TYPHA_TABLE, type TyphaConfig } from "./typha-table.ts";
 
-/** A type of setting: texts that it takes and what they become, and texts that it does not take. */
+/** Test inputs for one setting type: valid strings with their parsed values, and invalid strings. */
 interface Type {
-  readonly takes: readonly (readonly [text: string, value: unknown])[];
-  readonly refuses: readonly string[];
-  /** What `none` becomes. */
+  readonly valid: readonly (readonly [text: string, value: unknown])[];
+  readonly invalid: readonly string[];
+  /** The parsed value of the string `none`. */
   readonly none: unknown;
 }
 
 const BOOL: Type = {
-  takes: [
+  valid: [
     ...["true", "1", "yes", "y", "t", "TRUE", "Yes"].map((text) => [text, true] as const),
     ...["false", "0", "no", "n", "f", "FALSE", "No"].map((text) => [text, false] as const),
   ],
-  refuses: ["on", "2", "tru", "-1"],
+  invalid: ["on", "2", "tru", "-1"],
   none: false,
 };
 const PORT: Type = {
-  takes: [
+  valid: [
     ["0", 0],
     ["65535", 65_535],
     ["0x1f90", 8080],
     ["017", 15],
   ],
-  refuses: ["-1", "65536", "http", "80.5", "8 0"],
+  invalid: ["-1", "65536", "http", "80.5", "8 0"],
   none: 0,
 };
 const COUNT: Type = {
-  takes: [
+  valid: [
     ["1", 1],
     ["0x10", 16],
     ["0o17", 15],
@@ -38,43 +38,45 @@ const COUNT: Type = {
     ["010", 8],
     ["2147483647", 2_147_483_647],
   ],
-  refuses: ["0", "-1", "2147483648", "1.5", "many", "1e3"],
+  invalid: ["0", "-1", "2147483648", "1.5", "many", "1e3"],
   none: 0,
 };
 const SECONDS: Type = {
-  takes: [
+  valid: [
     ["1", 1],
     ["0.25", 0.25],
     [".5", 0.5],
     ["-3", -3],
     ["1e2", 100],
   ],
-  refuses: ["5s", "1m", "five", "0x10", "Infinity"],
+  invalid: ["5s", "1m", "five", "0x10", "Infinity"],
   none: 0,
 };
 const HOST: Type = {
-  takes: [
+  valid: [
     ["localhost", "localhost"],
     ["10.0.0.1", "10.0.0.1"],
     ["fd00::1", "fd00::1"],
     ["a_b+c-d.example", "a_b+c-d.example"],
   ],
-  refuses: ["bad host", "a/b", "[::1]", "x".repeat(65)],
+  invalid: ["bad host", "a/b", "[::1]", "x".repeat(65)],
   none: "",
 };
-const TEXT: Type = { takes: [["any = thing", "any = thing"]], refuses: [], none: "" };
-const FILE: Type = { takes: [["/there", "/there"]], refuses: ["/missing"], none: "" };
-const NEW_FILE: Type = { takes: [["/missing", "/missing"]], refuses: [], none: "" };
+const TEXT: Type = { valid: [["any = thing", "any = thing"]], invalid: [], none: "" };
+const FILE: Type = { valid: [["/there", "/there"]], invalid: ["/missing"], none: "" };
+const NEW_FILE: Type = { valid: [["/missing", "/missing"]], invalid: [], none: "" };
 
-function words(list: readonly string[], none: unknown = ""): Type {
+function enumType(list: readonly string[], none: unknown = ""): Type {
   return {
-    takes: list.flatMap((word) => [word, word.toLowerCase(), word.toUpperCase()].map((text) => [text, word] as const)),
-    refuses: ["something-else"],
+    valid: list.flatMap((choice) =>
+      [choice, choice.toLowerCase(), choice.toUpperCase()].map((text) => [text, choice] as const),
+    ),
+    invalid: ["something-else"],
     none,
   };
 }
 
-const SEVERITY: Type = words(["DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL"]);
+const SEVERITY: Type = enumType(["DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL"]);
 
 type Row = readonly [name: keyof TyphaConfig, type: Type, fallback: unknown];
 
@@ -82,18 +84,18 @@ type Row = readonly [name: keyof TyphaConfig, type: Type, fallback: unknown];
 const ROWS: readonly Row[] = [
   [
     "EtcdAddr",
-    { takes: [["etcd:2379", "etcd:2379"]], refuses: ["etcd", "[::1]:2379", "a/b:1"], none: "" },
+    { valid: [["etcd:2379", "etcd:2379"]], invalid: ["etcd", "[::1]:2379", "a/b:1"], none: "" },
     "127.0.0.1:2379",
   ],
-  ["EtcdScheme", words(["http", "https"]), "http"],
+  ["EtcdScheme", enumType(["http", "https"]), "http"],
   [
     "EtcdEndpoints",
     {
-      takes: [
+      valid: [
         ["https://a:1", ["https://a:1/"]],
         ["http://a:1/, ,http://b:2", ["http://a:1/", "http://b:2/"]],
       ],
-      refuses: ["http://a:1,https://b:2", "a:1", "http://a", "http://a:1/path"],
+      invalid: ["http://a:1,https://b:2", "a:1", "http://a", "http://a:1/path"],
       none: [],
     },
     [],
@@ -101,7 +103,7 @@ const ROWS: readonly Row[] = [
   ["EtcdKeyFile", FILE, ""],
   ["EtcdCertFile", FILE, ""],
   ["EtcdCaFile", FILE, ""],
-  ["InitialiseDatastore", words(["auto", "always", "never"], "auto"), "auto"],
+  ["InitializeDatastore", enumType(["auto", "always", "never"], "auto"), "auto"],
   ["LogFilePath", NEW_FILE, "/var/log/calico/typha.log"],
   ["LogSeverityFile", SEVERITY, "INFO"],
   ["LogSeverityScreen", SEVERITY, "INFO"],
@@ -121,18 +123,18 @@ const ROWS: readonly Row[] = [
   ["PrometheusMetricsCAFile", TEXT, ""],
   [
     "PrometheusMetricsClientAuth",
-    words(["NoClientCert", "RequireAnyClientCert", "VerifyClientCertIfGiven", "RequireAndVerifyClientCert"]),
+    enumType(["NoClientCert", "RequireAnyClientCert", "VerifyClientCertIfGiven", "RequireAndVerifyClientCert"]),
     "NoClientCert",
   ],
   ["SnapshotCacheMaxBatchSize", COUNT, 100],
   [
     "ResumeMaxBytes",
     {
-      takes: [
+      valid: [
         ["0", 0],
         ["1048576", 1_048_576],
       ],
-      refuses: ["-1", "64MiB"],
+      invalid: ["-1", "64MiB"],
       none: 0,
     },
     67_108_864,
@@ -156,12 +158,12 @@ const ROWS: readonly Row[] = [
   ["MaxConnectionsLowerLimit", COUNT, 400],
   [
     "ConnectionRebalancingMode",
-    // Here `none` is one of the words.
-    words(["none", "kubernetes"], "none"),
+    // For this setting, `none` is a regular enum value.
+    enumType(["none", "kubernetes"], "none"),
     "none",
   ],
-  ["ConnectionLimitBasis", words(["formula", "observed"], "formula"), "formula"],
-  ["ConnectionLevelling", BOOL, true],
+  ["ConnectionLimitBasis", enumType(["formula", "observed"], "formula"), "formula"],
+  ["ConnectionRebalanceBelowLimit", BOOL, true],
   ["ConnectionDropIntervalSecs", SECONDS, 1],
   ["ShutdownTimeoutSecs", SECONDS, 300],
   ["ShutdownConnectionDropIntervalMaxSecs", SECONDS, 1],
@@ -174,7 +176,7 @@ const ROWS: readonly Row[] = [
   ["DebugPort", PORT, 0],
 ];
 
-/** Of these the whole set must be there; see the rules of load-typha-config.test.ts. */
+/** TLS settings, which must be set together. load-typha-config.test.ts tests that rule. */
 const TLS_ROWS: readonly Row[] = [
   ["ServerKeyFile", FILE, ""],
   ["ServerCertFile", FILE, ""],
@@ -183,8 +185,8 @@ const TLS_ROWS: readonly Row[] = [
   ["ClientURISAN", TEXT, ""],
 ];
 
-/** The one whose bad value stops the start; see load-typha-config.test.ts. */
-const DATASTORE_ROW: Row = ["DatastoreType", words(["kubernetes", "etcdv3", "file"]), ""];
+/** DatastoreType is tested separately because it also rejects `none`. */
+const DATASTORE_ROW: Row = ["DatastoreType", enumType(["kubernetes", "etcdv3", "file"]), ""];
 
 /** Settings whose default would drop TLS or widen access. */
 const CRITICAL = /^(Etcd.*|Server(Host|.*File)|CAFile|PrometheusMetrics(Host|ClientAuth))$/;
@@ -192,20 +194,20 @@ const CRITICAL = /^(Etcd.*|Server(Host|.*File)|CAFile|PrometheusMetrics(Host|Cli
 const load = (name: string, text: string): ReturnType<typeof loadTyphaConfig> =>
   loadTyphaConfig({ env: { [`TYPHA_${name.toUpperCase()}`]: text }, fileExists: (path) => path !== "/missing" });
 
-test("TYPHA_TABLE has a row here for each of its settings", () => {
+test("every setting in TYPHA_TABLE has a test case", () => {
   const names = [...ROWS, ...TLS_ROWS, DATASTORE_ROW].map(([name]) => name);
   assert.deepEqual(names.toSorted(), Object.keys(TYPHA_TABLE).toSorted());
 });
 
-for (const [name, { takes, refuses, none }, fallback] of [...ROWS, ...TLS_ROWS]) {
-  test(`loadTyphaConfig() takes, refuses and defaults ${name}`, () => {
-    assert.deepEqual(load(name, "").values[name], fallback, "an empty text is no text");
-    for (const [text, value] of takes) {
+for (const [name, { valid, invalid, none }, fallback] of [...ROWS, ...TLS_ROWS]) {
+  test(`loadTyphaConfig() parses, validates and defaults ${name}`, () => {
+    assert.deepEqual(load(name, "").values[name], fallback, "an empty value counts as unset");
+    for (const [text, value] of valid) {
       const { values, rejected } = load(name, text);
       assert.deepEqual(values[name], value, text);
       assert.deepEqual([...rejected], [], text);
     }
-    for (const text of refuses) {
+    for (const text of invalid) {
       const { values, rejected, warnings, errors } = load(name, text);
       assert.deepEqual(values[name], fallback, text);
       assert.deepEqual([...rejected], [name], text);
@@ -216,9 +218,9 @@ for (const [name, { takes, refuses, none }, fallback] of [...ROWS, ...TLS_ROWS])
   });
 }
 
-test("loadTyphaConfig() takes the words of DatastoreType, and stops at any other and at none", () => {
-  const [name, { takes, refuses }, fallback] = DATASTORE_ROW;
+test("loadTyphaConfig() accepts only the listed values of DatastoreType", () => {
+  const [name, { valid, invalid }, fallback] = DATASTORE_ROW;
   assert.deepEqual(load(name, "").values[name], fallback);
-  for (const [text, value] of takes) assert.deepEqual(load(name, text).values[name], value, text);
-  for (const text of [...refuses, "none"]) assert.equal(load(name, text).errors.length, 1, text);
+  for (const [text, value] of valid) assert.deepEqual(load(name, text).values[name], value, text);
+  for (const text of [...invalid, "none"]) assert.equal(load(name, text).errors.length, 1, text);
 });

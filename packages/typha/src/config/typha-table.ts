@@ -16,75 +16,86 @@ import {
 /** The parsed settings of a Typha process. Times are in seconds. */
 export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;
 
-/** Every setting, in the order of the reference. Typha reads them once, from the environment and the file. */
+/** All Typha settings, in the order of SETTINGS.md. They are read at startup from the environment and the file. */
 export const TYPHA_TABLE = {
   ...commonSettings({ logFile: "/var/log/calico/typha.log", healthPort: 9098, metricsPort: 9093 }),
-  InitialiseDatastore: {
+  InitializeDatastore: {
     type: oneOf(["auto", "always", "never"]),
     default: "auto",
-    doc: "Whether ClusterInformation and the tiers are created at the start where they are missing: tried once (not being allowed to is fine; never in a directory, which needs neither), until it works, or not at all.",
+    doc: "Whether to create a missing ClusterInformation and the default tiers at startup. `auto` tries once, tolerates missing permissions and skips the file datastore. `always` retries until it succeeds. `never` does not write.",
   },
 
   LogSeveritySys: { type: severity, default: "INFO", doc: "", noEffect: "there is no syslog output" },
-  EarlyLogSeverityScreen: { type: severity, doc: "Log level until the settings are read; defaults to the screen's." },
+  EarlyLogSeverityScreen: {
+    type: severity,
+    doc: "Log level until the settings are loaded. Defaults to `LogSeverityScreen`.",
+  },
 
-  SnapshotCacheMaxBatchSize: { type: int({ min: 1 }), default: 100, doc: "KVs in a breadcrumb at most." },
+  SnapshotCacheMaxBatchSize: { type: int({ min: 1 }), default: 100, doc: "Maximum number of KVs per breadcrumb." },
   ResumeMaxBytes: {
     type: int({ min: 0 }),
     default: 64 * 1024 * 1024,
-    doc: "Budget in bytes, per stream, of the breadcrumbs that are kept for clients that come back.",
+    doc: "Size of the resume buffer per syncer type, in bytes. It retains recent changes for reconnecting clients.",
   },
   ServerMaxMessageSize: {
     type: int({ min: 1 }),
     default: 100,
-    doc: "KVs in a message.",
+    doc: "Maximum number of KVs per message.",
     noEffect: "a delta message is a breadcrumb and a snapshot message is a chunk of the cache",
   },
   ServerMaxFallBehindSecs: {
     type: seconds(),
     default: 300,
-    doc: "A client that is further behind than this and not catching up is told to start anew.",
+    doc: "A client that lags by more than this and is not catching up is disconnected.",
   },
   ServerNewClientFallBehindGracePeriod: {
     type: seconds(),
     default: 300,
-    doc: "Seconds after its snapshot during which a client may be further behind.",
+    doc: "Time after its snapshot during which a client may exceed `ServerMaxFallBehindSecs`.",
   },
   ServerMinBatchingAgeThresholdSecs: {
     type: seconds(),
     default: 0.01,
-    doc: "Lag from which changes are gathered.",
-    noEffect: "the flush window adapts to the load by itself",
+    doc: "Client lag at which batching starts.",
+    noEffect: "batching adapts to the load automatically",
   },
   ServerPingIntervalSecs: {
     type: seconds(),
     default: 10,
-    doc: "Time between pings, at most 600; clients are told it and go by it.",
+    doc: "Interval between pings, at most 600. Clients derive their read timeout from it.",
   },
   ServerPongTimeoutSecs: {
     type: seconds(),
     default: 60,
-    doc: "A client that leaves a ping unanswered for this long is disconnected. At most twice the ping interval counts as six times it.",
+    doc: "A client that does not reply to a ping within this time is disconnected. A value of up to two ping intervals is replaced by six ping intervals.",
   },
-  ServerHandshakeTimeoutSecs: { type: seconds(), default: 10, doc: "Time for TLS, upgrade and hello together." },
-  ServerWriteTimeoutSecs: { type: seconds(), default: 120, doc: "A write that takes longer ends the connection." },
-  ServerHost: { type: host(), critical: true, doc: "Address of the sync server; unset: all." },
-  ServerPort: { type: port(), default: 0, doc: "Port of the sync server; 0 is 5473." },
+  ServerHandshakeTimeoutSecs: {
+    type: seconds(),
+    default: 10,
+    doc: "Total timeout for the TLS handshake, WebSocket upgrade and hello.",
+  },
+  ServerWriteTimeoutSecs: {
+    type: seconds(),
+    default: 120,
+    doc: "A client is disconnected if a write to it takes longer than this.",
+  },
+  ServerHost: { type: host(), critical: true, doc: "Address of the sync server. Defaults to all addresses." },
+  ServerPort: { type: port(), default: 0, doc: "Port of the sync server; 0 means 5473." },
   ServerKeyFile: { type: existingFile(), critical: true, doc: "Key of the server certificate." },
   ServerCertFile: { type: existingFile(), critical: true, doc: "Certificate of the sync server." },
   CAFile: { type: existingFile(), critical: true, doc: "CA that client certificates must chain to." },
   ClientCN: { type: text(), doc: "Common name that a client certificate must have." },
   ClientURISAN: {
     type: text(),
-    doc: "URI that must be among a client certificate's alternative names. With ClientCN too, either suffices.",
+    doc: "URI SAN that a client certificate must have. If `ClientCN` is also set, either match is sufficient.",
   },
 
   AdminHost: {
     type: host(),
     default: "localhost",
-    doc: "Address of the admin API. Anything but loopback needs the server's TLS settings, and a client certificate of the same CA.",
+    doc: "Address of the admin API. A non-loopback address requires the server's TLS settings and a client certificate signed by `CAFile`.",
   },
-  AdminPort: { type: port(), default: 9097, doc: "Port of the admin API; 0: not served." },
+  AdminPort: { type: port(), default: 9097, doc: "Port of the admin API; 0 disables it." },
   AgentNodeSelector: {
     type: text(),
     default: "kubernetes.io/os != 'windows'",
@@ -92,54 +103,58 @@ export const TYPHA_TABLE = {
   },
   ConsoleDir: {
     type: text(),
-    doc: "Directory of the built console, which the admin API then serves at `/`; unset: none.",
+    doc: "Directory of the built console. If set, the admin API serves it at `/`.",
   },
   StaleAfterSecs: {
     type: seconds(),
     default: 120,
-    doc: "Without an answer from the datastore for this long, Typha is not ready. 0: never.",
+    doc: "Typha becomes not ready after this long without a datastore response; 0 disables the check.",
   },
 
-  MaxConnectionsUpperLimit: { type: int({ min: 1 }), default: 10_000, doc: "More streams than this are rejected." },
-  MaxConnectionsLowerLimit: { type: int({ min: 1 }), default: 400, doc: "The worked-out limit is never below this." },
+  MaxConnectionsUpperLimit: {
+    type: int({ min: 1 }),
+    default: 10_000,
+    doc: "Hard connection limit. Further clients are rejected.",
+  },
+  MaxConnectionsLowerLimit: { type: int({ min: 1 }), default: 400, doc: "Minimum of the computed connection limit." },
   ConnectionRebalancingMode: {
     type: oneOf(["none", "kubernetes"]),
     default: "none",
-    doc: "`kubernetes`: a limit is worked out from the numbers of ready Typhas and of nodes, and streams above it are handed over to the others. `none`: only MaxConnectionsUpperLimit holds.",
+    doc: "`kubernetes` computes a connection limit from the numbers of ready replicas and nodes, and sheds excess connections to other replicas. With `none`, only `MaxConnectionsUpperLimit` applies.",
   },
   ConnectionLimitBasis: {
     type: oneOf(["formula", "observed"]),
     default: "formula",
-    doc: "How many streams a node is counted with: `formula`: as many as Typha serves; `observed`: what there are on all Typhas.",
+    doc: "How the limit estimates connections per node. `formula` assumes one per syncer type. `observed` uses the actual connections of all replicas.",
   },
-  ConnectionLevelling: {
+  ConnectionRebalanceBelowLimit: {
     type: bool(),
     default: true,
-    doc: "With ConnectionRebalancingMode `kubernetes`: Typhas level their streams below the limit too.",
+    doc: "Rebalance connections between replicas even below the connection limit. Requires `ConnectionRebalancingMode` `kubernetes`.",
   },
   ConnectionDropIntervalSecs: {
     type: seconds(),
     default: 1,
-    doc: "Time between two streams that are handed over, plus up to 10 %; less where all would take longer than 150 s.",
+    doc: "Interval between shed connections, plus up to 10% jitter. Shortened if shedding would take longer than 150 s.",
   },
-  ShutdownTimeoutSecs: { type: seconds(), default: 300, doc: "Budget for saying goodbye to all clients." },
+  ShutdownTimeoutSecs: { type: seconds(), default: 300, doc: "Time allowed for draining all clients at shutdown." },
   ShutdownConnectionDropIntervalMaxSecs: {
     type: seconds(),
     default: 1,
-    doc: "The most time between two goodbyes of a shutdown.",
+    doc: "Maximum interval between client disconnections at shutdown.",
   },
   K8sServicePollIntervalSecs: {
     type: seconds(),
     default: 30,
-    doc: "Time between two counts of Typhas and nodes, plus up to 10 %.",
+    doc: "Interval between counts of replicas and nodes, plus up to 10% jitter.",
   },
   K8sNamespace: { type: text(), default: "kube-system", doc: "Namespace of Typha's Service." },
   K8sServiceName: { type: text(), default: "calico-typha", doc: "Name of Typha's Service." },
-  K8sPortName: { type: text(), default: "calico-typha", doc: "Port of Typha's Service." },
+  K8sPortName: { type: text(), default: "calico-typha", doc: "Name of the sync port in Typha's Service." },
 
   DebugMemoryProfilePath: {
     type: text("path"),
-    doc: "Where SIGUSR1 writes a heap snapshot, which a browser's developer tools read (`.heapsnapshot`); `<timestamp>` in it becomes the local time. Nobody is served while it is written: some seconds for a big cache.",
+    doc: "File to which SIGUSR1 writes a V8 heap snapshot (`.heapsnapshot`). `<timestamp>` is replaced with the local time. Writing blocks Typha, for several seconds with a large cache.",
   },
   DebugHost: {
     type: host(),

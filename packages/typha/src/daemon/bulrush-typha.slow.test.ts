@@ -12,13 +12,13 @@ import { dial, testHello } from "../testing/websocket-client.ts";
 
 const BIN = new URL("../../bin/bulrush-typha.ts", import.meta.url).pathname;
 
-interface Finished {
+interface RunResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-async function run(args: readonly string[]): Promise<Finished> {
+async function run(args: readonly string[]): Promise<RunResult> {
   const child = spawn(process.execPath, ["--conditions=bulrush-source", BIN, ...args], { stdio: "pipe" });
   let stdout = "";
   let stderr = "";
@@ -28,16 +28,16 @@ async function run(args: readonly string[]): Promise<Finished> {
   return { code, stdout, stderr };
 }
 
-test("bulrush-typha --help teaches settings, questions and exit codes; --version says the version", async () => {
-  const [help, version, word] = await Promise.all([run(["--help"]), run(["-v"]), run(["version"])]);
+test("bulrush-typha --help lists settings, endpoints and exit codes, and --version prints the version", async () => {
+  const [help, version, subcommand] = await Promise.all([run(["--help"]), run(["-v"]), run(["version"])]);
   assert.equal(help.code, 0);
-  for (const needed of ["BULRUSH_DATASTORE_DIR", "TYPHA_CLIENTCN", "/readiness", "--config-file", "Exit codes"])
-    assert.ok(help.stdout.includes(needed), needed);
+  for (const expected of ["BULRUSH_DATASTORE_DIR", "TYPHA_CLIENTCN", "/readiness", "--config-file", "Exit codes"])
+    assert.ok(help.stdout.includes(expected), expected);
   assert.match(version.stdout, /^\d+\.\d+\.\d+\n$/);
-  assert.equal(word.stdout, version.stdout);
+  assert.equal(subcommand.stdout, version.stdout);
 });
 
-test("bulrush-typha ends with 2 and the reason when the command line is wrong", async () => {
+test("bulrush-typha exits with 2 and an error message on an invalid command line", async () => {
   const [option, argument] = await Promise.all([run(["--confg", "x"]), run(["serve"])]);
   assert.equal(option.code, 2);
   assert.match(option.stderr, /--confg/);
@@ -50,9 +50,9 @@ type Line = Readonly<Record<string, unknown>>;
 interface Daemon {
   readonly child: ChildProcess;
   readonly directory: string;
-  /** The first log line with this message and these fields, now or later. */
-  logged(message: string, fields?: Line): Promise<Line>;
-  /** The port of its server of this name, once it listens. */
+  /** Waits for the first log line with this message and these fields. */
+  waitForLog(message: string, fields?: Line): Promise<Line>;
+  /** Waits until the named server listens, and returns its port. */
   port(server: "sync" | "health" | "metrics"): Promise<number>;
 }
 
@@ -75,7 +75,7 @@ function startDaemon(
         TYPHA_HEALTHPORT: "0",
         TYPHA_PROMETHEUSMETRICSENABLED: "true",
         TYPHA_PROMETHEUSMETRICSPORT: "0",
-        // Below the ephemeral ports and the range of freePorts() in e2e; 0 would mean 5473.
+        // Pick a port below the ephemeral range and the range of freePorts() in e2e. Port 0 would mean 5473.
         TYPHA_SERVERPORT: String(randomInt(11_000, 20_000)),
         TYPHA_ADMINPORT: "0",
         TYPHA_LOGFILEPATH: "none",
@@ -92,25 +92,25 @@ function startDaemon(
     lines.push(JSON.parse(line) as Line);
     for (const waiter of waiters) waiter();
   });
-  const logged = (message: string, fields: Line = {}): Promise<Line> =>
+  const waitForLog = (message: string, fields: Line = {}): Promise<Line> =>
     new Promise((resolve) => {
-      const look = (): void => {
+      const check = (): void => {
         const line = lines.find((candidate) =>
           Object.entries({ msg: message, ...fields }).every(([name, value]) => candidate[name] === value),
         );
         if (line === undefined) return;
-        waiters.delete(look);
+        waiters.delete(check);
         resolve(line);
       };
-      waiters.add(look);
-      look();
+      waiters.add(check);
+      check();
     });
   return {
     child,
     directory,
-    logged,
+    waitForLog,
     port: async (server) => {
-      const line = server === "sync" ? logged("Listening for sync clients") : logged("Listening", { server });
+      const line = server === "sync" ? waitForLog("Listening for sync clients") : waitForLog("Listening", { server });
       return Number((await line)["port"]);
     },
   };
@@ -126,22 +126,22 @@ function fetchText(port: number, path: string): Promise<{ readonly code: number;
   });
 }
 
-test("bulrush-typha says goodbye to its clients on SIGTERM and ends with 0", async (t) => {
+test("bulrush-typha drains its clients on SIGTERM and exits with 0", async (t) => {
   const daemon = startDaemon(t, "ShutdownTimeoutSecs = 0.2\n");
   const client = dial(await daemon.port("sync"), undefined, testHello("node-1"));
   await client.when((message) => message.type === "status" && message.status === "in-sync");
   // Readiness also needs the other three streams, which sync independently.
   while ((await fetchText(await daemon.port("health"), "/readiness")).code !== 200) t.signal.throwIfAborted();
   assert.match((await fetchText(await daemon.port("metrics"), "/metrics")).text, /^typha_connections_accepted 1$/m);
-  const ended = once(daemon.child, "exit");
+  const exited = once(daemon.child, "exit");
   daemon.child.kill("SIGTERM");
   assert.equal((await client.next("goodbye")).code, "draining");
-  assert.deepEqual(await ended, [0, null]);
+  assert.deepEqual(await exited, [0, null]);
 });
 
-test("bulrush-typha lives with bad settings, says them in its readiness, and goes on once they are mended", async (t) => {
+test("bulrush-typha reports invalid settings in readiness and starts once they are fixed", async (t) => {
   const daemon = startDaemon(t, "ClientCN = typha-client\n");
-  const problem = await daemon.logged("Bad settings, reading them again every second");
+  const problem = await daemon.waitForLog("Invalid settings; rereading them every second");
   assert.match(
     JSON.stringify(problem),
     /TLS needs all of its settings or none; missing: ServerKeyFile, ServerCertFile, CAFile/,
@@ -149,30 +149,30 @@ test("bulrush-typha lives with bad settings, says them in its readiness, and goe
   const healthPort = await daemon.port("health");
   const { code, text } = await fetchText(healthPort, "/readiness");
   assert.equal(code, 503);
-  assert.match(text, /bad settings: TLS needs all/);
+  assert.match(text, /invalid settings: TLS needs all/);
   assert.equal((await fetchText(healthPort, "/liveness")).code, 200);
   writeFileSync(join(daemon.directory, "new.cfg"), "");
   renameSync(join(daemon.directory, "new.cfg"), join(daemon.directory, "typha.cfg"));
-  await daemon.logged("Listening for sync clients");
-  const ended = once(daemon.child, "exit");
+  await daemon.waitForLog("Listening for sync clients");
+  const exited = once(daemon.child, "exit");
   daemon.child.kill("SIGTERM");
-  assert.deepEqual(await ended, [0, null]);
+  assert.deepEqual(await exited, [0, null]);
 });
 
-test("bulrush-typha writes a heap snapshot at SIGUSR1, for its user's eyes only, and goes on", async (t) => {
+test("bulrush-typha writes a heap snapshot with mode 0600 on SIGUSR1 and keeps running", async (t) => {
   const daemon = startDaemon(t, "", (directory) => ({
     TYPHA_DEBUGMEMORYPROFILEPATH: join(directory, "heap-<timestamp>.heapsnapshot"),
   }));
-  await daemon.logged("Listening for sync clients");
+  await daemon.waitForLog("Listening for sync clients");
   daemon.child.kill("SIGUSR1");
-  const { file } = await daemon.logged("Wrote a heap profile");
+  const { file } = await daemon.waitForLog("Wrote a heap profile");
   assert.match(String(file), /heap-\d{4}-\d\d-\d\d-\d\d:\d\d:\d\d\.heapsnapshot$/);
   assert.equal(statSync(String(file)).mode & 0o777, 0o600);
   assert.ok("snapshot" in (JSON.parse(readFileSync(String(file), "utf8")) as object));
   const client = dial(await daemon.port("sync"), undefined, testHello("node-1"));
   await client.when((message) => message.type === "status");
-  const ended = once(daemon.child, "exit");
+  const exited = once(daemon.child, "exit");
   daemon.child.kill("SIGTERM");
   await client.next("goodbye");
-  assert.deepEqual(await ended, [0, null]);
+  assert.deepEqual(await exited, [0, null]);
 });

@@ -5,14 +5,14 @@ import type { SignalSource } from "@bulrush/service";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
 
-interface Scene {
+interface Fixture {
   readonly signals: EventEmitter;
   readonly written: string[];
   readonly logger: ReturnType<typeof recordingLogger>;
   readonly stop: () => void;
 }
 
-function scene(path: string, fail?: Error): Scene {
+function createFixture(path: string, fail?: Error): Fixture {
   const signals = new EventEmitter();
   const written: string[] = [];
   const logger = recordingLogger();
@@ -29,8 +29,8 @@ function scene(path: string, fail?: Error): Scene {
   return { signals, written, logger, stop };
 }
 
-test("writeHeapProfileOnSignal() writes at each SIGUSR1, with the local time in the name", () => {
-  const { signals, written, stop } = scene("/tmp/a-<timestamp>-<timestamp>.heap");
+test("writeHeapProfileOnSignal() writes a timestamped file on each SIGUSR1", () => {
+  const { signals, written, stop } = createFixture("/tmp/a-<timestamp>-<timestamp>.heap");
   signals.emit("SIGUSR1");
   signals.emit("SIGUSR1");
   const name = "/tmp/a-2026-11-03-04:05:06-2026-11-03-04:05:06.heap";
@@ -39,15 +39,15 @@ test("writeHeapProfileOnSignal() writes at each SIGUSR1, with the local time in 
   assert.equal(signals.listenerCount("SIGUSR1"), 0);
 });
 
-test("writeHeapProfileOnSignal() takes the signal without a path and says what is missing", () => {
-  const { signals, written, logger } = scene("");
+test("writeHeapProfileOnSignal() logs a warning if no path is set", () => {
+  const { signals, written, logger } = createFixture("");
   signals.emit("SIGUSR1");
   assert.deepEqual(written, []);
   assert.match(logger.records[0]?.message ?? "", /DebugMemoryProfilePath/);
 });
 
-test("writeHeapProfileOnSignal() logs what cannot be written and goes on", () => {
-  const { signals, logger } = scene("/no/such/directory/heap", new Error("ENOENT"));
+test("writeHeapProfileOnSignal() logs write failures and keeps handling the signal", () => {
+  const { signals, logger } = createFixture("/no/such/directory/heap", new Error("ENOENT"));
   signals.emit("SIGUSR1");
   signals.emit("SIGUSR1");
   assert.deepEqual(

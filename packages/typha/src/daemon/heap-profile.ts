@@ -4,28 +4,30 @@ import type { Clock } from "@bulrush/base";
 import type { Logger, SignalSource } from "@bulrush/service";
 
 export interface HeapProfileOptions {
-  /** `<timestamp>` in it becomes the local time, YYYY-MM-DD-HH:MM:SS. Empty: nothing is written. */
+  /** Output file, or empty to disable. `<timestamp>` is replaced with the local time as YYYY-MM-DD-HH:MM:SS. */
   readonly path: string;
   readonly clock: Pick<Clock, "nowMs" | "monotonicMs">;
   readonly logger: Logger;
   readonly signals: SignalSource;
-  /** Default: a heap snapshot of this process, for the eyes of its user only, as keys of TLS are in it. */
+  /** Writes the profile. The default writes a heap snapshot with mode 0600, because the heap contains TLS keys. */
   readonly write?: (path: string) => void;
 }
 
 /**
- * Writes a heap snapshot at each SIGUSR1, until the function that is returned is called. Nothing else is done while it is
- * written: some seconds for a big cache. What cannot be written is logged. The signal is taken also without a path: left
- * alone, the runtime would open its debugger's port, to every process of the host.
+ * Writes a heap snapshot on each SIGUSR1, and returns a function that removes the handler. Writing blocks the event
+ * loop, for several seconds with a large cache. Failures are logged.
+ *
+ * The handler is installed even without a path, because Node.js would otherwise open its debugger port to every process
+ * on the host.
  */
 export function writeHeapProfileOnSignal(options: HeapProfileOptions): () => void {
   const { path, clock, logger, signals, write = writePrivateSnapshot } = options;
   const onSignal = (): void => {
     if (path === "") {
-      logger.warn("SIGUSR1: no heap profile is written, as DebugMemoryProfilePath is not set");
+      logger.warn("Ignoring SIGUSR1: set DebugMemoryProfilePath to write heap profiles");
       return;
     }
-    const file = path.replaceAll("<timestamp>", localTime(new Date(clock.nowMs())));
+    const file = path.replaceAll("<timestamp>", formatLocalTime(new Date(clock.nowMs())));
     const startMs = clock.monotonicMs();
     try {
       write(file);
@@ -43,9 +45,9 @@ function writePrivateSnapshot(path: string): void {
   writeHeapSnapshot(path);
 }
 
-function localTime(at: Date): string {
-  const two = (value: number): string => String(value).padStart(2, "0");
-  const day = [at.getFullYear(), two(at.getMonth() + 1), two(at.getDate())];
-  const time = [at.getHours(), at.getMinutes(), at.getSeconds()].map(two);
+function formatLocalTime(date: Date): string {
+  const pad = (value: number): string => String(value).padStart(2, "0");
+  const day = [date.getFullYear(), pad(date.getMonth() + 1), pad(date.getDate())];
+  const time = [date.getHours(), date.getMinutes(), date.getSeconds()].map(pad);
   return `${day.join("-")}-${time.join(":")}`;
 }

@@ -5,7 +5,7 @@ import { datastoreConfig } from "./read-settings.ts";
 
 type Env = Readonly<Record<string, string>>;
 
-/** The datastore that the settings mean, in a word, or what is wrong with them. */
+/** Returns a short description of the datastore that the settings select, or the error message. */
 function datastoreOf(env: Env, file = ""): string {
   const { values, errors } = loadTyphaConfig({ env, fileText: file, fileExists: () => true });
   if (errors.length > 0) return errors.map(({ message }) => message).join();
@@ -20,39 +20,44 @@ function datastoreOf(env: Env, file = ""): string {
 const ETCD = { TYPHA_DATASTORETYPE: "etcdv3" };
 const LOCAL = "http://127.0.0.1:2379";
 const ROWS: readonly [title: string, env: Env, file: string, want: string | RegExp][] = [
-  ["nothing set", {}, "", "kubernetes"],
-  ["a directory", { BULRUSH_DATASTORE_DIR: "/d" }, "", "file"],
-  ["etcd's endpoints alone", { ETCD_ENDPOINTS: "http://e:1" }, "", /^etcdv3 at http:\/\/e:1\/?$/],
-  ["the shared type", { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: "/d" }, "", "file"],
+  ["defaults to Kubernetes", {}, "", "kubernetes"],
+  ["selects the file datastore if a directory is set", { BULRUSH_DATASTORE_DIR: "/d" }, "", "file"],
+  ["selects etcd if only ETCD_ENDPOINTS is set", { ETCD_ENDPOINTS: "http://e:1" }, "", /^etcdv3 at http:\/\/e:1\/?$/],
+  ["uses DATASTORE_TYPE", { DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: "/d" }, "", "file"],
   [
-    "our own type before the shared one",
+    "prefers TYPHA_DATASTORETYPE to DATASTORE_TYPE",
     { ...ETCD, DATASTORE_TYPE: "kubernetes" },
     "",
     new RegExp(`^etcdv3 at ${LOCAL}/?$`),
   ],
   [
-    "our own type in the file",
+    "prefers the settings file to DATASTORE_TYPE",
     { DATASTORE_TYPE: "kubernetes" },
     "datastoretype = EtcdV3",
     new RegExp(`^etcdv3 at ${LOCAL}/?$`),
   ],
-  ["the variable before the file", { TYPHA_DATASTORETYPE: "kubernetes" }, "DatastoreType = etcdv3", "kubernetes"],
   [
-    "address and scheme",
+    "prefers TYPHA_DATASTORETYPE to the settings file",
+    { TYPHA_DATASTORETYPE: "kubernetes" },
+    "DatastoreType = etcdv3",
+    "kubernetes",
+  ],
+  [
+    "combines EtcdAddr and EtcdScheme",
     { ...ETCD, TYPHA_ETCDADDR: "e:1", TYPHA_ETCDSCHEME: "HTTPS" },
     "",
     /^etcdv3 at https:\/\/e:1\/?$/,
   ],
   [
-    "endpoints before address and scheme",
+    "prefers EtcdEndpoints to EtcdAddr",
     { ...ETCD, TYPHA_ETCDADDR: "e:1", TYPHA_ETCDENDPOINTS: "http://a:1,http://b:2" },
     "",
     /^etcdv3 at http:\/\/a:1\/? http:\/\/b:2\/?$/,
   ],
-  ["no endpoints and no address", { ...ETCD, TYPHA_ETCDADDR: "none" }, "", /Etcd(Endpoints|Addr)/i],
-  ["no endpoints and no scheme", { ...ETCD, TYPHA_ETCDSCHEME: "none" }, "", /Etcd(Endpoints|Scheme)/i],
+  ["rejects etcd without endpoints or an address", { ...ETCD, TYPHA_ETCDADDR: "none" }, "", /Etcd(Endpoints|Addr)/i],
+  ["rejects etcd without endpoints or a scheme", { ...ETCD, TYPHA_ETCDSCHEME: "none" }, "", /Etcd(Endpoints|Scheme)/i],
   [
-    "no address, but endpoints",
+    "accepts etcd endpoints without an address",
     { ...ETCD, TYPHA_ETCDADDR: "none", ETCD_ENDPOINTS: "http://e:1" },
     "",
     /^etcdv3 at http:\/\/e:1\/?$/,
@@ -60,9 +65,9 @@ const ROWS: readonly [title: string, env: Env, file: string, want: string | RegE
 ];
 
 for (const [title, env, file, want] of ROWS) {
-  test(`datastoreConfig() with ${title}`, () => {
-    const got = datastoreOf(env, file);
-    if (typeof want === "string") assert.equal(got, want);
-    else assert.match(got, want);
+  test(`datastoreConfig() ${title}`, () => {
+    const actual = datastoreOf(env, file);
+    if (typeof want === "string") assert.equal(actual, want);
+    else assert.match(actual, want);
   });
 }

@@ -4,17 +4,17 @@ import {
   DatastoreError,
   withEtcdSettings,
 } from "@bulrush/datastore";
-import type { TriedSettings } from "@bulrush/service";
+import type { SettingsReadResult } from "@bulrush/service";
 import { readLocalSources } from "@bulrush/config/node";
 import type { LoadedConfig } from "@bulrush/config";
 import { DEFAULT_CONFIG_FILE, loadTyphaConfig } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 
-export interface ReadSettings extends TriedSettings {
+export interface ReadSettings extends SettingsReadResult {
   readonly loaded: LoadedConfig<TyphaConfig>;
 }
 
-/** Reads environment and file once. A missing file is fine. */
+/** Reads the settings from the environment and the optional settings file. */
 export function readSettings(
   env: Readonly<Record<string, string | undefined>>,
   configFile: string | undefined,
@@ -23,7 +23,7 @@ export function readSettings(
   return { loaded, problems: loaded.errors.map(({ message }) => message) };
 }
 
-/** The Kubernetes API that has the Service of the servers: the datastore's, if it is one. */
+/** Returns the configuration of the Kubernetes API that hosts Typha's Service, reusing a Kubernetes datastore's. */
 export function servicesConfig(
   env: Readonly<Record<string, string | undefined>>,
   datastore: DatastoreConfig,
@@ -33,7 +33,7 @@ export function servicesConfig(
 }
 
 /**
- * The datastore, with what Typha's own file says about it before the shared variables.
+ * Returns the datastore configuration. Typha's own settings override shared variables such as DATASTORE_TYPE.
  *
  * @throws DatastoreError DATASTORE_BAD_CONFIG
  */
@@ -42,8 +42,8 @@ export function datastoreConfig(
   config: TyphaConfig,
 ): DatastoreConfig {
   const { DatastoreType, EtcdAddr, EtcdScheme, EtcdEndpoints } = config;
-  const filled = withEtcdSettings(env, config);
-  const { CALICO_ETCD_ENDPOINTS: endpoints } = filled;
+  const mergedEnv = withEtcdSettings(env, config);
+  const { CALICO_ETCD_ENDPOINTS: endpoints } = mergedEnv;
   const usesAddress = EtcdEndpoints.length === 0 && endpoints !== env["CALICO_ETCD_ENDPOINTS"];
   if (usesAddress && (EtcdAddr === "" || EtcdScheme === ""))
     throw new DatastoreError("etcd needs EtcdEndpoints, or both EtcdAddr and EtcdScheme", {
@@ -51,7 +51,7 @@ export function datastoreConfig(
     });
   return datastoreConfigFromEnvironment(
     {
-      ...filled,
+      ...mergedEnv,
       ...(DatastoreType !== "" && { TYPHA_DATASTORETYPE: DatastoreType }),
     },
     "TYPHA_",

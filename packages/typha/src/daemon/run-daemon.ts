@@ -11,10 +11,10 @@ import {
   logLevelOf,
   openLog,
   serveHealth,
-  settle,
+  waitForValidSettings,
   type SignalSource,
   startMetrics,
-  waitForSlowAddresses,
+  extendConnectTimeout,
 } from "@bulrush/service";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { createTypha } from "../create-typha.ts";
@@ -25,35 +25,34 @@ import { datastoreConfig, readSettings, servicesConfig } from "./read-settings.t
 
 export interface DaemonOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Default /etc/calico/typha.cfg; it may be missing. */
+  /** Path of the optional settings file. Defaults to /etc/calico/typha.cfg. */
   readonly configFile?: string | undefined;
-  /** Default: this process. */
+  /** Source of signals. Defaults to the current process. */
   readonly signals?: SignalSource;
 }
 
 const PROGRAM = "bulrush-typha";
-/** What stopping takes beside the goodbyes. */
+/** Time allowed for shutdown in addition to draining clients. */
 const STOP_EXTRA_MS = 10_000;
 
 /**
- * The life of a Typha process; resolves with its exit code, which is 0 after a signal, however long the goodbyes took.
- * Bad settings and a datastore that is not there never end it: they are said, in the log and in its readiness, and
- * tried again every second.
+ * Runs the Typha process and resolves with its exit code, which is 0 after SIGTERM or SIGINT. Invalid settings and an
+ * unreachable datastore are not fatal: they are logged, reported in readiness and retried every second.
  *
- * Order: early log, settings, health, log, metrics, Typha; and back. The health server comes as soon as its own
- * settings can be read, so that a probe gets words and not a closed port.
+ * Startup order is early logger, settings, health server, logger, metrics, Typha; shutdown reverses it. The health
+ * server starts early so that probes receive an explanation instead of a refused connection.
  */
 export async function runDaemon(options: DaemonOptions): Promise<number> {
   keepNurserySmall();
-  waitForSlowAddresses();
+  extendConnectTimeout();
   const clock = systemClock({ keepAlive: true });
-  const first = readSettings(options.env, options.configFile).loaded.values;
-  const earlyLevel = logLevelOf(first.EarlyLogSeverityScreen || first.LogSeverityScreen || "ERROR");
-  const early = createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: earlyLevel }] });
+  const initialConfig = readSettings(options.env, options.configFile).loaded.values;
+  const earlyLevel = logLevelOf(initialConfig.EarlyLogSeverityScreen || initialConfig.LogSeverityScreen || "ERROR");
+  const earlyLogger = createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: earlyLevel }] });
   const shutdown = createShutdown({
-    logger: early,
+    logger: earlyLogger,
     clock,
-    timeoutMs: Math.max(0, first.ShutdownTimeoutSecs) * 1000 + STOP_EXTRA_MS,
+    timeoutMs: Math.max(0, initialConfig.ShutdownTimeoutSecs) * 1000 + STOP_EXTRA_MS,
     ...(options.signals !== undefined && { signals: options.signals }),
   });
   const health = new HealthAggregator(clock);
@@ -70,29 +69,29 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
       port: config.HealthPort,
       router: fastifyRouter,
       clock,
-      logger: early,
+      logger: earlyLogger,
     });
     shutdown.onStop("health server", () => server.close());
   };
-  const settled = await settle({
+  const settled = await waitForValidSettings({
     clock,
-    logger: early,
+    logger: earlyLogger,
     signal: shutdown.signal,
     read: () => readSettings(options.env, options.configFile),
-    // The log last: nothing closes it when something after it fails.
-    make: (read) => ({
+    // Open the log last, because a later failure would leave it open.
+    create: (read) => ({
       datastore: datastoreConfig(options.env, read.loaded.values),
-      logger: openLog(PROGRAM, read.loaded, early),
+      logger: openLog(PROGRAM, read.loaded, earlyLogger),
     }),
-    onTry(read, problems) {
+    onAttempt(read, problems) {
       serveHealthOnce(read.loaded.values);
-      if (problems !== "") startup.report({ live: true, ready: false, detail: `bad settings: ${problems}` });
+      if (problems !== "") startup.report({ live: true, ready: false, detail: `invalid settings: ${problems}` });
     },
   });
   if (settled === undefined) return shutdown.done;
 
   const { loaded } = settled.settings;
-  const { logger, datastore } = settled.made;
+  const { logger, datastore } = settled.resources;
   const config = loaded.values;
   shutdown.onStop("log", () => logger.flush());
   for (const warning of loaded.warnings) logger.warn("Ignoring setting", { ...warning });
@@ -102,13 +101,13 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   logger.info("Starting", { version: VERSION, datastore: datastore.type, settings });
 
   const { signals = process } = options;
-  const forgetSignal = writeHeapProfileOnSignal({ path: config.DebugMemoryProfilePath, clock, logger, signals });
-  shutdown.onStop("heap profile", forgetSignal);
+  const removeSignalHandler = writeHeapProfileOnSignal({ path: config.DebugMemoryProfilePath, clock, logger, signals });
+  shutdown.onStop("heap profile", removeSignalHandler);
   const metrics = createMetrics();
-  const started = startMetrics(config, { metrics, router: fastifyRouter, clock, logger });
-  shutdown.onStop("metrics server", () => started.close());
+  const metricsServer = startMetrics(config, { metrics, router: fastifyRouter, clock, logger });
+  shutdown.onStop("metrics server", () => metricsServer.close());
   metrics.gaugeFrom(
-    { name: "typha_logs_dropped", help: "Log lines dropped as an output was blocked" },
+    { name: "typha_logs_dropped", help: "Log lines dropped because an output was blocked" },
     () => logger.dropped,
   );
   metrics.gaugeFrom({ name: "typha_log_errors", help: "Log lines of level error and above" }, () => logger.errors);

@@ -6,7 +6,7 @@ import { encodeText } from "../testing/text-frames.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
 
-function feeder(maxBatch: number = 100): {
+function createFixture(maxBatch: number = 100): {
   readonly clock: ManualClock;
   readonly cache: SnapshotCache;
   readonly feeder: CacheFeeder;
@@ -20,10 +20,10 @@ function feeder(maxBatch: number = 100): {
     nowMs: 0,
     maxBatch,
     encodeFrame: encodeText,
-    yieldTurn: () => Promise.resolve(),
+    yieldToEventLoop: () => Promise.resolve(),
   });
   const start = cache.head;
-  const counted = {
+  const fixture = {
     clock,
     cache,
     turns: 0,
@@ -31,8 +31,8 @@ function feeder(maxBatch: number = 100): {
       cache,
       clock,
       maxBatch,
-      yieldTurn: () => {
-        counted.turns++;
+      yieldToEventLoop: () => {
+        fixture.turns++;
         return Promise.resolve();
       },
     }),
@@ -43,64 +43,64 @@ function feeder(maxBatch: number = 100): {
       return list;
     },
   };
-  return counted;
+  return fixture;
 }
 
-test("CacheFeeder publishes at once while the server is idle", () => {
-  const { feeder: it, frames, clock } = feeder();
-  assert.equal(it.onUpdates([settingUpdate("a=1@1")]), undefined);
-  it.onStatusUpdated("in-sync");
+test("CacheFeeder publishes immediately while the server is idle", () => {
+  const { feeder, frames, clock } = createFixture();
+  assert.equal(feeder.onUpdates([settingUpdate("a=1@1")]), undefined);
+  feeder.onStatusUpdated("in-sync");
   assert.deepEqual(frames(), ['delta 0 to 1: new:a="1"@1', "delta 1 to 2: no KVs (in-sync)"]);
   assert.equal(clock.pending, 0);
 });
 
-test("CacheFeeder gathers in a window under load, the status after its KVs", async () => {
-  const { feeder: it, frames, clock, cache } = feeder();
-  it.onUpdates([settingUpdate("a=1@1")]);
-  it.onFanOut(9);
+test("CacheFeeder batches updates under load and publishes the status after its KVs", async () => {
+  const { feeder, frames, clock, cache } = createFixture();
+  feeder.onUpdates([settingUpdate("a=1@1")]);
+  feeder.onFanOut(9);
   await clock.advance(5);
   const before = cache.head.sequence;
-  it.onUpdates([settingUpdate("b=1@1")]);
-  it.onStatusUpdated("resync");
-  it.onUpdates([settingUpdate("c=1@1")]);
-  it.onStatusUpdated("in-sync");
+  feeder.onUpdates([settingUpdate("b=1@1")]);
+  feeder.onStatusUpdated("resync");
+  feeder.onUpdates([settingUpdate("c=1@1")]);
+  feeder.onStatusUpdated("in-sync");
   await clock.advance(3);
-  assert.equal(cache.head.sequence, before, "the last fan-out is not over: 9 ms");
+  assert.equal(cache.head.sequence, before, "the 9 ms flush window is still open");
   await clock.advance(1);
   assert.deepEqual(frames().slice(before), [`delta ${before} to ${before + 1}: new:b="1"@1 new:c="1"@1 (in-sync)`]);
 });
 
-test("CacheFeeder's window has a pause once changes come close together", async () => {
-  const { feeder: it, clock } = feeder();
-  it.onUpdates([settingUpdate("a=0@1")]);
-  it.onFanOut(10);
-  assert.equal(it.windowMs, 10);
+test("CacheFeeder extends the flush window when updates are frequent", async () => {
+  const { feeder, clock } = createFixture();
+  feeder.onUpdates([settingUpdate("a=0@1")]);
+  feeder.onFanOut(10);
+  assert.equal(feeder.windowMs, 10);
   for (let i = 1; i <= 50; i++) {
-    it.onUpdates([settingUpdate(`a=${i}@${i}`)]);
+    feeder.onUpdates([settingUpdate(`a=${i}@${i}`)]);
     await clock.advance(1);
   }
-  assert.equal(it.windowMs, 16);
+  assert.equal(feeder.windowMs, 16);
 });
 
 test("CacheFeeder does not wait for the window when a batch is full", async () => {
-  const { feeder: it, cache } = feeder(3);
-  it.onUpdates([settingUpdate("a=1@1")]);
-  it.onFanOut(9);
+  const { feeder, cache } = createFixture(3);
+  feeder.onUpdates([settingUpdate("a=1@1")]);
+  feeder.onFanOut(9);
   const before = cache.head.sequence;
-  it.onUpdates([settingUpdate("x=1@1")]);
-  it.onUpdates([settingUpdate("y=1@1"), settingUpdate("z=1@1")]);
+  feeder.onUpdates([settingUpdate("x=1@1")]);
+  feeder.onUpdates([settingUpdate("y=1@1"), settingUpdate("z=1@1")]);
   assert.equal(cache.head.sequence, before + 1);
 });
 
-test("CacheFeeder takes a long list in pieces, and the source waits for it", async () => {
-  const { feeder: it, cache } = feeder(2);
-  const counted = feeder(2);
+test("CacheFeeder splits a large batch and applies backpressure to the syncer", async () => {
+  const { feeder, cache } = createFixture(2);
+  const fixture = createFixture(2);
   const updates = Array.from({ length: 25 }, (_, i) => settingUpdate(`k${i}=1@1`));
-  const taken = counted.feeder.onUpdates(updates);
-  assert.ok(taken instanceof Promise);
-  await taken;
-  assert.equal(counted.cache.head.snapshot.size, 25);
-  assert.equal(counted.turns, 3);
-  assert.ok(it.onUpdates(updates.slice(0, 2)) instanceof Promise, "a full batch gives everybody a turn");
+  const enqueued = fixture.feeder.onUpdates(updates);
+  assert.ok(enqueued instanceof Promise);
+  await enqueued;
+  assert.equal(fixture.cache.head.snapshot.size, 25);
+  assert.equal(fixture.turns, 3);
+  assert.ok(feeder.onUpdates(updates.slice(0, 2)) instanceof Promise, "a full batch yields to the event loop");
   assert.equal(cache.head.snapshot.size, 2);
 });

@@ -6,23 +6,23 @@ import { FlushWindow } from "./flush-window.ts";
 export interface CacheFeederOptions {
   readonly cache: SnapshotCache;
   readonly clock: Clock;
-  /** Resolves after everything that waits now had its turn: `setImmediate`. */
-  readonly yieldTurn: () => Promise<void>;
-  /** This many waiting changes are published at once, whatever the window. The cache's KVs per breadcrumb. */
+  /** Resolves after pending I/O callbacks have run, like `setImmediate`. */
+  readonly yieldToEventLoop: () => Promise<void>;
+  /** Number of pending updates that triggers an immediate publish. Equals the cache's maximum breadcrumb size. */
   readonly maxBatch: number;
   readonly onPublished?: (result: PublishResult) => void;
 }
 
-/** A longer list of updates is taken in pieces of so many batches, with a turn for everybody else between them. */
-const BATCHES_PER_TURN = 5;
+/** Maximum number of batches to publish before yielding to the event loop. */
+const BATCHES_PER_YIELD = 5;
 
 /**
- * Brings what a syncer says into the cache, a flush window at a time.
+ * Batches a syncer's updates and publishes them to the snapshot cache, once per flush window.
  *
- * Order: KVs in the order in which they came. A status goes in with, and after, all the KVs that came before it; KVs
- * that come after it within one window go before it, which only makes a status later than it could be.
+ * KVs keep their order. A status is published after all KVs of its window, so it can be delayed but never overtakes a
+ * KV.
  *
- * Invariant: `#pending` holds at most `maxBatch` updates between two calls; a timer runs exactly while something is
+ * Invariant: between calls, `#pending` has at most `maxBatch` updates, and a timer runs only while a KV or status is
  * pending.
  */
 export class CacheFeeder implements SyncerCallbacks {
@@ -42,7 +42,7 @@ export class CacheFeeder implements SyncerCallbacks {
     return this.#window.windowMs;
   }
 
-  /** How long the last fan-out took. */
+  /** Records the duration of the last fan-out to clients, which determines the batching delay. */
   onFanOut(durationMs: number): void {
     this.#window.onFanOut(durationMs);
   }
@@ -57,13 +57,13 @@ export class CacheFeeder implements SyncerCallbacks {
   onUpdates(updates: readonly Update[]): void | Promise<void> {
     if (this.#closed) return undefined;
     const { maxBatch } = this.#options;
-    if (updates.length > maxBatch * BATCHES_PER_TURN) return this.#takeLarge(updates);
-    this.#take(updates);
-    // A source that fills batch after batch must not keep the sockets waiting.
-    return updates.length >= maxBatch ? this.#options.yieldTurn() : undefined;
+    if (updates.length > maxBatch * BATCHES_PER_YIELD) return this.#enqueueInChunks(updates);
+    this.#enqueue(updates);
+    // Yield after a full batch so that a busy syncer does not starve the sockets.
+    return updates.length >= maxBatch ? this.#options.yieldToEventLoop() : undefined;
   }
 
-  /** Publishes what waits. */
+  /** Publishes the pending updates and status immediately. */
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -78,21 +78,21 @@ export class CacheFeeder implements SyncerCallbacks {
     onPublished?.(result);
   }
 
-  /** Publishes what waits, and nothing after it. */
+  /** Publishes the pending updates and ignores later calls from the syncer. */
   close(): void {
     this.flush();
     this.#closed = true;
   }
 
-  async #takeLarge(updates: readonly Update[]): Promise<void> {
-    const piece = this.#options.maxBatch * BATCHES_PER_TURN;
-    for (let i = 0; i < updates.length; i += piece) {
-      this.#take(updates.slice(i, i + piece));
-      await this.#options.yieldTurn();
+  async #enqueueInChunks(updates: readonly Update[]): Promise<void> {
+    const chunkSize = this.#options.maxBatch * BATCHES_PER_YIELD;
+    for (let i = 0; i < updates.length; i += chunkSize) {
+      this.#enqueue(updates.slice(i, i + chunkSize));
+      await this.#options.yieldToEventLoop();
     }
   }
 
-  #take(updates: readonly Update[]): void {
+  #enqueue(updates: readonly Update[]): void {
     if (updates.length === 0) return;
     this.#seenAtMs = this.#options.clock.nowMs();
     this.#window.onChange(this.#options.clock.monotonicMs());

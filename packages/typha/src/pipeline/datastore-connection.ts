@@ -2,17 +2,17 @@ import { type Clock, messageOf, sleep } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
-import { DatastoreStart, type DatastoreStartOptions } from "./datastore-start.ts";
+import { DatastoreInitializer, type DatastoreInitializerOptions } from "./datastore-initializer.ts";
 
 /** Opens clients of the datastore. Typha closes them. */
 export interface DatastoreOpeners {
-  /** Called again one second after each failure. */
+  /** Opens the datastore for reading. Retried one second after each failure. */
   readonly openDatastore: (onProblems: (problems: readonly Problem[]) => void) => Promise<DatastoreDriver>;
-  /** Used for the checks and initialization of {@link DatastoreStart}. Default: both are skipped. */
+  /** Opens the client that checks for legacy data and initializes the datastore. If absent, both steps are skipped. */
   readonly openWriter?: () => Promise<DatastoreWriter>;
 }
 
-interface Options extends DatastoreOpeners, Pick<DatastoreStartOptions, "mode" | "newGuid"> {
+interface Options extends DatastoreOpeners, Pick<DatastoreInitializerOptions, "mode" | "newGuid"> {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called once, when the datastore may be read. */
@@ -56,14 +56,14 @@ export class DatastoreConnection {
       } catch (error) {
         if (signal.aborted) return;
         const problem = `The datastore cannot be opened: ${messageOf(error)}`;
-        if (problem !== this.problem) logger.error("Cannot open the datastore, trying again", { error });
+        if (problem !== this.problem) logger.error("Failed to open the datastore; retrying", { error });
         this.#setProblem(problem);
         await sleep(clock, RETRY_MS, signal).catch(() => {});
       }
     }
   }
 
-  /** Call after aborting `open` and stopping all readers of the driver. */
+  /** Closes the datastore driver. Abort `open` and stop all readers first. */
   async close(): Promise<void> {
     if (this.#state.name === "open") await this.#state.driver.close();
   }
@@ -72,9 +72,10 @@ export class DatastoreConnection {
     const { openWriter, openDatastore, onOpen } = this.#options;
     const writer = await openWriter?.();
     try {
-      const start =
-        writer && new DatastoreStart({ ...this.#options, writer, onProblem: (problem) => this.#setProblem(problem) });
-      await start?.mayServe(signal);
+      const initializer =
+        writer &&
+        new DatastoreInitializer({ ...this.#options, writer, onProblem: (problem) => this.#setProblem(problem) });
+      await initializer?.waitUntilServable(signal);
       const driver = await openDatastore((problems) => (this.#manifestProblems = problems));
       if (signal.aborted) {
         await driver.close();
@@ -82,7 +83,7 @@ export class DatastoreConnection {
       }
       onOpen(driver);
       this.#state = { name: "open", driver, problem: undefined };
-      await start?.follow(signal);
+      await initializer?.initializeInBackground(signal);
     } finally {
       await writer?.close();
     }

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { FlushWindow } from "./flush-window.ts";
 
 /**
- * When what comes every `intervalMs` is published, where each fan-out takes `fanOutMs`: after three seconds of it, for
- * 100 ms from a publish on.
+ * Simulates one update every `intervalMs` with fan-outs that take `fanOutMs`. After a 3 s warm-up, returns 100 ms of
+ * publish times, relative to the first publish.
  */
-function publishes(window: FlushWindow, intervalMs: number, fanOutMs: number): number[] {
+function simulatePublishTimes(window: FlushWindow, intervalMs: number, fanOutMs: number): number[] {
   const list: number[] = [];
   let dueMs: number | undefined;
   for (let nowMs = 0; nowMs < 3200; nowMs++) {
@@ -20,21 +20,21 @@ function publishes(window: FlushWindow, intervalMs: number, fanOutMs: number): n
     window.onPublish(nowMs);
     window.onFanOut(fanOutMs);
   }
-  const late = list.filter((atMs) => atMs >= 3000);
-  return late.map((atMs) => atMs - (late[0] ?? 0)).filter((atMs) => atMs < 100);
+  const steadyState = list.filter((atMs) => atMs >= 3000);
+  return steadyState.map((atMs) => atMs - (steadyState[0] ?? 0)).filter((atMs) => atMs < 100);
 }
 
-/** Changes so close that they are load. */
-function crowd(window: FlushWindow): void {
+/** Simulates heavy load with one update per millisecond. */
+function simulateLoad(window: FlushWindow): void {
   for (let i = 0; i < 100; i++) window.onChange(900 + i);
 }
 
-test("FlushWindow.waitMs() is nothing for the first change, and while there is time between fan-outs", () => {
-  assert.deepEqual(publishes(new FlushWindow(), 20, 12), [0, 20, 40, 60, 80]);
+test("FlushWindow.waitMs() is 0 for the first update and while fan-outs do not overlap", () => {
+  assert.deepEqual(simulatePublishTimes(new FlushWindow(), 20, 12), [0, 20, 40, 60, 80]);
   assert.equal(new FlushWindow().windowMs, 0);
 });
 
-test("FlushWindow.waitMs() is nothing where a fan-out is shorter than a timer is exact", () => {
+test("FlushWindow.waitMs() is 0 if a fan-out is shorter than the timer resolution", () => {
   const window = new FlushWindow();
   window.onPublish(1000);
   window.onFanOut(0.5);
@@ -42,20 +42,20 @@ test("FlushWindow.waitMs() is nothing where a fan-out is shorter than a timer is
   assert.equal(window.windowMs, 0);
 });
 
-test("FlushWindow.waitMs() leaves three eighths of the time to others, counted from the last publish", () => {
-  assert.deepEqual(publishes(new FlushWindow(), 10, 12.5), [0, 20, 40, 60, 80]);
-  assert.deepEqual(publishes(new FlushWindow(), 5, 12.5), [0, 20, 40, 60, 80]);
-  assert.deepEqual(publishes(new FlushWindow(), 2, 25), [0, 40, 80]);
+test("FlushWindow.waitMs() reserves three eighths of the time for other work under load", () => {
+  assert.deepEqual(simulatePublishTimes(new FlushWindow(), 10, 12.5), [0, 20, 40, 60, 80]);
+  assert.deepEqual(simulatePublishTimes(new FlushWindow(), 5, 12.5), [0, 20, 40, 60, 80]);
+  assert.deepEqual(simulatePublishTimes(new FlushWindow(), 2, 25), [0, 40, 80]);
 });
 
-test("FlushWindow.waitMs() makes no pause where the next change is not expected within it", () => {
-  // A fan-out and its pause are 43 ms here; every second change would wait for 3 ms, and the 13th for the 14th.
-  assert.deepEqual(publishes(new FlushWindow(), 40, 27), [0, 40, 80]);
-  assert.deepEqual(publishes(new FlushWindow(), 20, 15), [0, 20, 40, 60, 80]);
-  assert.deepEqual(publishes(new FlushWindow(), 20, 15.5).slice(0, 3), [0, 25, 50]);
+test("FlushWindow.waitMs() adds no pause if updates are sparse", () => {
+  // A fan-out plus a pause would take 43 ms, which would delay updates that are 40 ms apart but rarely batch them.
+  assert.deepEqual(simulatePublishTimes(new FlushWindow(), 40, 27), [0, 40, 80]);
+  assert.deepEqual(simulatePublishTimes(new FlushWindow(), 20, 15), [0, 20, 40, 60, 80]);
+  assert.deepEqual(simulatePublishTimes(new FlushWindow(), 20, 15.5).slice(0, 3), [0, 25, 50]);
 });
 
-test("FlushWindow.waitMs() lets a fan-out end also where changes are few", () => {
+test("FlushWindow.waitMs() waits for the previous fan-out even if updates are sparse", () => {
   const window = new FlushWindow();
   window.onChange(1000);
   window.onPublish(1000);
@@ -66,7 +66,7 @@ test("FlushWindow.waitMs() lets a fan-out end also where changes are few", () =>
 
 test("FlushWindow.waitMs() gets shorter as the window passes", () => {
   const window = new FlushWindow();
-  crowd(window);
+  simulateLoad(window);
   window.onPublish(1000);
   window.onFanOut(12.5);
   assert.deepEqual(
@@ -75,7 +75,7 @@ test("FlushWindow.waitMs() gets shorter as the window passes", () => {
   );
 });
 
-test("FlushWindow.waitMs() is 100 ms at most, however long a fan-out took", () => {
+test("FlushWindow.waitMs() is capped at 100 ms", () => {
   const window = new FlushWindow();
   window.onPublish(1000);
   window.onFanOut(5000);

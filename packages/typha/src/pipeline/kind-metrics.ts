@@ -2,52 +2,56 @@ import type { KindReport } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
 
-/** A source whose kinds are told about. */
+/** A pipeline that reports the status of each resource kind that it watches. */
 export interface KindSource {
   readonly type: SyncerType;
   kinds(): readonly KindReport[];
 }
 
 /**
- * What each kind of each source is like, read when the page is made: once per registry. A kind that is in order has no
- * `..._amiss_since_...`, so that a dashboard shows only what is wrong.
+ * Registers the per-kind gauges, which are evaluated on each scrape. Call once per registry. Healthy kinds have no
+ * `*_since_timestamp_seconds` series, so dashboards show only problems.
  */
 export function registerKindMetrics(metrics: Metrics, sources: readonly KindSource[]): void {
   const labels = ["syncer", "kind"] as const;
-  const each = <T>(read: (report: KindReport, syncer: SyncerType) => readonly T[]): readonly T[] =>
+  const collect = <T>(read: (report: KindReport, syncer: SyncerType) => readonly T[]): readonly T[] =>
     sources.flatMap((source) => source.kinds().flatMap((report) => read(report, source.type)));
   metrics.gaugeFamilyFrom(
-    { name: "bulrush_typha_kind_in_sync", help: "1 when all of the kind was read and is followed, else 0", labels },
-    () => each(({ kind, status }, syncer) => [[{ syncer, kind }, status === "in-sync" ? 1 : 0] as const]),
+    {
+      name: "bulrush_typha_kind_in_sync",
+      help: "1 if the resource kind is in sync with the datastore, otherwise 0",
+      labels,
+    },
+    () => collect(({ kind, status }, syncer) => [[{ syncer, kind }, status === "in-sync" ? 1 : 0] as const]),
   );
   metrics.gaugeFamilyFrom(
-    { name: "bulrush_typha_kind_keys", help: "Keys in the cache that come from the kind: which one grows", labels },
-    () => each(({ kind, keys }, syncer) => [[{ syncer, kind }, keys] as const]),
+    { name: "bulrush_typha_kind_keys", help: "Keys in the cache, by resource kind", labels },
+    () => collect(({ kind, keys }, syncer) => [[{ syncer, kind }, keys] as const]),
   );
   metrics.gaugeFamilyFrom(
     {
-      name: "bulrush_typha_kind_amiss_since_timestamp_seconds",
-      help: "Since when the kind has not been in order, by the code of its last error; absent while it is",
+      name: "bulrush_typha_kind_degraded_since_timestamp_seconds",
+      help: "Unix time at which the resource kind became degraded, by last error code; absent while it is healthy",
       labels: ["syncer", "kind", "code"],
     },
     () =>
-      each(({ kind, sinceMs, code = "NOT_LISTED_YET" }, syncer) =>
+      collect(({ kind, sinceMs, code = "NOT_LISTED_YET" }, syncer) =>
         sinceMs === undefined ? [] : [[{ syncer, kind, code }, sinceMs / 1000] as const],
       ),
   );
   metrics.gaugeFamilyFrom(
-    { name: "bulrush_typha_unusable_objects", help: "Stored objects that cannot be used as they are written", labels },
-    () => each(({ kind, unusable }, syncer) => [[{ syncer, kind }, unusable?.items ?? 0] as const]),
+    { name: "bulrush_typha_invalid_objects", help: "Invalid objects in the datastore, by resource kind", labels },
+    () => collect(({ kind, invalid }, syncer) => [[{ syncer, kind }, invalid?.items ?? 0] as const]),
   );
   metrics.gaugeFamilyFrom(
     {
-      name: "bulrush_typha_unusable_objects_since_timestamp_seconds",
-      help: "Since when the oldest of them has been so; absent while there is none",
+      name: "bulrush_typha_invalid_objects_since_timestamp_seconds",
+      help: "Unix time at which the oldest invalid object was detected; absent if there is none",
       labels,
     },
     () =>
-      each(({ kind, unusable }, syncer) =>
-        unusable === undefined ? [] : [[{ syncer, kind }, unusable.sinceMs / 1000] as const],
+      collect(({ kind, invalid }, syncer) =>
+        invalid === undefined ? [] : [[{ syncer, kind }, invalid.sinceMs / 1000] as const],
       ),
   );
 }

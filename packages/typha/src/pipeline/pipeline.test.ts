@@ -7,7 +7,7 @@ import { settingUpdate } from "../testing/updates.ts";
 import { createPipelineMetrics } from "./pipeline-metrics.ts";
 import { Pipeline } from "./pipeline.ts";
 
-test("Pipeline has in its cache what it was told before it says how far it has read", async () => {
+test("Pipeline flushes pending updates before it reports its datastore revision", async () => {
   const clock = new ManualClock(1_000_000);
   const pipeline = new Pipeline({
     type: "felix",
@@ -15,7 +15,7 @@ test("Pipeline has in its cache what it was told before it says how far it has r
     logger: silentLogger,
     metrics: createPipelineMetrics(createMetrics()).cache("felix"),
     epoch: "e",
-    yieldTurn: () => Promise.resolve(),
+    yieldToEventLoop: () => Promise.resolve(),
     clients: () => 0,
     maxBatch: 100,
     retainBytes: 1 << 20,
@@ -34,7 +34,7 @@ test("Pipeline has in its cache what it was told before it says how far it has r
   });
   const [source] = sources;
   assert.ok(source !== undefined);
-  // Fan-outs that take longer than changes are apart: changes are gathered for some milliseconds.
+  // Fan-outs that take longer than the update interval make the feeder batch updates.
   for (let i = 0; i < 20; i++) {
     await source.onUpdates([settingUpdate(`/calico/v1/config/a=${i}@${i + 1}`)]);
     pipeline.stream.onFanOut?.(100);
@@ -42,11 +42,11 @@ test("Pipeline has in its cache what it was told before it says how far it has r
   }
   await clock.advance(1000);
   assert.equal(pipeline.cache.head.snapshot.size, 1);
-  // The window begins with what is published at once.
+  // The first update is published immediately and opens a flush window.
   await source.onUpdates([settingUpdate("/calico/v1/config/a=99@49")]);
   await source.onUpdates([settingUpdate("/calico/v1/config/b=1@50")]);
-  assert.equal(pipeline.cache.head.snapshot.size, 1, "it waits for the end of the window");
-  pipeline.stream.reached?.();
+  assert.equal(pipeline.cache.head.snapshot.size, 1, "the second update waits for the end of the flush window");
+  pipeline.stream.revisionState?.();
   assert.equal(pipeline.cache.head.snapshot.size, 2);
   await pipeline.stop();
 });

@@ -8,49 +8,49 @@ import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
-import { kindWords } from "./kind-status.ts";
+import { formatKindProblems } from "./kind-status.ts";
 import type { CacheMetrics } from "./pipeline-metrics.ts";
-import { ReachedRevision } from "./reached-revision.ts";
+import { RevisionTracker } from "./revision-tracker.ts";
 
 export interface PipelineOptions {
   readonly type: SyncerType;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: CacheMetrics;
-  /** Random, for the cache's epoch. */
+  /** Random identifier of this cache instance. */
   readonly epoch: string;
-  readonly yieldTurn: () => Promise<void>;
-  /** How many clients share the frames. */
+  readonly yieldToEventLoop: () => Promise<void>;
+  /** Returns the number of connected clients, which determines the compression threshold. */
   readonly clients: () => number;
-  /** KVs per breadcrumb. */
+  /** Maximum number of KVs per breadcrumb. */
   readonly maxBatch: number;
-  /** Budget of the retained breadcrumbs. */
+  /** Memory budget of the resume buffer. */
   readonly retainBytes: number;
 }
 
-/** Makes the source of a pipeline; it calls back from `start` on, and reads through what `observe` makes of its driver. */
+/** Creates a pipeline's syncer. It must read through `observe(driver)`, and must not call back before it is started. */
 export type SyncerFactory = (
   type: SyncerType,
   callbacks: SyncerCallbacks,
   observe: (driver: DatastoreDriver) => DatastoreDriver,
 ) => Syncer;
 
-/** The usual source: a syncer on a datastore. */
+/** Returns a factory for syncers that list and watch the datastore through `driver`. */
 export function datastoreSyncer(driver: DatastoreDriver, clock: Clock, logger: Logger): SyncerFactory {
   return (type, callbacks, observe) =>
     createSyncer(type, { driver: observe(driver), clock, callbacks, logger: logger.child({ syncer: type }) });
 }
 
 /**
- * One stream, from its source to its cache.
+ * Feeds the updates of one syncer type into its snapshot cache.
  *
  * ```
- *  syncer --> feeder (flush window) --> snapshot cache --> served stream
- *             bad values closed       ^                                             |
- *             or held back            +------------- how long a fan-out took -------+
+ *  syncer --> feeder (flush window) --> snapshot cache --> sync server
+ *                ^                                             |
+ *                +------------- fan-out duration --------------+
  * ```
- * Every arrow keeps order; back-pressure goes the other way, as promises. The cache is there, and served, before the
- * source is: clients that come early wait for in-sync like everybody.
+ * Every stage preserves order, and the feeder applies backpressure to the syncer through promises. The cache is served
+ * before the syncer starts; early clients wait for the in-sync status.
  */
 export class Pipeline {
   readonly type: SyncerType;
@@ -59,57 +59,55 @@ export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
   readonly #startedAtMs: number;
-  readonly #reached: ReachedRevision;
+  readonly #revisions: RevisionTracker;
   #syncer: Syncer | undefined = undefined;
 
   constructor(options: PipelineOptions) {
-    const { type, clock, yieldTurn, logger, metrics } = options;
+    const { type, clock, yieldToEventLoop, logger, metrics } = options;
     this.#options = options;
     this.type = type;
     this.#startedAtMs = clock.monotonicMs();
-    this.#reached = new ReachedRevision(clock);
+    this.#revisions = new RevisionTracker(clock);
     this.cache = new SnapshotCache({
       syncer: type,
       epoch: options.epoch,
       encodeFrame: createFrameEncoder(options.clients),
-      yieldTurn,
+      yieldToEventLoop,
       nowMs: clock.nowMs(),
       maxBatch: options.maxBatch,
       retainBytes: options.retainBytes,
       onUnsendable: (path, reason) => {
         metrics.onInvalid();
-        logger.error("No client could read this value, the one before it stays", { path, reason });
+        logger.error("Dropped an update that clients cannot decode; keeping the previous value", { path, reason });
       },
     });
     this.#feeder = new CacheFeeder({
       cache: this.cache,
       clock,
-      yieldTurn,
+      yieldToEventLoop,
       maxBatch: options.maxBatch,
       onPublished: (result) => metrics.onPublished(result),
     });
     this.stream = {
       cache: this.cache,
       upstreamAgeMs: () => this.upstreamAgeMs(),
-      reached: () => {
-        // What was read a second ago may still wait for a timer where many connections come at once: not behind this.
+      revisionState: () => {
+        // Flush first: a burst of connections can delay the flush timer, and the reported revision must already be
+        // cached.
         this.#feeder.flush();
-        return this.#reached.state();
+        return this.#revisions.state();
       },
       onFanOut: (durationMs) => this.#feeder.onFanOut(durationMs),
     };
   }
 
-  /** Connects the source and starts it. Once. */
+  /** Creates and starts the syncer. Call once. */
   start(createSource: SyncerFactory): void {
-    this.#syncer = createSource(this.type, this.#feeder, (driver) => this.#reached.observe(driver));
+    this.#syncer = createSource(this.type, this.#feeder, (driver) => this.#revisions.observe(driver));
     this.#syncer.start();
   }
 
-  /**
-   * Stops the source. What it says while it stops (deletes of all that it knew) is not published: clients keep what
-   * they have.
-   */
+  /** Stops the syncer. Updates that it emits while stopping are discarded, so clients keep their state. */
   async stop(): Promise<void> {
     this.#feeder.close();
     await this.#syncer?.stop();
@@ -119,17 +117,19 @@ export class Pipeline {
     return this.cache.head.status;
   }
 
-  /** Age of the oldest kind's last answer; counted from the start while a kind has had none. */
+  /**
+   * Returns the longest time since a datastore response over all kinds, or the uptime if a kind has had no response.
+   */
   upstreamAgeMs(): number {
     return this.#syncer?.upstreamAgeMs() ?? this.#options.clock.monotonicMs() - this.#startedAtMs;
   }
 
-  /** The kinds that the source lists and watches. */
+  /** Returns the status of each resource kind that the syncer watches. */
   kinds(): readonly KindReport[] {
     return this.#syncer?.report() ?? [];
   }
 
-  /** What the source could not read at the moment. */
+  /** Returns the current problems with stored resources. */
   problems(): readonly Problem[] {
     return this.#syncer?.problems() ?? [];
   }
@@ -138,21 +138,21 @@ export class Pipeline {
     return this.#feeder.windowMs;
   }
 
-  /** What is amiss with single kinds, in one text; none when all is well or nothing has begun. */
-  words(): readonly string[] {
-    const words = kindWords(this.kinds());
-    return words === "" ? [] : [words];
+  /** Returns a one-element list that summarizes the degraded resource kinds, or an empty list if there are none. */
+  kindProblems(): readonly string[] {
+    const summary = formatKindProblems(this.kinds());
+    return summary === "" ? [] : [summary];
   }
 
-  /** For readiness: in sync, or why not. */
+  /** Returns whether the cache is in sync, with an explanation for the readiness probe. */
   readiness(): { readonly ready: boolean; readonly detail: string } {
     const { status, cache } = this;
-    const because = this.words()
-      .map((words) => ` (${words})`)
+    const suffix = this.kindProblems()
+      .map((summary) => ` (${summary})`)
       .join("");
-    if (status === "in-sync") return { ready: true, detail: `in sync, ${cache.head.snapshot.size} keys${because}` };
+    if (status === "in-sync") return { ready: true, detail: `in sync, ${cache.head.snapshot.size} keys${suffix}` };
     if (this.#syncer === undefined) return { ready: false, detail: "waiting for the datastore" };
     const waiting = status === "wait-for-ready" ? "waiting for the datastore to be ready" : "reading the datastore";
-    return { ready: false, detail: `${waiting}${because}` };
+    return { ready: false, detail: `${waiting}${suffix}` };
   }
 }

@@ -1,52 +1,52 @@
 import type { Counter, Metrics } from "@bulrush/service";
 
 export interface BalancerMetrics {
-  /** A new limit; undefined counts are not known. */
-  counted(limit: number, typhas: number | undefined, nodes: number | undefined): void;
-  shed(why: "limit" | "levelling"): void;
-  stuck(isStuck: boolean): void;
-  /** Streams that were handed over lately and are here again. */
-  cameBack(count: number): void;
+  /** Records the connection limit and the replica and node counts, which are undefined if unknown. */
+  setLimit(limit: number, typhas: number | undefined, nodes: number | undefined): void;
+  shed(reason: "limit" | "imbalance"): void;
+  setStuck(isStuck: boolean): void;
+  /** Records the number of recently shed clients that have reconnected to this replica. */
+  setReconnected(count: number): void;
 }
 
-/** Registers the metrics of balance, once per registry. `dropped` is upstream's `typha_connections_dropped`. */
+/** Registers the rebalancing metrics. Call once per registry. `dropped` is Calico's `typha_connections_dropped`. */
 export function createBalancerMetrics(metrics: Metrics, dropped: Counter): BalancerMetrics {
   const limit = metrics.gauge({
     name: "bulrush_typha_connection_limit",
-    help: "Streams above which this server hands some over",
+    help: "Number of connections above which this replica sheds clients",
   });
   const typhas = metrics.gauge({
     name: "bulrush_typha_ready_servers",
-    help: "Ready servers of the Service; -1: they cannot be counted",
+    help: "Ready Typha replicas behind the Service, or -1 if unknown",
   });
   const nodes = metrics.gauge({
     name: "bulrush_typha_nodes",
-    help: "Nodes; -1: they are not all known",
+    help: "Nodes in the cluster, or -1 if unknown",
   });
   const shed = metrics.counterFamily({
     name: "bulrush_typha_connections_shed",
-    help: "Streams handed over to other servers: over the limit, or to level",
-    labels: ["why"] as const,
+    help: "Connections shed to other replicas, by reason (limit or imbalance)",
+    labels: ["reason"] as const,
   });
   const stuck = metrics.gauge({
-    name: "bulrush_typha_over_limit_without_room",
-    help: "1 while this server is over its limit and no other server has room",
+    name: "bulrush_typha_over_limit_without_capacity",
+    help: "1 while this replica is over its connection limit and no other replica has capacity",
   });
-  const cameBack = metrics.gauge({
-    name: "bulrush_typha_shed_came_back",
-    help: "Streams that were handed over in the last ten minutes and are here again: more than a few, and servers drop in circles",
+  const reconnected = metrics.gauge({
+    name: "bulrush_typha_shed_reconnected",
+    help: "Clients shed in the last ten minutes that have reconnected to this replica; a high value indicates a rebalancing loop",
   });
   return {
-    cameBack: (count) => cameBack.set(count),
-    counted(newLimit, typhaCount = -1, nodeCount = -1) {
+    setReconnected: (count) => reconnected.set(count),
+    setLimit(newLimit, typhaCount = -1, nodeCount = -1) {
       limit.set(newLimit);
       typhas.set(typhaCount);
       nodes.set(nodeCount);
     },
-    shed(why) {
+    shed(reason) {
       dropped.inc();
-      shed.with({ why }).inc();
+      shed.with({ reason }).inc();
     },
-    stuck: (isStuck) => stuck.set(isStuck ? 1 : 0),
+    setStuck: (isStuck) => stuck.set(isStuck ? 1 : 0),
   };
 }

@@ -12,7 +12,7 @@ const SETTINGS: BalancerSettings = {
   upper: 10_000,
   syncerTypes: 4,
   basis: "formula",
-  levelling: true,
+  rebalanceBelowLimit: true,
   dropIntervalMs: 1000,
   pollIntervalMs: 30_000,
 };
@@ -30,34 +30,34 @@ interface Case {
   readonly seed?: number;
 }
 
-function makeFleet({ seed = 1, settings, ...more }: Case): SimulatedFleet {
+function makeFleet({ seed = 1, settings, ...rest }: Case): SimulatedFleet {
   const all = { ...SETTINGS, ...settings };
-  return new SimulatedFleet({ ...more, clock: new ManualClock(1e12), random: seededRandom(seed), settings: all });
+  return new SimulatedFleet({ ...rest, clock: new ManualClock(1e12), random: seededRandom(seed), settings: all });
 }
 
 /**
- * What is promised five minutes after a change: all within a tenth, under 1 % moved twice, nobody sent into the void. Of
- * fewer than 200 streams one may be.
+ * Asserts the rebalancing guarantees: replicas differ by at most 10% of the mean, fewer than 1% of clients (or a single
+ * client) moved twice, and no client was shed while all other replicas were full.
  */
-function assertLevel(
+function assertBalanced(
   fleet: SimulatedFleet,
   { connections, types = [] }: Pick<Case, "connections" | "types">,
-  what: string,
+  label: string,
 ): void {
   for (const type of types) {
     const ofType = fleet.countsOf(type);
     const spread = (ofType.at(-1) ?? 0) - (ofType[0] ?? 0);
     const all = ofType.reduce((sum, count) => sum + count, 0);
     const allowed = Math.max(1, (0.1 * all) / ofType.length);
-    assert.ok(spread <= allowed, `${what}: ${type}: ${ofType.join(" ")}`);
+    assert.ok(spread <= allowed, `${label}: ${type}: ${ofType.join(" ")}`);
   }
   const { counts } = fleet;
   const mean = connections / counts.length;
   const [least = 0] = counts;
   const most = counts.at(-1) ?? 0;
-  assert.ok(most - least <= Math.max(1, 0.1 * mean), `${what}: ${counts.join(" ")}`);
-  assert.ok(fleet.movedTwice < Math.max(2, 0.01 * connections), `${what}: ${fleet.movedTwice} moved twice`);
-  assert.equal(fleet.badSheds, 0, `${what}: streams shed without room elsewhere`);
+  assert.ok(most - least <= Math.max(1, 0.1 * mean), `${label}: ${counts.join(" ")}`);
+  assert.ok(fleet.movedTwice < Math.max(2, 0.01 * connections), `${label}: ${fleet.movedTwice} moved twice`);
+  assert.equal(fleet.shedsWithoutCapacity, 0, `${label}: streams shed without capacity elsewhere`);
 }
 
 const fleets: readonly Case[] = [
@@ -72,56 +72,56 @@ const fleets: readonly Case[] = [
   { servers: 1, nodes: 250, connections: 1000, types: TYPES },
   { servers: 3, nodes: 20, connections: 80, types: TYPES },
 ];
-for (const one of fleets) {
-  const { servers, connections, types = [] } = one;
+for (const testCase of fleets) {
+  const { servers, connections, types = [] } = testCase;
   const kinds = types.length === 0 ? "" : ` of ${types.length} types`;
-  test(`Balancer levels ${connections} streams${kinds} within 5 minutes after a server joins ${servers}, and after one leaves`, async () => {
+  test(`Balancer evens out ${connections} streams${kinds} within 5 minutes of scaling ${servers} replicas up or down`, async () => {
     for (const seed of [1, 2]) {
-      const fleet = makeFleet({ ...one, seed });
+      const fleet = makeFleet({ ...testCase, seed });
       await fleet.run(3);
-      fleet.forget();
-      fleet.join();
+      fleet.resetCounters();
+      fleet.addServer();
       await fleet.run(5);
-      assertLevel(fleet, one, `seed ${seed}, joined`);
-      fleet.forget();
+      assertBalanced(fleet, testCase, `seed ${seed}, joined`);
+      fleet.resetCounters();
       await fleet.drainOne();
       await fleet.run(5);
-      assertLevel(fleet, one, `seed ${seed}, drained`);
-      fleet.join();
+      assertBalanced(fleet, testCase, `seed ${seed}, drained`);
+      fleet.addServer();
       await fleet.run(6);
-      fleet.forget();
+      fleet.resetCounters();
       fleet.crashOne();
       await fleet.run(5);
-      assertLevel(fleet, one, `seed ${seed}, crashed`);
+      assertBalanced(fleet, testCase, `seed ${seed}, crashed`);
       fleet.stop();
     }
   });
 }
 
-test("Balancer does not drop for ever where the limit is below the mean (2,000 nodes, 20 servers)", async () => {
-  // 8,240 streams are 412 a server, and the limit is (1 + floor(1.2 * 2000 / 19)) * 3 = 381.
+test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 replicas)", async () => {
+  // 8,240 streams are 412 per replica, and the limit is (1 + floor(1.2 * 2000 / 19)) * 3 = 381.
   const settings = { syncerTypes: 3, lower: 1 };
   const fleet = makeFleet({ servers: 20, nodes: 2000, connections: 8240, settings });
   await fleet.run(10);
-  fleet.forget();
+  fleet.resetCounters();
   await fleet.run(10);
   assert.equal(fleet.sheds, 0);
   fleet.stop();
 });
 
-test("Balancer sheds down to the limit without levelling, and no further", async () => {
-  const settings = { levelling: false, lower: 60, syncerTypes: 1 };
-  // (1 + floor(1.2 * 100 / 1)) = 121.
+test("Balancer sheds only down to the limit if rebalanceBelowLimit is off", async () => {
+  const settings = { rebalanceBelowLimit: false, lower: 60, syncerTypes: 1 };
+  // The connection limit is 1 + floor(1.2 * 100 / 1) = 121.
   const fleet = makeFleet({ servers: 1, nodes: 100, connections: 200, settings });
   await fleet.run(2);
-  fleet.join();
+  fleet.addServer();
   await fleet.run(5);
   assert.deepEqual(fleet.counts, [79, 121]);
-  assert.equal(fleet.badSheds, 0);
+  assert.equal(fleet.shedsWithoutCapacity, 0);
   fleet.stop();
 });
 
-test("Balancer levels any fleet after any few changes, and moves under 1 % of all streams twice", async () => {
+test("Balancer converges after random scaling events and moves under 1% of streams twice", async () => {
   let streams = 0;
   let movedTwice = 0;
   const settings = fc.record({
@@ -140,30 +140,30 @@ test("Balancer levels any fleet after any few changes, and moves under 1 % of al
     changes: fc.array(fc.constantFrom("join", "drain", "crash"), { minLength: 1, maxLength: 2 }),
   });
   await fc.assert(
-    fc.asyncProperty(fleets, async ({ changes, perNode, ...more }) => {
-      const one = { ...more, connections: more.nodes * perNode };
-      const fleet = makeFleet(one);
+    fc.asyncProperty(fleets, async ({ changes, perNode, ...rest }) => {
+      const testCase = { ...rest, connections: rest.nodes * perNode };
+      const fleet = makeFleet(testCase);
       await fleet.run(6);
       for (const change of changes) {
-        fleet.forget();
-        if (change === "join") fleet.join();
+        fleet.resetCounters();
+        if (change === "join") fleet.addServer();
         else if (change === "drain") await fleet.drainOne();
         else fleet.crashOne();
         await fleet.run(5);
-        assertLevel(fleet, one, change);
-        streams += one.connections;
+        assertBalanced(fleet, testCase, change);
+        streams += testCase.connections;
         movedTwice += fleet.movedTwice;
         if (fleet.counts.length === 1) break;
       }
       fleet.stop();
     }),
-    // The same fleets each time, as a run is many minutes of many servers.
+    // Use a few runs with a fixed seed by default, because each run simulates many minutes of several replicas.
     IS_LONG ? { numRuns: 300 } : { numRuns: 8, seed: 5629 },
   );
   assert.ok(movedTwice < 0.01 * streams, `${movedTwice} of ${streams} moved twice`);
 });
 
-test("Balancer keeps the upper limit while servers cannot be counted, and works it out again once they can", async () => {
+test("Balancer uses the upper limit until replicas and nodes can be counted", async () => {
   const clock = new ManualClock(1e12);
   let isBroken = true;
   let nodes: number | undefined = undefined;
@@ -173,16 +173,16 @@ test("Balancer keeps the upper limit while servers cannot be counted, and works 
     clock,
     random: () => 0.5,
     logger: silentLogger,
-    metrics: { counted: (limit) => void limits.push(limit), shed() {}, stuck() {}, cameBack() {} },
+    metrics: { setLimit: (limit) => void limits.push(limit), shed() {}, setStuck() {}, setReconnected() {} },
     instance: "own",
     listTyphas: () => {
       if (isBroken) return Promise.reject(new Error("403: not allowed"));
       return Promise.resolve(["a", "b", "c", "d", "e"].map((id) => ({ id, addresses: [`${id}:1`] })));
     },
     countNodes: () => nodes,
-    askLoad: () => Promise.reject(new Error("refused")),
+    fetchLoad: () => Promise.reject(new Error("refused")),
     streams: () => [],
-    takesClients: () => true,
+    acceptsClients: () => true,
   });
   balancer.start();
   await clock.advance(0);
@@ -202,25 +202,25 @@ test("Balancer keeps the upper limit while servers cannot be counted, and works 
   assert.deepEqual([...new Set(limits)], [101, 93]);
 });
 
-test("Balancer treats a list of servers that does not come in 5 s as failed", async () => {
+test("Balancer times out listing replicas after 5 s", async () => {
   const clock = new ManualClock(1e12);
   const balancer = new Balancer({
     settings: SETTINGS,
     clock,
     random: () => 0,
     logger: silentLogger,
-    metrics: { counted() {}, shed() {}, stuck() {}, cameBack() {} },
+    metrics: { setLimit() {}, shed() {}, setStuck() {}, setReconnected() {} },
     instance: "own",
     listTyphas: () => new Promise(() => {}),
     countNodes: () => 10,
-    askLoad: () => Promise.reject(new Error("refused")),
+    fetchLoad: () => Promise.reject(new Error("refused")),
     streams: () => [],
-    takesClients: () => true,
+    acceptsClients: () => true,
   });
   balancer.start();
   await clock.advance(4999);
   assert.equal(balancer.view().problem, "not counted yet");
   await clock.advance(1);
-  assert.equal(balancer.view().problem, "no answer in 5 s");
+  assert.equal(balancer.view().problem, "timed out after 5 s");
   balancer.stop();
 });

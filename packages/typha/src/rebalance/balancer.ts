@@ -16,25 +16,25 @@ import type { TyphaEndpoint } from "./typha-endpoints.ts";
 
 export interface BalancerSettings {
   readonly lower: number;
-  /** Streams beyond it are rejected at hello, by the sync server. */
+  /** Hard connection limit. The sync server rejects further clients. */
   readonly upper: number;
-  /** Streams that this server has, each of which a node is expected to follow. */
+  /** Number of syncer types served. Each node is assumed to open one connection per type. */
   readonly syncerTypes: number;
   readonly basis: LimitBasis["type"];
-  readonly levelling: boolean;
-  /** Between two streams that are shed, plus up to 10 %. */
+  readonly rebalanceBelowLimit: boolean;
+  /** Interval between shed connections, before up to 10% jitter is added. */
   readonly dropIntervalMs: number;
-  /** Between two counts of servers and nodes, plus up to 10 %. */
+  /** Interval between counts of replicas and nodes, before up to 10% jitter is added. */
   readonly pollIntervalMs: number;
 }
 
-/** A stream that may be handed over. */
+/** A client stream that can be shed to another replica. */
 export interface BalancedStream {
-  /** One per life of the client. */
+  /** Identifies the client process across reconnects. */
   readonly clientId: string;
-  /** What it follows: one of the streams that are served. */
+  /** The stream's syncer type. */
   readonly type: string;
-  /** Unix ms. */
+  /** Unix time at which the client connected. */
   readonly connectedAtMs: number;
   goodbye(reason: string, peers: readonly string[]): void;
 }
@@ -42,53 +42,53 @@ export interface BalancedStream {
 export interface BalancerOptions {
   readonly settings: BalancerSettings;
   readonly clock: Clock;
-  /** Numbers in [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: BalancerMetrics;
-  /** Random, one per life of the process. */
+  /** Random identifier of this process, used to recognize its own load response. */
   readonly instance: string;
-  /** The ready servers, this one among them or not. May fail. */
+  /** Lists the ready replicas, possibly including this replica. May reject. */
   readonly listTyphas: (signal: AbortSignal) => Promise<readonly TyphaEndpoint[]>;
-  /** undefined until all nodes are known. */
+  /** Returns the number of nodes, or undefined until the datastore is in sync. */
   readonly countNodes: () => number | undefined;
-  /** Asks another server, and for a place for a client as `reserve` says. May fail. */
-  readonly askLoad: (address: string, reserve: Reserve, signal: AbortSignal) => Promise<ServerLoad>;
+  /** Fetches another replica's load, optionally reserving a connection slot. May reject. */
+  readonly fetchLoad: (address: string, reserve: Reserve, signal: AbortSignal) => Promise<ServerLoad>;
   readonly streams: () => readonly BalancedStream[];
-  /** Whether this server is one to send clients to. */
-  readonly takesClients: () => boolean;
+  /** Returns whether this replica is ready for new clients. */
+  readonly acceptsClients: () => boolean;
 }
 
-/** The type of the stream that is to be sent; "": any; undefined: none is. */
+/** The syncer type to reserve a connection slot for. "" means any type; undefined reserves nothing. */
 export type Reserve = string | undefined;
 
-/** Between two questions to the other servers, at most. */
-const ASK_INTERVAL_MS = 10_000;
-/** A list of servers, or a load, that takes longer has failed. */
-const ANSWER_TIMEOUT_MS = 5000;
-/** A surplus is handed over within this time, if need be faster than one each drop interval. */
+/** Maximum interval between load requests to other replicas, before jitter. */
+const LOAD_POLL_INTERVAL_MS = 10_000;
+/** Timeout for listing replicas and for fetching a replica's load. */
+const REQUEST_TIMEOUT_MS = 5000;
+/** Target time for shedding all excess connections. The drop interval is shortened if necessary to meet it. */
 const MAX_SHEDDING_MS = 150_000;
 const MIN_GAP_MS = 20;
-/** A client stays where it is for this long at least. */
-const MIN_STAY_MS = 45_000;
-/** So many of the streams that were handed over may come back before that is worth a word, and this part of all. */
-const MANY_BACK = 5;
-const MANY_BACK_SHARE = 0.02;
-/** Servers that a goodbye or reject names. */
-const NAMED_PEERS = 3;
+/** Connections younger than this are never shed. */
+const MIN_CONNECTION_AGE_MS = 45_000;
+/** A rebalancing loop is logged if the number of shed clients that reconnect exceeds this count and the ratio below. */
+const LOOP_WARNING_COUNT = 5;
+const LOOP_WARNING_RATIO = 0.02;
+/** Maximum number of alternative replicas suggested in a goodbye or reject message. */
+const MAX_SUGGESTED_PEERS = 3;
 
 /**
- * Keeps the connections of a fleet of servers level: counts, works the limit out, asks the other servers how many
- * streams they have, and hands over what is too many, one polite goodbye after the other.
+ * Balances connections between Typha replicas. It computes the connection limit, polls the load of the other replicas,
+ * and sheds excess clients one at a time.
  *
  * ```
  *   listTyphas, countNodes --poll--> connectionLimit --+
- *   askLoad of each peer --10 s--> PeerTable ----------+--tick--> planShed --> a stream's goodbye, with peers
- *                                     ^------------------ reserve, sent -------------'
+ *   fetchLoad of each peer --10 s--> PeerTable --------+--tick--> planShed --> goodbye with suggested peers
+ *                                     ^------------------ recordSent ----------------'
  * ```
- * Errors in counting never lower the limit, and a server that does not answer gets nobody.
+ * A failure to count replicas never lowers the limit, and no client is sent to an unresponsive replica.
  *
- * Invariant: at most one of each of the three loops waits for its timer, and none after `stop`.
+ * Invariant: each of the three loops has at most one pending timer, and none after `stop`.
  */
 export class Balancer {
   readonly #options: BalancerOptions;
@@ -103,8 +103,8 @@ export class Balancer {
   #limit: ConnectionLimit;
   #rounding = 0;
   #isStuck = false;
-  #hasManyBack = false;
-  /** Monotonic: when the surplus should be gone; undefined while there is none. */
+  #isLooping = false;
+  /** Monotonic deadline for shedding the excess connections, or undefined if there is no excess. */
   #sheddingUntilMs: number | undefined = undefined;
   #isStarted = false;
 
@@ -115,21 +115,23 @@ export class Balancer {
   }
 
   start(): void {
-    assert(!this.#isStarted, "A balancer is started once");
+    assert(!this.#isStarted, "The balancer can only be started once");
     this.#isStarted = true;
-    void this.#poll().then(() => this.#ask());
+    void this.#poll().then(() => this.#pollLoads());
     this.#scheduleTick(this.#options.settings.dropIntervalMs);
   }
 
   stop(): void {
-    this.#stopping.abort(new Error("The server stops"));
+    this.#stopping.abort(new Error("Typha is stopping"));
     for (const cancel of this.#cancels.values()) cancel();
     this.#cancels.clear();
   }
 
-  /** What this server tells the others. `reserve`: the one that asks is about to send a client. */
+  /**
+   * Returns this replica's load, including reserved slots. If `reserve` is set, then reserves a slot for one client.
+   */
   load(reserve: Reserve): ServerLoad {
-    const { clock, instance, streams, takesClients } = this.#options;
+    const { clock, instance, streams, acceptsClients } = this.#options;
     const all = streams();
     const types = new Map(countTypes(all));
     for (const [type, count] of this.#reservations.countTypes(clock.nowMs(), all))
@@ -139,38 +141,38 @@ export class Balancer {
       streams: all.length + this.#reservations.count(clock.nowMs(), all),
       types: Object.fromEntries(types),
       limit: this.#ownLimit(),
-      takesClients: takesClients() && !this.#stopping.signal.aborted,
+      acceptsClients: acceptsClients() && !this.#stopping.signal.aborted,
     };
     if (reserve !== undefined) this.#reservations.add(clock.nowMs(), reserve === "" ? undefined : reserve);
     return load;
   }
 
-  /** Servers to name to a client that has to leave: those with the fewest streams most often. */
-  namePeers(): readonly string[] {
-    const targets = this.#peers.known(this.#options.clock.monotonicMs()).flatMap(({ address, streams, limit }) => {
+  /** Picks replicas to suggest to a departing client, favoring replicas with fewer connections. */
+  suggestPeers(): readonly string[] {
+    const targets = this.#peers.available(this.#options.clock.monotonicMs()).flatMap(({ address, streams, limit }) => {
       const weight = (limit - streams) / (1 + streams);
       return weight > 0 ? [{ address, weight }] : [];
     });
     const names = pickPeers(targets, this.#options.random);
-    if (names[0] !== undefined) this.#peers.sent(names[0]);
+    if (names[0] !== undefined) this.#peers.recordSent(names[0]);
     return names;
   }
 
-  /** What the limit is worked out from at the moment, and what comes out. */
+  /** Returns the current connection limit, its inputs and the peers' load, for the admin API. */
   view(): BalanceView {
     const { clock } = this.#options;
-    const { lower, upper, syncerTypes, basis, levelling } = this.#options.settings;
+    const { lower, upper, syncerTypes, basis, rebalanceBelowLimit } = this.#options.settings;
     return {
       ...this.#limit,
       typhas: this.#typhas ?? null,
       nodes: this.#nodes ?? null,
       problem: this.#problem ?? null,
-      settings: { lower, upper, syncerTypes, basis, levelling },
+      settings: { lower, upper, syncerTypes, basis, rebalanceBelowLimit },
       peers: this.#peers.list(clock.monotonicMs()).map(({ address, load }) => ({
         address,
         streams: load?.streams ?? null,
         limit: load?.limit ?? null,
-        takesClients: load?.takesClients ?? false,
+        acceptsClients: load?.acceptsClients ?? false,
       })),
     };
   }
@@ -178,120 +180,129 @@ export class Balancer {
   async #poll(): Promise<void> {
     const { logger, countNodes, listTyphas, settings } = this.#options;
     try {
-      const endpoints = await this.#inTime(listTyphas);
+      const endpoints = await this.#withTimeout(listTyphas);
       this.#peers.setEndpoints(endpoints);
       this.#typhas = endpoints.length;
-      if (this.#problem !== undefined) logger.info("Counted the servers", { typhas: endpoints.length });
+      if (this.#problem !== undefined) logger.info("Discovered Typha replicas", { typhas: endpoints.length });
       this.#problem = undefined;
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
       this.#typhas = undefined;
       const problem = messageOf(error);
-      // The same each poll is said once.
-      if (problem !== this.#problem) logger.warn("Cannot count the servers; the limit is the upper one", { error });
+      // Log a repeated error only once.
+      if (problem !== this.#problem)
+        logger.warn("Failed to list Typha replicas; using MaxConnectionsUpperLimit", { error });
       this.#problem = problem;
     }
     this.#nodes = countNodes();
-    this.#workOut();
-    this.#after("poll", settings.pollIntervalMs * (1 + 0.1 * this.#options.random()), () => void this.#poll());
+    this.#updateLimit();
+    this.#schedule("poll", settings.pollIntervalMs * (1 + 0.1 * this.#options.random()), () => void this.#poll());
   }
 
-  #workOut(): void {
+  #updateLimit(): void {
     const { settings, logger, metrics } = this.#options;
     const { lower, upper, syncerTypes } = settings;
     const basis: LimitBasis =
       settings.basis === "formula"
         ? { type: "formula", syncerTypes }
-        : { type: "observed", connections: this.#observed() };
+        : { type: "observed", connections: this.#totalStreams() };
     const limit = connectionLimit({ typhas: this.#typhas, nodes: this.#nodes, basis, lower, upper });
     const { limit: before, reason } = this.#limit;
     this.#limit = limit;
-    metrics.counted(limit.limit, this.#typhas, this.#nodes);
+    metrics.setLimit(limit.limit, this.#typhas, this.#nodes);
     if (limit.limit !== before || limit.reason !== reason)
-      logger.info("Connection limit", { ...limit, typhas: this.#typhas, nodes: this.#nodes });
+      logger.info("Connection limit changed", { ...limit, typhas: this.#typhas, nodes: this.#nodes });
   }
 
-  /** Streams of all servers; undefined while one has not said. */
-  #observed(): number | undefined {
+  /** Returns the total streams of all replicas, or undefined if any replica's load is unknown. */
+  #totalStreams(): number | undefined {
     const others = this.#peers.total(this.#options.clock.monotonicMs());
     return others === undefined ? undefined : others + this.#options.streams().length;
   }
 
-  async #ask(): Promise<void> {
+  async #pollLoads(): Promise<void> {
     const { random, settings } = this.#options;
-    await Promise.all(this.#peers.toAsk().map((endpoint) => this.#askOne(endpoint, undefined)));
+    await Promise.all(this.#peers.pollTargets().map((endpoint) => this.#refreshPeer(endpoint, undefined)));
     if (this.#stopping.signal.aborted) return;
     this.#rounding = random();
-    this.#sayCameBack();
-    if (settings.basis === "observed") this.#workOut();
-    const intervalMs = Math.min(ASK_INTERVAL_MS, settings.pollIntervalMs);
-    this.#after("ask", intervalMs * (1 + 0.1 * random()), () => void this.#ask());
+    this.#reportReconnects();
+    if (settings.basis === "observed") this.#updateLimit();
+    const intervalMs = Math.min(LOAD_POLL_INTERVAL_MS, settings.pollIntervalMs);
+    this.#schedule("load", intervalMs * (1 + 0.1 * random()), () => void this.#pollLoads());
   }
 
-  /** Whether it answered, at one of its addresses. */
-  async #askOne({ id, addresses }: TyphaEndpoint, reserve: Reserve): Promise<boolean> {
-    const { askLoad, clock, logger } = this.#options;
+  /** Fetches and records a replica's load, trying each of its addresses. Returns whether it responded. */
+  async #refreshPeer({ id, addresses }: TyphaEndpoint, reserve: Reserve): Promise<boolean> {
+    const { fetchLoad, clock, logger } = this.#options;
     for (const address of addresses) {
       try {
-        const load = await this.#inTime((signal) => askLoad(address, reserve, signal));
-        this.#peers.answered(id, address, load, clock.monotonicMs());
+        const load = await this.#withTimeout((signal) => fetchLoad(address, reserve, signal));
+        this.#peers.recordLoad(id, address, load, clock.monotonicMs());
         return true;
       } catch (error) {
         if (this.#stopping.signal.aborted) return false;
-        logger.debug("A server does not tell its load", { address, error });
+        logger.debug("Failed to fetch replica load", { address, error });
       }
     }
-    this.#peers.silent(id);
+    this.#peers.markUnreachable(id);
     return false;
   }
 
   async #tick(): Promise<void> {
     const { dropIntervalMs } = this.#options.settings;
     const plan = this.#plan();
-    if (plan.type === "rest") this.#sheddingUntilMs = undefined;
+    if (plan.type === "idle") this.#sheddingUntilMs = undefined;
     else await this.#shed(plan);
-    this.#scheduleTick(plan.type === "rest" ? dropIntervalMs : this.#gapMs(plan.surplus));
+    this.#scheduleTick(plan.type === "idle" ? dropIntervalMs : this.#gapMs(plan.surplus));
   }
 
   #plan(): ShedPlan {
-    const { settings, clock, streams, takesClients } = this.#options;
-    if (!takesClients()) return { type: "rest", stuck: false };
+    const { settings, clock, streams, acceptsClients } = this.#options;
+    if (!acceptsClients()) return { type: "idle", stuck: false };
     const all = streams();
     const own = all.length;
     const ownTypes = countTypes(all);
     const limit = this.#ownLimit();
-    const peers = this.#peers.known(clock.monotonicMs());
-    const plan = planShed({ own, ownTypes, limit, peers, levelling: settings.levelling, rounding: this.#rounding });
-    this.#sayStuck(plan.type === "rest" && plan.stuck, own, limit);
+    const peers = this.#peers.available(clock.monotonicMs());
+    const plan = planShed({
+      own,
+      ownTypes,
+      limit,
+      peers,
+      rebalanceBelowLimit: settings.rebalanceBelowLimit,
+      rounding: this.#rounding,
+    });
+    this.#reportStuck(plan.type === "idle" && plan.stuck, own, limit);
     return plan;
   }
 
-  /** One stream, if there is still one too many once the server that is to have it has spoken. */
+  /** Reserves a slot on a target replica, then sheds one stream if the target's updated load still justifies it. */
   async #shed({ targets, syncer }: ShedPlan & { readonly type: "shed" }): Promise<void> {
     const { clock, streams, random, metrics } = this.#options;
     const [chosen] = pickTargets(targets, 1, random);
     const id = chosen === undefined ? undefined : this.#peers.idOf(chosen);
     if (chosen === undefined || id === undefined) return;
-    if (!(await this.#askOne({ id, addresses: [chosen] }, syncer ?? ""))) return;
+    if (!(await this.#refreshPeer({ id, addresses: [chosen] }, syncer ?? ""))) return;
     const plan = this.#plan();
-    if (plan.type === "rest" || plan.syncer !== syncer || !plan.targets.some(({ address }) => address === chosen))
+    if (plan.type === "idle" || plan.syncer !== syncer || !plan.targets.some(({ address }) => address === chosen))
       return;
     const all = streams();
-    const stream = this.#choose(syncer === undefined ? all : all.filter(({ type }) => type === syncer));
+    const stream = this.#chooseStream(syncer === undefined ? all : all.filter(({ type }) => type === syncer));
     if (stream === undefined) return;
     const others = plan.targets.filter(({ address }) => address !== chosen);
-    this.#peers.sent(chosen, stream.type);
+    this.#peers.recordSent(chosen, stream.type);
     this.#recent.add(stream.clientId, clock.nowMs());
-    metrics.shed(plan.why);
-    const why = plan.why === "limit" ? `and its limit is ${this.#ownLimit()}` : "and others have fewer";
+    metrics.shed(plan.reason);
+    const explanation =
+      plan.reason === "limit" ? `and its limit is ${this.#ownLimit()}` : "and other replicas have fewer";
     const types = [...countTypes(all)].map(([type, count]) => `${type} ${count}`).join(", ");
-    stream.goodbye(`This server has ${all.length} streams (${types}), ${why}`, [
+    stream.goodbye(`This server has ${all.length} streams (${types}), ${explanation}`, [
       chosen,
-      ...pickTargets(others, NAMED_PEERS - 1, random),
+      ...pickTargets(others, MAX_SUGGESTED_PEERS - 1, random),
     ]);
   }
 
-  /** Even over what is left of the time, so that the last one is not late. */
+  /** Returns the delay before shedding the next connection, spreading the surplus evenly over the remaining time. */
   #gapMs(surplus: number): number {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#sheddingUntilMs === undefined || nowMs >= this.#sheddingUntilMs)
@@ -304,10 +315,10 @@ export class Balancer {
     return Math.min(this.#limit.limit, this.#options.settings.upper);
   }
 
-  /** The one that has been here longest, so that nobody is moved twice in a row. */
-  #choose(streams: readonly BalancedStream[]): BalancedStream | undefined {
+  /** Returns the longest-connected eligible stream, so that no client is moved twice in a row. */
+  #chooseStream(streams: readonly BalancedStream[]): BalancedStream | undefined {
     const { clock } = this.#options;
-    const newestMs = clock.nowMs() - MIN_STAY_MS;
+    const newestMs = clock.nowMs() - MIN_CONNECTION_AGE_MS;
     let oldest: BalancedStream | undefined;
     for (const stream of streams) {
       if (stream.connectedAtMs > newestMs || this.#recent.has(stream.clientId, clock.nowMs())) continue;
@@ -316,60 +327,63 @@ export class Balancer {
     return oldest;
   }
 
-  #sayStuck(isStuck: boolean, streams: number, limit: number): void {
+  #reportStuck(isStuck: boolean, streams: number, limit: number): void {
     if (isStuck === this.#isStuck) return;
     this.#isStuck = isStuck;
     const { logger, metrics } = this.#options;
-    metrics.stuck(isStuck);
+    metrics.setStuck(isStuck);
     if (isStuck)
-      logger.warn("Over the connection limit, but no other server has room: nobody is sent away", { streams, limit });
-    else logger.info("No longer over the connection limit without room elsewhere", { streams, limit });
+      logger.warn("Over the connection limit, but not shedding clients because no other replica has capacity", {
+        streams,
+        limit,
+      });
+    else logger.info("Connection shedding is no longer blocked by a lack of capacity", { streams, limit });
   }
 
-  /** Clients that come back though they were sent elsewhere: the sign of a drop loop. */
-  #sayCameBack(): void {
+  /** Reports shed clients that reconnected to this replica, which indicates a rebalancing loop. */
+  #reportReconnects(): void {
     const { clock, streams, metrics, logger } = this.#options;
     const all = streams();
-    const count = this.#recent.cameBack(all, clock.nowMs());
-    metrics.cameBack(count);
-    const isMany = count > Math.max(MANY_BACK, all.length * MANY_BACK_SHARE);
-    if (isMany && !this.#hasManyBack)
-      logger.warn("Streams that were handed over come back: the servers may be dropping them in circles", {
-        cameBack: count,
+    const count = this.#recent.countReconnected(all, clock.nowMs());
+    metrics.setReconnected(count);
+    const isLooping = count > Math.max(LOOP_WARNING_COUNT, all.length * LOOP_WARNING_RATIO);
+    if (isLooping && !this.#isLooping)
+      logger.warn("Shed clients are reconnecting to this replica; possible rebalancing loop", {
+        reconnected: count,
         streams: all.length,
         limit: this.#ownLimit(),
       });
-    this.#hasManyBack = isMany;
+    this.#isLooping = isLooping;
   }
 
   #scheduleTick(gapMs: number): void {
-    this.#after("tick", gapMs * (1 + 0.1 * this.#options.random()), () => void this.#tick());
+    this.#schedule("tick", gapMs * (1 + 0.1 * this.#options.random()), () => void this.#tick());
   }
 
-  #after(what: "poll" | "ask" | "tick", delayMs: number, callback: () => void): void {
+  #schedule(loop: "poll" | "load" | "tick", delayMs: number, callback: () => void): void {
     if (this.#stopping.signal.aborted) return;
-    this.#cancels.set(what, this.#options.clock.after(delayMs, callback));
+    this.#cancels.set(loop, this.#options.clock.after(delayMs, callback));
   }
 
-  async #inTime<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const late = new AbortController();
+  async #withTimeout<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const timeout = new AbortController();
     const { promise, reject } = Promise.withResolvers<never>();
-    const cancel = this.#options.clock.after(ANSWER_TIMEOUT_MS, () => {
-      const error = new Error(`no answer in ${ANSWER_TIMEOUT_MS / 1000} s`);
-      late.abort(error);
+    const cancel = this.#options.clock.after(REQUEST_TIMEOUT_MS, () => {
+      const error = new Error(`timed out after ${REQUEST_TIMEOUT_MS / 1000} s`);
+      timeout.abort(error);
       reject(error);
     });
     try {
-      return await Promise.race([call(AbortSignal.any([this.#stopping.signal, late.signal])), promise]);
+      return await Promise.race([call(AbortSignal.any([this.#stopping.signal, timeout.signal])), promise]);
     } finally {
       cancel();
     }
   }
 }
 
-/** The servers that a goodbye or reject names. `random`: numbers in [0, 1). */
+/** Picks up to three replicas to suggest in a goodbye or reject message. `random` returns a number in [0, 1). */
 export function pickPeers(targets: readonly ShedTarget[], random: () => number): readonly string[] {
-  return pickTargets(targets, NAMED_PEERS, random);
+  return pickTargets(targets, MAX_SUGGESTED_PEERS, random);
 }
 
 function countTypes(streams: readonly BalancedStream[]): TypeCounts {

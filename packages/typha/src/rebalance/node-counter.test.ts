@@ -8,10 +8,10 @@ function node(name: string, type: Update["type"], value: object | undefined = {}
   return { key, path: `/nodes/${name}`, value: value as Update["value"], revision: "1", type };
 }
 
-test("NodeCounter counts nodes once all are known, those that cannot be read too, and never forgets again", () => {
+test("NodeCounter counts valid and invalid nodes from the first in-sync on, including during a resync", () => {
   const counter = new NodeCounter();
   const passed: (number | SyncStatus)[] = [];
-  const callbacks = counter.before({
+  const callbacks = counter.wrap({
     onUpdates: (updates) => void passed.push(updates.length),
     onStatusUpdated: (status) => void passed.push(status),
   });

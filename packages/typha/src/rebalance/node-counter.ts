@@ -2,9 +2,9 @@ import type { NodeResource, SyncerCallbacks, Update } from "@bulrush/model";
 import { parseSelector, type Selector } from "@bulrush/selector";
 
 /**
- * Counts the nodes that pass by on their way into the felix stream.
+ * Counts the cluster's nodes by observing the updates of the felix syncer.
  *
- * Invariant: `#names` are the nodes that were sent and not deleted since.
+ * Invariant: `#names` contains the nodes that have been received and not deleted since.
  */
 export class NodeCounter {
   /** Whether each node should run an agent. */
@@ -24,13 +24,13 @@ export class NodeCounter {
       : undefined;
   }
 
-  /** undefined until all nodes were known once. After that the last number that is known. */
+  /** The number of nodes, or undefined until the syncer has been in sync once. */
   get count(): number | undefined {
     return this.#isComplete ? this.#names.size : undefined;
   }
 
-  /** Callbacks that count and then go on to `next`. */
-  before(next: SyncerCallbacks): SyncerCallbacks {
+  /** Returns syncer callbacks that count nodes and then forward to `next`. */
+  wrap(next: SyncerCallbacks): SyncerCallbacks {
     return {
       onUpdates: (updates) => {
         for (const update of updates) this.#count(update);
@@ -45,7 +45,7 @@ export class NodeCounter {
 
   #count({ key, type, value }: Update): void {
     if (key.type !== "Resource" || key.kind !== "Node") return;
-    // A node that cannot be read is a node all the same: its agent connects.
+    // An invalid Node still counts, because its agent still connects.
     if (type === "deleted" || (type === "unknown" && value === undefined)) this.#names.delete(key.name);
     else this.#names.set(key.name, value === undefined || this.#selects(value as Partial<NodeResource>));
   }

@@ -4,7 +4,7 @@ import type { TyphaEndpoint } from "./typha-endpoints.ts";
 
 const NONE: ReadonlyMap<string, number> = new Map();
 
-/** A load that is older says nothing any more: two answers in a row are missing. */
+/** Age at which a replica's reported load expires. It corresponds to two missed polls. */
 const MAX_AGE_MS = 25_000;
 
 interface Entry {
@@ -12,21 +12,21 @@ interface Entry {
   address: string;
   load: ServerLoad | undefined;
   loadAtMs: number;
-  /** Clients that were sent there since its answer; those whose type is known are in `sentTypes` too. */
+  /** Clients redirected to the replica since its last response. `sentTypes` has the counts by syncer type, if known. */
   sent: number;
   sentTypes: ReadonlyMap<string, number>;
 }
 
 /**
- * The servers of the Service, and what each has said of its load. Times are monotonic.
+ * Tracks the other Typha replicas and their last reported load. Times are monotonic.
  *
- * Invariant: one entry per endpoint of the last list, this server's own among them until it has answered itself.
+ * Invariant: there is one entry per listed endpoint. The local replica is included until its response identifies it.
  */
 export class PeerTable {
   readonly #instance: string;
   #entries = new Map<string, Entry>();
-  /** Endpoints that turned out to be this server. */
-  #own = new Set<string>();
+  /** IDs of the endpoints that belong to the local replica. */
+  #localIds = new Set<string>();
 
   constructor(instance: string) {
     this.#instance = instance;
@@ -34,10 +34,10 @@ export class PeerTable {
 
   setEndpoints(endpoints: readonly TyphaEndpoint[]): void {
     const before = this.#entries;
-    this.#own = new Set(endpoints.map(({ id }) => id).filter((id) => this.#own.has(id)));
+    this.#localIds = new Set(endpoints.map(({ id }) => id).filter((id) => this.#localIds.has(id)));
     this.#entries = new Map();
     for (const endpoint of endpoints) {
-      if (this.#own.has(endpoint.id)) continue;
+      if (this.#localIds.has(endpoint.id)) continue;
       const known = before.get(endpoint.id);
       const [address = ""] = endpoint.addresses;
       const fresh: Entry = { endpoint, address, load: undefined, loadAtMs: 0, sent: 0, sentTypes: NONE };
@@ -46,18 +46,18 @@ export class PeerTable {
     }
   }
 
-  /** Whom to ask; the address that answered last comes first. */
-  toAsk(): readonly TyphaEndpoint[] {
+  /** Returns the replicas to poll, each with its last working address first. */
+  pollTargets(): readonly TyphaEndpoint[] {
     return [...this.#entries.values()].map(({ endpoint, address }) => ({
       id: endpoint.id,
       addresses: [address, ...endpoint.addresses.filter((other) => other !== address)],
     }));
   }
 
-  answered(id: string, address: string, load: ServerLoad, nowMs: number): void {
+  recordLoad(id: string, address: string, load: ServerLoad, nowMs: number): void {
     if (load.instance === this.#instance) {
       this.#entries.delete(id);
-      this.#own.add(id);
+      this.#localIds.add(id);
       return;
     }
     const entry = this.#entries.get(id);
@@ -69,41 +69,41 @@ export class PeerTable {
     entry.sentTypes = NONE;
   }
 
-  /** A client was told to go there. `type`: of its stream, where that is known. */
-  sent(address: string, type?: string): void {
-    const entry = this.#at(address);
+  /** Records that a client was redirected to `address`. `type` is its syncer type, if known. */
+  recordSent(address: string, type?: string): void {
+    const entry = this.#findByAddress(address);
     if (entry === undefined) return;
     entry.sent++;
     if (type !== undefined) entry.sentTypes = addCounts(entry.sentTypes, [[type, 1]]);
   }
 
-  /** It does not answer: nothing is known of it any more. */
-  silent(id: string): void {
+  /** Discards the load of a replica that did not respond. */
+  markUnreachable(id: string): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined) entry.load = undefined;
   }
 
-  /** Which endpoint answers at that address. */
+  /** Returns the ID of the endpoint that currently uses `address`. */
   idOf(address: string): string | undefined {
-    return this.#at(address)?.endpoint.id;
+    return this.#findByAddress(address)?.endpoint.id;
   }
 
-  /** The servers that take clients, of which something is known. */
-  known(nowMs: number): readonly KnownPeer[] {
+  /** Returns the replicas that accept clients and have reported their load recently. */
+  available(nowMs: number): readonly KnownPeer[] {
     return [...this.#entries.values()].flatMap((entry) => {
-      const load = fresh(entry, nowMs);
-      if (load?.takesClients !== true) return [];
+      const load = freshLoad(entry, nowMs);
+      if (load?.acceptsClients !== true) return [];
       const { address, sent, sentTypes } = entry;
       const types = load.types === undefined ? undefined : addCounts(sentTypes, Object.entries(load.types));
       return [{ address, streams: load.streams + sent, types, limit: load.limit }];
     });
   }
 
-  /** Streams of all other servers; undefined while one has not said. */
+  /** Returns the total streams of the other replicas, or undefined if any replica's load is unknown. */
   total(nowMs: number): number | undefined {
     let sum = 0;
     for (const entry of this.#entries.values()) {
-      const load = fresh(entry, nowMs);
+      const load = freshLoad(entry, nowMs);
       if (load === undefined) return undefined;
       sum += load.streams;
     }
@@ -111,23 +111,23 @@ export class PeerTable {
   }
 
   list(nowMs: number): readonly { readonly address: string; readonly load: ServerLoad | undefined }[] {
-    return [...this.#entries.values()].map((entry) => ({ address: entry.address, load: fresh(entry, nowMs) }));
+    return [...this.#entries.values()].map((entry) => ({ address: entry.address, load: freshLoad(entry, nowMs) }));
   }
 
-  #at(address: string): Entry | undefined {
+  #findByAddress(address: string): Entry | undefined {
     return [...this.#entries.values()].find((entry) => entry.address === address);
   }
 }
 
 function addCounts(
   counts: ReadonlyMap<string, number>,
-  more: Iterable<readonly [type: string, count: number]>,
+  additions: Iterable<readonly [type: string, count: number]>,
 ): ReadonlyMap<string, number> {
   const sum = new Map(counts);
-  for (const [type, count] of more) sum.set(type, (sum.get(type) ?? 0) + count);
+  for (const [type, count] of additions) sum.set(type, (sum.get(type) ?? 0) + count);
   return sum;
 }
 
-function fresh({ load, loadAtMs }: Entry, nowMs: number): ServerLoad | undefined {
+function freshLoad({ load, loadAtMs }: Entry, nowMs: number): ServerLoad | undefined {
   return nowMs - loadAtMs <= MAX_AGE_MS ? load : undefined;
 }

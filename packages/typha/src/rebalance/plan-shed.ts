@@ -1,131 +1,133 @@
-/** Streams by their type. A type that is not there has none. */
+/** Stream counts by syncer type. A missing type has no streams. */
 export type TypeCounts = ReadonlyMap<string, number>;
 
-/** Another server, as far as is known. */
+/** The last known load of another Typha replica. */
 export interface KnownPeer {
-  /** `host:port`. */
+  /** The replica's sync address as `host:port`. */
   readonly address: string;
-  /** Its streams at its last answer, and those that were sent to it since. */
+  /** Streams that the replica last reported, plus clients redirected to it since. */
   readonly streams: number;
-  /** The same by type; undefined: it does not say. */
+  /** Stream counts by syncer type, or undefined if the replica does not report them. */
   readonly types: TypeCounts | undefined;
-  /** Above it, it would hand streams over itself. */
+  /** The replica's connection limit. */
   readonly limit: number;
 }
 
 export interface ShedInputs {
-  /** This server's streams. */
+  /** Number of streams on the local replica. */
   readonly own: number;
-  /** The same by type. */
+  /** The local replica's stream counts by syncer type. */
   readonly ownTypes: TypeCounts;
-  /** Above it this server hands over. */
+  /** The local replica's connection limit. */
   readonly limit: number;
-  /** The other servers that take clients. Those that nothing is known of are not among them. */
+  /** The other replicas that accept clients and whose load is known. */
   readonly peers: readonly KnownPeer[];
-  /** Whether a server with more than others hands over below the limit too. */
-  readonly levelling: boolean;
+  /** Whether to shed connections to less loaded replicas even below the connection limit. */
+  readonly rebalanceBelowLimit: boolean;
   /**
-   * In [0, 1), new each time that the peers' numbers are: how much above the mean this server stays. All servers shed
-   * at once, each a whole number: only at random do these add up to what is missing elsewhere.
+   * Random offset in [0, 1) for rounding the surplus, redrawn after each load poll. Replicas shed whole connections
+   * concurrently, so always rounding in the same direction would move too many or too few.
    */
   readonly rounding: number;
 }
 
 export type ShedPlan =
-  /** `stuck`: over the limit, and no other server has room. */
-  | { readonly type: "rest"; readonly stuck: boolean }
+  /** No connection is shed. `stuck` means that the replica is over its limit but no peer has capacity. */
+  | { readonly type: "idle"; readonly stuck: boolean }
   | {
       readonly type: "shed";
-      readonly why: "limit" | "levelling";
-      /** Type of the stream to hand over; undefined: any, as a server does not tell its types. */
+      readonly reason: "limit" | "imbalance";
+      /** Syncer type to shed, or undefined for any type if a peer does not report counts by type. */
       readonly syncer: string | undefined;
-      /** How many in all, at least 1. */
+      /** Number of streams to shed, at least 1. */
       readonly surplus: number;
       readonly targets: readonly ShedTarget[];
     };
 
-/** A server to send streams to. */
+/** A replica that can receive shed clients. */
 export interface ShedTarget {
   readonly address: string;
-  /** How many it should get; above 0. */
+  /** Number of streams that the replica should receive. Always positive. */
   readonly weight: number;
 }
 
 /**
- * Servers may differ by this part of the mean before they are levelled. Half of what a fleet is promised to stay in:
- * numbers are seconds old, and clients come and go.
+ * Tolerated difference between replicas, as a fraction of the mean. It is half of the 10% balance target, because load
+ * reports are seconds old.
  */
 const TOLERANCE = 0.05;
-/** From this mean on two streams more than another are within what is promised, and nobody is moved for them. */
-const EVEN_MEAN = 20;
-const EVEN_STREAMS = 2;
+/** At this mean load or higher, a difference of two streams is within the 10% balance target and is tolerated. */
+const MIN_MEAN_FOR_SLACK = 20;
+const SLACK_STREAMS = 2;
 
 /**
- * Whether to hand a stream over, of which type, and to whom. Nothing is ever shed without a server that has room for it
- * and has at least two streams fewer, of its type or of all: handing it over there is no step that must be taken back.
+ * Decides whether to shed streams, of which syncer type, and to which replicas. A target must have capacity and at
+ * least two streams fewer (of that type or in total), so that a move never needs to be reversed.
  *
  * ```
- *  own > limit, somebody has room ---------------> shed, to those with room
- *  own > limit, nobody has room -----------------> rest, stuck   (a limit that is too low for the fleet)
- *  levelling, own above the mean in one type, and
- *  somebody more than the tolerance below own ---> shed of this type, to those below its mean
- *  else the same with the streams of all types --> shed of a type of which the other one has fewer
+ *  over the limit, a peer has capacity ---> shed to the peers with capacity
+ *  over the limit, no peer has capacity --> idle and stuck (the limit is too low for the cluster)
+ *  one syncer type is imbalanced ---------> shed that type to the peers below its mean
+ *  the totals are imbalanced -------------> shed a type of which the target has fewer
  * ```
- * Types are levelled one by one, as streams of one type are much more work than those of another, and then all of them:
- * a server that has one more than others of each type would have four more in all.
+ * The last two cases require `rebalanceBelowLimit`. Types are balanced separately because their costs differ widely.
+ * Totals are balanced too, because small differences per type add up.
  */
 export function planShed(inputs: ShedInputs): ShedPlan {
-  const { own, limit, levelling } = inputs;
-  const peers = inputs.peers.filter(({ streams, limit: room }) => streams < room);
+  const { own, limit, rebalanceBelowLimit } = inputs;
+  const peers = inputs.peers.filter(({ streams, limit: capacity }) => streams < capacity);
   if (own > limit) {
-    const open = peers.filter(({ streams }) => own - streams >= 2);
-    if (open.length === 0) return { type: "rest", stuck: true };
-    const targets = open.map((peer) => ({
+    const candidates = peers.filter(({ streams }) => own - streams >= 2);
+    if (candidates.length === 0) return { type: "idle", stuck: true };
+    const targets = candidates.map((peer) => ({
       address: peer.address,
       weight: Math.min(peer.limit - peer.streams, (own - peer.streams) / 2),
     }));
-    return { type: "shed", why: "limit", syncer: byMostAbove(inputs)?.[0], surplus: own - limit, targets };
+    return { type: "shed", reason: "limit", syncer: typesBySurplus(inputs)?.[0], surplus: own - limit, targets };
   }
-  if (!levelling) return { type: "rest", stuck: false };
-  return levelTypes(inputs) ?? levelAll(inputs) ?? { type: "rest", stuck: false };
+  if (!rebalanceBelowLimit) return { type: "idle", stuck: false };
+  return balanceByType(inputs) ?? balanceTotals(inputs) ?? { type: "idle", stuck: false };
 }
 
-/** The type with the largest surplus; undefined: all are level, or a server does not tell its types. */
-function levelTypes(inputs: ShedInputs): ShedPlan | undefined {
+/** Plans to shed the syncer type with the largest surplus. Returns undefined if types are balanced or unreported. */
+function balanceByType(inputs: ShedInputs): ShedPlan | undefined {
   let plan: (ShedPlan & { readonly type: "shed" }) | undefined;
   for (const [syncer, own] of inputs.ownTypes) {
     const counts = countsOf(inputs.peers, syncer);
-    const level = counts === undefined ? undefined : levelOne(own, counts, inputs);
-    if (level !== undefined && level.surplus > (plan?.surplus ?? 0))
-      plan = { type: "shed", why: "levelling", syncer, ...level };
+    const imbalance = counts === undefined ? undefined : findImbalance(own, counts, inputs);
+    if (imbalance !== undefined && imbalance.surplus > (plan?.surplus ?? 0))
+      plan = { type: "shed", reason: "imbalance", syncer, ...imbalance };
   }
   return plan;
 }
 
-/** All types together. */
-function levelAll(inputs: ShedInputs): ShedPlan | undefined {
-  const level = levelOne(
+/** Plans to even out the total stream counts. Returns undefined if they are balanced. */
+function balanceTotals(inputs: ShedInputs): ShedPlan | undefined {
+  const imbalance = findImbalance(
     inputs.own,
     inputs.peers.map(({ streams }) => streams),
     inputs,
   );
-  if (level === undefined) return undefined;
-  const syncers = byMostAbove(inputs);
-  if (syncers === undefined) return { type: "shed", why: "levelling", syncer: undefined, ...level };
-  // A type goes only to where there are fewer of it: the types stay level. Who has fewer in all has fewer of some type.
+  if (imbalance === undefined) return undefined;
+  const syncers = typesBySurplus(inputs);
+  if (syncers === undefined) return { type: "shed", reason: "imbalance", syncer: undefined, ...imbalance };
+  // Move a type only to peers that have fewer of it, so that each type stays balanced. A peer with a lower total always
+  // has such a type.
   for (const syncer of syncers) {
     const own = inputs.ownTypes.get(syncer) ?? 0;
     const fewer = new Set(
       inputs.peers.filter(({ types }) => (types?.get(syncer) ?? 0) < own).map(({ address }) => address),
     );
-    const targets = level.targets.filter(({ address }) => fewer.has(address));
-    if (targets.length > 0) return { type: "shed", why: "levelling", syncer, surplus: level.surplus, targets };
+    const targets = imbalance.targets.filter(({ address }) => fewer.has(address));
+    if (targets.length > 0) return { type: "shed", reason: "imbalance", syncer, surplus: imbalance.surplus, targets };
   }
   return undefined;
 }
 
-/** `counts`: of each of the peers what is levelled. */
-function levelOne(
+/**
+ * Returns the local surplus over the mean and its targets, or undefined if balanced. `counts` has one entry per peer.
+ */
+function findImbalance(
   own: number,
   counts: readonly number[],
   { peers, rounding }: ShedInputs,
@@ -140,12 +142,12 @@ function levelOne(
     least = Math.min(least, count);
     if (count < mean) targets.push({ address, weight: Math.min(limit - streams, mean - count) });
   }
-  const isUneven = own - least > Math.max(TOLERANCE * mean, mean >= EVEN_MEAN ? EVEN_STREAMS : 0);
+  const isUneven = own - least > Math.max(TOLERANCE * mean, mean >= MIN_MEAN_FOR_SLACK ? SLACK_STREAMS : 0);
   return isUneven && surplus >= 1 && targets.length > 0 ? { surplus, targets } : undefined;
 }
 
-/** This server's types, that of which it has most above the mean first; undefined: a server does not tell its types. */
-function byMostAbove({ ownTypes, peers }: ShedInputs): readonly string[] | undefined {
+/** Returns the local syncer types by descending surplus, or undefined if a peer does not report counts by type. */
+function typesBySurplus({ ownTypes, peers }: ShedInputs): readonly string[] | undefined {
   const found: { readonly syncer: string; readonly above: number }[] = [];
   for (const [syncer, own] of ownTypes) {
     const counts = countsOf(peers, syncer);
@@ -155,7 +157,7 @@ function byMostAbove({ ownTypes, peers }: ShedInputs): readonly string[] | undef
   return found.toSorted((a, b) => b.above - a.above).map(({ syncer }) => syncer);
 }
 
-/** How many of a type each of the peers has; undefined: one does not say. */
+/** Returns each peer's stream count for one syncer type, or undefined if a peer does not report counts by type. */
 function countsOf(peers: readonly KnownPeer[], syncer: string): readonly number[] | undefined {
   const counts: number[] = [];
   for (const { types } of peers) {
@@ -165,16 +167,18 @@ function countsOf(peers: readonly KnownPeer[], syncer: string): readonly number[
   return counts;
 }
 
-/** Up to `count` of the targets, each with a chance that grows with its weight, none twice. `random` gives [0, 1). */
+/**
+ * Picks up to `count` addresses by weighted random sampling without replacement. `random` returns a number in [0, 1).
+ */
 export function pickTargets(targets: readonly ShedTarget[], count: number, random: () => number): readonly string[] {
-  const left = [...targets];
+  const remaining = [...targets];
   const picked: string[] = [];
-  while (picked.length < count && left.length > 0) {
-    let at = random() * left.reduce((sum, { weight }) => sum + weight, 0);
-    let index = left.findIndex(({ weight }) => (at -= weight) < 0);
-    // Rounding may leave a little behind the last one.
-    if (index < 0) index = left.length - 1;
-    picked.push(...left.splice(index, 1).map(({ address }) => address));
+  while (picked.length < count && remaining.length > 0) {
+    let sample = random() * remaining.reduce((sum, { weight }) => sum + weight, 0);
+    let index = remaining.findIndex(({ weight }) => (sample -= weight) < 0);
+    // Floating-point error can put the sample just past the last target.
+    if (index < 0) index = remaining.length - 1;
+    picked.push(...remaining.splice(index, 1).map(({ address }) => address));
   }
   return picked;
 }

@@ -1,37 +1,40 @@
-/** A client that came back within this time is left alone: it found nothing better. */
-const REMEMBERED_MS = 10 * 60_000;
-const MAX_REMEMBERED = 20_000;
+/** Time during which a shed client is not shed again. If it reconnects, it found no better replica. */
+const COOLDOWN_MS = 10 * 60_000;
+const MAX_ENTRIES = 20_000;
 
 /**
- * The clients that were handed over lately. Times grow.
+ * Tracks recently shed clients. Callers must pass non-decreasing times.
  *
- * Invariant: in order of time, at most MAX_REMEMBERED.
+ * Invariant: there are at most MAX_ENTRIES entries, in chronological order.
  */
 export class RecentlyShed {
-  readonly #at = new Map<string, number>();
+  readonly #shedAtMs = new Map<string, number>();
 
   add(clientId: string, nowMs: number): void {
-    this.#at.delete(clientId);
-    this.#at.set(clientId, nowMs);
-    for (const [oldest, atMs] of this.#at) {
-      if (nowMs - atMs <= REMEMBERED_MS && this.#at.size <= MAX_REMEMBERED) return;
-      this.#at.delete(oldest);
+    this.#shedAtMs.delete(clientId);
+    this.#shedAtMs.set(clientId, nowMs);
+    for (const [oldest, atMs] of this.#shedAtMs) {
+      if (nowMs - atMs <= COOLDOWN_MS && this.#shedAtMs.size <= MAX_ENTRIES) return;
+      this.#shedAtMs.delete(oldest);
     }
   }
 
-  /** How many of these streams were handed over lately and have come back since. `connectedAtMs`: on the same clock. */
-  cameBack(streams: readonly { readonly clientId: string; readonly connectedAtMs: number }[], nowMs: number): number {
-    if (this.#at.size === 0) return 0;
+  /** Counts the streams whose clients reconnected after being shed recently. All times must use the same clock. */
+  countReconnected(
+    streams: readonly { readonly clientId: string; readonly connectedAtMs: number }[],
+    nowMs: number,
+  ): number {
+    if (this.#shedAtMs.size === 0) return 0;
     let count = 0;
     for (const { clientId, connectedAtMs } of streams) {
-      const atMs = this.#at.get(clientId);
-      if (atMs !== undefined && nowMs - atMs <= REMEMBERED_MS && connectedAtMs > atMs) count++;
+      const atMs = this.#shedAtMs.get(clientId);
+      if (atMs !== undefined && nowMs - atMs <= COOLDOWN_MS && connectedAtMs > atMs) count++;
     }
     return count;
   }
 
   has(clientId: string, nowMs: number): boolean {
-    const atMs = this.#at.get(clientId);
-    return atMs !== undefined && nowMs - atMs <= REMEMBERED_MS;
+    const atMs = this.#shedAtMs.get(clientId);
+    return atMs !== undefined && nowMs - atMs <= COOLDOWN_MS;
   }
 }

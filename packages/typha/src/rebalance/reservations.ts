@@ -1,14 +1,16 @@
-/** A client that was announced is there after this long, or has gone elsewhere. */
-const HELD_MS = 3000;
-/** What is over is kept so long for the streams that show up late: they came in time, and take no other place. */
-const KEPT_MS = 2 * HELD_MS;
+/** Lifetime of a reservation. A client that has not connected by then is assumed to have chosen another replica. */
+const TTL_MS = 3000;
+/**
+ * Reservations are retained past expiry, so that a client with a slow handshake does not consume a newer reservation.
+ */
+const RETENTION_MS = 2 * TTL_MS;
 
 interface Reservation {
   readonly atMs: number;
   readonly type: string | undefined;
 }
 
-/** A stream that is here: whose, since when, and of which type. */
+/** A connected client stream that can consume a reservation. */
 interface Arrival {
   readonly clientId: string;
   readonly connectedAtMs: number;
@@ -16,56 +18,58 @@ interface Arrival {
 }
 
 /**
- * Places of this server that are promised to clients of others: without them, servers that hand over at the same time
- * would all see the same free place. Times are Unix ms.
+ * Connection slots reserved for clients that other replicas are shedding. Without reservations, replicas that shed
+ * concurrently would all count on the same free slot. Times are Unix milliseconds.
  *
- * Each stream takes one place, the oldest that was free for it when it came: where streams come as fast as places are
- * promised, one must not stand for two.
+ * Each stream consumes at most one reservation: the oldest match that was valid when it connected.
  *
- * Invariant: places are in order of time. `#seen` are the streams since the oldest of them that have taken theirs, or
- * found none.
+ * Invariant: reservations are in chronological order. `#seen` has the already processed clients that connected after
+ * the oldest reservation.
  */
 export class Reservations {
-  #places: readonly Reservation[] = [];
+  #reservations: readonly Reservation[] = [];
   #seen: ReadonlySet<string> = new Set();
 
-  /** `type`: of the stream that is to come; undefined: not told. */
+  /** Reserves a connection slot for one syncer type, or for any type if `type` is undefined. */
   add(nowMs: number, type?: string): void {
-    this.#places = [...this.#places, { atMs: nowMs, type }];
+    this.#reservations = [...this.#reservations, { atMs: nowMs, type }];
   }
 
-  /** Promised to clients that have not come yet. `arrivals`: all streams that are here. */
+  /** Returns the number of outstanding reservations. `arrivals` must contain all connected streams. */
   count(nowMs: number, arrivals: Iterable<Arrival>): number {
-    return this.#free(nowMs, arrivals).length;
+    return this.#outstanding(nowMs, arrivals).length;
   }
 
-  /** The same by type, for those types that anything is promised to. */
+  /** Returns the outstanding reservations by syncer type, omitting untyped reservations. */
   countTypes(nowMs: number, arrivals: Iterable<Arrival>): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
-    for (const { type } of this.#free(nowMs, arrivals))
+    for (const { type } of this.#outstanding(nowMs, arrivals))
       if (type !== undefined) counts.set(type, (counts.get(type) ?? 0) + 1);
     return counts;
   }
 
-  #free(nowMs: number, arrivals: Iterable<Arrival>): readonly Reservation[] {
-    // One of the future is from before the clock was set back: it would last until then.
-    const places = this.#places.filter(({ atMs }) => atMs <= nowMs && nowMs - atMs < KEPT_MS);
-    const [oldest] = places;
-    const came = oldest === undefined ? [] : [...arrivals].filter((one) => one.connectedAtMs >= oldest.atMs);
-    for (const arrival of came.toSorted((a, b) => a.connectedAtMs - b.connectedAtMs)) {
+  #outstanding(nowMs: number, arrivals: Iterable<Arrival>): readonly Reservation[] {
+    // Drop reservations dated in the future. They predate a backward clock step and would last too long.
+    const reservations = this.#reservations.filter(({ atMs }) => atMs <= nowMs && nowMs - atMs < RETENTION_MS);
+    const [oldest] = reservations;
+    const recentArrivals =
+      oldest === undefined ? [] : [...arrivals].filter((stream) => stream.connectedAtMs >= oldest.atMs);
+    for (const arrival of recentArrivals.toSorted((a, b) => a.connectedAtMs - b.connectedAtMs)) {
       if (this.#seen.has(arrival.clientId)) continue;
-      const index = placeFor(arrival, places);
-      if (index >= 0) places.splice(index, 1);
+      const index = findReservation(arrival, reservations);
+      if (index >= 0) reservations.splice(index, 1);
     }
-    this.#places = places;
-    this.#seen = new Set(came.map(({ clientId }) => clientId));
-    return places.filter(({ atMs }) => nowMs - atMs < HELD_MS);
+    this.#reservations = reservations;
+    this.#seen = new Set(recentArrivals.map(({ clientId }) => clientId));
+    return reservations.filter(({ atMs }) => nowMs - atMs < TTL_MS);
   }
 }
 
-/** The oldest that was promised before it came: of its type, else of any; -1: none. */
-function placeFor({ connectedAtMs, type }: Arrival, places: readonly Reservation[]): number {
-  const isOpen = ({ atMs }: Reservation): boolean => atMs <= connectedAtMs && connectedAtMs - atMs < HELD_MS;
-  const own = places.findIndex((place) => place.type === type && isOpen(place));
-  return own >= 0 ? own : places.findIndex((place) => place.type === undefined && isOpen(place));
+/** Returns the index of the oldest reservation valid for a stream, preferring its own syncer type, or -1 if none is. */
+function findReservation({ connectedAtMs, type }: Arrival, reservations: readonly Reservation[]): number {
+  const isOpen = ({ atMs }: Reservation): boolean => atMs <= connectedAtMs && connectedAtMs - atMs < TTL_MS;
+  const typedIndex = reservations.findIndex((reservation) => reservation.type === type && isOpen(reservation));
+  return typedIndex >= 0
+    ? typedIndex
+    : reservations.findIndex((reservation) => reservation.type === undefined && isOpen(reservation));
 }

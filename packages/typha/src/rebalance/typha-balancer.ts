@@ -5,7 +5,7 @@ import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import type { ClientSession } from "../server/client-session.ts";
 import type { ServerMetrics } from "../server/server-metrics.ts";
-import { askLoad } from "./ask-load.ts";
+import { fetchLoad } from "./fetch-load.ts";
 import { type BalancedStream, Balancer } from "./balancer.ts";
 import { createBalancerMetrics } from "./balancer-metrics.ts";
 import { listTyphas } from "./list-typhas.ts";
@@ -19,21 +19,21 @@ export interface TyphaBalancerOptions {
   readonly serverMetrics: ServerMetrics;
   readonly instance: string;
   readonly sessions: () => readonly ClientSession[];
-  /** Streams that are served. */
+  /** Number of syncer types served. */
   readonly syncerTypes: number;
-  /** The Kubernetes API, where the Service is. May fail; then it is opened anew at the next count. */
+  /** Opens the Kubernetes API that hosts Typha's Service. A failure is retried at the next poll. */
   readonly openServices: () => Promise<DatastoreWriter>;
   readonly countNodes: () => number | undefined;
-  readonly takesClients: () => boolean;
+  readonly acceptsClients: () => boolean;
 }
 
-/** The balancer of a Typha, and the end of what it holds. */
+/** A balancer, with a function that stops it and closes its Kubernetes client. */
 export interface TyphaBalancer {
   readonly balancer: Balancer;
   close(): Promise<void>;
 }
 
-/** The balancer that the settings ask for; undefined: none. It is not started. */
+/** Creates a balancer from the settings without starting it. Returns undefined if rebalancing is disabled. */
 export function createTyphaBalancer(options: TyphaBalancerOptions): TyphaBalancer | undefined {
   const { config, openServices } = options;
   if (config.ConnectionRebalancingMode !== "kubernetes") return undefined;
@@ -51,7 +51,7 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): TyphaBalance
       upper: Math.max(1, config.MaxConnectionsUpperLimit),
       syncerTypes: options.syncerTypes,
       basis: config.ConnectionLimitBasis === "observed" ? "observed" : "formula",
-      levelling: config.ConnectionLevelling,
+      rebalanceBelowLimit: config.ConnectionRebalanceBelowLimit,
       dropIntervalMs: ms(config.ConnectionDropIntervalSecs, 1000),
       pollIntervalMs: ms(config.K8sServicePollIntervalSecs, 30_000),
     },
@@ -65,9 +65,9 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): TyphaBalance
       return listTyphas(reader, service, signal);
     },
     countNodes: options.countNodes,
-    askLoad: (address, reserve, signal) => askLoad(address, reserve, tls, signal),
+    fetchLoad: (address, reserve, signal) => fetchLoad(address, reserve, tls, signal),
     streams: () => options.sessions().flatMap((session) => balancedStream(session) ?? []),
-    takesClients: options.takesClients,
+    acceptsClients: options.acceptsClients,
   });
   return {
     balancer,

@@ -1,14 +1,14 @@
 import type { EndpointSliceResource } from "@bulrush/model";
 
-/** One server behind the Service. */
+/** One Typha replica behind the Service. */
 export interface TyphaEndpoint {
-  /** The same for all addresses of one pod. */
+  /** Identifies the pod across all of its addresses. */
   readonly id: string;
-  /** `host:port`, IPv6 in brackets; IPv4 first, then by text. At least one. */
+  /** One or more `host:port` addresses, sorted with IPv4 first. IPv6 hosts are in brackets. */
   readonly addresses: readonly string[];
 }
 
-/** kubernetes.io: the label of the slices of a Service. */
+/** The label that links an EndpointSlice to its Service. */
 const SERVICE_LABEL = "kubernetes.io/service-name";
 
 interface Target {
@@ -19,15 +19,14 @@ interface Target {
 }
 
 /**
- * The ready servers of a Service, by what its EndpointSlices say: one for each pod, however many addresses and slices
- * it stands in. An endpoint that says nothing of its readiness counts as ready (discovery.k8s.io/v1:
- * EndpointConditions). Slices of other Services, and those without the port, count for nothing. In order of id.
+ * Returns the ready replicas of a Service, one per pod, sorted by ID. An endpoint without a ready condition counts as
+ * ready (discovery.k8s.io/v1 EndpointConditions). Slices of other Services or without the named port are ignored.
  */
 export function typhaEndpoints(
   slices: Iterable<EndpointSliceResource>,
   { serviceName, portName }: { readonly serviceName: string; readonly portName: string },
 ): readonly TyphaEndpoint[] {
-  const found = new Map<string, Set<string>>();
+  const addressesById = new Map<string, Set<string>>();
   for (const { metadata, endpoints = [], ports = [] } of slices) {
     if (metadata.labels?.[SERVICE_LABEL] !== serviceName) continue;
     const port = ports.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
@@ -37,17 +36,17 @@ export function typhaEndpoints(
       const [address] = addresses;
       if (address === undefined || conditions.ready === false || conditions.terminating === true) continue;
       const id = identityOf(endpoint, address);
-      let all = found.get(id);
-      if (all === undefined) found.set(id, (all = new Set()));
-      for (const one of addresses) all.add(one.includes(":") ? `[${one}]:${port}` : `${one}:${port}`);
+      let hostPorts = addressesById.get(id);
+      if (hostPorts === undefined) addressesById.set(id, (hostPorts = new Set()));
+      for (const host of addresses) hostPorts.add(host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
     }
   }
-  return [...found]
-    .map(([id, all]) => ({ id, addresses: [...all].toSorted(byFamily) }))
+  return [...addressesById]
+    .map(([id, hostPorts]) => ({ id, addresses: [...hostPorts].toSorted(byFamily) }))
     .toSorted((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-/** Servers are on their hosts' networks, one a node, where no pod is named. */
+/** Identifies an endpoint by pod, then node, then address. Typha uses the host network, so a node has one replica. */
 function identityOf(endpoint: { readonly targetRef?: Target; readonly nodeName?: string }, address: string): string {
   const { targetRef, nodeName } = endpoint;
   if (targetRef?.name !== undefined)
@@ -56,7 +55,7 @@ function identityOf(endpoint: { readonly targetRef?: Target; readonly nodeName?:
 }
 
 function byFamily(a: string, b: string): number {
-  const [isSixA, isSixB] = [a.startsWith("["), b.startsWith("[")];
-  if (isSixA !== isSixB) return isSixA ? 1 : -1;
+  const [isIPv6A, isIPv6B] = [a.startsWith("["), b.startsWith("[")];
+  if (isIPv6A !== isIPv6B) return isIPv6A ? 1 : -1;
   return a < b ? -1 : 1;
 }

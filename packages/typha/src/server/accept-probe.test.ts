@@ -5,36 +5,39 @@ import { test, type TestContext } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import { AcceptProbe } from "./accept-probe.ts";
 
-interface Scene {
+interface Fixture {
   readonly clock: ManualClock;
   readonly probe: AcceptProbe;
   readonly server: Server;
-  /** Resolves with what the next probe comes to. */
+  /** Resolves with the next result that the probe reports. */
   readonly result: () => Promise<string | undefined>;
-  /** Resolves when the connection of the next probe is over. */
-  readonly over: () => Promise<void>;
+  /** Resolves when the next probe connection closes. */
+  readonly closed: () => Promise<void>;
   /** Addresses to which a probe has connected. */
-  readonly dialled: string[];
+  readonly dialed: string[];
 }
 
-/** A port of 127.0.0.1 that does with connections as it is told, and the probe of it. `noWay`: what connect(2) says of other addresses. */
-async function scene(
+/**
+ * Starts a server on 127.0.0.1 and its probe. If `connectError` is set, connections to other addresses fail with it.
+ */
+async function createFixture(
   t: TestContext,
   onConnection: (probe: AcceptProbe, socket: Socket) => void,
-  noWay?: string,
-): Promise<Scene> {
+  connectError?: string,
+): Promise<Fixture> {
   const clock = new ManualClock();
   let onResult: (problem: string | undefined) => void = () => {};
-  let onOver: () => void = () => {};
-  const dialled: string[] = [];
+  let onClosed: () => void = () => {};
+  const dialed: string[] = [];
   const probe = new AcceptProbe({
     clock,
     onResult: (problem) => onResult(problem),
     connect: (host, port) => {
-      dialled.push(host);
-      const socket = noWay === undefined || host === "127.0.0.1" ? connect({ host, port }) : failing(noWay);
-      // After the probe's own look at it.
-      process.nextTick(() => socket.on("close", () => onOver()));
+      dialed.push(host);
+      const socket =
+        connectError === undefined || host === "127.0.0.1" ? connect({ host, port }) : failingSocket(connectError);
+      // Register on the next tick so that the probe's own close listener runs first.
+      process.nextTick(() => socket.on("close", () => onClosed()));
       return socket;
     },
   });
@@ -55,64 +58,64 @@ async function scene(
     clock,
     probe,
     server,
-    dialled,
+    dialed,
     result: () => new Promise((resolve) => (onResult = resolve)),
-    over: () => new Promise((resolve) => (onOver = resolve)),
+    closed: () => new Promise((resolve) => (onClosed = resolve)),
   };
 }
 
-/** A socket that cannot connect. */
-function failing(code: string): Socket {
+/** Returns a socket whose connection fails with the given error code. */
+function failingSocket(code: string): Socket {
   const socket = new Socket();
   process.nextTick(() => socket.destroy(Object.assign(new Error(`connect ${code}`), { code })));
   return socket;
 }
 
-test("AcceptProbe knows its own connection, and says that all is well", async (t) => {
-  const strangers: Socket[] = [];
-  const { clock, probe, result } = await scene(t, (own, socket) => {
-    if (!own.isOwn(socket)) strangers.push(socket);
+test("AcceptProbe recognizes its own connection and reports success", async (t) => {
+  const otherSockets: Socket[] = [];
+  const { clock, probe, result } = await createFixture(t, (own, socket) => {
+    if (!own.isOwn(socket)) otherSockets.push(socket);
   });
   for (let i = 0; i < 3; i++) {
     const next = result();
     await clock.advance(10_000);
     assert.equal(await next, undefined);
   }
-  assert.deepEqual(strangers, []);
+  assert.deepEqual(otherSockets, []);
   probe.stop();
   assert.equal(clock.pending, 0);
 });
 
-test("AcceptProbe finds out that connections are closed unseen, and that they are not any more", async (t) => {
+test("AcceptProbe detects dropped connections and recovery", async (t) => {
   let isBroken = true;
-  const { clock, over, result } = await scene(t, (own, socket) => {
+  const { clock, closed, result } = await createFixture(t, (own, socket) => {
     if (!isBroken) own.isOwn(socket);
     else socket.destroy();
   });
   const failed = result();
-  // The first failure alone is none. Its end comes in its own time, and only then the next one.
-  const first = over();
+  // A single failure is not reported. Wait for the first probe to close, because that schedules the second.
+  const first = closed();
   await clock.advance(10_000);
   await first;
   await clock.advance(10_000);
-  assert.match((await failed) ?? "", /a connection of our own was (closed unseen|.*ECONNRESET)/);
+  assert.match((await failed) ?? "", /self-test connection failed: (closed before being accepted|.*ECONNRESET)/);
   isBroken = false;
-  const mended = result();
+  const recovered = result();
   await clock.advance(10_000);
-  assert.equal(await mended, undefined);
+  assert.equal(await recovered, undefined);
 });
 
-test("AcceptProbe finds out that nobody listens, and that nobody takes what comes", async (t) => {
-  const { clock, probe, server, over, result } = await scene(t, () => {});
-  const silent = result();
-  // Twice: ten seconds to the next probe, five in which nothing happens.
+test("AcceptProbe detects a port that does not accept or refuses connections", async (t) => {
+  const { clock, probe, server, closed, result } = await createFixture(t, () => {});
+  const timedOut = result();
+  // Advance through two probes, each with a 10 s interval and a 5 s timeout.
   await clock.advance(30_000);
-  assert.match((await silent) ?? "", /not taken in 5 s/);
+  assert.match((await timedOut) ?? "", /not accepted within 5 s/);
   const { address, port, family } = server.address() as AddressInfo;
   server.close();
   probe.start({ address, port, family });
   const refused = result();
-  const first = over();
+  const first = closed();
   await clock.advance(10_000);
   await first;
   await clock.advance(10_000);
@@ -120,8 +123,8 @@ test("AcceptProbe finds out that nobody listens, and that nobody takes what come
 });
 
 for (const code of ["EADDRNOTAVAIL", "ENETUNREACH", "EAFNOSUPPORT"])
-  test(`AcceptProbe reaches a port of all addresses without IPv6: ${code}`, { timeout: 120_000 }, async (t) => {
-    const { clock, probe, server, dialled, result } = await scene(t, (own, socket) => own.isOwn(socket), code);
+  test(`AcceptProbe falls back to IPv4 if connecting to ::1 fails with ${code}`, { timeout: 120_000 }, async (t) => {
+    const { clock, probe, server, dialed, result } = await createFixture(t, (own, socket) => own.isOwn(socket), code);
     const { port } = server.address() as AddressInfo;
     probe.start({ address: "::", port, family: "IPv6" });
     for (let i = 0; i < 2; i++) {
@@ -129,8 +132,8 @@ for (const code of ["EADDRNOTAVAIL", "ENETUNREACH", "EAFNOSUPPORT"])
       await clock.advance(10_000);
       assert.equal(await next, undefined);
     }
-    assert.deepEqual(dialled, ["::1", "127.0.0.1", "::1", "127.0.0.1"]);
-    // Where there is no way at all nothing is known of the port.
+    assert.deepEqual(dialed, ["::1", "127.0.0.1", "::1", "127.0.0.1"]);
+    // If no address is reachable, the probe is inconclusive and reports no problem.
     probe.start({ address: "fd00::7", port, family: "IPv6" });
     for (let i = 0; i < 3; i++) {
       const next = result();
@@ -139,39 +142,39 @@ for (const code of ["EADDRNOTAVAIL", "ENETUNREACH", "EAFNOSUPPORT"])
     }
   });
 
-test("AcceptProbe that gets no socket for want of file descriptors says so", { timeout: 120_000 }, async (t) => {
-  const { clock, probe, server, dialled, over, result } = await scene(t, () => {}, "EMFILE");
+test("AcceptProbe reports file descriptor exhaustion", { timeout: 120_000 }, async (t) => {
+  const { clock, probe, server, dialed, closed, result } = await createFixture(t, () => {}, "EMFILE");
   const { port } = server.address() as AddressInfo;
   probe.start({ address: "::", port, family: "IPv6" });
   const failed = result();
-  const first = over();
+  const first = closed();
   await clock.advance(10_000);
   await first;
   await clock.advance(10_000);
   assert.match((await failed) ?? "", /EMFILE/);
-  assert.deepEqual(dialled, ["::1", "::1"]);
+  assert.deepEqual(dialed, ["::1", "::1"]);
 });
 
-test("AcceptProbe does not take a stranger with its own port and another address for itself", {
+test("AcceptProbe ignores a connection with its source port but a different address", {
   timeout: 120_000,
 }, async (t) => {
   const accepted: Socket[] = [];
   let onAccepted: () => void = () => {};
-  const { clock, probe, server, result } = await scene(t, (_, socket) => {
+  const { clock, probe, server, result } = await createFixture(t, (_, socket) => {
     accepted.push(socket);
     onAccepted();
   });
   const next = (): Promise<void> => new Promise((resolve) => (onAccepted = resolve));
   const { port } = server.address() as AddressInfo;
   const outcome = result();
-  const ofProbe = next();
+  const probeAccepted = next();
   await clock.advance(10_000);
-  await ofProbe;
-  const ofStranger = next();
+  await probeAccepted;
+  const otherAccepted = next();
   const localPort = accepted[0]?.remotePort ?? 0;
-  const stranger = connect({ host: "127.0.0.1", port, localAddress: "127.0.0.2", localPort });
-  t.after(() => stranger.destroy());
-  await ofStranger;
+  const otherClient = connect({ host: "127.0.0.1", port, localAddress: "127.0.0.2", localPort });
+  t.after(() => otherClient.destroy());
+  await otherAccepted;
   const [own, other] = accepted;
   assert.ok(own !== undefined && other !== undefined);
   t.after(() => other.destroy());

@@ -2,38 +2,38 @@ import { type AddressInfo, connect, type Socket } from "node:net";
 import { type CancelTimer, type Clock, hasCode, messageOf } from "@bulrush/base";
 import { peerName } from "./peer-name.ts";
 
-/** Between two probes. */
+/** Interval between self-test connections to the sync port. */
 const INTERVAL_MS = 10_000;
 const TIMEOUT_MS = 5000;
-/** So many failures in a row are a problem. */
-const FAILURES = 2;
-/** There is no way from this host to that address, as with IPv6 off: connect(2). It says nothing of the port. */
-const NO_WAY = ["EADDRNOTAVAIL", "ENETUNREACH", "EAFNOSUPPORT"];
+/** Number of consecutive failed probes after which a problem is reported. */
+const FAILURE_THRESHOLD = 2;
+/** Errors of connect(2) for an unreachable address, for example with IPv6 disabled. They do not fail the probe. */
+const UNREACHABLE_CODES = ["EADDRNOTAVAIL", "ENETUNREACH", "EAFNOSUPPORT"];
 
 export interface AcceptProbeOptions {
   readonly clock: Clock;
-  /** Called after each probe: why nobody can connect; undefined: somebody can. */
+  /** Called with the reason after repeated probe failures, and with undefined after each success. */
   readonly onResult: (problem: string | undefined) => void;
-  /** Default: over TCP. */
+  /** Opens the probe connection. Defaults to a TCP connection. */
   readonly connect?: (host: string, port: number) => Socket;
 }
 
 /**
- * Connects to our own port now and then, and sees whether the connection arrives. Without it a process that is out of file
- * descriptors looks well: the runtime then takes connections only to close them, and says nothing.
+ * Periodically connects to Typha's own sync port to verify that it accepts connections. This detects file descriptor
+ * exhaustion, during which Node.js silently accepts and closes connections.
  *
  * ```
- *  probe --connect--> kernel --accept--> the listener: isOwn() --yes--> closed, all is well
- *      |                          \--- closed unseen, refused, or nothing for 5 s: a failure
- *      \--- no way there: the next address; after the last nothing is known of the port, which is no failure
+ *  probe --connect--> kernel --accept--> listener calls isOwn() --> success
+ *      |                  \--- closed, refused or not accepted within 5 s --> failure
+ *      \--- address unreachable --> try the next address; no failure if none is left
  * ```
- * Invariant: at most one probe is under way, `#own` its local end; one timer runs between `start` and `stop`.
+ * Invariant: at most one probe is in flight, from `#localAddress`. One timer runs between `start` and `stop`.
  */
 export class AcceptProbe {
   readonly #options: AcceptProbeOptions;
   #address: AddressInfo | undefined;
   #socket: Socket | undefined;
-  #own: string | undefined;
+  #localAddress: string | undefined;
   #failures = 0;
   #cancel: CancelTimer = () => {};
 
@@ -41,7 +41,7 @@ export class AcceptProbe {
     this.#options = options;
   }
 
-  /** `address`: where the port listens. */
+  /** Starts probing the listener at `address`. */
   start(address: AddressInfo): void {
     this.stop();
     this.#address = address;
@@ -51,13 +51,13 @@ export class AcceptProbe {
 
   stop(): void {
     this.#cancel();
-    this.#drop();
+    this.#closeSocket();
     this.#address = undefined;
   }
 
-  /** True for the probe's own connection, which is closed: the listener is to forget it. */
+  /** Returns true, and closes the socket, if it is the probe's own connection. The listener must then ignore it. */
   isOwn(accepted: Socket): boolean {
-    if (this.#own === undefined || peerName(accepted) !== this.#own) return false;
+    if (this.#localAddress === undefined || peerName(accepted) !== this.#localAddress) return false;
     accepted.destroy();
     this.#end(undefined);
     return true;
@@ -66,7 +66,7 @@ export class AcceptProbe {
   #schedule(): void {
     const address = this.#address;
     if (address === undefined) return;
-    const hosts = reachable(address.address);
+    const hosts = probeAddresses(address.address);
     this.#cancel = this.#options.clock.after(INTERVAL_MS, () => this.#begin(address.port, hosts));
   }
 
@@ -74,47 +74,47 @@ export class AcceptProbe {
     const { clock, connect = connectTcp } = this.#options;
     const socket = connect(host, port);
     this.#socket = socket;
-    this.#cancel = clock.after(TIMEOUT_MS, () => this.#fail(socket, `not taken in ${TIMEOUT_MS / 1000} s`));
+    this.#cancel = clock.after(TIMEOUT_MS, () => this.#fail(socket, `not accepted within ${TIMEOUT_MS / 1000} s`));
     socket.on("error", (error) => {
-      if (!NO_WAY.some((code) => hasCode(error, code))) this.#fail(socket, messageOf(error));
-      else if (this.#socket === socket) this.#goOn(port, others);
+      if (!UNREACHABLE_CODES.some((code) => hasCode(error, code))) this.#fail(socket, messageOf(error));
+      else if (this.#socket === socket) this.#tryNextAddress(port, others);
     });
-    socket.on("close", () => this.#fail(socket, "closed unseen"));
-    // By then the kernel has given it a port, and the listener has had no turn yet.
+    socket.on("close", () => this.#fail(socket, "closed before being accepted"));
+    // On the next tick the socket has a local port, but the listener has not accepted the connection yet.
     process.nextTick(() => {
       const { address: remoteAddress, port: remotePort } = socket.address() as Partial<AddressInfo>;
       if (this.#socket !== socket || remotePort === undefined) return;
-      this.#own = peerName({ remoteAddress, remotePort });
+      this.#localAddress = peerName({ remoteAddress, remotePort });
     });
   }
 
-  /** There was no way to the last address. */
-  #goOn(port: number, [host, ...others]: readonly string[]): void {
+  /** Probes the next address after an unreachable address. Ends without a failure if none is left. */
+  #tryNextAddress(port: number, [host, ...others]: readonly string[]): void {
     if (host === undefined) {
       this.#end(undefined);
       return;
     }
     this.#cancel();
-    this.#drop();
+    this.#closeSocket();
     this.#begin(port, [host, ...others]);
   }
 
   #fail(socket: Socket, reason: string): void {
-    if (this.#socket === socket) this.#end(`a connection of our own was ${reason}`);
+    if (this.#socket === socket) this.#end(`self-test connection failed: ${reason}`);
   }
 
   #end(problem: string | undefined): void {
     this.#cancel();
-    this.#drop();
+    this.#closeSocket();
     this.#failures = problem === undefined ? 0 : this.#failures + 1;
     this.#schedule();
-    if (problem === undefined || this.#failures >= FAILURES) this.#options.onResult(problem);
+    if (problem === undefined || this.#failures >= FAILURE_THRESHOLD) this.#options.onResult(problem);
   }
 
-  #drop(): void {
+  #closeSocket(): void {
     const socket = this.#socket;
     this.#socket = undefined;
-    this.#own = undefined;
+    this.#localAddress = undefined;
     socket?.destroy();
   }
 }
@@ -123,8 +123,8 @@ function connectTcp(host: string, port: number): Socket {
   return connect({ host, port });
 }
 
-/** Addresses of this host at which a port that listens there is reached. With IPv6 off `::` can be had and `::1` cannot. */
-function reachable(address: string): readonly [string, ...string[]] {
+/** Returns the local addresses to try for a listen address. With IPv6 disabled, `::` binds but `::1` is unreachable. */
+function probeAddresses(address: string): readonly [string, ...string[]] {
   if (address === "::") return ["::1", "127.0.0.1"];
   return [address === "0.0.0.0" ? "127.0.0.1" : address];
 }

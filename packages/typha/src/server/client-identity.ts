@@ -2,34 +2,34 @@ import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "@bulrush/proto";
 
-/** Certificates whose names are remembered: a fleet mostly shares one, and reading its names takes longer than comparing. */
-const REMEMBERED = 64;
+/** Maximum number of cached certificate identities. Agents usually share one certificate, and parsing it is slow. */
+const MAX_CACHED_IDENTITIES = 64;
 const identities = new Map<string, PeerIdentity>();
 
-/** By all of the certificate's bytes, so that no two can be taken for each other. */
-function rememberedIdentity(certificate: X509Certificate): PeerIdentity {
+/** Returns a certificate's identity from a cache keyed by the full DER encoding, so that keys cannot collide. */
+function cachedIdentity(certificate: X509Certificate): PeerIdentity {
   const bytes = certificate.raw.toString("latin1");
-  const known = identities.get(bytes);
-  if (known !== undefined) return known;
+  const cached = identities.get(bytes);
+  if (cached !== undefined) return cached;
   const identity = identityOf(certificate);
   const [oldest] = identities.keys();
-  if (identities.size >= REMEMBERED && oldest !== undefined) identities.delete(oldest);
+  if (identities.size >= MAX_CACHED_IDENTITIES && oldest !== undefined) identities.delete(oldest);
   identities.set(bytes, identity);
   return identity;
 }
 
 /**
- * What is wrong with the certificate that the peer of a finished handshake has shown; undefined when it may come in.
- * The reason names the rule and the certificate, for both sides' logs.
+ * Checks the client certificate after a TLS handshake. Returns undefined if it is trusted and matches `rule`. Otherwise
+ * returns the reason, which both server and client log.
  */
 export function clientCertificateProblem(socket: TLSSocket, rule: IdentityRule): string | undefined {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return "No client certificate was sent";
-  if (!socket.authorized) return untrusted(certificate, String(socket.authorizationError));
-  return checkIdentity(rememberedIdentity(certificate), rule);
+  if (!socket.authorized) return describeVerificationError(certificate, String(socket.authorizationError));
+  return checkIdentity(cachedIdentity(certificate), rule);
 }
 
-function untrusted(certificate: X509Certificate, code: string): string {
+function describeVerificationError(certificate: X509Certificate, code: string): string {
   const subject = certificate.subject.replaceAll("\n", ", ");
   switch (code) {
     case "CERT_HAS_EXPIRED":

@@ -1,15 +1,15 @@
 import type { Hello } from "@bulrush/proto";
 
-/** A stream, by what its client said. */
-interface Registered {
+/** A session, identified by the fields of its hello message. */
+interface RegisteredSession {
   readonly hello: Pick<Hello, "syncer" | "hostname" | "clientId"> | undefined;
 }
 
-/** What a new stream meets. */
-interface Joined<Session> {
-  /** Live streams of other clients under the same node name: two agents believe to be one node. */
+/** Existing sessions that conflict with a newly registered session. */
+interface Conflicts<Session> {
+  /** Sessions of other clients that use the same node name. */
   readonly duplicates: readonly Session[];
-  /** Older streams of the same client: half open, as it has come back. */
+  /** Earlier sessions of the same client. They are presumed half-open because the client has reconnected. */
   readonly superseded: readonly Session[];
 }
 
@@ -18,38 +18,38 @@ interface Joined<Session> {
  *
  * Invariant: a session is in exactly one set of `#byName` and in `#byType`, from `add` to `remove`.
  */
-export class ClientRegistry<Session extends Registered> {
+export class ClientRegistry<Session extends RegisteredSession> {
   readonly #byName = new Map<string, Set<Session>>();
   readonly #byType = new Map<Hello["syncer"], Set<Session>>();
   readonly #duplicateNames = new Set<string>();
   #count = 0;
 
-  /** Streams of all types. */
+  /** Number of sessions over all syncer types. */
   get count(): number {
     return this.#count;
   }
 
-  /** Node names with more than one client in one type. */
+  /** Number of node names that several clients use with the same syncer type. */
   get duplicateNames(): number {
     return this.#duplicateNames.size;
   }
 
-  add(session: Session): Joined<Session> {
+  add(session: Session): Conflicts<Session> {
     const hello = session.hello;
     if (hello === undefined) return { duplicates: [], superseded: [] };
     const name = nameOf(session);
     const others = [...(this.#byName.get(name) ?? [])];
-    setIn(this.#byName, name).add(session);
-    setIn(this.#byType, hello.syncer).add(session);
+    getOrCreateSet(this.#byName, name).add(session);
+    getOrCreateSet(this.#byType, hello.syncer).add(session);
     this.#count++;
-    this.#judge(name);
+    this.#updateDuplicates(name);
     return {
       duplicates: others.filter((other) => other.hello?.clientId !== hello.clientId),
       superseded: others.filter((other) => other.hello?.clientId === hello.clientId),
     };
   }
 
-  /** Does nothing when the session is not there. */
+  /** Unregisters a session. Does nothing if it is not registered. */
   remove(session: Session): void {
     const name = nameOf(session);
     const sameName = this.#byName.get(name);
@@ -57,34 +57,34 @@ export class ClientRegistry<Session extends Registered> {
     if (sameName.size === 0) this.#byName.delete(name);
     this.#count--;
     if (session.hello !== undefined) this.#byType.get(session.hello.syncer)?.delete(session);
-    this.#judge(name);
+    this.#updateDuplicates(name);
   }
 
   ofType(type: Hello["syncer"]): ReadonlySet<Session> {
-    return setIn(this.#byType, type);
+    return getOrCreateSet(this.#byType, type);
   }
 
   all(): readonly Session[] {
     return [...this.#byType.values()].flatMap((sessions) => [...sessions]);
   }
 
-  /** True when another live client uses this session's node name. */
+  /** Returns whether another connected client uses this session's node name. */
   isDuplicate(session: Session): boolean {
     return this.#duplicateNames.has(nameOf(session)) && this.#byName.get(nameOf(session))?.has(session) === true;
   }
 
-  #judge(name: string): void {
+  #updateDuplicates(name: string): void {
     const clients = new Set([...(this.#byName.get(name) ?? [])].map((session) => session.hello?.clientId));
     if (clients.size > 1) this.#duplicateNames.add(name);
     else this.#duplicateNames.delete(name);
   }
 }
 
-function nameOf({ hello }: Registered): string {
+function nameOf({ hello }: RegisteredSession): string {
   return `${hello?.syncer ?? ""} ${hello?.hostname ?? ""}`;
 }
 
-function setIn<K, V>(map: Map<K, Set<V>>, key: K): Set<V> {
+function getOrCreateSet<K, V>(map: Map<K, Set<V>>, key: K): Set<V> {
   let set = map.get(key);
   if (set === undefined) map.set(key, (set = new Set()));
   return set;

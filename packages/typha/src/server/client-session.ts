@@ -13,23 +13,23 @@ import {
 import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientStream, type StreamContext } from "./client-stream.ts";
-import { InboundMeter } from "./inbound-meter.ts";
-import type { LimitedLog } from "./limited-log.ts";
+import { InboundRateLimiter } from "./inbound-rate-limiter.ts";
+import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { openingFor, shouldWait } from "./opening.ts";
-import type { Breach, Transport } from "./transport.ts";
+import type { Violation, Transport } from "./transport.ts";
 
-/** After a last word, how long the connection may still take to close. */
-const CLOSING_MS = 3000;
-/** A client that is handed over is served for so long while it dials another server. */
-const LEAVING_MS = 5000;
-/** Its goodbye is said already. */
-const NO_WORD: Buffer = Buffer.alloc(0);
-/** RFC 6455 section 7.4.1: going away, policy violation. */
+/** Time allowed for a graceful close before the socket is destroyed. */
+const CLOSE_TIMEOUT_MS = 3000;
+/** Time for which a shed client is still served while it connects to another replica. */
+const HANDOVER_TIMEOUT_MS = 5000;
+/** Final frame for a client that has already received its goodbye message. */
+const EMPTY_FRAME: Buffer = Buffer.alloc(0);
+/** WebSocket close codes for "going away" and "policy violation" (RFC 6455 section 7.4.1). */
 const CLOSE_GOING_AWAY = 1001;
 const CLOSE_POLICY = 1008;
 
 /** The retry hints of a reject or goodbye. */
-export interface Advice {
+export interface RetryHints {
   readonly retryAfterMs: number;
   /** Other servers to try, as host:port. */
   readonly peers: readonly string[];
@@ -38,19 +38,19 @@ export interface Advice {
 /** The services that a session needs from its server. */
 export interface SessionContext extends StreamContext {
   readonly logger: Logger;
-  /** Rate-limited, for messages that peers can trigger. */
-  readonly log: LimitedLog;
+  /** Rate-limited log for events that peers can trigger. */
+  readonly log: RateLimitedLog;
   readonly caches: ReadonlyMap<SyncerType, SnapshotCache>;
   /** Returns the reason to reject a valid hello, or undefined to admit the client. */
-  admission(): { readonly code: RejectCode; readonly reason: string } | undefined;
-  advice(code: RejectCode | GoodbyeCode): Advice;
+  checkAdmission(): { readonly code: RejectCode; readonly reason: string } | undefined;
+  retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   /** Whether this server has yet to read the datastore up to a client's revision. */
   isBehind(type: SyncerType, revision: number): boolean;
   onStreaming(session: ClientSession): void;
   onClosed(session: ClientSession): void;
 }
 
-/** Deadlines are monotonic. */
+/** The state of a session. Deadlines are monotonic. */
 type State =
   | { readonly type: "hello"; readonly deadlineMs: number }
   | { readonly type: "waiting"; readonly deadlineMs: number; readonly hello: Hello; readonly cache: SnapshotCache }
@@ -61,10 +61,10 @@ type State =
   | { readonly type: "closing"; readonly deadlineMs: number; readonly finish?: () => void }
   | { readonly type: "closed" };
 
-/** Goodbyes that are nobody's fault. */
-const EXPECTED: ReadonlySet<GoodbyeCode> = new Set(["draining", "rebalancing", "stale", "superseded"]);
+/** Goodbye codes of normal operation, which are logged at info level. */
+const EXPECTED_GOODBYES: ReadonlySet<GoodbyeCode> = new Set(["draining", "rebalancing", "stale", "superseded"]);
 
-/** What a client that has had no welcome is told in place of a goodbye. */
+/** Reject code to send instead of a goodbye code if the client has not received its welcome message yet. */
 const REJECT_FOR: Partial<Record<GoodbyeCode, RejectCode>> = {
   draining: "shutting-down",
   rebalancing: "too-many-connections",
@@ -75,7 +75,7 @@ const REJECT_FOR: Partial<Record<GoodbyeCode, RejectCode>> = {
 };
 
 /**
- * One connection from the first byte of the websocket to its end.
+ * The state machine of one client connection, from the WebSocket upgrade to the close.
  *
  * ```
  *  hello --admitted--> waiting --cache is current--> opening --welcome--> streaming
@@ -89,7 +89,7 @@ export class ClientSession {
   readonly transport: Transport;
   readonly connectedAtMs: number;
   readonly #context: SessionContext;
-  readonly #inbound: InboundMeter;
+  readonly #rateLimiter: InboundRateLimiter;
   #state: State;
   #hello: Hello | undefined;
   #stream: ClientStream | undefined;
@@ -100,7 +100,7 @@ export class ClientSession {
     this.id = id;
     this.connectedAtMs = context.clock.nowMs();
     this.#state = { type: "hello", deadlineMs: handshakeDeadlineMs };
-    this.#inbound = new InboundMeter(context.clock.monotonicMs());
+    this.#rateLimiter = new InboundRateLimiter(context.clock.monotonicMs());
   }
 
   get state(): State["type"] {
@@ -123,17 +123,17 @@ export class ClientSession {
       void this.#open(state.hello, state.cache);
   }
 
-  /** Call once. From here on the session looks after itself, with `sweep` for its times. */
+  /** Starts handling transport events. Call once, and then call `sweep` periodically to enforce timeouts. */
   start(): void {
     this.transport.start({
       onMessage: (bytes, binary) => this.#onMessage(bytes, binary),
-      onControl: () => void this.#isTooMany(),
-      onBreach: (breach, detail) => this.#onBreach(breach, detail),
+      onControl: () => void this.#enforceRateLimit(),
+      onViolation: (violation, detail) => this.#onViolation(violation, detail),
       onClose: () => this.#onClose(),
     });
   }
 
-  /** Refuses the client instead of a welcome. */
+  /** Sends a reject message and closes the connection. Does nothing after the welcome message. */
   reject(code: RejectCode, reason: string): void {
     if (!this.#isBeforeWelcome) return;
     this.#context.log.warn("Client rejected", { ...this.describe(), code, reason });
@@ -142,8 +142,8 @@ export class ClientSession {
   }
 
   /**
-   * Ends a stream with the reason; a session before its welcome is rejected. `peers`: where the client should go, best
-   * first, as host:port. Default: what the server advises.
+   * Sends a goodbye message and closes the connection, or sends a reject if the stream has not started. `peers` lists
+   * replicas to try as `host:port`, best first, and defaults to the server's suggestions.
    */
   goodbye(code: GoodbyeCode, reason: string, peers?: readonly string[]): void {
     if (this.#isBeforeWelcome) {
@@ -151,43 +151,43 @@ export class ClientSession {
       return;
     }
     if (this.state !== "streaming") return;
-    const expected = EXPECTED.has(code);
-    if (expected) this.#context.logger.info("Goodbye to client", { ...this.describe(), code, reason });
-    else this.#context.log.warn("Goodbye to client", { ...this.describe(), code, reason });
+    const expected = EXPECTED_GOODBYES.has(code);
+    if (expected) this.#context.logger.info("Disconnecting client", { ...this.describe(), code, reason });
+    else this.#context.log.warn("Disconnecting client", { ...this.describe(), code, reason });
     this.#context.metrics.goodbye(code);
     this.#end(this.#goodbyeFrame(code, reason, peers), expected ? CLOSE_GOING_AWAY : CLOSE_POLICY);
   }
 
   /**
-   * Asks the client to go to one of these servers, best first, and serves it until it has gone, for 5 s at most: it need
-   * not be without a server.
+   * Asks the client to move to one of `peers` (best first). Keeps serving it for up to 5 s, so that it can connect to
+   * the new replica without a gap.
    */
   handOver(reason: string, peers: readonly string[]): void {
     if (this.state !== "streaming" || this.isLeaving) return;
-    this.#context.logger.info("Handing a client over", { ...this.describe(), reason, peers });
+    this.#context.logger.info("Shedding client to another replica", { ...this.describe(), reason, peers });
     this.#context.metrics.goodbye("rebalancing");
-    this.#state = { type: "streaming", leaveByMs: this.#context.clock.monotonicMs() + LEAVING_MS };
+    this.#state = { type: "streaming", leaveByMs: this.#context.clock.monotonicMs() + HANDOVER_TIMEOUT_MS };
     this.#stream?.send(this.#goodbyeFrame("rebalancing", reason, peers));
   }
 
-  /** It was asked to go elsewhere. */
+  /** Whether the client has been asked to move to another replica. */
   get isLeaving(): boolean {
     return this.#state.type === "streaming" && this.#state.leaveByMs !== undefined;
   }
 
-  /** Cuts the connection without a word: for peers that do not read any more. */
-  cut(reason: string): void {
+  /** Destroys the connection without a goodbye message, for example because the peer has stopped reading. */
+  abort(reason: string): void {
     if (this.state === "closed") return;
-    this.#context.logger.info("Connection cut", { ...this.describe(), reason });
+    this.#context.logger.info("Aborted client connection", { ...this.describe(), reason });
     this.transport.destroy();
   }
 
-  /** Does what has fallen due. `nowMs` is monotonic. */
+  /** Enforces the session's timeouts and sends a ping if one is due. `nowMs` is monotonic. */
   sweep(nowMs: number): void {
     const state = this.#state;
     switch (state.type) {
       case "hello":
-        if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "No hello came in time");
+        if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "Timed out waiting for the hello message");
         return;
       case "waiting":
         // The datastore revision can advance without a publish.
@@ -195,7 +195,7 @@ export class ClientSession {
         if (this.state === "waiting" && nowMs >= state.deadlineMs)
           this.reject(
             "not-in-sync",
-            "This server has not read the datastore as far as you know it; keep what you have",
+            "This server has not caught up with the client's state; retry or use another replica",
           );
         return;
       case "closing":
@@ -203,12 +203,12 @@ export class ClientSession {
         return;
       case "streaming": {
         if (state.leaveByMs !== undefined && nowMs >= state.leaveByMs) {
-          this.#end(NO_WORD, CLOSE_GOING_AWAY);
+          this.#end(EMPTY_FRAME, CLOSE_GOING_AWAY);
           return;
         }
         const verdict = this.#stream?.sweep(nowMs);
         if (verdict === undefined) return;
-        if (verdict.cut) this.cut(verdict.reason);
+        if (verdict.abort) this.abort(verdict.reason);
         else this.goodbye(verdict.code, verdict.reason);
         return;
       }
@@ -216,7 +216,7 @@ export class ClientSession {
     }
   }
 
-  /** For the log: who this is. */
+  /** Returns the log fields that identify the client. */
   describe(): Readonly<Record<string, unknown>> {
     const { hostname, syncer, info } = this.#hello ?? {};
     return {
@@ -227,10 +227,10 @@ export class ClientSession {
   }
 
   #onMessage(bytes: Uint8Array, binary: boolean): void {
-    if (this.state === "closing" || this.state === "closed" || this.#isTooMany()) return;
+    if (this.state === "closing" || this.state === "closed" || this.#enforceRateLimit()) return;
     let message: ClientMessage;
     try {
-      if (!binary) throw new ProtoError("PROTO_MALFORMED", "Messages are binary, this one is text");
+      if (!binary) throw new ProtoError("PROTO_MALFORMED", "Expected a binary message, but received text");
       message = decodeClientMessage(bytes);
     } catch (error) {
       this.#onUndecodable(error);
@@ -240,16 +240,16 @@ export class ClientSession {
     else this.#onStreamMessage(message);
   }
 
-  /** Counts what comes. A client that sends too much is told so. */
-  #isTooMany(): boolean {
-    if (this.#inbound.take(this.#context.clock.monotonicMs())) return false;
-    this.goodbye("too-many-messages", "Messages come faster than any client needs to send them");
+  /** Counts one inbound message. Disconnects the client and returns true if it exceeds the rate limit. */
+  #enforceRateLimit(): boolean {
+    if (this.#rateLimiter.tryConsume(this.#context.clock.monotonicMs())) return false;
+    this.goodbye("too-many-messages", "The client exceeded the message rate limit");
     return true;
   }
 
   #onHello(message: ClientMessage): void {
     if (message.type !== "hello") {
-      this.reject("bad-hello", `The first message is a ${message.type}, not a hello`);
+      this.reject("bad-hello", `Expected a hello as the first message, but received ${message.type}`);
       return;
     }
     this.#hello = message;
@@ -258,9 +258,9 @@ export class ClientSession {
     if (message.version < PROTOCOL_VERSION) {
       const reason = `Protocol version ${message.version} is not supported; upgrade the client to version ${PROTOCOL_VERSION}`;
       this.reject("unsupported-version", reason);
-    } else if (cache === undefined) this.reject("unknown-syncer", `No ${message.syncer} stream is served here`);
+    } else if (cache === undefined) this.reject("unknown-syncer", `Syncer type ${message.syncer} is not served`);
     else {
-      const refusal = this.#context.admission();
+      const refusal = this.#context.checkAdmission();
       if (refusal !== undefined) this.reject(refusal.code, refusal.reason);
       else this.#admit(message, cache);
     }
@@ -297,11 +297,11 @@ export class ClientSession {
 
   #onStreamMessage(message: ClientMessage): void {
     if (this.#isBeforeWelcome) {
-      this.reject("bad-message", `A ${message.type} came before the welcome`);
+      this.reject("bad-message", `Received ${message.type} before the welcome`);
     } else if (message.type === "pong") {
       this.#stream?.onPong();
     } else {
-      const problem = message.type === "hello" ? "A second hello came" : this.#stream?.onAck(message);
+      const problem = message.type === "hello" ? "Received a second hello message" : this.#stream?.onAck(message);
       if (problem !== undefined) this.goodbye("bad-message", problem);
     }
   }
@@ -315,19 +315,24 @@ export class ClientSession {
     else this.reject(tooBig ? "message-too-big" : "bad-message", reason);
   }
 
-  #onBreach(breach: Breach, detail: string): Buffer | undefined {
+  #onViolation(violation: Violation, detail: string): Buffer | undefined {
     const context = this.#context;
     const streaming = this.state === "streaming";
     if (this.state === "closing" || this.state === "closed") return undefined;
-    const reason = breach === "message-too-big" ? "A message is over its bound" : `Broken websocket frames: ${detail}`;
-    context.log.warn(streaming ? "Goodbye to client" : "Client rejected", { ...this.describe(), code: breach, reason });
-    if (streaming) context.metrics.goodbye(breach);
-    else context.metrics.rejected(breach);
+    const reason =
+      violation === "message-too-big" ? "A message exceeds the size limit" : `Invalid WebSocket frame: ${detail}`;
+    context.log.warn(streaming ? "Disconnecting client" : "Client rejected", {
+      ...this.describe(),
+      code: violation,
+      reason,
+    });
+    if (streaming) context.metrics.goodbye(violation);
+    else context.metrics.rejected(violation);
     const writing = this.#stream?.busy === true;
     this.#toClosing();
-    // Behind a write in flight, a frame of ours would wait for a peer that misbehaves.
+    // Skip the final frame if a write is in flight, to avoid waiting on a misbehaving peer.
     if (writing) return undefined;
-    return streaming ? this.#goodbyeFrame(breach, reason) : this.#rejectFrame(breach, reason);
+    return streaming ? this.#goodbyeFrame(violation, reason) : this.#rejectFrame(violation, reason);
   }
 
   #onClose(): void {
@@ -335,7 +340,7 @@ export class ClientSession {
     const wasStreaming = this.#stream !== undefined;
     this.#stream?.stop();
     this.#state = { type: "closed" };
-    if (wasStreaming) this.#context.logger.info("Client gone", this.describe());
+    if (wasStreaming) this.#context.logger.info("Client disconnected", this.describe());
     this.#context.onClosed(this);
   }
 
@@ -346,17 +351,17 @@ export class ClientSession {
   }
 
   #toClosing(finish?: () => void): void {
-    const deadlineMs = this.#context.clock.monotonicMs() + CLOSING_MS;
+    const deadlineMs = this.#context.clock.monotonicMs() + CLOSE_TIMEOUT_MS;
     this.#state = { type: "closing", deadlineMs, ...(finish && { finish }) };
     this.#stream?.stop();
   }
 
   #rejectFrame(code: RejectCode, reason: string): Buffer {
-    return frameMessage({ type: "reject", code, reason, ...this.#context.advice(code) });
+    return frameMessage({ type: "reject", code, reason, ...this.#context.retryHints(code) });
   }
 
   #goodbyeFrame(code: GoodbyeCode, reason: string, peers?: readonly string[]): Buffer {
-    const advice = this.#context.advice(code);
-    return frameMessage({ type: "goodbye", code, reason, ...advice, ...(peers !== undefined && { peers }) });
+    const retryHints = this.#context.retryHints(code);
+    return frameMessage({ type: "goodbye", code, reason, ...retryHints, ...(peers !== undefined && { peers }) });
   }
 }

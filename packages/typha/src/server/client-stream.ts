@@ -9,7 +9,7 @@ import {
   type Welcome,
 } from "@bulrush/proto";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
-import { LagWatch } from "./lag-watch.ts";
+import { LagMonitor } from "./lag-monitor.ts";
 import type { Opening } from "./opening.ts";
 import type { PropagationWindow } from "./propagation.ts";
 import type { ServerMetrics, StreamMetrics } from "./server-metrics.ts";
@@ -33,10 +33,10 @@ export interface StreamContext {
   propagation(type: SyncerType): PropagationWindow;
 }
 
-/** The reason to end a stream. With `cut`, the peer is not reading, so a goodbye would not reach it. */
+/** The reason to end a stream. With `abort`, the peer is not reading, so a goodbye would not reach it. */
 export type StreamVerdict =
-  | { readonly cut: false; readonly code: GoodbyeCode; readonly reason: string }
-  | { readonly cut: true; readonly reason: string };
+  | { readonly abort: false; readonly code: GoodbyeCode; readonly reason: string }
+  | { readonly abort: true; readonly reason: string };
 
 /** The progress of a stream, for the admin API. */
 export interface StreamProgress {
@@ -48,8 +48,8 @@ export interface StreamProgress {
   /** The age of the oldest breadcrumb that the socket has not accepted yet. */
   readonly lagMs: number;
   readonly bytesSent: number;
-  /** Undefined before the welcome and after `stop()`. */
-  readonly begunWith: Welcome["resume"] | undefined;
+  /** How the stream started (deltas, partial or full snapshot). Undefined before the welcome and after `stop()`. */
+  readonly startedWith: Welcome["resume"] | undefined;
   readonly inSnapshot: boolean;
 }
 
@@ -93,7 +93,7 @@ export class ClientStream {
   readonly #cache: SnapshotCache;
   readonly #transport: Transport;
   readonly #metrics: StreamMetrics;
-  readonly #lagWatch: LagWatch;
+  readonly #lagMonitor: LagMonitor;
   readonly #onWritten: () => void;
   readonly #createdAtMs: number;
   readonly #controlFrames: Buffer[] = [];
@@ -108,7 +108,7 @@ export class ClientStream {
     this.#cache = cache;
     this.#transport = transport;
     this.#metrics = context.metrics.stream(cache.syncer);
-    this.#lagWatch = new LagWatch(context.settings.maxFallBehindMs, context.settings.newClientGraceMs);
+    this.#lagMonitor = new LagMonitor(context.settings.maxFallBehindMs, context.settings.newClientGraceMs);
     this.#onWritten = onWritten;
     this.#createdAtMs = context.clock.monotonicMs();
   }
@@ -137,7 +137,7 @@ export class ClientStream {
       ...(staleSinceMs !== undefined && { staleSinceMs }),
     });
     this.#state = { type: "snapshot", resume, cursor: new StreamCursor([welcome, ...frames], crumb, head.sequence) };
-    this.#metrics.begun(resume);
+    this.#metrics.started(resume);
     this.pump();
   }
 
@@ -176,7 +176,7 @@ export class ClientStream {
   onAck(ack: Ack): string | undefined {
     // Compared with the head, not the cursor: a reconnecting client may acknowledge its previous connection.
     const newest = this.#cache.head.sequence;
-    if (ack.sequence > newest) return `Sequence ${ack.sequence} is acknowledged, but ${newest} is the newest`;
+    if (ack.sequence > newest) return `Acknowledged sequence ${ack.sequence} is ahead of the newest sequence ${newest}`;
     // The first ack measures the initial sync, so it does not count as propagation.
     const previous = this.#lastAck?.sequence ?? ack.sequence;
     this.#lastAck = { ...ack, sequence: Math.max(previous, ack.sequence) };
@@ -196,14 +196,18 @@ export class ClientStream {
     const { writeTimeoutMs, maxBacklogBytes } = this.#context.settings;
     this.#reportBytes();
     if (this.#write !== undefined && nowMs - this.#write.startedAtMs > writeTimeoutMs)
-      return { cut: true, reason: `A write was stuck for ${writeTimeoutMs} ms` };
+      return { abort: true, reason: `Write timed out after ${writeTimeoutMs} ms` };
     const backlogBytes = this.#cache.head.offsetBytes - state.cursor.crumb.offsetBytes;
     if (backlogBytes > maxBacklogBytes)
-      return { cut: false, code: "fell-behind", reason: `Unsent changes exceed the limit of ${maxBacklogBytes} bytes` };
+      return {
+        abort: false,
+        code: "fell-behind",
+        reason: `Unsent changes exceed the limit of ${maxBacklogBytes} bytes`,
+      };
     return state.type === "deltas" ? (this.#checkLag(state, nowMs) ?? this.#checkPing(state, nowMs)) : undefined;
   }
 
-  place(): StreamProgress {
+  progress(): StreamProgress {
     const state = this.#state;
     return {
       sentSequence: state.type === "deltas" ? state.cursor.crumb.sequence : 0,
@@ -211,7 +215,7 @@ export class ClientStream {
       protection: this.#lastAck?.protection,
       lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
       bytesSent: this.#counts.bytes,
-      begunWith: "resume" in state ? state.resume : undefined,
+      startedWith: "resume" in state ? state.resume : undefined,
       inSnapshot: state.type === "opening" || state.type === "snapshot",
     };
   }
@@ -248,10 +252,14 @@ export class ClientStream {
   #checkLag({ cursor, sinceMs }: SendingDeltas, nowMs: number): StreamVerdict | undefined {
     const lagMs = this.#lagMs(cursor);
     if (++this.#counts.sweeps % SWEEPS_PER_SAMPLE === 0) this.#metrics.lagSeconds.observe(lagMs / 1000);
-    const result = this.#lagWatch.judge(lagMs, nowMs, sinceMs);
+    const result = this.#lagMonitor.evaluate(lagMs, nowMs, sinceMs);
     if (result === "grace-used") this.#metrics.graceUsed.inc();
     if (result !== "too-far") return undefined;
-    return { cut: false, code: "fell-behind", reason: `${Math.round(lagMs)} ms behind and not catching up` };
+    return {
+      abort: false,
+      code: "fell-behind",
+      reason: `Client is ${Math.round(lagMs)} ms behind and not catching up`,
+    };
   }
 
   #lagMs(cursor: StreamCursor): number {
@@ -263,7 +271,7 @@ export class ClientStream {
     const { pongTimeoutMs } = this.#context.settings;
     const { type, atMs } = state.ping;
     if (type === "sent" && nowMs - atMs > pongTimeoutMs)
-      return { cut: false, code: "pong-timeout", reason: `No pong came within ${pongTimeoutMs} ms` };
+      return { abort: false, code: "pong-timeout", reason: `No pong received within ${pongTimeoutMs} ms` };
     if (type === "scheduled" && nowMs >= atMs) {
       state.ping = { type: "due", atMs };
       this.pump();

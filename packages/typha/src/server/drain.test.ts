@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { drainGapMs } from "./drain.ts";
 
-/** The first two rows are five clients under a long and a short budget, as upstream's tests have them. */
+/** Drain interval cases. The first two, five clients with a long and a short timeout, match Calico's tests. */
 const ROWS: readonly [connections: number, budgetMs: number, maxGapMs: number, gapMs: number][] = [
   [5, 300_000, 1000, 1000],
   [5, 2500, 1000, 475],

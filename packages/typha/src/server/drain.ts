@@ -5,25 +5,22 @@ import type { SyncServerSettings } from "./settings.ts";
 
 export interface DrainOptions {
   readonly clock: Clock;
-  /** Numbers in [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly settings: SyncServerSettings;
   readonly logger: Logger;
-  /** The sessions that are left, of any state. */
+  /** Returns the remaining sessions in any state. */
   readonly sessions: () => readonly ClientSession[];
 }
 
-/**
- * Time between two goodbyes: even over 95 % of the budget, and never more than the cap. Worked out once, so that a
- * drain's end can be told at its start.
- */
+/** Returns the interval that spreads the disconnections evenly over 95% of `budgetMs`, capped at `maxGapMs`. */
 export function drainGapMs(connections: number, budgetMs: number, maxGapMs: number): number {
   return Math.min((0.95 * budgetMs) / Math.max(1, connections), maxGapMs);
 }
 
 /**
- * The paced end of all streams: every gap (0.95 to 1.05 of it, at random) one client that is picked at random gets its
- * goodbye, so that a fleet does not arrive elsewhere at once.
+ * Disconnects all clients gradually, so that they do not overload the other replicas. After each interval (with 5%
+ * jitter), one random client receives a goodbye message.
  */
 export class Drain {
   /** Resolves when no session is left. */
@@ -40,12 +37,12 @@ export class Drain {
     const { settings, logger } = options;
     const sessions = options.sessions();
     this.#gapMs = drainGapMs(sessions.length, settings.shutdownTimeoutMs, settings.shutdownMaxGapMs);
-    logger.info("Draining", { connections: sessions.length, gapMs: Math.round(this.#gapMs) });
+    logger.info("Draining clients", { connections: sessions.length, gapMs: Math.round(this.#gapMs) });
     if (sessions.length === 0) resolve();
     else this.#scheduleNext();
   }
 
-  /** The last session is gone. */
+  /** Completes the drain. Call when the last session has closed. */
   onEmpty(): void {
     this.#resolve();
   }

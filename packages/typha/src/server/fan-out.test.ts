@@ -3,16 +3,16 @@ import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import { FanOut } from "./fan-out.ts";
 
-interface Rig {
+interface Fixture {
   readonly fanOut: FanOut;
-  /** How often each target was pumped. */
+  /** Number of `pump()` calls per target. */
   readonly pumped: number[];
   readonly rounds: number[];
-  /** Runs what was deferred, once. */
-  readonly turn: () => void;
+  /** Runs the currently deferred callbacks. */
+  readonly runDeferred: () => void;
 }
 
-function rig(targets: number): Rig {
+function createFixture(targets: number): Fixture {
   const clock = new ManualClock();
   const deferred: (() => void)[] = [];
   const pumped = Array.from({ length: targets }, () => 0);
@@ -23,37 +23,37 @@ function rig(targets: number): Rig {
     () => pumped.map((_, i) => ({ pump: () => void (pumped[i] = (pumped[i] ?? 0) + 1) })),
     (durationMs) => rounds.push(durationMs),
   );
-  const turn = (): void => {
+  const runDeferred = (): void => {
     for (const callback of deferred.splice(0)) callback();
   };
-  return { fanOut, pumped, rounds, turn };
+  return { fanOut, pumped, rounds, runDeferred };
 }
 
-test("FanOut.onPublish() tells few targets at once, in the same turn", () => {
-  const { fanOut, pumped, rounds } = rig(100);
+test("FanOut.onPublish() notifies a small number of targets synchronously", () => {
+  const { fanOut, pumped, rounds } = createFixture(100);
   fanOut.onPublish();
   assert.deepEqual(new Set(pumped), new Set([1]));
   assert.deepEqual(rounds, [0]);
 });
 
-test("FanOut.onPublish() gives everybody else a turn between slices of many targets", () => {
-  const { fanOut, pumped, rounds, turn } = rig(300);
+test("FanOut.onPublish() yields to the event loop after every 128 targets", () => {
+  const { fanOut, pumped, rounds, runDeferred } = createFixture(300);
   fanOut.onPublish();
   assert.equal(pumped.filter((count) => count === 1).length, 128);
-  turn();
+  runDeferred();
   assert.equal(pumped.filter((count) => count === 1).length, 256);
   assert.deepEqual(rounds, []);
-  turn();
+  runDeferred();
   assert.deepEqual(new Set(pumped), new Set([1]));
   assert.equal(rounds.length, 1);
 });
 
-test("FanOut.onPublish() during a round makes one more round, however often it comes", () => {
-  const { fanOut, pumped, rounds, turn } = rig(200);
+test("FanOut.onPublish() coalesces publishes during a round into one more round", () => {
+  const { fanOut, pumped, rounds, runDeferred } = createFixture(200);
   fanOut.onPublish();
   fanOut.onPublish();
   fanOut.onPublish();
-  for (let i = 0; i < 10; i++) turn();
+  for (let i = 0; i < 10; i++) runDeferred();
   assert.deepEqual(new Set(pumped), new Set([2]));
   assert.equal(rounds.length, 2);
 });

@@ -1,18 +1,18 @@
 import type { Clock } from "@bulrush/base";
 
-/** What a fan-out hands frames to: a session's stream. */
+/** A client session that is notified of new breadcrumbs. */
 export interface FanOutTarget {
   pump(): void;
 }
 
-/** Streams in one turn of the event loop: about 1 ms. */
-const SLICE = 128;
+/** Number of clients notified per event loop iteration, which takes about 1 ms. */
+const BATCH_SIZE = 128;
 
 /**
- * Tells the streams of one type that the chain has grown. In slices, so that timers and acks get their turn between
- * them; a slice later in the round simply hands over more. What is published during a round makes one more round.
+ * Notifies the clients of one syncer type of new breadcrumbs. Each round yields between batches of clients, so that
+ * timers and acknowledgments are not starved. Publishes during a round are coalesced into one more round.
  *
- * Invariant: at most one round runs.
+ * Invariant: at most one round runs at a time.
  */
 export class FanOut {
   readonly #clock: Clock;
@@ -20,11 +20,11 @@ export class FanOut {
   readonly #targets: () => Iterable<FanOutTarget>;
   readonly #onRound: (durationMs: number) => void;
   #running = false;
-  #again = false;
+  #needsAnotherRound = false;
 
   /**
-   * `targets` is walked over several turns of the event loop: who joins meanwhile may be told, who has left need not be.
-   * `onRound` hears how long each round took, from its publish to the hand-over to the last stream.
+   * @param targets Returns the clients to notify. The collection may change during a round.
+   * @param onRound Receives the duration of each round, up to the notification of the last client.
    */
   constructor(
     clock: Clock,
@@ -39,18 +39,18 @@ export class FanOut {
   }
 
   onPublish(): void {
-    if (this.#running) this.#again = true;
-    else this.#round();
+    if (this.#running) this.#needsAnotherRound = true;
+    else this.#startRound();
   }
 
-  #round(): void {
+  #startRound(): void {
     this.#running = true;
-    this.#again = false;
-    this.#slice(this.#targets()[Symbol.iterator](), this.#clock.monotonicMs());
+    this.#needsAnotherRound = false;
+    this.#notifyBatch(this.#targets()[Symbol.iterator](), this.#clock.monotonicMs());
   }
 
-  #slice(targets: Iterator<FanOutTarget>, startMs: number): void {
-    for (let i = 0; i < SLICE; i++) {
+  #notifyBatch(targets: Iterator<FanOutTarget>, startMs: number): void {
+    for (let i = 0; i < BATCH_SIZE; i++) {
       const target = targets.next();
       if (target.done === true) {
         this.#endRound(startMs);
@@ -58,12 +58,12 @@ export class FanOut {
       }
       target.value.pump();
     }
-    this.#defer(() => this.#slice(targets, startMs));
+    this.#defer(() => this.#notifyBatch(targets, startMs));
   }
 
   #endRound(startMs: number): void {
     this.#running = false;
     this.#onRound(this.#clock.monotonicMs() - startMs);
-    if (this.#again) this.#round();
+    if (this.#needsAnotherRound) this.#startRound();
   }
 }

@@ -16,7 +16,7 @@ import { SyncEndpoint } from "./sync-endpoint.ts";
 const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 100_000 : 1500;
 const MAX_HEAP_GROWTH = 96 * 1024 * 1024;
 
-/** The server's end of a connection without a kernel: what is written to it is thrown away. */
+/** An in-memory server socket that discards all writes. */
 class MemorySocket extends Duplex {
   readonly remoteAddress = "10.0.0.1";
 
@@ -45,7 +45,7 @@ const HEAD = Buffer.from(
     `Sec-WebSocket-Protocol: ${SYNC_SUBPROTOCOL}\r\n\r\n`,
 );
 
-/** A client's frame (RFC 6455 section 5.2) with a mask of zeros. */
+/** Builds a client WebSocket frame with an all-zero mask (RFC 6455 section 5.2). */
 function masked(payload: Buffer, opcode: number = 2): Buffer {
   const length = payload.length;
   const head = length < 126 ? [0x80 | length] : [0x80 | 126, length >> 8, length & 0xff];
@@ -63,24 +63,24 @@ const FRAMES: readonly Buffer[] = [
   masked(Buffer.from([3, 232]), 8),
 ];
 
-const place = fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true });
+const position = fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true });
 const byte = fc.oneof(fc.constantFrom(0, 0x0a, 0x0d, 0x20, 0x7e, 0x7f, 0x80, 0x82, 0xfe, 0xff), fc.nat(255));
 type Edit = (bytes: Buffer) => Buffer;
 const edit: fc.Arbitrary<Edit> = fc.oneof(
-  // Pipelined requests.
+  // Prepend another HTTP request to simulate pipelining.
   fc
     .constantFrom(HEAD, Buffer.from("GET /v1/load HTTP/1.1\r\nHost: t\r\n\r\n"))
     .map((first) => (bytes: Buffer) => Buffer.concat([first, bytes])),
-  fc.tuple(place, byte).map(([at, to]) => (bytes: Buffer) => {
+  fc.tuple(position, byte).map(([fraction, to]) => (bytes: Buffer) => {
     const out = Buffer.from(bytes);
-    out[Math.floor(at * out.length)] = to;
+    out[Math.floor(fraction * out.length)] = to;
     return out;
   }),
-  fc.tuple(place, fc.array(byte, { maxLength: 8 })).map(([at, more]) => (bytes: Buffer) => {
-    const cut = Math.floor(at * bytes.length);
-    return Buffer.concat([bytes.subarray(0, cut), Buffer.from(more), bytes.subarray(cut)]);
+  fc.tuple(position, fc.array(byte, { maxLength: 8 })).map(([fraction, inserted]) => (bytes: Buffer) => {
+    const cut = Math.floor(fraction * bytes.length);
+    return Buffer.concat([bytes.subarray(0, cut), Buffer.from(inserted), bytes.subarray(cut)]);
   }),
-  fc.tuple(place, place).map(
+  fc.tuple(position, position).map(
     ([from, to]) =>
       (bytes: Buffer) =>
         Buffer.concat([
@@ -89,7 +89,7 @@ const edit: fc.Arbitrary<Edit> = fc.oneof(
         ]),
   ),
 );
-/** A connection: mostly a good head, then a few frames, somewhere changed, in pieces. */
+/** Generates a connection's input: an upgrade request and a few frames, randomly mutated and split into chunks. */
 const connection = fc.record({
   frames: fc.array(fc.constantFrom(...FRAMES), { minLength: 1, maxLength: 4 }),
   headEdits: fc.oneof(
@@ -97,17 +97,17 @@ const connection = fc.record({
     { weight: 1, arbitrary: fc.array(edit, { maxLength: 3 }) },
   ),
   frameEdits: fc.array(edit, { maxLength: 4 }),
-  cuts: fc.array(place, { maxLength: 3 }),
+  cuts: fc.array(position, { maxLength: 3 }),
 });
 
-test("a mutated handshake or stream ends its own connection at most, within bounded memory", async () => {
+test("a mutated handshake or stream affects only its own connection and uses bounded memory", async () => {
   const clock = new ManualClock(1000);
-  const counted = createMetrics();
-  const { cache, server } = memoryServer(clock, { metrics: counted, yieldTurn: () => Promise.resolve() });
+  const registry = createMetrics();
+  const { cache, server } = memoryServer(clock, { metrics: registry, yieldToEventLoop: () => Promise.resolve() });
   cache.publish({ updates: [settingUpdate("x=1@1")], status: "in-sync", nowMs: 1 });
-  const honest = new FakeTransport("10.0.0.2:1");
-  server.accept(honest);
-  honest.send(testHello("honest"));
+  const validClient = new FakeTransport("10.0.0.2:1");
+  server.accept(validClient);
+  validClient.send(testHello("honest"));
   const startBytes = process.memoryUsage().heapUsed;
   const outcomes = { failed: 0, upgraded: 0 };
   const metrics = { ...createServerMetrics(createMetrics()), rejected: () => outcomes.failed++ };
@@ -123,9 +123,9 @@ test("a mutated handshake or stream ends its own connection at most, within boun
       const bytes = Buffer.concat([head, body]);
       const socket = new MemorySocket();
       endpoint.accept(socket as unknown as Socket);
-      const places = [0, ...cuts.map((cut) => Math.floor(cut * bytes.length)).toSorted((a, b) => a - b), bytes.length];
-      for (let i = 1; i < places.length; i++) {
-        if (!socket.destroyed) socket.push(bytes.subarray(places[i - 1], places[i]));
+      const offsets = [0, ...cuts.map((cut) => Math.floor(cut * bytes.length)).toSorted((a, b) => a - b), bytes.length];
+      for (let i = 1; i < offsets.length; i++) {
+        if (!socket.destroyed) socket.push(bytes.subarray(offsets[i - 1], offsets[i]));
         await new Promise((resolve) => setImmediate(resolve));
       }
       socket.destroy();
@@ -133,14 +133,14 @@ test("a mutated handshake or stream ends its own connection at most, within boun
     }),
     { numRuns: RUNS },
   );
-  for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
-  assert.equal(server.connectionCount, 1, "all are gone but the honest one");
+  for (let i = 0; i < 10; i++) await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(server.connectionCount, 1, "only the well-behaved client remains connected");
   cache.publish({ updates: [settingUpdate("x=2@2")], nowMs: 2 });
-  for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
-  assert.ok(honest.messages.some((message) => message.type === "delta" && message.sequence === 2));
-  // What is tried is neither always refused at the door nor always taken.
+  for (let i = 0; i < 10; i++) await new Promise((resolve) => setImmediate(resolve));
+  assert.ok(validClient.messages.some((message) => message.type === "delta" && message.sequence === 2));
+  // Check that the generator produced both rejected and accepted upgrades.
   assert.ok(outcomes.failed > RUNS / 50 && outcomes.upgraded > RUNS / 4, JSON.stringify(outcomes));
-  assert.match(await counted.text(), /bulrush_typha_connections_rejected\{code="bad-message"\}/);
+  assert.match(await registry.text(), /bulrush_typha_connections_rejected\{code="bad-message"\}/);
   assert.ok(process.memoryUsage().heapUsed - startBytes < MAX_HEAP_GROWTH);
   server.close();
 });

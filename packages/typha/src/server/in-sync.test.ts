@@ -35,43 +35,44 @@ async function run(steps: readonly Step[]): Promise<void> {
 
   // Every publish creates one breadcrumb, so a version is also a sequence number.
   let version = 0;
-  const clients: { transport: FakeTransport; held: number; required: number }[] = [];
+  const clients: { transport: FakeTransport; clientVersion: number; required: number }[] = [];
   for (const step of [IN_SYNC, SETTLE, ...steps, SETTLE]) {
     if ("turns" in step) for (let i = 0; i < step.turns; i++) await turn();
     else if ("publish" in step)
       cache.publish({ updates: [settingUpdate(`version=${++version}@r`)], status: step.publish, nowMs: 0 });
     else {
-      const held = step.connect === "new" ? 0 : Math.max(1, version - step.behind);
+      const clientVersion = step.connect === "new" ? 0 : Math.max(1, version - step.behind);
       const digests = new BucketDigests();
-      digests.add("version", hashValue("version", String(held)));
+      digests.add("version", hashValue("version", String(clientVersion)));
       const hello: Partial<Hello> = {
         new: {},
-        sequence: { resume: { epoch: cache.epoch, sequence: held } },
+        sequence: { resume: { epoch: cache.epoch, sequence: clientVersion } },
         digest: { digests: digests.encode(bucketCountFor(1)) },
-        "other-epoch": { resume: { epoch: "other", sequence: held } },
+        "other-epoch": { resume: { epoch: "other", sequence: clientVersion } },
       }[step.connect];
       const name = `client-${clients.length}`;
       const transport = new FakeTransport(name);
       server.accept(transport);
       transport.send({ ...testHello(name), ...hello });
-      clients.push({ transport, held, required: version });
+      clients.push({ transport, clientVersion, required: version });
     }
   }
   const received = clients.map((client) => ({ ...client, messages: [...client.transport.messages] }));
   server.close();
 
-  for (const { messages, held: initial, required } of received) {
-    let held = initial;
+  for (const { messages, clientVersion: initial, required } of received) {
+    let clientVersion = initial;
     let status: SyncStatus | undefined;
     for (const message of messages) {
       for (const { value } of "kvs" in message ? message.kvs : []) {
-        assert.ok(Number(value) >= held, `Rolled back from version ${held} to ${Number(value)}`);
-        held = Number(value);
+        assert.ok(Number(value) >= clientVersion, `Rolled back from version ${clientVersion} to ${Number(value)}`);
+        clientVersion = Number(value);
       }
       if (message.type === "status") status = message.status;
-      if (status === "in-sync") assert.ok(held >= required, `In sync at version ${held}; the server had ${required}`);
+      if (status === "in-sync")
+        assert.ok(clientVersion >= required, `In sync at version ${clientVersion}; the server had ${required}`);
     }
-    assert.deepEqual([held, status], [version, cache.head.status]);
+    assert.deepEqual([clientVersion, status], [version, cache.head.status]);
   }
 }
 

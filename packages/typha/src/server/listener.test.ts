@@ -25,7 +25,7 @@ import type { SyncServerSettings } from "./settings.ts";
 
 const URI = "spiffe://cluster/typha-client";
 
-/** For clients that do not answer while hours pass. */
+/** Disables pings, for tests that advance the clock while their clients do not reply. */
 const NO_PINGS: Partial<SyncServerSettings> = { pingIntervalMs: 1e9 };
 
 function warnings(logger: RecordingLogger): string[] {
@@ -55,16 +55,16 @@ const CN_RULE: IdentityRule = { commonName: "typha-client" };
 const URI_RULE: IdentityRule = { uri: URI };
 const EITHER_RULE: IdentityRule = { commonName: "typha-client", uri: URI };
 
-/** Reject reason of each certificate under each rule; "": let in. */
+/** Expected reject reason for each certificate under each identity rule. An empty string means accepted. */
 const MATRIX: readonly [certificate: string, cn: RegExp | "", uri: RegExp | "", either: RegExp | ""][] = [
-  ["client-cn", "", /has no URI, required is "spiffe:/, ""],
-  ["client-uri", /has no common name, required is "typha-client"/, "", ""],
+  ["client-cn", "", /has no URI, expected "spiffe:/, ""],
+  ["client-uri", /has no common name, expected "typha-client"/, "", ""],
   ["client-both", "", "", ""],
   [
     "client-bad",
-    /common name "someone", required is "typha-client"/,
-    /URI "spiffe:\/\/cluster\/someone", required is/,
-    /common name "someone" and URI .*, required is common name "typha-client" or URI/,
+    /common name "someone", expected "typha-client"/,
+    /URI "spiffe:\/\/cluster\/someone", expected/,
+    /common name "someone" and URI .*, expected common name "typha-client" or URI/,
   ],
   ["client-untrusted", /does not chain to our CA/, /does not chain to our CA/, /does not chain to our CA/],
   ["client-expired", /has expired: it was valid until Feb {2}1 .* 2020/, /has expired/, /has expired/],
@@ -75,13 +75,13 @@ for (const [index, [name, rule]] of (
   [
     ["a common name", CN_RULE],
     ["a URI", URI_RULE],
-    ["either", EITHER_RULE],
+    ["a common name or URI", EITHER_RULE],
   ] as const
 ).entries()) {
-  test(`SyncListener lets in who has a certificate that fits, with ${name} required, and tells the others why not`, async () => {
+  test(`SyncListener accepts only matching certificates and reports the reason when it requires ${name}`, async () => {
     const { port, logger } = await serve(rule);
-    for (const [certificate, ...wants] of MATRIX) {
-      const want = wants[index] ?? "";
+    for (const [certificate, ...expectations] of MATRIX) {
+      const want = expectations[index] ?? "";
       for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
         const tls = clientTls(certificate === "none" ? undefined : certificate);
         const client = dial(port, { ...tls, maxVersion }, testHello(certificate));
@@ -94,7 +94,7 @@ for (const [index, [name, rule]] of (
         assert.equal(reject.code, "identity");
         assert.match(reject.reason, want);
         assert.ok(reject.retryAfterMs > 0);
-        assert.deepEqual(client.messages.length, 1, "nothing but the reject");
+        assert.deepEqual(client.messages.length, 1, "the client receives only the reject");
         await client.closed;
         const record = logger.records.findLast(({ level }) => level === "warn");
         assert.match(String(record?.fields["reason"]), want);
@@ -104,7 +104,7 @@ for (const [index, [name, rule]] of (
   });
 }
 
-test("SyncListener refuses TLS 1.1, plain clients and rubbish on a TLS port, and names the peer", async () => {
+test("SyncListener refuses TLS 1.1, plaintext and garbage on a TLS port, and logs the peer", async () => {
   const { port, logger } = await serve(CN_RULE);
   const old = dial(port, { ...clientTls("client-cn"), minVersion: "TLSv1", maxVersion: "TLSv1.1" }, testHello("old"));
   assert.ok((await old.closed).error !== undefined);
@@ -118,7 +118,7 @@ test("SyncListener refuses TLS 1.1, plain clients and rubbish on a TLS port, and
   for (const { fields } of lines) assert.match(String(fields["peer"]), /^127\.0\.0\.1:\d+$/);
 });
 
-test("SyncListener cuts a half-open handshake, one without a request and one without a hello, others connect meanwhile", async () => {
+test("SyncListener times out peers that stall before TLS, the upgrade or the hello, without blocking others", async () => {
   const clock = new ManualClock(Date.now());
   const { port, logger } = await serve(CN_RULE, { ...NO_PINGS, handshakeTimeoutMs: 100_000 }, clock);
   const silent = connect(port, "127.0.0.1").resume();
@@ -127,22 +127,26 @@ test("SyncListener cuts a half-open handshake, one without a request and one wit
   const upgraded = dial(port, clientTls("client-cn"));
   await Promise.all([once(silent, "connect"), once(secured, "secureConnect"), once(upgraded.socket, "open")]);
   const good = dial(port, clientTls("client-cn"), testHello("good"));
-  // No time has passed: a stalled peer blocks nobody.
+  // The clock has not advanced, so this proves that stalled peers do not block other clients.
   await good.next("welcome");
   await clock.advance(99_000);
   const probe = dial(port, clientTls("client-cn"), testHello("probe"));
   await probe.next("welcome");
-  assert.deepEqual([silent.closed, secured.closed, upgraded.messages.length], [false, false, 0], "nobody is cut early");
+  assert.deepEqual(
+    [silent.closed, secured.closed, upgraded.messages.length],
+    [false, false, 0],
+    "no connection times out early",
+  );
   const closed = Promise.all([once(silent, "close"), once(secured, "close"), upgraded.closed]);
   await clock.advance(2000);
   await closed;
   assert.equal(upgraded.messages[0]?.type, "reject");
   assert.equal((await upgraded.next("reject")).code, "handshake-timeout");
-  assert.equal(logger.records.filter(({ message }) => message === "Handshake took too long").length, 2);
+  assert.equal(logger.records.filter(({ message }) => message === "Handshake timed out").length, 2);
   assert.equal(good.socket.readyState, good.socket.OPEN);
 });
 
-test("SyncListener answers a wrong request with an HTTP error and the reason", async () => {
+test("SyncListener responds to an unknown path with an HTTP error and the reason", async () => {
   const { port } = await serve(undefined);
   const socket = connect(port, "127.0.0.1");
   socket.write("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -182,7 +186,7 @@ for (const [name, request, status] of REQUESTS)
     }
   });
 
-test("SyncListener says goodbye to a client that sends a message over its bound, and others go on", async () => {
+test("SyncListener disconnects only the client that sends an oversized message", async () => {
   const { port, cache } = await serve(undefined);
   const bad = dial(port, undefined, testHello("bad"));
   const good = dial(port, undefined, testHello("good"));
@@ -202,30 +206,30 @@ test("SyncListener rejects an oversized first message before reading it", async 
   assert.equal((await client.next("reject")).code, "message-too-big");
 });
 
-test("SyncListener says goodbye when the websocket frames are broken", async () => {
+test("SyncListener sends a goodbye on an invalid WebSocket frame", async () => {
   const { port } = await serve(undefined);
   const client = dial(port, undefined, testHello("a"));
   await client.next("status");
   const { _socket: raw } = client.socket as unknown as { _socket: Socket };
-  // Not masked, which RFC 6455 section 5.1 forbids to clients.
+  // Send an unmasked frame, which RFC 6455 section 5.1 forbids for clients.
   raw.write(Buffer.from([0x82, 0x01, 0x00]));
   assert.equal((await client.next("goodbye")).code, "bad-message");
   await client.closed;
 });
 
-test("SyncListener does not blame a client that leaves because of what it calls a breach of ours", async () => {
+test("SyncListener does not count a client's error close code as a protocol violation", async () => {
   const { port, logger, metrics } = await serve(undefined);
   for (const code of [1002, 1003, 1008, 1009]) {
     const client = dial(port, undefined, testHello("a"));
     await client.next("status");
     client.socket.close(code, "why");
-    assert.equal((await client.closed).code, code, "it is answered");
+    assert.equal((await client.closed).code, code, "the server echoes the close code");
   }
   assert.deepEqual(warnings(logger), []);
   assert.doesNotMatch(await metrics.text(), /bulrush_typha_goodbyes\{/);
 });
 
-test("SyncListener takes a message that comes in fragments, and hello bytes right behind the request", async () => {
+test("SyncListener accepts a fragmented hello", async () => {
   const { port } = await serve(undefined);
   const client = dial(port, undefined);
   await once(client.socket, "open");
@@ -235,7 +239,7 @@ test("SyncListener takes a message that comes in fragments, and hello bytes righ
   assert.equal((await client.next("welcome")).resume, "snapshot");
 });
 
-test("SyncListener reports what keeps it from listening and goes on trying", async () => {
+test("SyncListener reports a listen error and retries", async () => {
   const first = await serve(undefined);
   const logger = recordingLogger();
   const clock = systemClock();
@@ -263,7 +267,7 @@ test("SyncListener reports what keeps it from listening and goes on trying", asy
   second.close();
 });
 
-test("SyncListener names the file that spoils TLS", async () => {
+test("SyncListener reports the file names of a mismatched key and certificate", async () => {
   const { server } = await serve(undefined);
   const listener = new SyncListener({
     host: "127.0.0.1",
@@ -284,7 +288,7 @@ test("SyncListener names the file that spoils TLS", async () => {
     onRefused: () => {},
   });
   listener.start();
-  assert.match(listener.problem() ?? "", /The key in .*client-cn\.key is not that of the certificate in .*server\.crt/);
+  assert.match(listener.problem() ?? "", /The key in .*client-cn\.key does not match the certificate in .*server\.crt/);
   listener.close();
 });
 
@@ -307,8 +311,8 @@ async function readAll(socket: Socket): Promise<string> {
   return text;
 }
 
-/** The common name of the certificate that a new connection is shown. */
-async function shownName(port: number): Promise<string> {
+/** Returns the common name of the server certificate that a new connection receives. */
+async function servedCommonName(port: number): Promise<string> {
   const socket: TLSSocket = tlsConnect({ port, host: "127.0.0.1", ...clientTls("client-cn") });
   await once(socket, "secureConnect");
   const name = String(socket.getPeerCertificate().subject.CN);
@@ -316,7 +320,7 @@ async function shownName(port: number): Promise<string> {
   return name;
 }
 
-test("SyncListener takes new certificates for new connections, and keeps the old ones where the new are bad", async () => {
+test("SyncListener reloads valid certificates and keeps the current ones if the new files are invalid", async () => {
   const directory = tempDirectory();
   const file = (name: string): string => join(directory, name);
   for (const name of ["server.key", "server.crt", "ca.crt"]) copyFileSync(certificateFile(name), file(name));
@@ -324,41 +328,41 @@ test("SyncListener takes new certificates for new connections, and keeps the old
   const { port, cache, logger, listener, metrics } = await serve({ commonName: "typha-client" }, NO_PINGS, clock, file);
   // The reloader sets its next timer only after a real file read, so time has to keep advancing.
   const reloadUntil = (done: () => boolean) => waitFor(done, { intervalMs: 10, onRetry: () => clock.advance(10_000) });
-  const said = (text: string) => (): boolean => logger.records.some(({ message }) => message.startsWith(text));
+  const hasLogged = (text: string) => (): boolean => logger.records.some(({ message }) => message.startsWith(text));
   const old = dial(port, clientTls("client-cn"), testHello("old"));
   await old.next("status");
-  const before = await shownName(port);
+  const before = await servedCommonName(port);
 
   copyFileSync(certificateFile("client-both.key"), file("server.key"));
   copyFileSync(certificateFile("client-both.crt"), file("server.crt"));
-  await reloadUntil(said("New certificates are served"));
-  assert.notEqual(await shownName(port), before);
+  await reloadUntil(hasLogged("Reloaded TLS certificates"));
+  assert.notEqual(await servedCommonName(port), before);
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 1 });
   await old.next("delta");
 
-  // A key without its certificate: half a change at the first look, a mistake at the second.
-  const served = await shownName(port);
+  // A mismatched key could be a rotation in progress, so it is refused only on the second poll.
+  const served = await servedCommonName(port);
   copyFileSync(certificateFile("client-cn.key"), file("server.key"));
-  await reloadUntil(said("New certificates are not fit"));
+  await reloadUntil(hasLogged("Failed to reload TLS certificates"));
   assert.match(
     listener.certificateProblem() ?? "",
-    /key in .*server\.key is not that of the certificate in .*server\.crt/,
+    /key in .*server\.key does not match the certificate in .*server\.crt/,
   );
-  assert.equal(await shownName(port), served);
+  assert.equal(await servedCommonName(port), served);
 
   copyFileSync(certificateFile("client-expired.key"), file("server.key"));
   copyFileSync(certificateFile("client-expired.crt"), file("server.crt"));
   await reloadUntil(() => /expired at/.test(listener.certificateProblem() ?? ""));
-  assert.equal(await shownName(port), served);
+  assert.equal(await servedCommonName(port), served);
 
-  // Nothing that can be parsed, in the CA's file; then all is good again.
+  // Corrupt the CA file, then restore it.
   copyFileSync(certificateFile("server.key"), file("server.key"));
   copyFileSync(certificateFile("server.crt"), file("server.crt"));
   writeFileSync(file("ca.crt"), "nothing");
-  await reloadUntil(() => /ca\.crt holds nothing/.test(listener.certificateProblem() ?? ""));
+  await reloadUntil(() => /ca\.crt is not a valid PEM file/.test(listener.certificateProblem() ?? ""));
   copyFileSync(certificateFile("ca.crt"), file("ca.crt"));
   await reloadUntil(() => listener.certificateProblem() === undefined);
-  assert.equal(await shownName(port), before);
+  assert.equal(await servedCommonName(port), before);
   const text = await metrics.text();
   assert.match(text, /bulrush_typha_certificate_reloads\{result="reloaded"\} 2/);
   assert.match(text, /bulrush_typha_certificate_reloads\{result="refused"\} 3/);
@@ -366,7 +370,7 @@ test("SyncListener takes new certificates for new connections, and keeps the old
   await old.when((message) => message.type === "delta" && message.sequence === 2);
 });
 
-test("SyncListener lets streams and newcomers through while many peers stall in their handshakes", async () => {
+test("SyncListener accepts a new client while many peers stall in their handshakes", async () => {
   const { port, metrics } = await serve({ commonName: "typha-client" });
   const stalled: Socket[] = [];
   for (let i = 0; i < 200; i++) stalled.push(connect(port, "127.0.0.1"));

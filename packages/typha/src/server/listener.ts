@@ -1,15 +1,15 @@
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { Backoff, type CancelTimer, messageOf } from "@bulrush/base";
 import { AcceptProbe } from "./accept-probe.ts";
-import { HandshakeGate } from "./handshake-gate.ts";
+import { HandshakeLimiter } from "./handshake-limiter.ts";
 import { peerName } from "./peer-name.ts";
 import { SyncEndpoint, type SyncEndpointOptions } from "./sync-endpoint.ts";
 import type { Transport } from "./transport.ts";
 
 interface ListenerOptions extends SyncEndpointOptions {
-  /** Empty for all addresses. */
+  /** Address to listen on, or empty for all addresses. */
   readonly host: string;
-  /** 0 for any free port. */
+  /** Port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly random: () => number;
   /** Receives an authenticated client. Its hello must arrive before `deadlineMs` (monotonic). */
@@ -25,11 +25,11 @@ type State =
 
 interface Handshake {
   readonly deadlineMs: number;
-  /** Cancels the timeout and leaves the gate. Idempotent. */
+  /** Cancels the handshake timeout and releases the concurrency slot. Idempotent. */
   readonly finish: () => void;
 }
 
-/** Connections start paused, so that data sent before the gate admits them stays in the kernel. */
+/** Connections start paused, so that data stays in the kernel while the handshake is queued. */
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000, pauseOnConnect: true };
 
 /**
@@ -38,7 +38,7 @@ const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 
  * ```
  *  closed --start--> open --listen or accept error--> backoff --> open
  *
- *  accept --> HandshakeGate --> SyncEndpoint (TLS, HTTP upgrade) --> onAccepted or onRefused
+ *  accept --> HandshakeLimiter --> SyncEndpoint (TLS, HTTP upgrade) --> onAccepted or onRefused
  * ```
  * During backoff the kernel refuses new clients, which then try another replica. Existing streams continue.
  *
@@ -47,17 +47,17 @@ const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 
 export class SyncListener {
   readonly #options: ListenerOptions;
   readonly #backoff: Backoff;
-  readonly #gate: HandshakeGate;
+  readonly #limiter: HandshakeLimiter;
   readonly #probe: AcceptProbe;
   readonly #handshakes = new Map<string, Handshake>();
   readonly #listening = Promise.withResolvers<AddressInfo>();
   #state: State = { name: "closed", problem: "Not listening yet" };
-  /** Undefined until the certificates have loaded. */
+  /** The HTTP(S) server of the sync port. Undefined until the certificates have loaded. */
   #endpoint: SyncEndpoint | undefined;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
-    this.#gate = new HandshakeGate(options.clock);
+    this.#limiter = new HandshakeLimiter(options.clock);
     this.#backoff = new Backoff({ initialMs: 100, maxMs: 5000 }, options.random);
     this.#probe = new AcceptProbe({ clock: options.clock, onResult: (problem) => this.#onProbed(problem) });
   }
@@ -67,17 +67,17 @@ export class SyncListener {
     return this.#listening.promise;
   }
 
-  /** Why clients cannot connect, or undefined if they can. */
+  /** Returns why clients cannot connect, or undefined if they can. */
   problem(): string | undefined {
     return this.#state.problem;
   }
 
-  /** Expiry of the server certificate in Unix milliseconds, or undefined without TLS. */
+  /** Returns the expiry of the server certificate in Unix milliseconds, or undefined without TLS. */
   certificateExpiresAtMs(): number | undefined {
     return this.#endpoint?.certificates?.material.expiresAtMs;
   }
 
-  /** Why the certificate files on disk were not loaded, or undefined if they were. */
+  /** Returns why the certificate files on disk were not loaded, or undefined if they were. */
   certificateProblem(): string | undefined {
     return this.#endpoint?.certificates?.problem();
   }
@@ -157,27 +157,31 @@ export class SyncListener {
     metrics.accepted.inc();
     // A close event follows every error.
     socket.on("error", () => {});
-    const pass = this.#gate.enter(() =>
+    const permit = this.#limiter.enqueue(() =>
       setImmediate(() => {
         if (!socket.destroyed) endpoint.accept(socket);
       }),
     );
-    if (pass === undefined) {
+    if (permit === undefined) {
       metrics.rejected("overload");
-      log.warn("Too many handshakes at once", { peer, code: "overload", open: this.#gate.total });
+      log.warn("Rejected connection: too many pending handshakes", {
+        peer,
+        code: "overload",
+        open: this.#limiter.total,
+      });
       socket.destroy();
       return;
     }
     const cancelTimeout = clock.after(timeoutMs, () => {
       metrics.rejected("handshake-timeout");
-      log.warn("Handshake took too long", { peer, code: "handshake-timeout", timeoutMs });
+      log.warn("Handshake timed out", { peer, code: "handshake-timeout", timeoutMs });
       socket.destroy();
     });
     const handshake: Handshake = {
       deadlineMs: clock.monotonicMs() + timeoutMs,
       finish: () => {
         cancelTimeout();
-        pass.done();
+        permit.done();
         if (this.#handshakes.get(peer) === handshake) this.#handshakes.delete(peer);
       },
     };

@@ -7,23 +7,23 @@ import { settingUpdate } from "../testing/updates.ts";
 import { testHello } from "../testing/websocket-client.ts";
 import { openingFor } from "./opening.ts";
 
-test("openingFor() sends a client that was told more elsewhere no snapshot from before", async () => {
+test("openingFor() never sends an outdated snapshot to a client from another replica", async () => {
   const cache = new SnapshotCache({
     syncer: "felix",
     epoch: "e",
     nowMs: 0,
     encodeFrame: encodeText,
-    yieldTurn: () => new Promise((resolve) => setImmediate(resolve)),
+    yieldToEventLoop: () => new Promise((resolve) => setImmediate(resolve)),
   });
-  const sentTo = async (held: Partial<Hello>): Promise<readonly [resume: string, sequence: number]> => {
-    const { resume, crumb } = await openingFor({ ...testHello("a"), ...held } as Hello, cache);
+  const open = async (clientState: Partial<Hello>): Promise<readonly [resume: string, sequence: number]> => {
+    const { resume, crumb } = await openingFor({ ...testHello("a"), ...clientState } as Hello, cache);
     return [resume, crumb.sequence];
   };
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 0 });
-  assert.deepEqual(await sentTo({}), ["snapshot", 1]);
-  // With what is at hand it would delete y, and be told of it again.
+  assert.deepEqual(await open({}), ["snapshot", 1]);
+  // The cached snapshot lacks y, so a client that already has y would delete and recreate it.
   cache.publish({ updates: [settingUpdate("y=1@2")], nowMs: 0 });
-  assert.deepEqual(await sentTo({}), ["snapshot", 1], "what is at hand, to who has nothing");
+  assert.deepEqual(await open({}), ["snapshot", 1], "a client without state receives the cached snapshot");
   const resume = { epoch: "of another server", sequence: 7 };
-  assert.deepEqual(await sentTo({ resume, revision: 2 }), ["snapshot", 2]);
+  assert.deepEqual(await open({ resume, revision: 2 }), ["snapshot", 2]);
 });

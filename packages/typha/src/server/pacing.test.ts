@@ -10,38 +10,40 @@ import type { SyncServer } from "./sync-server.ts";
 const CLIENTS = 120;
 const STEP_MS = 100;
 
-async function turns(): Promise<void> {
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
+async function settle(): Promise<void> {
+  for (let i = 0; i < 5; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** A server with clients in sync, each of which hangs up as soon as it has its goodbye. */
-class Crowd {
+/** A server with many synced clients, each of which disconnects when it receives a goodbye message. */
+class Fixture {
   readonly clock: ManualClock = new ManualClock(1_000_000);
   readonly server: SyncServer;
   readonly #waiting = new Map<string, FakeTransport>();
-  /** When each goodbye came, to a tenth of a second. */
+  /** Arrival time of each goodbye message, with 100 ms resolution. */
   readonly goodbyesMs: number[] = [];
   readonly codes: Set<string> = new Set();
 
-  constructor(options: { readonly upstreamAgeMs?: () => number; readonly namePeers?: () => readonly string[] } = {}) {
+  constructor(
+    options: { readonly upstreamAgeMs?: () => number; readonly suggestPeers?: () => readonly string[] } = {},
+  ) {
     const { cache, server } = memoryServer(this.clock, options);
     cache.publish({ updates: [], status: "in-sync", nowMs: this.clock.nowMs() });
     this.server = server;
   }
 
-  async fill(): Promise<void> {
+  async connectClients(): Promise<void> {
     for (let i = 0; i < CLIENTS; i++) {
       const client = new FakeTransport(`10.0.0.${i}:4000`);
       this.server.accept(client);
       client.send({ ...testHello(`node-${i}`), clientId: `client-${i}` });
       this.#waiting.set(`node-${i}`, client);
     }
-    await turns();
+    await settle();
     assert.equal(this.server.sessions().length, CLIENTS);
   }
 
-  /** Lets time pass, and answers pings. */
-  async pass(seconds: number): Promise<void> {
+  /** Advances the clock while the clients reply to pings. */
+  async advance(seconds: number): Promise<void> {
     for (let ms = 0; ms < seconds * 1000; ms += STEP_MS) {
       await this.clock.advance(STEP_MS);
       for (const [name, client] of this.#waiting) this.#read(name, client);
@@ -59,49 +61,51 @@ class Crowd {
     }
   }
 
-  /** The most goodbyes in any time of this length. */
-  mostWithin(ms: number): number {
+  /** Returns the largest number of goodbye messages in any window of `ms` milliseconds. */
+  maxGoodbyesWithin(ms: number): number {
     return Math.max(
-      ...this.goodbyesMs.map((at) => this.goodbyesMs.filter((other) => other >= at && other < at + ms).length),
+      ...this.goodbyesMs.map(
+        (startMs) => this.goodbyesMs.filter((other) => other >= startMs && other < startMs + ms).length,
+      ),
     );
   }
 }
 
-test("a drain sends its clients away one each second, and the last one within the budget", async () => {
-  const crowd = new Crowd();
-  await crowd.fill();
+test("a drain disconnects one client per second and finishes within the timeout", async () => {
+  const fixture = new Fixture();
+  await fixture.connectClients();
   let isOver = false;
-  void crowd.server.drain().then(() => (isOver = true));
-  await crowd.pass(CLIENTS + 5);
-  assert.equal(crowd.goodbyesMs.length, CLIENTS);
-  assert.deepEqual([...crowd.codes], ["draining"]);
-  // With random = 0.5 the gap is just the most that is allowed: a second.
-  assert.equal(crowd.mostWithin(DEFAULT_SERVER_SETTINGS.shutdownMaxGapMs), 1);
+  void fixture.server.drain().then(() => (isOver = true));
+  await fixture.advance(CLIENTS + 5);
+  assert.equal(fixture.goodbyesMs.length, CLIENTS);
+  assert.deepEqual([...fixture.codes], ["draining"]);
+  // With random() = 0.5 there is no jitter, so the interval is exactly the maximum of one second.
+  assert.equal(fixture.maxGoodbyesWithin(DEFAULT_SERVER_SETTINGS.shutdownMaxGapMs), 1);
   assert.ok(isOver);
-  crowd.server.close();
+  fixture.server.close();
 });
 
-test("a stale server sends its clients away over a minute, and none before it knows a better one", async () => {
+test("a stale server sheds its clients gradually, and only while another replica is available", async () => {
   let peers: readonly string[] = [];
   let ageMs = 0;
-  const crowd = new Crowd({ upstreamAgeMs: () => ageMs, namePeers: () => peers });
-  await crowd.fill();
+  const fixture = new Fixture({ upstreamAgeMs: () => ageMs, suggestPeers: () => peers });
+  await fixture.connectClients();
   ageMs = DEFAULT_SERVER_SETTINGS.staleAfterMs + 1;
-  await crowd.pass(20);
-  assert.deepEqual(crowd.goodbyesMs, [], "nobody has a place to go to");
+  await fixture.advance(20);
+  assert.deepEqual(fixture.goodbyesMs, [], "no other replica is available");
   peers = ["10.0.1.1:5473"];
-  await crowd.pass(10);
-  // Of 120 in a minute: two a second, at even distances; one more where the sweep does not fall on the second.
-  const early = crowd.goodbyesMs.length;
+  await fixture.advance(10);
+  // 120 clients per minute is two per second. The tolerance covers the alignment of the sweep timer.
+  const early = fixture.goodbyesMs.length;
   assert.ok(early >= 18 && early <= 22, `${early} after ten seconds`);
-  assert.equal(crowd.mostWithin(400), 1);
+  assert.equal(fixture.maxGoodbyesWithin(400), 1);
   ageMs = 0;
-  await crowd.pass(10);
-  assert.ok(crowd.goodbyesMs.length <= early + 1, "and stays when the datastore answers again");
+  await fixture.advance(10);
+  assert.ok(fixture.goodbyesMs.length <= early + 1, "shedding stops when the datastore responds again");
   ageMs = DEFAULT_SERVER_SETTINGS.staleAfterMs + 1;
-  // Ever fewer are a share of ever fewer, but one a second at least.
-  await crowd.pass(120);
-  assert.equal(crowd.goodbyesMs.length, CLIENTS);
-  assert.deepEqual([...crowd.codes], ["stale"]);
-  crowd.server.close();
+  // The shedding rate falls with the number of remaining clients, to a minimum of one per second.
+  await fixture.advance(120);
+  assert.equal(fixture.goodbyesMs.length, CLIENTS);
+  assert.deepEqual([...fixture.codes], ["stale"]);
+  fixture.server.close();
 });

@@ -1,7 +1,7 @@
 import { SYNCER_TYPES, type SyncerType, type Welcome } from "@bulrush/proto";
 import type { Counter, Gauge, Metrics, Observer } from "@bulrush/service";
 
-/** What the sync server counts about the streams of one syncer type. */
+/** Metrics of the client streams of one syncer type. */
 export interface StreamMetrics {
   readonly streaming: Gauge;
   readonly graceUsed: Counter;
@@ -12,70 +12,70 @@ export interface StreamMetrics {
   readonly kvsPerMessage: Observer;
   readonly fanOutSeconds: Observer;
   readonly propagationSeconds: Observer;
-  /** A stream has begun: with deltas, with some buckets, or with everything. */
-  begun(resume: Welcome["resume"]): void;
+  /** Counts a new stream by how it started: with deltas, a partial snapshot or a full snapshot. */
+  started(resume: Welcome["resume"]): void;
 }
 
 export interface ServerMetrics {
   readonly accepted: Counter;
   readonly active: Gauge;
-  /** Streams ended for balance. */
+  /** Connections shed for rebalancing. */
   readonly dropped: Counter;
   readonly acceptErrors: Counter;
-  /** By code: TLS failures, bad upgrades and every reject. */
+  /** Counts a TLS failure, invalid upgrade or reject message by its code. */
   rejected(code: string): void;
   goodbye(code: string): void;
-  /** New certificate files were taken, or are not fit to be. */
+  /** Counts an attempt to reload changed certificate files. */
   certificates(result: "reloaded" | "refused"): void;
   readonly duplicates: Gauge;
   readonly bytesSent: Counter;
   stream(type: SyncerType): StreamMetrics;
 }
 
-/** Registers the server's metrics: upstream's names, and ours as `bulrush_typha_*`. Once per registry. */
+/** Registers the sync server's metrics. Call once per registry. `typha_*` names match Calico's. */
 export function createServerMetrics(metrics: Metrics): ServerMetrics {
   const labels = ["syncer"] as const;
   const streaming = metrics.gaugeFamily({
     name: "typha_connections_streaming",
-    help: "Streams past their hello",
+    help: "Connections that have completed the sync handshake",
     labels,
   });
   const graceUsed = metrics.counterFamily({
     name: "typha_connections_grace_used",
-    help: "Streams that were far behind only because they were new",
+    help: "Clients that exceeded the lag limit during their grace period",
     labels,
   });
   const snapshotSend = metrics.summaryFamily({
     name: "typha_client_snapshot_send_secs",
-    help: "Seconds from hello to the last byte of the snapshot in the socket",
+    help: "Seconds from a client's hello until its snapshot was written to the socket",
     labels,
   });
   const write = metrics.summaryFamily({
     name: "typha_client_write_latency_secs",
-    help: "Seconds until the kernel had a write (one in 64 is measured)",
+    help: "Seconds until the kernel accepted a write to a client (sampled 1 in 64)",
     labels,
   });
   const lag = metrics.summaryFamily({
     name: "typha_client_latency_secs",
-    help: "Age of the oldest breadcrumb that a client has not been written (one sweep in 8 is measured)",
+    help: "Age in seconds of the oldest breadcrumb not yet written to a client (sampled 1 in 8)",
     labels,
   });
   const ping = metrics.summaryFamily({ name: "typha_ping_latency", help: "Seconds from ping to pong", labels });
   const kvs = metrics.summaryFamily({ name: "typha_kvs_per_msg", help: "KVs in a delta frame", labels });
   const fanOut = metrics.summaryFamily({
     name: "typha_next_breadcrumb_latency_secs",
-    help: "Seconds from a breadcrumb to its hand-over to the last client that was ready for it",
+    help: "Seconds from publishing a breadcrumb to writing it to the last ready client",
     labels,
   });
   const propagation = metrics.histogramFamily({
     name: "bulrush_typha_propagation_seconds",
-    help: "Seconds from the syncer seeing a change to a client reporting that it is in force",
+    help: "Seconds from receiving a datastore change until a client reports it applied",
     labels,
     buckets: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60],
   });
-  const begun = metrics.counterFamily({
-    name: "bulrush_typha_streams_begun",
-    help: "Streams, by what they began with: deltas, buckets or a whole snapshot",
+  const started = metrics.counterFamily({
+    name: "bulrush_typha_streams_started",
+    help: "Streams started, by initial sync method (deltas, buckets or snapshot)",
     labels: ["syncer", "resume"] as const,
   });
   const streams = new Map(
@@ -91,13 +91,13 @@ export function createServerMetrics(metrics: Metrics): ServerMetrics {
         kvsPerMessage: kvs.with({ syncer }),
         fanOutSeconds: fanOut.with({ syncer }),
         propagationSeconds: propagation.with({ syncer }),
-        begun: (resume) => begun.with({ syncer, resume }).inc(),
+        started: (resume) => started.with({ syncer, resume }).inc(),
       },
     ]),
   );
   const rejected = metrics.counterFamily({
     name: "bulrush_typha_connections_rejected",
-    help: "Connections that never became streams, by reason",
+    help: "Connections rejected before streaming, by reason",
     labels: ["code"] as const,
   });
   const goodbyes = metrics.counterFamily({
@@ -107,22 +107,22 @@ export function createServerMetrics(metrics: Metrics): ServerMetrics {
   });
   const certificates = metrics.counterFamily({
     name: "bulrush_typha_certificate_reloads",
-    help: "Changes of the certificate files, by whether the new ones are served",
+    help: "Attempts to reload changed certificate files, by result",
     labels: ["result"] as const,
   });
   return {
     accepted: metrics.counter({ name: "typha_connections_accepted", help: "Connections accepted" }),
     active: metrics.gauge({ name: "typha_connections_active", help: "Open connections, handshakes included" }),
-    dropped: metrics.counter({ name: "typha_connections_dropped", help: "Streams ended to balance the load" }),
+    dropped: metrics.counter({ name: "typha_connections_dropped", help: "Connections shed for rebalancing" }),
     acceptErrors: metrics.counter({ name: "bulrush_typha_accept_errors", help: "Failures to listen or to accept" }),
     rejected: (code) => rejected.with({ code }).inc(),
     goodbye: (code) => goodbyes.with({ code }).inc(),
     certificates: (result) => certificates.with({ result }).inc(),
     duplicates: metrics.gauge({
       name: "bulrush_typha_duplicate_clients",
-      help: "Node names that more than one live client uses in one syncer type",
+      help: "Node names used by more than one connected client of the same syncer type",
     }),
-    bytesSent: metrics.counter({ name: "bulrush_typha_bytes_sent", help: "Bytes of frames handed to sockets" }),
+    bytesSent: metrics.counter({ name: "bulrush_typha_bytes_sent", help: "Bytes of sync frames written to clients" }),
     stream: (type) => streams.get(type) as StreamMetrics,
   };
 }

@@ -1,30 +1,30 @@
-/** What the sync server goes by. All times in milliseconds; the process's settings give them in seconds. */
+/** Timeouts and limits of the sync server. Durations are in milliseconds. */
 export interface SyncServerSettings {
-  /** Told to clients in the welcome: the pod's or host's name. */
+  /** Pod or host name, sent to clients in the welcome message. */
   readonly serverName: string;
-  /** More streams than this are rejected at hello. Default 10,000. */
+  /** Hard limit on client streams. Further clients are rejected. */
   readonly maxConnections: number;
-  /** From accept to hello: TLS, upgrade and hello together. Default 10,000. */
+  /** Total timeout for the TLS handshake, WebSocket upgrade and hello message. */
   readonly handshakeTimeoutMs: number;
-  /** A write that the peer's kernel does not take for this long ends the stream. Default 120,000. */
+  /** A client is disconnected if a write to it takes longer than this. */
   readonly writeTimeoutMs: number;
-  /** Time between pings, plus up to 10 %. Default 10,000. */
+  /** Interval between pings, before up to 10% jitter is added. */
   readonly pingIntervalMs: number;
-  /** A ping without an answer for this long ends the stream. Default 60,000. */
+  /** A client is disconnected if it does not reply to a ping within this time. */
   readonly pongTimeoutMs: number;
-  /** A client that is further behind than this, and not catching up, is told to start anew. Default 300,000. */
+  /** A client is disconnected if it lags by more than this and is not catching up. */
   readonly maxFallBehindMs: number;
-  /** After its snapshot a client may be further behind for this long. Default 300,000. */
+  /** Time after its snapshot during which a client may exceed `maxFallBehindMs`. */
   readonly newClientGraceMs: number;
-  /** A client is disconnected if its unsent breadcrumbs retain more memory than this. Default 128 MiB. */
+  /** A client is disconnected if its unsent breadcrumbs retain more memory than this. */
   readonly maxBacklogBytes: number;
-  /** A client that holds something waits so long for a server that is not in sync yet. Default 10,000. */
+  /** Maximum time that a client with existing state waits for this replica to catch up before it is rejected. */
   readonly inSyncWaitMs: number;
-  /** Without an answer from the datastore for this long a stream is stale; 0: never. Default 120,000. */
+  /** Time without a datastore response after which a stream is stale. 0 disables the check. */
   readonly staleAfterMs: number;
-  /** Budget of a drain. Default 300,000. */
+  /** Time allowed for draining all clients at shutdown. */
   readonly shutdownTimeoutMs: number;
-  /** The most time between two goodbyes of a drain. Default 1,000. */
+  /** Maximum interval between client disconnections during a drain. */
   readonly shutdownMaxGapMs: number;
 }
 
@@ -45,8 +45,8 @@ export const DEFAULT_SERVER_SETTINGS: SyncServerSettings = {
 };
 
 /**
- * How often the sessions are looked over for what is due. An eighth of the shortest time that counts, so that nothing
- * is more than that late; at most once in 10 ms and at least once a second.
+ * Returns the interval between checks of the session timeouts: an eighth of the shortest timeout, clamped to between 10
+ * ms and 1 s.
  */
 export function sweepIntervalMs(settings: SyncServerSettings): number {
   const shortest = Math.min(

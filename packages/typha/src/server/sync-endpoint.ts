@@ -8,7 +8,7 @@ import { ROUTES, type ServerLoad } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
 import { clientCertificateProblem } from "./client-identity.ts";
 import { createHttpApp, requestListener } from "./http-app.ts";
-import type { LimitedLog } from "./limited-log.ts";
+import type { RateLimitedLog } from "./rate-limited-log.ts";
 import { peerName } from "./peer-name.ts";
 import type { ServerMetrics } from "./server-metrics.ts";
 import { readTlsMaterial, type SyncTlsSettings, tlsServerOptions } from "./tls-material.ts";
@@ -17,14 +17,14 @@ import type { Transport } from "./transport.ts";
 import { createWebsocketUpgrader } from "./websocket-transport.ts";
 
 export interface SyncEndpointOptions {
-  /** Undefined for plain HTTP. */
+  /** Mutual TLS settings, or undefined for plain HTTP. */
   readonly tls: SyncTlsSettings | undefined;
   /** Time allowed for TLS, the upgrade and the hello together. */
   readonly handshakeTimeoutMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Rate-limited log for events that unauthenticated peers can cause. */
-  readonly log: LimitedLog;
+  readonly log: RateLimitedLog;
   readonly metrics: ServerMetrics;
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
@@ -49,7 +49,7 @@ const MAX_HEAD_BYTES = 8 * 1024;
  * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
  */
 export class SyncEndpoint {
-  /** Undefined without TLS. */
+  /** Reloads the certificate files. Undefined without TLS. */
   readonly certificates: TlsReloader | undefined;
   readonly #options: SyncEndpointOptions;
   readonly #server: Server;
@@ -174,7 +174,7 @@ export class SyncEndpoint {
     const peer = peerName(socket._parent ?? socket);
     socket.destroy();
     // TCP probes disconnect without sending anything.
-    if (hasCode(error, "ECONNRESET")) logger.debug("Peer left during the TLS handshake", { peer });
+    if (hasCode(error, "ECONNRESET")) logger.debug("Peer disconnected during the TLS handshake", { peer });
     else {
       metrics.rejected("tls");
       log.warn("TLS handshake failed", { peer, code: "tls", reason: error.message });

@@ -12,19 +12,19 @@ import { settingUpdate } from "../testing/updates.ts";
 import { createServerMetrics } from "./server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "./settings.ts";
 import { clientsView } from "../admin/views.ts";
-import { type Reached, SyncServer } from "./sync-server.ts";
+import { type RevisionState, SyncServer } from "./sync-server.ts";
 
 const DIRECTORY = new URL("testdata/", import.meta.url);
 
 for (const name of readdirSync(DIRECTORY).filter((file) => file.startsWith("session-")))
   test(`SyncServer behaves as in ${name}`, async () => {
-    const world = new World();
-    await runTranscript(new URL(name, DIRECTORY), (command, args) => world.run(command, args));
-    world.server.close();
+    const fixture = new Fixture();
+    await runTranscript(new URL(name, DIRECTORY), (command, args) => fixture.run(command, args));
+    fixture.server.close();
   });
 
-/** A server with fake clients; commands as in the transcripts. */
-class World {
+/** A sync server with fake clients, driven by the commands in testdata/session-*.txt. */
+class Fixture {
   readonly clock: ManualClock = new ManualClock(1_000_000);
   readonly logger = recordingLogger();
   readonly metrics = createMetrics();
@@ -33,7 +33,7 @@ class World {
   readonly clients = new Map<string, FakeTransport>();
   upstreamAgeMs = 250;
   peers: readonly string[] = [];
-  reached: Reached | undefined = undefined;
+  revisionState: RevisionState | undefined = undefined;
   #readRecords = 0;
 
   constructor() {
@@ -42,18 +42,18 @@ class World {
       epoch: "first",
       nowMs: this.clock.nowMs(),
       encodeFrame: frameMessage,
-      yieldTurn: settle,
+      yieldToEventLoop: settle,
       reuseBytes: 0,
       retainBytes: 5000,
     });
     this.server = this.#serve({});
   }
 
-  #serve(changed: Partial<SyncServerSettings>): SyncServer {
-    const settings = { ...DEFAULT_SERVER_SETTINGS, serverName: "typha-1", ...changed };
+  #serve(overrides: Partial<SyncServerSettings>): SyncServer {
+    const settings = { ...DEFAULT_SERVER_SETTINGS, serverName: "typha-1", ...overrides };
     const { cache, clock, logger } = this;
     const random = (): number => 0.5;
-    const streams = [{ cache, upstreamAgeMs: () => this.upstreamAgeMs, reached: () => this.reached }];
+    const streams = [{ cache, upstreamAgeMs: () => this.upstreamAgeMs, revisionState: () => this.revisionState }];
     const metrics = createServerMetrics(createMetrics());
     return new SyncServer({
       settings,
@@ -63,7 +63,7 @@ class World {
       defer: setImmediate,
       logger,
       metrics,
-      namePeers: () => this.peers,
+      suggestPeers: () => this.peers,
     });
   }
 
@@ -73,8 +73,8 @@ class World {
     switch (command) {
       case "server":
         this.server.close();
-        this.server = this.#serve(numbers(args));
-        await turns();
+        this.server = this.#serve(parseSettings(args));
+        await flushEventLoop();
         return "ok";
       case "publish": {
         const status = args.find((arg) => arg.startsWith("status="))?.slice("status=".length);
@@ -91,7 +91,7 @@ class World {
       case "refuse": {
         const transport = new FakeTransport(`10.0.0.${this.clients.size + 1}:4000`);
         this.clients.set(name, transport);
-        this.server.refuse(transport, "identity", 'Certificate has common name "x", required is "typha-client"');
+        this.server.refuse(transport, "identity", 'Certificate has common name "x", expected "typha-client"');
         break;
       }
       case "hello":
@@ -106,8 +106,8 @@ class World {
       case "send":
         client?.sendBytes(...(RAW[args[1] ?? ""] ?? assert.fail(`Unknown bytes ${String(args[1])}`)));
         break;
-      case "breach":
-        client?.breach(args[1] as "message-too-big");
+      case "violation":
+        client?.injectViolation(args[1] as "message-too-big");
         break;
       case "pings":
         for (let i = 0; i < Number(args[1]); i++) client?.control();
@@ -116,7 +116,7 @@ class World {
         this.upstreamAgeMs = Number(name) * 1000;
         return "ok";
       case "revision":
-        this.reached = { revision: Number(name), isWhole: args[1] !== "torn" };
+        this.revisionState = { revision: Number(name), isCaughtUp: args[1] !== "lagging" };
         return "ok";
       case "peers":
         this.peers = args;
@@ -136,16 +136,16 @@ class World {
       case "drain":
         void this.server.drain().then(() => this.logger.info("Drained"));
         break;
-      case "places":
-        return this.#places();
+      case "progress":
+        return this.#formatProgress();
       default:
         assert.fail(`Unknown command ${command}`);
     }
-    await turns();
+    await flushEventLoop();
     return this.#report();
   }
 
-  /** What every client received and what was logged since the last report. */
+  /** Returns the messages that clients received and the warnings logged since the previous call. */
   #report(): string {
     const lines: string[] = [];
     for (const [name, client] of this.clients)
@@ -156,49 +156,50 @@ class World {
     this.#readRecords = this.logger.records.length;
     for (const { level, message, fields } of records) {
       const { peer, hostname, code, reason, otherPeers } = fields;
-      const facts = Object.entries({ peer, hostname, code, reason, otherPeers }).filter(
+      const entries = Object.entries({ peer, hostname, code, reason, otherPeers }).filter(
         ([, value]) => value !== undefined,
       );
-      lines.push(`${level}: ${message}${facts.map(([key, value]) => ` ${key}=${JSON.stringify(value)}`).join("")}`);
+      lines.push(`${level}: ${message}${entries.map(([key, value]) => ` ${key}=${JSON.stringify(value)}`).join("")}`);
     }
-    return lines.join("\n") || "silence";
+    return lines.join("\n") || "no output";
   }
 
-  #places(): string {
+  #formatProgress(): string {
     const clients = clientsView(this.server, []).clients;
     const lines = clients.map(({ hostname, sentSequence, appliedSequence, lagMs, duplicate }) => {
-      const place = `sent ${sentSequence} applied ${appliedSequence ?? "none"} lag ${lagMs} ms`;
-      return `${hostname} ${place}${duplicate ? ", duplicate" : ""}`;
+      const progress = `sent ${sentSequence} applied ${appliedSequence ?? "none"} lag ${lagMs} ms`;
+      return `${hostname} ${progress}${duplicate ? ", duplicate" : ""}`;
     });
-    return lines.join("\n") || "nobody";
+    return lines.join("\n") || "no clients";
   }
 }
 
-function numbers(args: readonly string[]): Partial<SyncServerSettings> {
+function parseSettings(args: readonly string[]): Partial<SyncServerSettings> {
   return Object.fromEntries(args.map((arg) => [arg.split("=")[0], Number(arg.split("=")[1])]));
 }
 
 function helloOf(name: string, args: readonly string[]): Hello {
-  const facts = new Map(args.map((arg): [string, string] => [arg.split("=")[0] ?? "", arg.split("=")[1] ?? ""]));
-  const held = facts.get("holds")?.split(",");
-  const [epoch, sequence] = (facts.get("resume") ?? "").split("/");
+  const entries = new Map(args.map((arg): [string, string] => [arg.split("=")[0] ?? "", arg.split("=")[1] ?? ""]));
+  const clientState = entries.get("holds")?.split(",");
+  const [epoch, sequence] = (entries.get("resume") ?? "").split("/");
   return {
     type: "hello",
-    version: Number(facts.get("version") ?? 1),
-    hostname: facts.get("hostname") ?? name,
-    syncer: (facts.get("syncer") ?? "felix") as Hello["syncer"],
+    version: Number(entries.get("version") ?? 1),
+    hostname: entries.get("hostname") ?? name,
+    syncer: (entries.get("syncer") ?? "felix") as Hello["syncer"],
     info: "test",
-    clientId: facts.get("id") ?? name,
+    clientId: entries.get("id") ?? name,
     ...(epoch && { resume: { epoch, sequence: Number(sequence) } }),
-    ...(held !== undefined && { digests: digestsOf(held) }),
-    ...(facts.has("revision") && { revision: Number(facts.get("revision")) }),
+    ...(clientState !== undefined && { digests: digestsOf(clientState) }),
+    ...(entries.has("revision") && { revision: Number(entries.get("revision")) }),
   };
 }
 
-/** Of settings `name:value`, in 16 buckets. */
-function digestsOf(held: readonly string[]): string {
+/** Returns the 16-bucket digests of a client's state, given as `name:value` strings. */
+function digestsOf(clientState: readonly string[]): string {
   const digests = new BucketDigests(16);
-  for (const [path = "", value] of held.map((text) => text.split(":"))) digests.add(path, hashValue(path, value));
+  for (const [path = "", value] of clientState.map((text) => text.split(":")))
+    digests.add(path, hashValue(path, value));
   return digests.encode();
 }
 
@@ -211,9 +212,9 @@ const RAW: Readonly<Record<string, [bytes: Uint8Array, binary?: boolean]>> = {
   "server-message": [encodeMessage({ type: "status", sequence: 1, status: "in-sync" })],
 };
 
-/** Enough for everything that needs no time. */
-async function turns(): Promise<void> {
-  for (let turn = 0; turn < 60; turn++) await settle();
+/** Runs the event loop until all work that does not depend on the clock has finished. */
+async function flushEventLoop(): Promise<void> {
+  for (let i = 0; i < 60; i++) await settle();
 }
 
 function settle(): Promise<void> {

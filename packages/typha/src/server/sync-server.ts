@@ -3,31 +3,31 @@ import { frameMessage, type GoodbyeCode, type RejectCode, type SyncerType } from
 import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientRegistry } from "./client-registry.ts";
-import { type Advice, ClientSession, type SessionContext } from "./client-session.ts";
+import { type RetryHints, ClientSession, type SessionContext } from "./client-session.ts";
 import { Drain } from "./drain.ts";
 import { FanOut } from "./fan-out.ts";
-import { LimitedLog } from "./limited-log.ts";
+import { RateLimitedLog } from "./rate-limited-log.ts";
 import { PropagationWindow } from "./propagation.ts";
 import type { ServerMetrics } from "./server-metrics.ts";
 import { type SyncServerSettings, sweepIntervalMs } from "./settings.ts";
 import type { Transport } from "./transport.ts";
 
-/** How far a source has read its datastore. */
-export interface Reached {
-  /** The highest revision that a list, an event or a bookmark named, of all kinds, and that is in the cache. */
+/** A syncer's progress in reading the datastore. */
+export interface RevisionState {
+  /** The highest datastore revision of any resource kind that has reached the cache. */
   readonly revision: number;
-  /** Every kind is being followed, and has caught up. One that has not may lack what the others are past. */
-  readonly isWhole: boolean;
+  /** Whether every resource kind is up to date. If false, changes older than `revision` may be missing. */
+  readonly isCaughtUp: boolean;
 }
 
-/** One of the streams that are served. */
+/** The cache and datastore status of one syncer type. */
 export interface ServedStream {
   readonly cache: SnapshotCache;
-  /** Age of the oldest kind's last answer from the datastore. */
+  /** Returns the longest time since a datastore response over all resource kinds. */
   readonly upstreamAgeMs: () => number;
-  /** How far the source has read its datastore; undefined: revisions say nothing. */
-  readonly reached?: () => Reached | undefined;
-  /** Hears how long each fan-out of this stream took: the flush window goes by it. */
+  /** Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas. */
+  readonly revisionState?: () => RevisionState | undefined;
+  /** Receives the duration of each fan-out to clients, which determines the batching delay. */
   readonly onFanOut?: (durationMs: number) => void;
 }
 
@@ -35,18 +35,18 @@ export interface SyncServerOptions {
   readonly settings: SyncServerSettings;
   readonly streams: readonly ServedStream[];
   readonly clock: Clock;
-  /** Numbers in [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
-  /** `setImmediate`. */
+  /** Runs the callback in a later event loop iteration, like `setImmediate`. */
   readonly defer: (callback: () => void) => void;
   readonly logger: Logger;
   readonly metrics: ServerMetrics;
-  /** Other servers for a client that has to leave, best first. Default: none are known. */
-  readonly namePeers?: () => readonly string[];
+  /** Returns other replicas to suggest to a departing client, best first. By default none are suggested. */
+  readonly suggestPeers?: () => readonly string[];
 }
 
-/** Codes with which a client should go to another server. The others are about the client itself. */
-const ELSEWHERE: ReadonlySet<RejectCode | GoodbyeCode> = new Set([
+/** Reject and goodbye codes for server-side conditions. Messages with these codes suggest other replicas. */
+const REDIRECT_CODES: ReadonlySet<RejectCode | GoodbyeCode> = new Set([
   "too-many-connections",
   "shutting-down",
   "draining",
@@ -55,7 +55,7 @@ const ELSEWHERE: ReadonlySet<RejectCode | GoodbyeCode> = new Set([
   "internal",
 ]);
 
-/** Wait before coming back, by code; half of it at least, so that a fleet spreads out. */
+/** Maximum reconnect delay by code. Each client is sent a random 50% to 100% of it, to spread out reconnects. */
 const RETRY_AFTER_MS: Partial<Record<RejectCode | GoodbyeCode, number>> = {
   "too-many-connections": 10_000,
   "shutting-down": 2000,
@@ -69,16 +69,16 @@ const RETRY_AFTER_MS: Partial<Record<RejectCode | GoodbyeCode, number>> = {
   "unknown-syncer": 60_000,
 };
 const DEFAULT_RETRY_AFTER_MS = 5000;
-/** Pings within this time are one frame. */
+/** Pings sent within this interval share one encoded frame. */
 const PING_REUSE_MS = 50;
-/** Connections with a websocket and no hello; more are cut. */
-const MAX_SILENT = 4096;
-/** A stale server whose clients can go elsewhere sends all of them there within this time. */
+/** Maximum number of WebSocket connections that have not sent a hello. Further connections are closed. */
+const MAX_AWAITING_HELLO = 4096;
+/** Sets the rate at which a stale replica sheds clients: the number of remaining clients per this period. */
 const STALE_HANDOVER_MS = 60_000;
 
 /**
- * The sync server without its sockets: sessions, fan-out, times, limits, drain. Whoever accepts connections hands each
- * one over as a transport.
+ * Manages client sessions, fan-out, timeouts, limits and draining. It owns no sockets: the listener passes in each
+ * connection as a Transport.
  *
  * ```
  *  listener -> upgrade -> Transport --accept()--> ClientSession -hello-> ClientStream <-pump- FanOut <-onPublish- cache
@@ -86,9 +86,9 @@ const STALE_HANDOVER_MS = 60_000;
  *                                             ClientRegistry (names, types)        onFanOut -> flush window
  *  one timer: sweep() over all sessions: handshake, write, ping, pong, lag, closing
  * ```
- * One sweep instead of timers per client: a thousand idle clients cost nothing between two sweeps.
+ * A single periodic sweep replaces per-client timers, so idle clients use no CPU between sweeps.
  *
- * Invariant: `#sessions` holds every session from `accept` to its close; the registry those among them that stream.
+ * Invariant: `#sessions` contains every session from `accept` to its close; `#registry` contains the admitted sessions.
  */
 export class SyncServer {
   readonly #options: SyncServerOptions;
@@ -97,13 +97,13 @@ export class SyncServer {
   readonly #registry = new ClientRegistry<ClientSession>();
   readonly #streams: ReadonlyMap<SyncerType, ServedStream>;
   readonly #unsubscribes: (() => void)[] = [];
-  readonly #log: LimitedLog;
+  readonly #log: RateLimitedLog;
   readonly #sweepMs: number;
   readonly #idPrefix: string;
   readonly #pings = new Map<SyncerType, { readonly atMs: number; readonly frame: Buffer }>();
   readonly #propagation = new Map<SyncerType, PropagationWindow>();
-  /** The highest revision above our own that a client was told of, and since when we know. */
-  readonly #heardOf = new Map<SyncerType, { readonly revision: number; readonly atMs: number }>();
+  /** Per syncer type, the highest client revision that is ahead of this replica, and when it was first seen. */
+  readonly #clientRevisions = new Map<SyncerType, { readonly revision: number; readonly atMs: number }>();
   #nextId = 1;
   #drain: Drain | undefined = undefined;
   #cancelSweep: () => void = () => {};
@@ -111,7 +111,7 @@ export class SyncServer {
   constructor(options: SyncServerOptions) {
     this.#options = options;
     const { clock, random, defer, logger, metrics, settings } = options;
-    this.#log = new LimitedLog(clock, logger);
+    this.#log = new RateLimitedLog(clock, logger);
     this.#idPrefix = Math.floor(random() * 0x1_0000_0000)
       .toString(16)
       .padStart(8, "0");
@@ -125,8 +125,8 @@ export class SyncServer {
       settings,
       log: this.#log,
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
-      admission: () => this.#admission(),
-      advice: (code) => this.#advice(code),
+      checkAdmission: () => this.#checkAdmission(),
+      retryHints: (code) => this.#retryHints(code),
       pingFrame: (type) => this.#pingFrame(type),
       isBehind: (type, revision) => this.#isBehind(type, revision),
       staleSinceMs: (type) => this.#staleSinceMs(type),
@@ -139,39 +139,39 @@ export class SyncServer {
     this.#scheduleSweep();
   }
 
-  /** Sessions of any state, handshakes on the websocket included. */
+  /** Number of sessions in any state, including sessions that have not sent a hello. */
   get connectionCount(): number {
     return this.#sessions.size;
   }
 
-  /** The streaming sessions. */
+  /** Returns the sessions whose hello was accepted. */
   sessions(): readonly ClientSession[] {
     return this.#registry.all();
   }
 
-  /** The newest propagation times of a type. */
+  /** Returns the recent propagation latencies of a syncer type. */
   propagation(type: SyncerType): PropagationWindow {
     let window = this.#propagation.get(type);
     if (window === undefined) this.#propagation.set(type, (window = new PropagationWindow()));
     return window;
   }
 
-  /** True when another live client has the same node name. */
+  /** Returns whether another connected client uses this session's node name. */
   isDuplicate(session: ClientSession): boolean {
     return this.#registry.isDuplicate(session);
   }
 
-  /** The log for what strangers do before they have a session. */
-  get log(): LimitedLog {
+  /** Rate-limited log for events that unauthenticated peers can trigger. */
+  get log(): RateLimitedLog {
     return this.#log;
   }
 
   /**
-   * Takes a connection whose peer is who it should be. The hello must come before `handshakeDeadlineMs` (monotonic;
-   * default: a whole handshake time from now).
+   * Starts a session for an authenticated connection. The hello must arrive before `handshakeDeadlineMs` (monotonic),
+   * which defaults to one handshake timeout from now.
    */
   accept(transport: Transport, handshakeDeadlineMs?: number): void {
-    if (this.#sessions.size - this.#registry.count >= MAX_SILENT) {
+    if (this.#sessions.size - this.#registry.count >= MAX_AWAITING_HELLO) {
       this.#options.metrics.rejected("overload");
       transport.destroy();
       return;
@@ -179,7 +179,7 @@ export class SyncServer {
     this.#newSession(transport, handshakeDeadlineMs).start();
   }
 
-  /** Takes a connection only to tell its peer why it is refused. Nothing that it sends is read. */
+  /** Sends a reject message and closes the connection, ignoring all messages from the peer. */
   refuse(transport: Transport, code: RejectCode, reason: string): void {
     const session = this.#newSession(transport, undefined);
     session.start();
@@ -187,8 +187,8 @@ export class SyncServer {
   }
 
   /**
-   * Says goodbye to everybody, one after the other at even distances within the budget, and takes nobody new. Resolves
-   * when the last one is gone. Calling it again gives the same promise.
+   * Rejects new clients and gradually disconnects existing clients within the shutdown timeout. Resolves when no
+   * session is left. Idempotent.
    */
   drain(): Promise<void> {
     const { clock, random, settings, logger } = this.#options;
@@ -196,11 +196,11 @@ export class SyncServer {
     return this.#drain.done;
   }
 
-  /** Cuts what is left and stops the timers. Call after `drain`, or without it in a hurry. */
+  /** Aborts the remaining connections and stops the timers. For a graceful shutdown, call `drain` first. */
   close(): void {
     this.#cancelSweep();
     for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
-    for (const session of this.#sessions) session.cut("The server closes");
+    for (const session of this.#sessions) session.abort("The server is shutting down");
   }
 
   #newSession(transport: Transport, deadlineMs: number | undefined): ClientSession {
@@ -233,23 +233,26 @@ export class SyncServer {
     );
   }
 
-  #admission(): { readonly code: RejectCode; readonly reason: string } | undefined {
+  #checkAdmission(): { readonly code: RejectCode; readonly reason: string } | undefined {
     if (this.#drain !== undefined) return { code: "shutting-down", reason: "The server is shutting down" };
     const { maxConnections } = this.#options.settings;
     if (this.#registry.count < maxConnections) return undefined;
-    return { code: "too-many-connections", reason: `The server has its limit of ${maxConnections} connections` };
+    return {
+      code: "too-many-connections",
+      reason: `The server has reached its limit of ${maxConnections} connections`,
+    };
   }
 
-  #advice(code: RejectCode | GoodbyeCode): Advice {
+  #retryHints(code: RejectCode | GoodbyeCode): RetryHints {
     const base = RETRY_AFTER_MS[code] ?? DEFAULT_RETRY_AFTER_MS;
-    const peers = ELSEWHERE.has(code) ? (this.#options.namePeers?.() ?? []) : [];
+    const peers = REDIRECT_CODES.has(code) ? (this.#options.suggestPeers?.() ?? []) : [];
     return { retryAfterMs: Math.round(base * (0.5 + 0.5 * this.#options.random())), peers };
   }
 
   #pingFrame(type: SyncerType): Buffer {
     const nowMs = this.#options.clock.nowMs();
-    const made = this.#pings.get(type);
-    if (made !== undefined && Math.abs(nowMs - made.atMs) <= PING_REUSE_MS) return made.frame;
+    const cached = this.#pings.get(type);
+    if (cached !== undefined && Math.abs(nowMs - cached.atMs) <= PING_REUSE_MS) return cached.frame;
     const stream = this.#streams.get(type);
     const upstreamAgeMs = Math.max(0, stream?.upstreamAgeMs() ?? 0);
     const frame = frameMessage({
@@ -269,19 +272,20 @@ export class SyncServer {
   }
 
   /**
-   * True while a client was told of a revision that this server has not read. Where the datastore was set back to an
-   * older state that would be for ever: so no more, once all kinds have answered since it was first heard of.
+   * Returns whether this replica has yet to reach a client's datastore revision. A datastore restored from a backup may
+   * never reach it, so the wait also ends once every kind has responded since the revision was first seen.
    */
   #isBehind(type: SyncerType, revision: number): boolean {
     const stream = this.#streams.get(type);
-    const reached = stream?.reached?.();
-    if (stream === undefined || reached === undefined) return false;
+    const state = stream?.revisionState?.();
+    if (stream === undefined || state === undefined) return false;
     const nowMs = this.#options.clock.monotonicMs();
-    let heard = this.#heardOf.get(type);
-    if (heard !== undefined && heard.revision <= reached.revision) this.#heardOf.delete(type);
-    if (revision <= reached.revision) return !reached.isWhole;
-    if (heard === undefined || heard.revision < revision) this.#heardOf.set(type, (heard = { revision, atMs: nowMs }));
-    return !reached.isWhole || stream.upstreamAgeMs() >= nowMs - heard.atMs;
+    let highest = this.#clientRevisions.get(type);
+    if (highest !== undefined && highest.revision <= state.revision) this.#clientRevisions.delete(type);
+    if (revision <= state.revision) return !state.isCaughtUp;
+    if (highest === undefined || highest.revision < revision)
+      this.#clientRevisions.set(type, (highest = { revision, atMs: nowMs }));
+    return !state.isCaughtUp || stream.upstreamAgeMs() >= nowMs - highest.atMs;
   }
 
   #isStale(upstreamAgeMs: number): boolean {
@@ -293,7 +297,7 @@ export class SyncServer {
     const { duplicates, superseded } = this.#registry.add(session);
     for (const old of superseded) old.goodbye("superseded", "The same client has connected again");
     if (duplicates.length > 0) {
-      this.#log.warn("Two clients use one node name", {
+      this.#log.warn("Multiple clients use the same node name", {
         ...session.describe(),
         otherPeers: duplicates.slice(0, 8).map((other) => other.transport.peer),
       });
@@ -316,28 +320,30 @@ export class SyncServer {
     this.#cancelSweep = this.#options.clock.after(this.#sweepMs, () => {
       const nowMs = this.#options.clock.monotonicMs();
       for (const session of this.#sessions) session.sweep(nowMs);
-      this.#leaveStale();
+      this.#shedStaleClients();
       this.#scheduleSweep();
     });
   }
 
-  /** Sends the clients of a stale stream to servers that are not, a few in each time between sweeps, while there are any. */
-  #leaveStale(): void {
+  /**
+   * Schedules a fraction of the clients of each stale cache to be redirected to healthy replicas before the next sweep.
+   */
+  #shedStaleClients(): void {
     if (this.#drain !== undefined) return;
     for (const [type, { upstreamAgeMs }] of this.#streams) {
       if (!this.#isStale(upstreamAgeMs())) continue;
       const sessions = [...this.#registry.ofType(type)].filter(({ state }) => state === "streaming");
-      const share = Math.ceil((this.#registry.ofType(type).size * this.#sweepMs) / STALE_HANDOVER_MS);
-      const gapMs = this.#sweepMs / share;
-      for (const [index, session] of sessions.slice(0, share).entries())
-        this.#options.clock.after(index * gapMs, () => this.#leaveOne(session, upstreamAgeMs()));
+      const batchSize = Math.ceil((this.#registry.ofType(type).size * this.#sweepMs) / STALE_HANDOVER_MS);
+      const gapMs = this.#sweepMs / batchSize;
+      for (const [index, session] of sessions.slice(0, batchSize).entries())
+        this.#options.clock.after(index * gapMs, () => this.#shedIfStale(session, upstreamAgeMs()));
     }
   }
 
-  #leaveOne(session: ClientSession, ageMs: number): void {
+  #shedIfStale(session: ClientSession, ageMs: number): void {
     if (this.#drain !== undefined || session.state !== "streaming" || !this.#isStale(ageMs)) return;
-    const peers = this.#options.namePeers?.() ?? [];
+    const peers = this.#options.suggestPeers?.() ?? [];
     if (peers.length === 0) return;
-    session.goodbye("stale", `No answer from the datastore for ${Math.round(ageMs / 1000)} s`, peers);
+    session.goodbye("stale", `No response from the datastore for ${Math.round(ageMs / 1000)} s`, peers);
   }
 }

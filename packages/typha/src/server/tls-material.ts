@@ -6,41 +6,44 @@ import { messageOf } from "@bulrush/base";
 import { identityOf, type IdentityRule } from "@bulrush/proto";
 import { TyphaError } from "../errors.ts";
 
-/** What mutual TLS is set up from: paths of PEM files, and who may connect. */
+/** Mutual TLS configuration: the paths of the PEM files and the required client identity. */
 export interface SyncTlsSettings {
   readonly keyFile: string;
   readonly certFile: string;
-  /** Every client certificate must chain to one of these. */
+  /** CA bundle that client certificates must chain to. */
   readonly caFile: string;
   readonly clientRule: IdentityRule;
 }
 
-/** What the files hold. */
+/** Contents of the key, certificate and CA files. */
 export interface TlsFiles {
   readonly key: Buffer;
   readonly cert: Buffer;
   readonly ca: Buffer;
 }
 
-/** What was read, fit to be served. */
+/** A validated key, certificate and CA bundle. */
 export interface TlsMaterial extends TlsFiles {
-  /** End of the server certificate's life, Unix ms. */
+  /** Expiry of the server certificate in Unix milliseconds. */
   readonly expiresAtMs: number;
-  /** Other servers have the common name, or the first URI, of this one's certificate; undefined: it has neither. */
+  /**
+   * Identity required of other replicas: this certificate's common name or first URI SAN. Undefined if it has neither.
+   */
   readonly replicaRule: IdentityRule | undefined;
 }
 
 /**
- * Reads the files and checks that they fit together. A certificate that is out of its time is taken: there is no better.
+ * Reads and validates the TLS files. The validity period is not checked, because there is no certificate to fall back
+ * to.
  *
- * @throws TyphaError TYPHA_TLS_FILE, naming the file.
+ * @throws TyphaError TYPHA_TLS_FILE if a file is unreadable or invalid.
  */
 export function readTlsMaterial(settings: SyncTlsSettings): TlsMaterial {
   const read = (file: string): Buffer => {
     try {
       return readFileSync(file);
     } catch (cause) {
-      throw unreadable(file, cause);
+      throw readError(file, cause);
     }
   };
   return checkTlsFiles(settings, {
@@ -50,13 +53,13 @@ export function readTlsMaterial(settings: SyncTlsSettings): TlsMaterial {
   });
 }
 
-/** Reads the files only. Rejects like {@link readTlsMaterial}. */
+/** Reads the TLS files without validating them. Rejects with TYPHA_TLS_FILE if a file is unreadable. */
 export async function readTlsFiles(settings: SyncTlsSettings): Promise<TlsFiles> {
   const read = async (file: string): Promise<Buffer> => {
     try {
       return await readFile(file);
     } catch (cause) {
-      throw unreadable(file, cause);
+      throw readError(file, cause);
     }
   };
   const [key, cert, ca] = await Promise.all([read(settings.keyFile), read(settings.certFile), read(settings.caFile)]);
@@ -68,9 +71,10 @@ export function sameTlsFiles(a: TlsFiles, b: TlsFiles): boolean {
 }
 
 /**
- * Checks that the files fit together and, with `nowMs` (Unix), that the certificate is of that time.
+ * Checks that the TLS files parse and that the key matches the certificate. If `nowMs` (Unix time) is given, also
+ * checks the certificate's validity period.
  *
- * @throws TyphaError TYPHA_TLS_FILE, naming the file.
+ * @throws TyphaError TYPHA_TLS_FILE if a check fails.
  */
 export function checkTlsFiles(settings: SyncTlsSettings, files: TlsFiles, nowMs?: number): TlsMaterial {
   const { key, cert, ca } = files;
@@ -78,26 +82,29 @@ export function checkTlsFiles(settings: SyncTlsSettings, files: TlsFiles, nowMs?
   parse(settings.caFile, () => new X509Certificate(ca));
   const privateKey = parse(settings.keyFile, () => createPrivateKey(key));
   if (!certificate.checkPrivateKey(privateKey))
-    throw unfit(
+    throw invalidFileError(
       settings.keyFile,
-      `The key in ${settings.keyFile} is not that of the certificate in ${settings.certFile}`,
+      `The key in ${settings.keyFile} does not match the certificate in ${settings.certFile}`,
     );
   const expiresAtMs = Date.parse(certificate.validTo);
   if (nowMs !== undefined && nowMs >= expiresAtMs)
-    throw unfit(settings.certFile, `The certificate in ${settings.certFile} expired at ${certificate.validTo}`);
-  if (nowMs !== undefined && nowMs < Date.parse(certificate.validFrom))
-    throw unfit(
+    throw invalidFileError(
       settings.certFile,
-      `The certificate in ${settings.certFile} is valid only from ${certificate.validFrom} on`,
+      `The certificate in ${settings.certFile} expired at ${certificate.validTo}`,
+    );
+  if (nowMs !== undefined && nowMs < Date.parse(certificate.validFrom))
+    throw invalidFileError(
+      settings.certFile,
+      `The certificate in ${settings.certFile} is not valid before ${certificate.validFrom}`,
     );
   return { key, cert, ca, expiresAtMs, replicaRule: replicaRuleOf(certificate) };
 }
 
-function unfit(file: string, message: string): TyphaError {
+function invalidFileError(file: string, message: string): TyphaError {
   return new TyphaError(message, { code: "TYPHA_TLS_FILE", data: { file } });
 }
 
-function unreadable(file: string, cause: unknown): TyphaError {
+function readError(file: string, cause: unknown): TyphaError {
   return new TyphaError(`Cannot read ${file}: ${messageOf(cause)}`, { code: "TYPHA_TLS_FILE", cause, data: { file } });
 }
 
@@ -109,10 +116,11 @@ function replicaRuleOf(certificate: X509Certificate): IdentityRule | undefined {
 }
 
 /**
- * How the sync port speaks TLS. Client certificates are asked for, but a bad one does not fail the handshake: the
- * listener looks at it and tells the peer what is wrong, which an alert (or, in Node, nothing at all) does not.
- * AES-128 first: it is the fastest, and breaks no sooner. No session tickets: they cost a write and keys to guard, and
- * a resumed session would skip the look at the certificate.
+ * Returns the TLS options of the sync port. An invalid client certificate does not fail the TLS handshake: the caller
+ * must check it, and can then send the client a reason, which Node.js would not do.
+ *
+ * AES-128 is preferred for speed. Session tickets are disabled because they need an extra write and key management, and
+ * a resumed session would skip certificate verification.
  */
 export function tlsServerOptions(material: TlsMaterial, handshakeTimeoutMs: number): TlsOptions {
   return {
@@ -133,7 +141,7 @@ export function tlsServerOptions(material: TlsMaterial, handshakeTimeoutMs: numb
     ].join(":"),
     honorCipherOrder: true,
     secureOptions: constants.SSL_OP_NO_TICKET,
-    // The listener's own timer, which covers the upgrade too, comes first.
+    // Add a margin so that the listener's timeout, which also covers the WebSocket upgrade, fires first.
     handshakeTimeout: handshakeTimeoutMs + 1000,
   };
 }
@@ -142,7 +150,7 @@ function parse<T>(file: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
-    throw new TyphaError(`${file} holds nothing that can be used: ${messageOf(cause)}`, {
+    throw new TyphaError(`${file} is not a valid PEM file: ${messageOf(cause)}`, {
       code: "TYPHA_TLS_FILE",
       cause,
       data: { file },

@@ -13,7 +13,7 @@ import { clientCertificateProblem } from "./client-identity.ts";
 import { checkTlsFiles, tlsServerOptions } from "./tls-material.ts";
 
 const GOOD_URI = "spiffe://cluster/good";
-const SIGNERS = ["first", "second", "stranger"] as const;
+const SIGNERS = ["first", "second", "untrusted"] as const;
 const NAMES = [undefined, "good", "bad"] as const;
 const URIS = [undefined, GOOD_URI, "spiffe://cluster/bad"] as const;
 const TRUSTED: readonly (readonly (typeof SIGNERS)[number][])[] = [["first"], ["second"], ["first", "second"]];
@@ -28,21 +28,36 @@ const folder = tempDirectory();
 const file = (name: string): string => join(folder, name);
 const read = (name: string): Buffer => readFileSync(file(name));
 
-function openssl(...words: readonly string[]): void {
-  execFileSync("openssl", words, { stdio: "pipe" });
+function openssl(...args: readonly string[]): void {
+  execFileSync("openssl", args, { stdio: "pipe" });
 }
 
-/** One key for all: it is the certificates that differ. */
+/** Generates the private key that all test certificates share. */
 function makeKey(): void {
   openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", file("key"));
 }
 
-function certificate(name: string, subject: string, ...more: readonly string[]): void {
-  openssl("req", "-x509", "-new", "-key", file("key"), "-days", "2", "-subj", subject, "-out", file(name), ...more);
+function createCertificate(name: string, subject: string, ...extraArgs: readonly string[]): void {
+  openssl(
+    "req",
+    "-x509",
+    "-new",
+    "-key",
+    file("key"),
+    "-days",
+    "2",
+    "-subj",
+    subject,
+    "-out",
+    file(name),
+    ...extraArgs,
+  );
 }
 
-/** Of all rules: what is wrong with a client of this certificate; undefined: nothing. */
-async function problems(ca: Buffer, cert: Buffer): Promise<readonly (string | undefined)[]> {
+/**
+ * Connects with a client certificate and returns the reject reason under each identity rule (undefined if accepted).
+ */
+async function checkAllRules(ca: Buffer, cert: Buffer): Promise<readonly (string | undefined)[]> {
   const [serverKey, serverCert] = ["server.key", "server.crt"].map((name) => readFileSync(certificateFile(name)));
   const files = { key: serverKey ?? assert.fail(), cert: serverCert ?? assert.fail(), ca };
   const settings = { keyFile: "key", certFile: "cert", caFile: "ca", clientRule: {} };
@@ -60,25 +75,25 @@ async function problems(ca: Buffer, cert: Buffer): Promise<readonly (string | un
 }
 
 makeKey();
-for (const signer of SIGNERS) certificate(`${signer}.crt`, `/CN=${signer}`);
+for (const signer of SIGNERS) createCertificate(`${signer}.crt`, `/CN=${signer}`);
 
 for (const signer of SIGNERS)
-  test(`clientCertificateProblem() of all names and URIs signed by ${signer}, under all rules and authorities`, async () => {
+  test(`clientCertificateProblem() enforces every identity rule and CA bundle for certificates from the ${signer} CA`, async () => {
     for (const name of NAMES)
       for (const uri of URIS) {
         const issuer = ["-CA", file(`${signer}.crt`), "-CAkey", file("key"), "-addext", "basicConstraints=CA:FALSE"];
         const names = uri === undefined ? [] : ["-addext", `subjectAltName=URI:${uri}`];
-        certificate("leaf.crt", name === undefined ? "/O=x" : `/O=x/CN=${name}`, ...issuer, ...names);
+        createCertificate("leaf.crt", name === undefined ? "/O=x" : `/O=x/CN=${name}`, ...issuer, ...names);
         for (const trusted of TRUSTED) {
-          const ca = Buffer.concat(trusted.map((one) => read(`${one}.crt`)));
-          const found = await problems(ca, read("leaf.crt"));
+          const ca = Buffer.concat(trusted.map((authority) => read(`${authority}.crt`)));
+          const found = await checkAllRules(ca, read("leaf.crt"));
           for (const [i, rule] of RULES.entries()) {
             const isNamed = name !== undefined && name === rule.commonName;
             const isMet = isNamed || (uri !== undefined && uri === rule.uri);
-            const words = `name ${name ?? "none"}, URI ${uri ?? "none"}, trusted ${trusted.join()}, ${JSON.stringify(rule)}`;
-            if (!trusted.includes(signer)) assert.match(found[i] ?? "", /does not chain to our CA/, words);
-            else if (isMet) assert.equal(found[i], undefined, words);
-            else assert.match(found[i] ?? "", /^Certificate has .*, required is /, words);
+            const label = `name ${name ?? "none"}, URI ${uri ?? "none"}, trusted ${trusted.join()}, ${JSON.stringify(rule)}`;
+            if (!trusted.includes(signer)) assert.match(found[i] ?? "", /does not chain to our CA/, label);
+            else if (isMet) assert.equal(found[i], undefined, label);
+            else assert.match(found[i] ?? "", /^Certificate has .*, expected /, label);
           }
         }
       }

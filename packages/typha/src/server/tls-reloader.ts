@@ -4,31 +4,31 @@ import { checkTlsFiles, readTlsFiles, sameTlsFiles, type SyncTlsSettings, type T
 
 export interface TlsReloaderOptions {
   readonly settings: SyncTlsSettings;
-  /** What is served at the start. */
+  /** The key and certificates in use at startup. */
   readonly material: TlsMaterial;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** New material that is fit to be served. */
+  /** Called with the new key and certificates after they pass validation. */
   readonly onReloaded: (material: TlsMaterial) => void;
-  /** Each reload and each refusal, once. */
+  /** Called once per successful or refused reload. */
   readonly onResult: (result: "reloaded" | "refused") => void;
 }
 
-/** How often the files are read. They are swapped by renames of links, which file events miss in many ways. */
-const READ_EVERY_MS = 10_000;
+/** Polling interval for the TLS files. Kubernetes updates them by swapping symlinks, which file watches can miss. */
+const POLL_INTERVAL_MS = 10_000;
 
 /**
- * Reads the key, certificate and CA again now and then. New ones that fit together take the place of the old; ones that do
- * not are named, and the old ones stay. A change that is half written looks the same, so only what is still bad at the
- * next look is refused.
+ * Polls the key, certificate and CA files for certificate rotation. Valid files replace the current certificates.
+ * Invalid files are ignored, and reported only if the next poll finds the same error, because a rotation may be half
+ * written.
  *
- * Invariant: a read or a timer is under way until `close`.
+ * Invariant: a read or a timer is pending until `close`.
  */
 export class TlsReloader {
   readonly #options: TlsReloaderOptions;
   #material: TlsMaterial;
-  /** What was bad at the last look, and whether that was said. */
-  #bad: { readonly reason: string; isSaid: boolean } | undefined = undefined;
+  /** The error of the last poll, and whether it has been reported. */
+  #failure: { readonly reason: string; isReported: boolean } | undefined = undefined;
   #cancelTimer: CancelTimer = () => {};
   #closed = false;
 
@@ -43,9 +43,9 @@ export class TlsReloader {
     return this.#material;
   }
 
-  /** Why the files that are there are not served; undefined: they are. */
+  /** Returns why the certificate files on disk were not loaded, or undefined if they were. */
   problem(): string | undefined {
-    return this.#bad?.isSaid === true ? this.#bad.reason : undefined;
+    return this.#failure?.isReported === true ? this.#failure.reason : undefined;
   }
 
   close(): void {
@@ -55,35 +55,38 @@ export class TlsReloader {
 
   #schedule(): void {
     if (this.#closed) return;
-    this.#cancelTimer = this.#options.clock.after(READ_EVERY_MS, () => void this.#look().then(() => this.#schedule()));
+    this.#cancelTimer = this.#options.clock.after(
+      POLL_INTERVAL_MS,
+      () => void this.#poll().then(() => this.#schedule()),
+    );
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { settings, clock, logger, onReloaded, onResult } = this.#options;
     try {
       const files = await readTlsFiles(settings);
       if (this.#closed) return;
       if (sameTlsFiles(files, this.#material)) {
-        this.#bad = undefined;
+        this.#failure = undefined;
         return;
       }
       const material = checkTlsFiles(settings, files, clock.nowMs());
-      this.#bad = undefined;
+      this.#failure = undefined;
       this.#material = material;
       onReloaded(material);
       onResult("reloaded");
-      logger.info("New certificates are served", { expiresAt: new Date(material.expiresAtMs).toISOString() });
+      logger.info("Reloaded TLS certificates", { expiresAt: new Date(material.expiresAtMs).toISOString() });
     } catch (error) {
       if (this.#closed) return;
       const reason = messageOf(error);
-      if (this.#bad?.reason !== reason) {
-        this.#bad = { reason, isSaid: false };
+      if (this.#failure?.reason !== reason) {
+        this.#failure = { reason, isReported: false };
         return;
       }
-      if (this.#bad.isSaid) return;
-      this.#bad.isSaid = true;
+      if (this.#failure.isReported) return;
+      this.#failure.isReported = true;
       onResult("refused");
-      logger.error("New certificates are not fit to be served, the old ones stay", { reason });
+      logger.error("Failed to reload TLS certificates; keeping the current certificates", { reason });
     }
   }
 }

@@ -1,32 +1,34 @@
-/** How a peer broke the rules of the websocket itself, before any message of ours could be read. */
-export type Breach = "message-too-big" | "bad-message";
+/** A protocol violation at the WebSocket layer, detected before a sync message could be decoded. */
+export type Violation = "message-too-big" | "bad-message";
 
-/** What a client session does with what comes from its transport. Calls come one at a time. */
+/** Callbacks through which a transport delivers events to its session. Calls never overlap. */
 export interface TransportHandlers {
-  /** One whole message. `bytes` may be read until the call returns. */
+  /** Receives one complete message. `bytes` is valid only during the call. */
   onMessage(bytes: Uint8Array, binary: boolean): void;
-  /** A websocket ping has come, and is answered. */
+  /** Called for each WebSocket ping. The transport sends the pong. */
   onControl(): void;
-  /** The peer broke the websocket's rules. The frame that is returned is sent before the close. */
-  onBreach(breach: Breach, detail: string): Buffer | undefined;
-  /** The connection is gone; comes once, last. */
+  /** Called on a WebSocket protocol violation. The returned frame, if any, is sent before the connection closes. */
+  onViolation(violation: Violation, detail: string): Buffer | undefined;
+  /** Called once when the connection has closed. No other callback follows. */
   onClose(): void;
 }
 
 /**
- * A connection after its handshakes, as a session sees it: whole frames out, whole messages in.
+ * An upgraded client connection that sends complete frames and receives complete messages.
  *
- * The session: calls `start` once, at once; has at most one `write` in flight; writes nothing after `end`.
- * The transport: keeps order; calls nothing before `start` has returned.
+ * The session must call `start` once and immediately, have at most one `write` in flight, and not write after `end`.
+ * The transport preserves order and invokes no handler before `start` has returned.
  */
 export interface Transport {
-  /** "10.0.0.7:41234": for logs and lists. */
+  /** Remote address for logs and the admin API, such as "10.0.0.7:41234". */
   readonly peer: string;
   start(handlers: TransportHandlers): void;
-  /** Writes whole websocket frames as one piece. `done` comes once the kernel has all of it, never synchronously. */
+  /** Writes WebSocket frames in one batch. Calls `done` asynchronously once the kernel has accepted all bytes. */
   write(frames: readonly Buffer[], done: () => void): void;
-  /** Sends a last frame, then closes in order; cut after a short while if the peer does not play along. */
+  /**
+   * Sends a final frame and closes gracefully. Destroys the connection if the peer does not complete the close in time.
+   */
   end(frame: Buffer, closeCode: number): void;
-  /** Cuts the connection now. */
+  /** Closes the connection immediately. */
   destroy(): void;
 }

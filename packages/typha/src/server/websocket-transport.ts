@@ -2,30 +2,30 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type RawData, type ServerOptions, WebSocket, WebSocketServer } from "ws";
 import { CLIENT_MESSAGE_LIMITS, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
-import type { Breach, Transport, TransportHandlers } from "./transport.ts";
+import type { Violation, Transport, TransportHandlers } from "./transport.ts";
 
-/** After our close frame, how long the peer may take to answer. */
+/** Time allowed for the peer to reply to a close frame. */
 const CLOSE_TIMEOUT_MS = 2000;
 
-/** RFC 6455 section 7.4.1: message too big; and what a receiver reports of other broken rules. */
+/** WebSocket close codes for oversized messages and other protocol violations (RFC 6455 section 7.4.1). */
 const CLOSE_TOO_BIG = 1009;
 const CLOSE_PROTOCOL_ERRORS: ReadonlySet<number> = new Set([1002, 1003, 1007, 1008]);
 
 /**
- * A websocket that lets its owner put in a last frame when the receiver gives up on the peer. `ws` reports a breach by
- * closing first and telling afterwards, when our word can no longer be sent.
+ * A WebSocket that lets its owner send a final frame on a protocol violation. `ws` closes the connection before it
+ * emits the error, which is too late to send a goodbye message.
  */
 class SyncSocket extends WebSocket {
-  onBreach: ((breach: Breach, code: number) => void) | undefined = undefined;
+  onViolation: ((violation: Violation, code: number) => void) | undefined = undefined;
 
   override close(code?: number, data?: string | Buffer): void {
-    const breach =
+    const violation =
       code === CLOSE_TOO_BIG ? "message-too-big" : CLOSE_PROTOCOL_ERRORS.has(code ?? 0) ? "bad-message" : undefined;
-    const { onBreach } = this;
-    this.onBreach = undefined;
+    const { onViolation } = this;
+    this.onViolation = undefined;
     // `ws` passes a reason, possibly empty, only when it echoes the peer's own close frame.
     const isEcho = data !== undefined;
-    if (breach !== undefined && !isEcho && this.readyState === WebSocket.OPEN) onBreach?.(breach, code ?? 0);
+    if (violation !== undefined && !isEcho && this.readyState === WebSocket.OPEN) onViolation?.(violation, code ?? 0);
     super.close(code, data);
   }
 }
@@ -43,7 +43,7 @@ export function createWebsocketUpgrader(): (
     noServer: true,
     clientTracking: false,
     perMessageDeflate: false,
-    // What a client may send, and no more, whatever its number of fragments.
+    // The size limit applies to the whole message, however it is fragmented.
     maxPayload: CLIENT_MESSAGE_LIMITS.maxFrameBytes,
     maxFragments: 64,
     maxBufferedChunks: 1024,
@@ -81,8 +81,8 @@ function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status:
 }
 
 /**
- * Frames go to the socket itself and not through `ws.send`: header and payload are one Buffer already, shared by all
- * clients. `ws` reads, and sends its own control frames between ours.
+ * Transport that writes directly to the socket instead of using `ws.send`, because frames are pre-encoded and shared by
+ * all clients. `ws` handles reading and control frames.
  */
 class WebsocketTransport implements Transport {
   readonly peer: string;
@@ -99,8 +99,8 @@ class WebsocketTransport implements Transport {
 
   start(handlers: TransportHandlers): void {
     const websocket = this.#websocket;
-    websocket.onBreach = (breach, code) => {
-      const frame = handlers.onBreach(breach, `websocket error ${code}`);
+    websocket.onViolation = (violation, code) => {
+      const frame = handlers.onViolation(violation, `WebSocket error ${code}`);
       if (frame !== undefined) this.#socket.write(frame);
     };
     websocket.on("message", (data: RawData, binary: boolean) => handlers.onMessage(data as Buffer, binary));
@@ -123,7 +123,7 @@ class WebsocketTransport implements Transport {
   }
 
   end(frame: Buffer, closeCode: number): void {
-    this.#websocket.onBreach = undefined;
+    this.#websocket.onViolation = undefined;
     this.#socket.write(frame);
     this.#websocket.close(closeCode);
   }

@@ -1,22 +1,21 @@
 import { decodeServerMessage, encodeMessage, type ClientMessage, type ServerMessage } from "@bulrush/proto";
 import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";
-import type { Breach, Transport, TransportHandlers } from "../server/transport.ts";
+import type { Violation, Transport, TransportHandlers } from "../server/transport.ts";
 
 /**
- * A client's end of a connection without sockets. What the server writes is taken in when the reader reads; a reader
- * that does not read leaves one write in flight.
+ * An in-memory transport whose client side the test controls. While the client is not reading, a write stays in flight.
  */
 export class FakeTransport implements Transport {
   readonly peer: string;
-  /** Set: every write is taken at once (after a turn). */
+  /** Whether the client is reading. If true, each write completes in the next event loop iteration. */
   reading = true;
-  /** How many frames were written together, per write. */
+  /** Number of frames in each write. */
   readonly writes: number[] = [];
   #handlers: TransportHandlers | undefined = undefined;
-  #waiting: (() => void) | undefined = undefined;
+  #pendingWrite: (() => void) | undefined = undefined;
   readonly #received: string[] = [];
   readonly messages: ServerMessage[] = [];
-  /** The same messages as received, without their WebSocket headers. */
+  /** The encoded messages that the client received, without their WebSocket headers. */
   readonly frames: Buffer[] = [];
   closed = false;
 
@@ -29,27 +28,27 @@ export class FakeTransport implements Transport {
   }
 
   write(frames: readonly Buffer[], done: () => void): void {
-    if (this.#waiting !== undefined) throw new Error("A second write is in flight");
-    if (this.closed) throw new Error("Written after the close");
+    if (this.#pendingWrite !== undefined) throw new Error("A second write is in flight");
+    if (this.closed) throw new Error("Write after close");
     this.writes.push(frames.length);
-    this.#waiting = () => {
-      this.#take(Buffer.concat(frames));
+    this.#pendingWrite = () => {
+      this.#receive(Buffer.concat(frames));
       done();
     };
     if (this.reading) setImmediate(() => this.#flush());
   }
 
   end(frame: Buffer, closeCode: number): void {
-    if (this.#waiting !== undefined) throw new Error("The last word overtakes a write");
-    this.#take(frame);
+    if (this.#pendingWrite !== undefined) throw new Error("end() was called while a write is in flight");
+    this.#receive(frame);
     this.#close(`close ${closeCode}`);
   }
 
   destroy(): void {
-    this.#close("cut");
+    this.#close("aborted");
   }
 
-  // What the client does.
+  // Client-side actions for tests.
 
   send(message: ClientMessage): void {
     this.sendBytes(encodeMessage(message));
@@ -63,33 +62,33 @@ export class FakeTransport implements Transport {
     this.#handlers?.onControl();
   }
 
-  breach(breach: Breach): void {
-    const frame = this.#handlers?.onBreach(breach, "test");
-    if (frame !== undefined) this.#take(frame);
+  injectViolation(violation: Violation): void {
+    const frame = this.#handlers?.onViolation(violation, "test");
+    if (frame !== undefined) this.#receive(frame);
   }
 
   hangUp(): void {
     this.#close("hung up");
   }
 
-  /** Reads what waits, and goes on reading. */
+  /** Completes the pending write and resumes reading. */
   read(): void {
     this.reading = true;
     this.#flush();
   }
 
-  /** What came since the last call, one line each. */
+  /** Returns one line of text per message or close event since the previous call. */
   takeReceived(): string[] {
     return this.#received.splice(0);
   }
 
   #flush(): void {
-    const waiting = this.#waiting;
-    this.#waiting = undefined;
-    if (!this.closed) waiting?.();
+    const pendingWrite = this.#pendingWrite;
+    this.#pendingWrite = undefined;
+    if (!this.closed) pendingWrite?.();
   }
 
-  #take(bytes: Buffer): void {
+  #receive(bytes: Buffer): void {
     for (const frame of splitFrames(bytes)) {
       const message = decodeServerMessage(frame);
       this.frames.push(frame);
@@ -98,29 +97,33 @@ export class FakeTransport implements Transport {
     }
   }
 
-  #close(how: string): void {
+  #close(reason: string): void {
     if (this.closed) return;
     this.closed = true;
-    this.#received.push(`[${how}]`);
+    this.#received.push(`[${reason}]`);
     this.#handlers?.onClose();
   }
 }
 
-/** Reads a row of unmasked websocket frames (RFC 6455 section 5.2). */
+/** Returns the payloads of concatenated unmasked WebSocket frames (RFC 6455 section 5.2). */
 function splitFrames(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const short = bytes.readUInt8(at + 1);
-    const header = short < 126 ? 2 : short === 126 ? 4 : 10;
+  for (let offset = 0; offset < bytes.length; ) {
+    const shortLength = bytes.readUInt8(offset + 1);
+    const header = shortLength < 126 ? 2 : shortLength === 126 ? 4 : 10;
     const length =
-      short < 126 ? short : short === 126 ? bytes.readUInt16BE(at + 2) : Number(bytes.readBigUInt64BE(at + 2));
-    frames.push(bytes.subarray(at + header, at + header + length));
-    at += header + length;
+      shortLength < 126
+        ? shortLength
+        : shortLength === 126
+          ? bytes.readUInt16BE(offset + 2)
+          : Number(bytes.readBigUInt64BE(offset + 2));
+    frames.push(bytes.subarray(offset + header, offset + header + length));
+    offset += header + length;
   }
   return frames;
 }
 
-/** A message in a line, without what changes from run to run. */
+/** Formats a message as one line, omitting fields that vary between runs. */
 function formatReceived(message: ServerMessage): string {
   switch (message.type) {
     case "welcome":

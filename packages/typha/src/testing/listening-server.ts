@@ -10,8 +10,8 @@ import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/sett
 import { SyncServer } from "../server/sync-server.ts";
 import { certificateFile } from "./websocket-client.ts";
 
-/** For tests: a sync server on a port of loopback, and what it says. It ends with the file's tests. */
-export interface Served {
+/** A test sync server on a loopback port, with its logs and metrics. It is closed when the test file finishes. */
+export interface ListeningServer {
   readonly port: number;
   readonly listener: SyncListener;
   readonly server: SyncServer;
@@ -20,7 +20,7 @@ export interface Served {
   readonly metrics: Metrics;
 }
 
-const running: Served[] = [];
+const running: ListeningServer[] = [];
 after(() => {
   for (const { listener, server } of running) {
     listener.close();
@@ -28,13 +28,13 @@ after(() => {
   }
 });
 
-/** `file`: where the server's key, certificate and CA are; with no rule it is served without TLS. */
+/** Starts a test sync server, without TLS if `rule` is undefined. `file` resolves the key, certificate and CA paths. */
 export async function serve(
   rule: IdentityRule | undefined,
   settings: Partial<SyncServerSettings> = {},
   clock: Clock = systemClock(),
   file: (name: string) => string = certificateFile,
-): Promise<Served> {
+): Promise<ListeningServer> {
   const logger = recordingLogger();
   const registry = createMetrics();
   const metrics = createServerMetrics(registry);
@@ -43,11 +43,11 @@ export async function serve(
     epoch: "e",
     nowMs: clock.nowMs(),
     encodeFrame: frameMessage,
-    yieldTurn: () => new Promise((resolve) => setImmediate(resolve)),
+    yieldToEventLoop: () => new Promise((resolve) => setImmediate(resolve)),
   });
-  const all = { ...DEFAULT_SERVER_SETTINGS, ...settings };
+  const mergedSettings = { ...DEFAULT_SERVER_SETTINGS, ...settings };
   const server = new SyncServer({
-    settings: all,
+    settings: mergedSettings,
     streams: [{ cache, upstreamAgeMs: () => 0 }],
     clock,
     random: testRandom,
@@ -67,7 +67,7 @@ export async function serve(
             caFile: file("ca.crt"),
             clientRule: rule,
           },
-    handshakeTimeoutMs: all.handshakeTimeoutMs,
+    handshakeTimeoutMs: mergedSettings.handshakeTimeoutMs,
     clock,
     random: testRandom,
     logger,
@@ -78,7 +78,7 @@ export async function serve(
   });
   listener.start();
   const { port } = await listener.listening;
-  const served: Served = { port, listener, server, cache, logger, metrics: registry };
-  running.push(served);
-  return served;
+  const fixture: ListeningServer = { port, listener, server, cache, logger, metrics: registry };
+  running.push(fixture);
+  return fixture;
 }

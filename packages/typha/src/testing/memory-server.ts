@@ -6,21 +6,21 @@ import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";
 import { SyncServer } from "../server/sync-server.ts";
 
-/** A server of the `felix` stream with an empty cache, for clients without sockets; default settings, nothing random. */
+/** Creates a deterministic sync server for fake transports, with default settings and an empty `felix` cache. */
 export function memoryServer(
   clock: ManualClock,
   {
     epoch = "e",
     metrics = createMetrics(),
-    yieldTurn = () => new Promise((resolve) => setImmediate(resolve)),
+    yieldToEventLoop = () => new Promise((resolve) => setImmediate(resolve)),
     upstreamAgeMs = () => 0,
-    namePeers = () => [],
+    suggestPeers = () => [],
   }: {
     readonly epoch?: string;
     readonly metrics?: Metrics;
-    readonly yieldTurn?: () => Promise<void>;
+    readonly yieldToEventLoop?: () => Promise<void>;
     readonly upstreamAgeMs?: () => number;
-    readonly namePeers?: () => readonly string[];
+    readonly suggestPeers?: () => readonly string[];
   } = {},
 ): { readonly cache: SnapshotCache; readonly server: SyncServer } {
   const cache = new SnapshotCache({
@@ -28,12 +28,12 @@ export function memoryServer(
     epoch,
     nowMs: clock.nowMs(),
     encodeFrame: createFrameEncoder(() => 0),
-    yieldTurn,
+    yieldToEventLoop,
   });
   const server = new SyncServer({
     settings: DEFAULT_SERVER_SETTINGS,
     streams: [{ cache, upstreamAgeMs }],
-    namePeers,
+    suggestPeers,
     clock,
     random: () => 0.5,
     defer: setImmediate,

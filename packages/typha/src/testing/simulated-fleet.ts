@@ -10,7 +10,7 @@ interface SimClient {
   readonly type: string;
   server: SimServer | undefined;
   connectedAtMs: number;
-  /** Since the last `forget`: how often a goodbye for balance moved it. */
+  /** Number of times that the client was shed since the last `resetCounters`. */
   shed: number;
 }
 
@@ -19,7 +19,7 @@ class SimServer {
   readonly clients: Set<SimClient> = new Set();
   readonly balancer: Balancer;
   isReady = true;
-  isGone = false;
+  isStopped = false;
 
   constructor(fleet: SimulatedFleet, address: string, settings: BalancerSettings) {
     this.address = address;
@@ -28,21 +28,21 @@ class SimServer {
       clock: fleet.clock,
       random: fleet.random,
       logger: silentLogger,
-      metrics: { counted() {}, shed() {}, stuck() {}, cameBack() {} },
+      metrics: { setLimit() {}, shed() {}, setStuck() {}, setReconnected() {} },
       instance: `instance of ${address}`,
       listTyphas: () => Promise.resolve(fleet.endpoints()),
       countNodes: () => fleet.nodes,
-      askLoad: (other, reserve) => fleet.answer(other, reserve),
+      fetchLoad: (other, reserve) => fleet.handleLoadRequest(other, reserve),
       streams: () => [...this.clients].map((client) => fleet.streamOf(client, this)),
-      takesClients: () => this.isReady,
+      acceptsClients: () => this.isReady,
     });
     this.balancer.start();
   }
 }
 
 /**
- * For tests: servers with real balancers, and clients that do as ours do, on a clock that is moved by hand. A client
- * that is told to go tries the servers that it was told, in order, and else any; all moves take up to two seconds.
+ * Simulates Typha replicas with real balancers on a manual clock. A shed client reconnects within two seconds to the
+ * first ready replica that was suggested, or else to a random replica.
  */
 export class SimulatedFleet {
   readonly clock: ManualClock;
@@ -53,10 +53,10 @@ export class SimulatedFleet {
   readonly #servers: SimServer[] = [];
   readonly #clients: SimClient[] = [];
   #nextServer = 1;
-  /** All goodbyes for balance. */
+  /** Number of connections shed for rebalancing. */
   sheds = 0;
-  /** Those at a moment at which no other server had room. */
-  badSheds = 0;
+  /** Number of connections shed while no other replica had capacity. */
+  shedsWithoutCapacity = 0;
 
   constructor(options: {
     readonly clock: ManualClock;
@@ -65,7 +65,7 @@ export class SimulatedFleet {
     readonly nodes: number;
     readonly servers: number;
     readonly connections: number;
-    /** Of the streams, in turn. Default: all are of one type. */
+    /** Syncer types, assigned to clients round-robin. Defaults to `felix` only. */
     readonly types?: readonly string[];
   }) {
     this.clock = options.clock;
@@ -73,12 +73,12 @@ export class SimulatedFleet {
     this.nodes = options.nodes;
     this.#settings = options.settings;
     this.#types = options.types ?? ["felix"];
-    for (let i = 0; i < options.servers; i++) this.join();
+    for (let i = 0; i < options.servers; i++) this.addServer();
     this.addClients(options.connections);
   }
 
-  /** A new server, ready at once. */
-  join(): void {
+  /** Adds a replica that is ready immediately. */
+  addServer(): void {
     this.#servers.push(new SimServer(this, `10.0.0.${this.#nextServer++}:5473`, this.#settings));
   }
 
@@ -92,26 +92,26 @@ export class SimulatedFleet {
     }
   }
 
-  /** The oldest server drains: goodbyes at even distances, each naming others, over at most 60 s. */
+  /** Drains the oldest replica over at most 60 s, suggesting other replicas to each client. */
   async drainOne(): Promise<void> {
     const server = must(this.#servers[0], "a server");
     server.isReady = false;
     const clients = [...server.clients];
     for (const client of clients) {
-      // Moves are over two seconds later: whoever was told to come here just before is not among them.
-      if (client.server === server) this.#leave(client, server.balancer.namePeers());
+      // Skip clients that have already left this replica.
+      if (client.server === server) this.#leave(client, server.balancer.suggestPeers());
       await this.clock.advance(Math.min(1000, 60_000 / clients.length));
     }
     this.#servers.shift();
-    server.isGone = true;
+    server.isStopped = true;
     server.balancer.stop();
     for (const client of server.clients) this.#leave(client, []);
   }
 
-  /** The oldest server is gone at once. */
+  /** Removes the oldest replica without draining it. */
   crashOne(): void {
     const server = must(this.#servers.shift(), "a server");
-    server.isGone = true;
+    server.isStopped = true;
     server.balancer.stop();
     for (const client of server.clients) this.#leave(client, []);
   }
@@ -124,22 +124,22 @@ export class SimulatedFleet {
     for (const { balancer } of this.#servers) balancer.stop();
   }
 
-  /** Largest and smallest number of streams of a server. */
+  /** The number of streams on each replica, in ascending order. */
   get counts(): readonly number[] {
     return this.#servers.map(({ clients }) => clients.size).toSorted((a, b) => a - b);
   }
 
-  /** The same of one type. */
-  countsOf(wanted: string): readonly number[] {
-    const counts = this.#servers.map(({ clients }) => [...clients].filter(({ type }) => type === wanted).length);
+  /** Returns each replica's number of streams of one syncer type, in ascending order. */
+  countsOf(syncer: string): readonly number[] {
+    const counts = this.#servers.map(({ clients }) => [...clients].filter(({ type }) => type === syncer).length);
     return counts.toSorted((a, b) => a - b);
   }
 
-  /** Counts anew who is moved. */
-  forget(): void {
+  /** Resets the shedding counters. */
+  resetCounters(): void {
     for (const client of this.#clients) client.shed = 0;
     this.sheds = 0;
-    this.badSheds = 0;
+    this.shedsWithoutCapacity = 0;
   }
 
   get movedTwice(): number {
@@ -150,8 +150,11 @@ export class SimulatedFleet {
     return this.#servers.filter(({ isReady }) => isReady).map(({ address }) => ({ id: address, addresses: [address] }));
   }
 
-  answer(address: string, reserve: Reserve): ReturnType<ConstructorParameters<typeof Balancer>[0]["askLoad"]> {
-    const server = this.#servers.find((one) => one.address === address);
+  handleLoadRequest(
+    address: string,
+    reserve: Reserve,
+  ): ReturnType<ConstructorParameters<typeof Balancer>[0]["fetchLoad"]> {
+    const server = this.#servers.find((candidate) => candidate.address === address);
     return server === undefined ? Promise.reject(new Error("refused")) : Promise.resolve(server.balancer.load(reserve));
   }
 
@@ -163,9 +166,9 @@ export class SimulatedFleet {
       goodbye: (_reason, peers) => {
         this.sheds++;
         const limitOf = ({ balancer }: SimServer): number => balancer.load(undefined).limit;
-        const hasRoom = (other: SimServer): boolean =>
+        const hasCapacity = (other: SimServer): boolean =>
           other !== server && other.isReady && other.clients.size < limitOf(other);
-        if (!this.#servers.some(hasRoom)) this.badSheds++;
+        if (!this.#servers.some(hasCapacity)) this.shedsWithoutCapacity++;
         client.shed++;
         this.#leave(client, peers);
       },
@@ -180,8 +183,8 @@ export class SimulatedFleet {
 
   #connect(client: SimClient, peers: readonly string[]): void {
     const ready = this.#servers.filter(({ isReady }) => isReady);
-    const named = peers.flatMap((address) => ready.find((server) => server.address === address) ?? []);
-    const server = named[0] ?? ready[Math.floor(this.random() * ready.length)];
+    const suggested = peers.flatMap((address) => ready.find((server) => server.address === address) ?? []);
+    const server = suggested[0] ?? ready[Math.floor(this.random() * ready.length)];
     if (server === undefined) {
       this.#leave(client, []);
       return;

@@ -1,9 +1,9 @@
 import { type KV, ProtoError, type ServerMessage } from "@bulrush/proto";
 
-/** A stand-in for the codec that a person can read: one line a message. Refuses more than `maxBytes`. */
+/** Encodes a message as one readable line for tests. Throws PROTO_TOO_BIG if the line exceeds `maxBytes`. */
 export function encodeText(message: ServerMessage, maxBytes: number = Number.POSITIVE_INFINITY): Buffer {
   const frame = Buffer.from(`${formatMessage(message)}\n`);
-  if (frame.length > maxBytes) throw new ProtoError("PROTO_TOO_BIG", "Too big");
+  if (frame.length > maxBytes) throw new ProtoError("PROTO_TOO_BIG", "The frame exceeds the size limit");
   return frame;
 }
 

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { assertGolden } from "@bulrush/testkit";
 
-/** One step of a transcript: what was asked, and what was answered. */
+/** One command of a transcript and its expected output. */
 interface TranscriptStep {
   /** Comments and blank lines before the command, kept as they are. */
-  readonly prose: string;
+  readonly comments: string;
   /** First word of the command. */
   readonly command: string;
   readonly args: readonly string[];
@@ -13,9 +13,8 @@ interface TranscriptStep {
 }
 
 /**
- * Runs a golden transcript: blocks of a command line, a line `----` and the output up to the next blank line. Lines
- * that start with `#` are prose. With BULRUSH_REWRITE=1 in the environment the file is written anew instead of compared; the
- * diff is then reviewed by a person.
+ * Runs a golden transcript. Each block has a command line, a `----` line and the expected output up to the next blank
+ * line. Lines that start with `#` are comments. With BULRUSH_REWRITE=1, the file is rewritten instead of compared.
  */
 export async function runTranscript(
   file: URL,
@@ -27,7 +26,7 @@ export async function runTranscript(
   for (const step of steps) {
     const line = [step.command, ...step.args].join(" ");
     const output = (await run(step.command, step.args)).trimEnd();
-    rewritten.push(`${step.prose}${line}\n----\n${output}\n`);
+    rewritten.push(`${step.comments}${line}\n----\n${output}\n`);
   }
   assertGolden(file, rewritten.join("\n"));
 }
@@ -35,12 +34,12 @@ export async function runTranscript(
 function parseTranscript(text: string): TranscriptStep[] {
   const steps: TranscriptStep[] = [];
   const lines = text.split("\n");
-  let prose = "";
+  let comments = "";
   for (let i = 0; i < lines.length; i++) {
     const line = lines[i] ?? "";
     if (line.startsWith("#")) {
-      prose += `${line}\n`;
-      if (lines[i + 1] === "") prose += "\n";
+      comments += `${line}\n`;
+      if (lines[i + 1] === "") comments += "\n";
       continue;
     }
     if (line.trim() === "") continue;
@@ -48,8 +47,8 @@ function parseTranscript(text: string): TranscriptStep[] {
     const output: string[] = [];
     assert.equal(lines[++i], "----", `Line ${i + 1}: expected "----" after "${line}"`);
     while (i + 1 < lines.length && (lines[i + 1] ?? "").trim() !== "") output.push(lines[++i] ?? "");
-    steps.push({ prose, command, args, expected: output.join("\n").trimEnd() });
-    prose = "";
+    steps.push({ comments, command, args, expected: output.join("\n").trimEnd() });
+    comments = "";
   }
   return steps;
 }

@@ -1,8 +1,7 @@
 import type { Update, Value } from "@bulrush/model";
 
 /**
- * An update of a made-up setting, `name=value@revision`, or its delete, `-name@revision`. Setting values are text, so
- * a transcript can say all of it in a word.
+ * Parses test shorthand into a GlobalConfig update: `name=value@revision` sets a key, and `-name@revision` deletes it.
  */
 export function settingUpdate(text: string): Update {
   const match = /^(-?)([\w/]+)(?:=(\w*))?@(\w+)$/.exec(text);

@@ -12,20 +12,22 @@ import {
   SYNC_SUBPROTOCOL,
 } from "@bulrush/proto";
 
-/** A client on a real socket, for tests: keeps what comes, and lets the test wait for it. */
+/** A test client on a real socket that records the messages it receives. */
 export interface TestClient {
   readonly messages: ServerMessage[];
   readonly socket: WebSocket;
   send(message: ClientMessage): void;
-  /** The first message of this type, now or later; rejects when the connection closes without one. */
+  /**
+   * Waits for the first message of this type, which may already have arrived. Rejects if the connection closes first.
+   */
   next<T extends ServerMessage["type"]>(type: T): Promise<Extract<ServerMessage, { type: T }>>;
-  /** The first message for which `test` holds, now or later; rejects like `next`. */
+  /** Waits for the first message that satisfies `test`. Rejects if the connection closes first. */
   when(test: (message: ServerMessage) => boolean): Promise<ServerMessage>;
-  /** Why the connection ended: close code, or the error before any. */
+  /** Resolves when the connection closes, with the close code and any socket error. */
   readonly closed: Promise<{ readonly code: number; readonly error: Error | undefined }>;
 }
 
-/** Dials, and says hello if there is one. */
+/** Connects to a sync server on loopback and sends `hello`, if given. */
 export function dial(port: number, tls: ConnectionOptions | undefined, hello?: Hello): TestClient {
   const scheme = tls === undefined ? "ws" : "wss";
   const socket = new WebSocket(`${scheme}://127.0.0.1:${port}${SYNC_PATH}`, SYNC_SUBPROTOCOL, {
@@ -53,17 +55,17 @@ export function dial(port: number, tls: ConnectionOptions | undefined, hello?: H
     resolve({ code, error });
     wake();
   });
-  const when = (test: (message: ServerMessage) => boolean, what: string = "match"): Promise<ServerMessage> =>
+  const when = (test: (message: ServerMessage) => boolean, description: string = "match"): Promise<ServerMessage> =>
     new Promise((found, reject) => {
-      const look = (): void => {
+      const check = (): void => {
         const message = messages.find(test);
         if (message === undefined && !isClosed) return;
-        waiters.delete(look);
+        waiters.delete(check);
         if (message !== undefined) found(message);
-        else reject(new Error(`Closed without a ${what}: ${String(error?.message)}`));
+        else reject(new Error(`Connection closed while waiting for a ${description}: ${String(error?.message)}`));
       };
-      waiters.add(look);
-      look();
+      waiters.add(check);
+      check();
     });
   return {
     messages,
@@ -80,17 +82,17 @@ export function testHello(hostname: string): Hello {
   return { type: "hello", version: PROTOCOL_VERSION, hostname, syncer: "felix", info: "test", clientId: hostname };
 }
 
-/** Path of a file among the test certificates. */
+/** Returns the path of a test certificate or key. */
 export function certificateFile(name: string): string {
   return new URL(`certificates/${name}`, import.meta.url).pathname;
 }
 
-/** TLS settings of a client with one of the test certificates, or with none. */
+/** Returns client TLS options with the named test certificate, or without a certificate if `name` is undefined. */
 export function clientTls(name: string | undefined): ConnectionOptions {
   const ca = readFileSync(certificateFile("ca.crt"));
-  const own =
+  const credentials =
     name === undefined
       ? {}
       : { cert: readFileSync(certificateFile(`${name}.crt`)), key: readFileSync(certificateFile(`${name}.key`)) };
-  return { ca, ...own, checkServerIdentity: () => undefined };
+  return { ca, ...credentials, checkServerIdentity: () => undefined };
 }

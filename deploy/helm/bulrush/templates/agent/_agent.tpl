@@ -43,7 +43,7 @@ resources:
 - {name: FELIX_ENDPOINTSTATUSPATHPREFIX, value: /var/run/calico}
 # /proc/sys is read-only in an unprivileged container.
 - {name: BULRUSH_PROC_SYS_DIR, value: /host/proc/sys}
-# Always set, so that the agent can remove its CNI configuration after the gate is turned off.
+# The CNI directory is always set, so that the agent can remove its configuration after the gate is turned off.
 - {name: FELIX_CNICONFDIR, value: /host/etc/cni/net.d}
 {{- if include "bulrush.agent.installsCni" . }}
 - {name: FELIX_CNIBINDIR, value: /host/opt/cni/bin}
@@ -137,7 +137,7 @@ resources:
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get{{ if $ipam }}, list, watch{{ end }}]
-# Node addresses, WireGuard keys and the NetworkUnavailable condition.
+# Lets the agent publish node addresses, WireGuard keys and the NetworkUnavailable condition.
 - apiGroups: [""]
   resources: [nodes/status]
   verbs: [patch]

@@ -18,7 +18,7 @@ DaemonSet hooks and would leave one behind if interrupted.
 - apiGroups: [""]
   resources: [pods]
   verbs: [list]
-# Helm does not delete the remains of other hooks.
+# Helm does not delete the pods and Jobs that other hooks leave behind.
 - apiGroups: ["", batch]
   resources: [pods, jobs]
   resourceNames: [bulrush-test, bulrush-initialize]
@@ -67,7 +67,7 @@ data:
               {{- toYaml . | nindent 14 }}
             {{- end }}
             # The scheduler holds this pod back until the node's agent has exited. It never runs next to
-            # Calico, whose tables and devices have the same names as ours.
+            # Calico, whose tables and devices have the same names as Bulrush's.
             podAntiAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
                 - topologyKey: kubernetes.io/hostname
@@ -80,7 +80,7 @@ data:
               command: [bulrush-agent, cleanup]
               {{- include "bulrush.agent.container" . | nindent 14 }}
               env:
-                {{- /* The certificates are gone by now, and an incomplete set of Typha's TLS settings is an error. */}}
+                {{- /* Helm has already deleted the certificates, and an incomplete set of Typha's TLS settings is an error. */}}
                 {{- $extraEnv := list }}
                 {{- range .Values.agent.extraEnv }}
                   {{- if not (upper .name | hasPrefix "FELIX_TYPHA") }}{{ $extraEnv = append $extraEnv . }}{{ end }}

@@ -44,5 +44,5 @@ spec:
       labels:
         {{- include "bulrush.podLabels" (list . "bulrush-initialize") | nindent 8 }}
     spec:
-      {{- $args := list "initialise" (ternary "--install-crds" "" .Values.crds.install) | compact }}
+      {{- $args := list "initialize" (ternary "--install-crds" "" .Values.crds.install) | compact }}
       {{- include "bulrush.hookPod" (dict "root" . "name" "bulrush-initialize" "args" $args) | nindent 6 }}

@@ -7,7 +7,7 @@
   resources: [pods]
   verbs: [list]
 {{- end }}
-{{- /* Not hooks: "helm test --logs" of Helm 3 treats every test hook as a pod. */ -}}
+{{- /* The RBAC objects are not hooks, because "helm test --logs" in Helm 3 treats every test hook as a pod. */ -}}
 {{ include "bulrush.rbac" (dict "root" . "name" "bulrush-test" "Role" (include "bulrush.test.rules" .)) }}
 ---
 apiVersion: v1
@@ -16,7 +16,7 @@ metadata:
   {{- include "bulrush.metadata" (list . "bulrush-test") | nindent 2 }}
   annotations:
     helm.sh/hook: test
-    # Kept for "helm test --logs". The cleanup hook deletes it.
+    # The test pod is kept for "helm test --logs". The cleanup hook deletes it.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   {{- $args := list "check-install" "--namespace" .Release.Namespace }}

@@ -39,7 +39,7 @@ would put an evicted replica back on the node that is being drained, and leave a
 {{- end }}
 {{- end }}
 
-{{/* The replica count. "auto" gives 1 when the eligible nodes are unknown: in "helm template", or with a required affinity. */}}
+{{/* The replica count. "auto" resolves to 1 when the eligible nodes are unknown: in "helm template", or with a required affinity. */}}
 {{- define "bulrush.typha.replicas" -}}
 {{- $typha := .Values.typha }}
 {{- $replicas := 1 }}
@@ -64,7 +64,7 @@ would put an evicted replica back on the node that is being drained, and leave a
 {{ include "bulrush.datastoreEnv" . }}
 - {name: TYPHA_DATASTORETYPE, value: kubernetes}
 # Typha is read-only. The initialize hook writes the initial resources.
-- {name: TYPHA_INITIALISEDATASTORE, value: never}
+- {name: TYPHA_INITIALIZEDATASTORE, value: never}
 - {name: TYPHA_LOGFILEPATH, value: none}
 - {name: TYPHA_LOGSEVERITYSCREEN, value: {{ .Values.typha.logLevel }}}
 - {name: TYPHA_HEALTHENABLED, value: "true"}
@@ -74,7 +74,7 @@ would put an evicted replica back on the node that is being drained, and leave a
 - {name: TYPHA_K8SSERVICENAME, value: calico-typha}
 - {name: TYPHA_K8SPORTNAME, value: calico-typha}
 - {name: TYPHA_AGENTNODESELECTOR, value: {{ include "bulrush.agent.nodeSelector" . | quote }}}
-# Shorter than the grace period, so that every client is disconnected before the kubelet kills the process.
+# The shutdown timeout is shorter than the grace period, so that Typha drains its clients before it is killed.
 - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "280"}
 - {name: TYPHA_CAFILE, value: /etc/bulrush/tls/ca.crt}
 - {name: TYPHA_SERVERCERTFILE, value: /etc/bulrush/tls/tls.crt}

@@ -12,8 +12,8 @@ export function node(name: string, spec: NodeResource["spec"]): KV {
   return { key: { type: "Resource", kind: "Node", namespace: "", name }, value };
 }
 
-export const bgpNode = (name: string, ipv4Address: string, more: object = {}): KV =>
-  node(name, { bgp: { ipv4Address }, ...more });
+export const bgpNode = (name: string, ipv4Address: string, overrides: object = {}): KV =>
+  node(name, { bgp: { ipv4Address }, ...overrides });
 
 export function pool(cidr: string, value: Partial<IPPool> = {}): KV {
   const fixed = {
@@ -27,7 +27,7 @@ export function pool(cidr: string, value: Partial<IPPool> = {}): KV {
   return { key: { type: "IPPool", cidr }, value: { cidr, ...fixed, ...defaults, ...value } };
 }
 
-/** `borrowed`: node by ordinal. */
+/** Returns an IPAM block. `borrowed` maps address ordinals to the nodes that borrowed them. */
 export function block(cidr: string, owner: string, borrowed: Readonly<Record<number, string>> = {}): KV {
   const attributes = [
     { secondary: { node: owner } },
@@ -44,10 +44,10 @@ export const tunnel = (hostname: string, value: string, name = "IPv4VXLANTunnelA
   value,
 });
 
-/** What differs from a plain route; the destination comes from its place. */
-type RouteText = Partial<RouteUpdate>;
+/** The fields of an expected route that differ from the defaults. */
+type RouteFields = Partial<RouteUpdate>;
 
-export function routes(expected: Readonly<Record<string, RouteText>>): Record<string, unknown> {
+export function routes(expected: Readonly<Record<string, RouteFields>>): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(expected).map(([dst, route]) => [
       dst,
@@ -84,26 +84,30 @@ export function vtep(name: string, ipv4: string, tunnelAddress: string, mac: str
   };
 }
 
-export const to = (name: string, ip: string): RouteText => ({ dst_node_name: name, dst_node_ip: ip });
-export const hostRoute = (name: string, ip: string): RouteText => ({
-  ...to(name, ip),
+export const toNode = (name: string, ip: string): RouteFields => ({ dst_node_name: name, dst_node_ip: ip });
+export const hostRoute = (name: string, ip: string): RouteFields => ({
+  ...toNode(name, ip),
   types: [name === HOST ? "LOCAL_HOST" : "REMOTE_HOST"],
 });
-export const WORKLOAD_R1: RouteText = { types: ["REMOTE_WORKLOAD"], ip_pool_type: "VXLAN", ...to(R1, "192.168.0.2") };
+export const WORKLOAD_R1: RouteFields = {
+  types: ["REMOTE_WORKLOAD"],
+  ip_pool_type: "VXLAN",
+  ...toNode(R1, "192.168.0.2"),
+};
 
 export const HOST_KVS: State = [bgpNode(HOST, "192.168.0.1/32"), bgpNode(R1, "192.168.0.2/32")];
-export const HOST_ROUTES: Readonly<Record<string, RouteText>> = {
+export const HOST_ROUTES: Readonly<Record<string, RouteFields>> = {
   "192.168.0.1/32": hostRoute(HOST, "192.168.0.1"),
   "192.168.0.2/32": hostRoute(R1, "192.168.0.2"),
 };
 export const POOL: KV = pool("10.0.0.0/16", { vxlan_mode: "always", masquerade: false });
-export const POOL_ROUTE: Record<string, RouteText> = { "10.0.0.0/16": { ip_pool_type: "VXLAN" } };
+export const POOL_ROUTE: Record<string, RouteFields> = { "10.0.0.0/16": { ip_pool_type: "VXLAN" } };
 export const TUNNEL_1: KV = tunnel(R1, "10.0.1.0");
 export const R1_MAC: string = "66:3e:ca:a4:db:65";
 export const BLOCK_1: KV = block("10.0.1.0/29", R1);
 export const VTEP_1: Record<string, unknown> = vtep(R1, "192.168.0.2", "10.0.1.0", R1_MAC);
 export const REMOTE: State = [...HOST_KVS, POOL, BLOCK_1, TUNNEL_1];
-export const without = (state: State, ...gone: readonly KV[]): State => state.filter((kv) => !gone.includes(kv));
+export const without = (state: State, ...removed: readonly KV[]): State => state.filter((kv) => !removed.includes(kv));
 export const NODE_1: KV = HOST_KVS[1] ?? assert.fail();
-export const R2_ROUTE: Readonly<Record<string, RouteText>> = { "192.168.0.3/32": hostRoute(R2, "192.168.0.3") };
-export const ON_R2: RouteText = { ...WORKLOAD_R1, ...to(R2, "192.168.0.3") };
+export const R2_ROUTE: Readonly<Record<string, RouteFields>> = { "192.168.0.3/32": hostRoute(R2, "192.168.0.3") };
+export const ON_R2: RouteFields = { ...WORKLOAD_R1, ...toNode(R2, "192.168.0.3") };

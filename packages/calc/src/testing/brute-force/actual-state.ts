@@ -2,23 +2,23 @@ import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneState } from "../../state/dataplane-state.ts";
 import { type Plain, plain, plainRule } from "./plain.ts";
 
-/** The dataplane's state in the form that {@link expectedState} has. */
+/** Converts the dataplane state to the format that {@link expectedState} returns. */
 export function actualState(state: DataplaneState, synced: boolean): Record<string, Plain> {
-  const lists = (of: { inbound_rules: readonly DataplaneRule[]; outbound_rules: readonly DataplaneRule[] }) => ({
-    inbound_rules: of.inbound_rules.map(ruleOf),
-    outbound_rules: of.outbound_rules.map(ruleOf),
+  const lists = (owner: { inbound_rules: readonly DataplaneRule[]; outbound_rules: readonly DataplaneRule[] }) => ({
+    inbound_rules: owner.inbound_rules.map(ruleOf),
+    outbound_rules: owner.outbound_rules.map(ruleOf),
   });
-  const each = <V>(map: ReadonlyMap<string, V>, convert: (value: V) => unknown): Record<string, unknown> =>
+  const mapValues = <V>(map: ReadonlyMap<string, V>, convert: (value: V) => unknown): Record<string, unknown> =>
     Object.fromEntries([...map].map(([key, value]) => [key, convert(value)]));
   const raw = state.config?.source_to_raw_config;
   const sections = {
-    ipSets: each(state.ipSets, ({ type, members }) => ({ type, members })),
-    policies: each(state.policies, ({ policy }) => ({ ...policy, ...lists(policy) })),
-    profiles: each(state.profiles, (profile) => ({ ...profile, ...lists(profile) })),
-    workloadEndpoints: each(state.workloadEndpoints, ({ endpoint }) => endpoint),
-    hostEndpoints: each(state.hostEndpoints, (endpoint) => endpoint),
-    // Types are flags: their order means nothing.
-    routes: each(state.routes, (route) => ({ ...route, types: route.types.toSorted() })),
+    ipSets: mapValues(state.ipSets, ({ type, members }) => ({ type, members })),
+    policies: mapValues(state.policies, ({ policy }) => ({ ...policy, ...lists(policy) })),
+    profiles: mapValues(state.profiles, (profile) => ({ ...profile, ...lists(profile) })),
+    workloadEndpoints: mapValues(state.workloadEndpoints, ({ endpoint }) => endpoint),
+    hostEndpoints: mapValues(state.hostEndpoints, (endpoint) => endpoint),
+    // Route types are flags, so their order is not significant.
+    routes: mapValues(state.routes, (route) => ({ ...route, types: route.types.toSorted() })),
     vteps: state.vteps,
     hostMetadata: state.hostMetadata,
     ipamPools: state.ipamPools,
@@ -41,7 +41,7 @@ export function actualState(state: DataplaneState, synced: boolean): Record<stri
   return plain(sections) as Record<string, Plain>;
 }
 
-/** A dataplane that was told nothing has none. */
+/** The BGP configuration that applies until the dataplane receives a GlobalBGPConfigUpdate. */
 const NO_BGP_CONFIG = {
   msg: "GlobalBGPConfigUpdate",
   service_cluster_cidrs: [],
@@ -51,10 +51,10 @@ const NO_BGP_CONFIG = {
   local_workload_peering_ip_v6: "",
 };
 
-const knownRules = new WeakMap<DataplaneRule, Plain>();
+const ruleCache = new WeakMap<DataplaneRule, Plain>();
 
 function ruleOf(rule: DataplaneRule): Plain {
-  let known = knownRules.get(rule);
-  if (known === undefined) knownRules.set(rule, (known = plainRule(rule)));
-  return known;
+  let cached = ruleCache.get(rule);
+  if (cached === undefined) ruleCache.set(rule, (cached = plainRule(rule)));
+  return cached;
 }

@@ -12,10 +12,10 @@ import { shrink } from "./shrink.ts";
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
 const SEQUENCES = IS_LONG ? 10_000 : 200;
-/** The first seed; each sequence has one of its own. Another may be given, to look elsewhere or to repeat one. */
+/** Seed of the first sequence; later sequences use consecutive seeds. Set BULRUSH_SEED to replay a failure. */
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
-test("the sets of the model have the ids that are published", () => {
+test("the brute-force model produces known IP set IDs", () => {
   const ids = [
     setId({ kind: "selector", selector: "all()" }),
     setId({ kind: "named-port", selector: "all()", protocol: "tcp", port: "tcpport" }),
@@ -30,22 +30,22 @@ test("the sets of the model have the ids that are published", () => {
   ]);
 });
 
-test("CalcGraph gives after any sequence what a brute-force model says", (t) => {
+test("CalcGraph agrees with the brute-force model after random update sequences", (t) => {
   const coverage = new Coverage();
   for (let seed = SEED; seed < SEED + SEQUENCES; seed++) {
     const sequence = randomSequence(new Choices(seededRandom(seed)));
-    assert.deepEqual(issuesOf(sequence), [], `seed ${seed}: what is made up must be valid`);
+    assert.deepEqual(issuesOf(sequence), [], `seed ${seed}: generated resources must be valid`);
     countSteps(sequence, coverage);
     const problem = problemOf(sequence, coverage);
     if (problem !== undefined) fail(seed, sequence, problem);
   }
   t.diagnostic(`${SEQUENCES} sequences from seed ${SEED}`);
   for (const line of coverage.report()) t.diagnostic(line);
-  const wanted = [...FULL_COVERAGE, ...SECTIONS.map((section) => `compared ${section}`), ...STEPS];
-  assert.deepEqual(coverage.missing(wanted, 3), [], "something was hardly there");
+  const required = [...FULL_COVERAGE, ...SECTIONS.map((section) => `compared ${section}`), ...STEPS];
+  assert.deepEqual(coverage.missing(required, 3), [], "the random sequences did not cover these features often enough");
 });
 
-/** What of the dataplane's state must have been there to be compared. */
+/** The sections of the dataplane state that the random sequences must populate. */
 const SECTIONS = [
   "ipSets",
   "policies",
@@ -101,14 +101,14 @@ function problemOf(sequence: Sequence, coverage?: Coverage): string | undefined 
   }
 }
 
-/** Fails with the smallest sequence that still ends in the same kind of difference. */
+/** Fails the test with a shrunk sequence that reproduces the same kind of mismatch. */
 function fail(seed: number, sequence: Sequence, problem: string): never {
   const [headline] = problem.split("\n");
-  const small = shrink(
+  const shrunk = shrink(
     sequence,
-    (one) => issuesOf(one).length === 0 && problemOf(one)?.split("\n")[0] === headline,
+    (candidate) => issuesOf(candidate).length === 0 && problemOf(candidate)?.split("\n")[0] === headline,
     IS_LONG ? 5000 : 1000,
   );
-  const steps = inspect(small, { depth: 20 });
-  assert.fail(`seed ${seed} (BULRUSH_SEED=${seed} begins with it):\n${problemOf(small) ?? problem}\n${steps}`);
+  const steps = inspect(shrunk, { depth: 20 });
+  assert.fail(`seed ${seed} (replay with BULRUSH_SEED=${seed}):\n${problemOf(shrunk) ?? problem}\n${steps}`);
 }

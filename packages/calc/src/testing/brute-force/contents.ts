@@ -2,12 +2,12 @@ import type { Key, KeyType, Resource, ResourceKey, ResourceKind, ValueOf } from 
 import type { CalcGraphConfig } from "../../graph/config.ts";
 import type { KV } from "../harness.ts";
 
-/** All that the datastore holds, by path. The model below reads nothing else: no history, no index. */
+/** The datastore contents, keyed by path. The brute-force model uses no update history or indexes. */
 export type Contents = ReadonlyMap<string, KV>;
 
 type KeyOf<T extends KeyType> = Extract<Key, { readonly type: T }>;
 
-/** Every key of one type with its value. */
+/** Returns all key-value pairs of one key type. */
 export function entriesOf<T extends KeyType>(contents: Contents, type: T): (readonly [KeyOf<T>, ValueOf[T]])[] {
   const out: (readonly [KeyOf<T>, ValueOf[T]])[] = [];
   for (const { key, value } of contents.values())
@@ -15,12 +15,12 @@ export function entriesOf<T extends KeyType>(contents: Contents, type: T): (read
   return out;
 }
 
-/** Every resource of one kind. */
+/** Returns all resources of one kind. */
 export function resourcesOf(contents: Contents, kind: ResourceKind): (readonly [ResourceKey, Resource])[] {
   return entriesOf(contents, "Resource").filter(([key]) => key.kind === kind);
 }
 
-/** What the model judges for: a host ("*": all of them at once) and how its graph is set. */
+/** The inputs of the brute-force model: datastore contents, hostname ("*" for all hosts) and graph configuration. */
 export interface View {
   readonly contents: Contents;
   readonly hostname: string;

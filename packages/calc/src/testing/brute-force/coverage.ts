@@ -18,7 +18,7 @@ import { Op } from "@bulrush/selector";
 import { type Contents, entriesOf } from "./contents.ts";
 import { operatorsOf } from "./naive-selector.ts";
 
-/** How often each thing was there when the graph and the model were compared. */
+/** Counts how often each feature was present when the graph was compared with the brute-force model. */
 export class Coverage {
   readonly counts: Map<string, number> = new Map();
 
@@ -26,7 +26,7 @@ export class Coverage {
     this.counts.set(name, (this.counts.get(name) ?? 0) + times);
   }
 
-  /** Counts the kinds, fields, rules' fields and selectors' operators of the contents. */
+  /** Counts the resource kinds, fields, rule fields and selector operators in the datastore contents. */
   addContents(contents: Contents): void {
     for (const { key, value } of contents.values()) {
       const kind = key.type === "Resource" ? key.kind : key.type;
@@ -35,7 +35,8 @@ export class Coverage {
       if (key.type === "HostConfig") this.add(`HostConfig.${key.name}`);
       if (key.type === "Resource") this.#addResource(key.kind, value as Resource);
       if (key.type === "Resource" || key.type === "ProfileLabels" || typeof value !== "object") continue;
-      for (const [field, one] of Object.entries(value)) if (one !== undefined) this.add(`${kind}.${field}`);
+      for (const [field, fieldValue] of Object.entries(value))
+        if (fieldValue !== undefined) this.add(`${kind}.${field}`);
     }
     for (const [, policy] of entriesOf(contents, "Policy")) this.#addSelector(policy.selector);
     for (const [, { inbound_rules, outbound_rules }] of [
@@ -66,12 +67,12 @@ export class Coverage {
     for (const operator of operatorsOf(text)) this.add(`operator ${operator}`);
   }
 
-  /** What of `names` was there less than `least` times. */
-  missing(names: readonly string[], least: number): string[] {
-    return names.filter((name) => (this.counts.get(name) ?? 0) < least);
+  /** Returns the features in `names` that occurred fewer than `minimum` times. */
+  missing(names: readonly string[], minimum: number): string[] {
+    return names.filter((name) => (this.counts.get(name) ?? 0) < minimum);
   }
 
-  /** All counts, by name, a line for each first word of the names. */
+  /** Formats the counts as sorted lines, grouped by the first word of the feature name. */
   report(): string[] {
     const lines = new Map<string, string[]>();
     for (const [name, count] of [...this.counts].sort(([a], [b]) => (a < b ? -1 : 1))) {
@@ -84,7 +85,7 @@ export class Coverage {
   }
 }
 
-/** Every name is one of the type, and none of the type is left out: the compiler sees to both. */
+/** Lists the fields of T, so that the compiler rejects missing and unknown field names. */
 type Fields<T> = Readonly<Record<keyof T, true>>;
 
 const WORKLOAD: Fields<WorkloadEndpoint> = {
@@ -211,19 +212,19 @@ const RULE: Fields<Omit<Rule, "log_prefix">> = {
   metadata: true,
 };
 
-function named(kind: string, fields: Readonly<Record<string, true>>): string[] {
+function fieldNames(kind: string, fields: Readonly<Record<string, true>>): string[] {
   return Object.keys(fields).map((field) => `${kind}.${field}`);
 }
 
-/** What verdicts depend on: every kind and field of it, every operator, every action. */
+/** The resource kinds, fields, selector operators and actions that tests of policy verdicts must cover. */
 export const POLICY_COVERAGE: readonly string[] = [
-  ...named("WorkloadEndpoint", WORKLOAD),
-  ...named("HostEndpoint", HOST_ENDPOINT),
-  ...named("Policy", POLICY),
-  ...named("Tier", TIER),
-  ...named("ProfileRules", PROFILE_RULES),
-  ...named("NetworkSet", NETWORK_SET),
-  ...named("Rule", RULE),
+  ...fieldNames("WorkloadEndpoint", WORKLOAD),
+  ...fieldNames("HostEndpoint", HOST_ENDPOINT),
+  ...fieldNames("Policy", POLICY),
+  ...fieldNames("Tier", TIER),
+  ...fieldNames("ProfileRules", PROFILE_RULES),
+  ...fieldNames("NetworkSet", NETWORK_SET),
+  ...fieldNames("Rule", RULE),
   ...Object.keys(Op).map((name) => `operator ${name}`),
   ...["allow", "deny", "log", "next-tier", "pass", "none"].map((action) => `action ${action}`),
   ...([
@@ -239,7 +240,7 @@ export const POLICY_COVERAGE: readonly string[] = [
   ...["addressType", "endpoints", "ports", "labels"].map((field) => `KubernetesEndpointSlice.${field}`),
 ];
 
-/** What a graph reads of resources beside what verdicts depend on. */
+/** Resource fields that the graph reads but that do not affect policy verdicts. */
 const RESOURCE_FIELDS: readonly string[] = [
   "Node.labels",
   "Node.bgp.ipv4Address",
@@ -272,12 +273,12 @@ const RESOURCE_FIELDS: readonly string[] = [
   "KubernetesService.status.loadBalancer",
 ];
 
-/** All that a graph reads. */
+/** All input features that tests of the calculation graph must cover. */
 export const FULL_COVERAGE: readonly string[] = [
   ...POLICY_COVERAGE,
-  ...named("IPPool", POOL),
-  ...named("Block", BLOCK),
-  ...named("Wireguard", WIREGUARD),
+  ...fieldNames("IPPool", POOL),
+  ...fieldNames("Block", BLOCK),
+  ...fieldNames("Wireguard", WIREGUARD),
   ...(["ProfileLabels", "HostConfig", "GlobalConfig", "ReadyFlag"] satisfies KeyType[]),
   ...["IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr", "VXLANTunnelMACAddr", "VXLANTunnelMACAddrV6"].map(
     (name) => `HostConfig.${name}`,

@@ -62,19 +62,19 @@ export function expectedHost(view: View, value: HostEndpoint): DataplaneHostEndp
   };
 }
 
-/** The controls but for the DSCP, which goes another way. */
+/** Returns the QoS controls without DSCP, which is sent in `qos_policies`. */
 function controlsOf(qos: QoSControls | undefined): { qos_controls?: Record<string, number | undefined> } {
   const { dscp: _, ...controls } = qos ?? {};
   return Object.values(controls).some((value) => value !== undefined) ? { qos_controls: controls } : {};
 }
 
-/** A DSCP counts for traffic to everywhere. */
+/** Returns a QoS policy that applies the configured DSCP, if any, to all destinations. */
 function qosPolicies(qos: QoSControls | undefined): { destination: string; dscp: number }[] {
   const dscp = qos?.["dscp"];
   return dscp === undefined ? [] : [{ destination: "", dscp }];
 }
 
-/** The first peer by name that selects this node and the workload. */
+/** Returns the first BGPPeer by name that selects both this node and the workload. */
 function peerOf(view: View, labels: ReadonlyMap<string, string>): string | undefined {
   return resourcesOf(view.contents, "BGPPeer")
     .filter(([, { spec }]) => {
@@ -91,12 +91,12 @@ interface PeerSpec {
   readonly localWorkloadSelector?: string;
 }
 
-/** A peer that names no node and selects none is for all of them. */
+/** Returns true if a BGPPeer applies to this node. A peer without `node` or `nodeSelector` applies to all nodes. */
 function selectsNode(view: View, { node = "", nodeSelector = "" }: PeerSpec): boolean {
   if (node !== "") return node === view.hostname;
   if (nodeSelector === "") return true;
-  const own = nodeOf(view.contents, view.hostname);
-  return own !== undefined && naiveMatch(nodeSelector, new Map(Object.entries(own.metadata.labels ?? {})));
+  const localNode = nodeOf(view.contents, view.hostname);
+  return localNode !== undefined && naiveMatch(nodeSelector, new Map(Object.entries(localNode.metadata.labels ?? {})));
 }
 
 function nodeOf(contents: Contents, name: string): NodeResource | undefined {

@@ -8,14 +8,13 @@ import { expectedRule, setsOf } from "./rules.ts";
 import { expectedSet, type SetSpec, setId } from "./sets.ts";
 import { expectedVteps } from "./vteps.ts";
 import type { Rule } from "@bulrush/model";
-import { normaliseSelector } from "@bulrush/selector";
+import { normalizeSelector } from "@bulrush/selector";
 
 /**
- * What a dataplane must have, worked out anew from all of the contents: each endpoint is compared with each policy,
- * each set with each address. Written from the description of the system, as the judge of the graph; it shares
- * nothing with it but the selector parser and the readers of addresses.
+ * Computes the expected dataplane state from scratch by matching every endpoint against every policy and IP set. This
+ * test oracle is independent of the graph, apart from the selector and IP address parsers.
  *
- * `synced`: the datastore has been in sync; endpoints and settings wait for that.
+ * @param synced Whether the datastore has reached in-sync. Endpoints and configuration are omitted until then.
  */
 export function expectedState(view: View, synced: boolean): Record<string, Plain> {
   const { contents } = view;
@@ -27,7 +26,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
     .flatMap(setsOf);
   if (view.config.istioAmbient) used.push({ kind: "ambient" });
   const sets = new Map<string, SetSpec>(used.map((spec) => [setId(spec), spec]));
-  const isShown = (key: { readonly hostname: string }): boolean => synced && isLocal(view, key.hostname);
+  const isExpected = (key: { readonly hostname: string }): boolean => synced && isLocal(view, key.hostname);
   const host = (name: string): string => (view.hostname === "*" ? `${name}/` : "");
   const sections = {
     ipSets: Object.fromEntries([...sets].map(([id, spec]) => [id, expectedSet(view, spec)])),
@@ -41,7 +40,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
           pre_dnat: policy.pre_dnat ?? false,
           namespace: policy.namespace ?? "",
           tier: tierOf(policy),
-          original_selector: normaliseSelector(policy.selector),
+          original_selector: normalizeSelector(policy.selector),
           perf_hints: policy.performance_hints ?? [],
         },
       ]),
@@ -50,7 +49,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
       profiles.map(({ name, value }) => [
         name,
         {
-          // A profile that nobody defined denies.
+          // A missing profile denies all traffic.
           inbound_rules: expectedRules(value?.inbound_rules ?? [{ action: "deny" }]),
           outbound_rules: expectedRules(value?.outbound_rules ?? [{ action: "deny" }]),
         },
@@ -58,7 +57,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
     ),
     workloadEndpoints: Object.fromEntries(
       entriesOf(contents, "WorkloadEndpoint")
-        .filter(([key]) => isShown(key))
+        .filter(([key]) => isExpected(key))
         .map(([key, value]) => [
           `${host(key.hostname)}${key.orchestrator}/${key.workload}/${key.endpoint}`,
           expectedWorkload(view, key, value),
@@ -66,7 +65,7 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
     ),
     hostEndpoints: Object.fromEntries(
       entriesOf(contents, "HostEndpoint")
-        .filter(([key]) => isShown(key))
+        .filter(([key]) => isExpected(key))
         .map(([key, value]) => [`${host(key.hostname)}${key.endpoint}`, expectedHost(view, value)]),
     ),
     routes: expectedRoutes(view),
@@ -79,11 +78,11 @@ export function expectedState(view: View, synced: boolean): Record<string, Plain
 
 function expectedRules(rules: readonly Rule[]): Plain[] {
   return rules.map((rule) => {
-    // What a rule means depends on nothing else.
-    let expected = knownRules.get(rule);
-    if (expected === undefined) knownRules.set(rule, (expected = plainRule(expectedRule(rule))));
+    // Caching is safe because the conversion depends only on the rule.
+    let expected = ruleCache.get(rule);
+    if (expected === undefined) ruleCache.set(rule, (expected = plainRule(expectedRule(rule))));
     return expected;
   });
 }
 
-const knownRules = new WeakMap<Rule, Plain>();
+const ruleCache = new WeakMap<Rule, Plain>();

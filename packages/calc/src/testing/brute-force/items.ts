@@ -2,16 +2,20 @@ import { type Cidr, cidrOf, maskCidr, parseAddress, parseCidr } from "@bulrush/i
 import type { EndpointPort, LabelMap } from "@bulrush/model";
 import { type Contents, entriesOf, resourcesOf } from "./contents.ts";
 
-/** Anything that selectors of rules find: a workload endpoint, a host endpoint, a network set. */
+/** An object that rule selectors can match: a workload endpoint, host endpoint or network set. */
 export interface Item {
   readonly labels: LabelMap;
   readonly nets: readonly Cidr[];
   readonly ports: readonly EndpointPort[];
 }
 
-/** Own labels win; else the first profile in the list that has the label gives its value. */
-export function labelsOf(contents: Contents, own: LabelMap, profileIds: readonly string[] = []): Map<string, string> {
-  const labels = new Map(own);
+/** Returns an item's effective labels. Its own labels take precedence, followed by its profiles in order. */
+export function labelsOf(
+  contents: Contents,
+  ownLabels: LabelMap,
+  profileIds: readonly string[] = [],
+): Map<string, string> {
+  const labels = new Map(ownLabels);
   for (const id of profileIds)
     for (const [key, profile] of resourcesOf(contents, "Profile")) {
       if (key.name !== id) continue;
@@ -22,12 +26,12 @@ export function labelsOf(contents: Contents, own: LabelMap, profileIds: readonly
   return labels;
 }
 
-const known = new WeakMap<Contents, readonly Item[]>();
+const itemCache = new WeakMap<Contents, readonly Item[]>();
 
-/** Everything on all hosts that has labels and addresses. Contents never change: those of another moment are others. */
+/** Returns all endpoints and network sets in the cluster. The result is cached, so `contents` must not change. */
 export function itemsOf(contents: Contents): readonly Item[] {
-  let items = known.get(contents);
-  if (items === undefined) known.set(contents, (items = findItems(contents)));
+  let items = itemCache.get(contents);
+  if (items === undefined) itemCache.set(contents, (items = findItems(contents)));
   return items;
 }
 
@@ -48,28 +52,28 @@ function findItems(contents: Contents): readonly Item[] {
   for (const [, value] of entriesOf(contents, "NetworkSet"))
     items.push({
       labels: labelsOf(contents, value.labels, value.profile_ids),
-      nets: value.nets.flatMap((net) => halves(mustCidr(net))),
+      nets: value.nets.flatMap((net) => splitZeroPrefix(mustCidr(net))),
       ports: [],
     });
   return items;
 }
 
-/** A network of the contents, masked. */
+/** Parses and masks a CIDR. Throws if it is malformed. */
 export function mustCidr(text: string): Cidr {
   const cidr = parseCidr(text);
-  if (cidr === undefined) throw new Error(`Not a network: ${text}`);
+  if (cidr === undefined) throw new Error(`Invalid CIDR: ${text}`);
   return maskCidr(cidr);
 }
 
-/** The one address of an endpoint's network, as a network. */
+/** Parses an endpoint address as a /32 or /128 CIDR. Throws if it is malformed. */
 function mustHost(text: string): Cidr {
   const address = parseAddress(text.split("/")[0] ?? "");
-  if (address === undefined) throw new Error(`Not an address: ${text}`);
+  if (address === undefined) throw new Error(`Invalid IP address: ${text}`);
   return cidrOf(address);
 }
 
-/** A network of everything is given to the kernel as two halves. */
-function halves(cidr: Cidr): Cidr[] {
+/** Splits a /0 into two /1 CIDRs, as the kernel requires. Returns other CIDRs unchanged. */
+function splitZeroPrefix(cidr: Cidr): Cidr[] {
   if (cidr.prefixLength > 0) return [cidr];
   const high = cidr.words.map((_, i) => (i === 0 ? 0x8000_0000 : 0));
   return [

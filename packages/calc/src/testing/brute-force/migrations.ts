@@ -16,8 +16,8 @@ interface MigrationSpec {
 }
 
 /**
- * What a workload is in a live migration: a target whose labels the target's selector wants; else one that is named as
- * the target; else one that is named as the source, alone or with all of its workload. Of several, the greatest UID.
+ * Returns a workload's expected live migration fields. The order of precedence is target selector, named target, then
+ * named source. Ties go to the migration with the greatest UID.
  */
 export function expectedMigration(
   view: View,
@@ -29,30 +29,30 @@ export function expectedMigration(
     uid: metadata.uid ?? "",
     spec: (spec ?? {}) as MigrationSpec,
   }));
-  const isThis = (id: Identifier | undefined): boolean =>
+  const identifiesEndpoint = (id: Identifier | undefined): boolean =>
     id !== undefined &&
     id.OrchestratorID === key.orchestrator &&
     id.WorkloadID === key.workload &&
     (id.EndpointID === undefined || id.EndpointID === key.endpoint) &&
-    // The names of pods are the same on every host.
+    // Pod IDs are unique across hosts, so the hostname is ignored.
     (key.orchestrator === "k8s" || id.Hostname === key.hostname);
-  const ways: readonly (readonly ["target" | "source", (spec: MigrationSpec) => boolean])[] = [
+  const matchers: readonly (readonly ["target" | "source", (spec: MigrationSpec) => boolean])[] = [
     ["target", ({ Target }) => Target?.Selector !== undefined && naiveMatch(Target.Selector, labels)],
-    ["target", ({ Target }) => isThis(Target?.WorkloadEndpoint)],
-    ["source", ({ Source }) => isThis(Source?.Workload) || isThis(Source?.WorkloadEndpoint)],
+    ["target", ({ Target }) => identifiesEndpoint(Target?.WorkloadEndpoint)],
+    ["source", ({ Source }) => identifiesEndpoint(Source?.Workload) || identifiesEndpoint(Source?.WorkloadEndpoint)],
   ];
-  for (const [role, isIt] of ways) {
+  for (const [role, matches] of matchers) {
     const uid = migrations
-      .filter(({ spec }) => isIt(spec))
-      .map((one) => one.uid)
+      .filter(({ spec }) => matches(spec))
+      .map((migration) => migration.uid)
       .sort()
       .at(-1);
     if (uid === undefined) continue;
-    const machine = value.labels.get("vmi.kubevirt.io/id") ?? value.labels.get("vm.kubevirt.io/name");
+    const vmName = value.labels.get("vmi.kubevirt.io/id") ?? value.labels.get("vm.kubevirt.io/name");
     return {
       live_migration_role: role,
       live_migration_uid: uid,
-      ...(machine !== undefined && { live_migration_vmi_name: machine }),
+      ...(vmName !== undefined && { live_migration_vmi_name: vmName }),
     };
   }
   return {};

@@ -1,8 +1,8 @@
 import { Op, parseSelector, type SelectorNode } from "@bulrush/selector";
 
-/** Whether labels satisfy a selector: section by section as the language is defined, with nothing prepared. */
+/** Evaluates a selector directly from the language definition, independently of the optimized evaluator. */
 export function naiveMatch(text: string, labels: ReadonlyMap<string, string>): boolean {
-  return holds(rootOf(text), labels);
+  return evaluate(rootOf(text), labels);
 }
 
 const roots = new Map<string, SelectorNode>();
@@ -16,7 +16,7 @@ function rootOf(text: string): SelectorNode {
   return root;
 }
 
-function holds(node: SelectorNode, labels: ReadonlyMap<string, string>): boolean {
+function evaluate(node: SelectorNode, labels: ReadonlyMap<string, string>): boolean {
   switch (node.op) {
     case Op.all:
     case Op.global:
@@ -38,22 +38,23 @@ function holds(node: SelectorNode, labels: ReadonlyMap<string, string>): boolean
     case Op.notIn:
       return ![...node.values].some((value) => labels.get(node.label) === value);
     case Op.and:
-      return node.operands.every((operand) => holds(operand, labels));
+      return node.operands.every((operand) => evaluate(operand, labels));
     case Op.or:
-      return node.operands.some((operand) => holds(operand, labels));
+      return node.operands.some((operand) => evaluate(operand, labels));
     case Op.not:
-      return !holds(node.operands[0], labels);
+      return !evaluate(node.operands[0], labels);
   }
 }
 
 const OPERATOR_NAMES: ReadonlyMap<number, string> = new Map(Object.entries(Op).map(([name, op]) => [op, name]));
 
-/** The operators of a selector, by name, for what the random contents must cover. */
+/** Returns the names of the operators in a selector, for coverage tracking. */
 export function operatorsOf(text: string): readonly string[] {
   const out: string[] = [];
   const walk = (node: SelectorNode): void => {
     out.push(OPERATOR_NAMES.get(node.op) ?? "?");
-    if (node.op === Op.and || node.op === Op.or || node.op === Op.not) for (const one of node.operands) walk(one);
+    if (node.op === Op.and || node.op === Op.or || node.op === Op.not)
+      for (const operand of node.operands) walk(operand);
   };
   walk(rootOf(text));
   return out;

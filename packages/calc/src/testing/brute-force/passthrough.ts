@@ -4,7 +4,7 @@ import { naiveMatch } from "./naive-selector.ts";
 
 type Sections = Record<string, unknown>;
 
-/** What goes to the dataplane almost as it stands in the datastore, by section of the dataplane's state. */
+/** Returns the expected dataplane state for resources that the graph forwards with little or no processing. */
 export function expectedPassthrough(view: View): Sections {
   const { contents } = view;
   return {
@@ -46,7 +46,7 @@ function hostMetadata({ spec, metadata }: NodeResource): object | undefined {
   if (isEmpty) return undefined;
   const fallback = (family: 4 | 6): string => {
     const ofType = (type: string): string | undefined =>
-      spec?.addresses?.find((one) => one.type === type && one.address.includes(":") === (family === 6))?.address;
+      spec?.addresses?.find((entry) => entry.type === type && entry.address.includes(":") === (family === 6))?.address;
     const address = ofType("InternalIP") ?? ofType("ExternalIP");
     return address === undefined ? "" : `${address}/${family === 4 ? 32 : 128}`;
   };
@@ -75,7 +75,7 @@ function serviceFields({ spec, status }: ServiceResource): object {
   };
 }
 
-/** Namespaces and service accounts, as the names of profiles tell them. */
+/** Returns the namespaces and service accounts that `kns.*` and `ksa.*` profiles represent. */
 function profiles(contents: Contents): Sections {
   const namespaces: Record<string, unknown> = {};
   const serviceAccounts: Record<string, unknown> = {};
@@ -101,7 +101,7 @@ function profiles(contents: Contents): Sections {
   return { namespaces, serviceAccounts };
 }
 
-/** Both halves of a key stand alone; a half without a public key is none. */
+/** Returns the expected IPv4 and IPv6 WireGuard endpoints. A family without a public key has no endpoint. */
 function wireguard(contents: Contents): Sections {
   const v4: Record<string, unknown> = {};
   const v6: Record<string, unknown> = {};
@@ -133,7 +133,7 @@ interface BgpSpec {
   readonly localWorkloadPeeringIPV6?: string;
 }
 
-/** Only that of the name "default" counts; without it, everything is empty. */
+/** Returns the expected message for the BGPConfiguration named "default", with empty fields if it does not exist. */
 function bgpConfig(contents: Contents): object {
   const found = resourcesOf(contents, "BGPConfiguration").find(([key]) => key.name === "default");
   const spec = ((found?.[1] as Resource | undefined)?.spec ?? {}) as BgpSpec;
@@ -149,22 +149,23 @@ function bgpConfig(contents: Contents): object {
   };
 }
 
-/** Held until in sync: the tunnels that the pools ask for, where nobody says so outright. */
+/** Returns the expected encapsulation after in-sync, derived from the IP pools unless explicitly configured. */
 export function expectedEncapsulation({ contents, config }: View): object {
   const pools = entriesOf(contents, "IPPool").map(([, pool]) => ({ ...pool, isV6: pool.cidr.includes(":") }));
-  const isOurs = config.programClusterRoutes === "Enabled" || config.programClusterRoutes === "EnabledNoEncapOnly";
+  const programsNoEncap =
+    config.programClusterRoutes === "Enabled" || config.programClusterRoutes === "EnabledNoEncapOnly";
   return {
     msg: "Encapsulation",
     ipip_enabled: config.explicitIPIPEnabled ?? pools.some((pool) => pool.ipip_mode !== ""),
     vxlan_enabled: config.explicitVXLANEnabled ?? pools.some((pool) => pool.vxlan_mode !== "" && !pool.isV6),
     vxlan_enabled_v6: pools.some((pool) => pool.vxlan_mode !== "" && pool.isV6),
-    no_encap_needed: isOurs && pools.some((pool) => pool.ipip_mode === "" && pool.vxlan_mode === ""),
+    no_encap_needed: programsNoEncap && pools.some((pool) => pool.ipip_mode === "" && pool.vxlan_mode === ""),
   };
 }
 
 /**
- * Held until in sync: the settings. A host's own win, then those of the oldest FelixConfiguration that selects this
- * node, then the global ones.
+ * Returns the expected configuration after in-sync. Per-host settings take precedence, followed by the oldest
+ * FelixConfiguration that selects this node, then global settings.
  */
 export function expectedConfig({ contents, hostname }: View): object {
   const global = new Map(entriesOf(contents, "GlobalConfig").map(([key, value]) => [key.name, value]));
@@ -187,13 +188,13 @@ export function expectedConfig({ contents, hostname }: View): object {
   return { global, selector, host, merged: new Map([...global, ...selector, ...host]) };
 }
 
-/** How the graphs of these tests read a FelixConfiguration. */
+/** Extracts test parameters from a FelixConfiguration, replacing `felixParametersOf`. */
 export function parametersOf({ metadata, spec }: Resource): ReadonlyMap<string, string> {
   const { mtu } = (spec ?? {}) as { mtu?: string };
   return new Map([["From", metadata.name], ...(mtu === undefined ? [] : [["Mtu", mtu] as const])]);
 }
 
-/** Whether the datastore says that it may be used. */
+/** Returns true if the datastore's ready flag is set. */
 export function isReady({ contents }: View): boolean {
   return entriesOf(contents, "ReadyFlag").some(([, value]) => value);
 }

@@ -9,27 +9,27 @@ export interface PolicyEntry {
   readonly policy: Policy;
 }
 
-/** Every policy that there is: a staged deletion counts as none. */
+/** Returns all policies except staged policies with the Delete action. */
 function policiesOf(view: View): PolicyEntry[] {
   return entriesOf(view.contents, "Policy")
     .map(([key, policy]) => ({ key, policy }))
     .filter(({ key, policy }) => !(key.kind.startsWith("Staged") && policy.staged_action === "Delete"));
 }
 
-/** The policies whose selector finds an endpoint. */
+/** Returns the policies that select an endpoint. */
 export function policiesFor(view: View, endpoint: WorkloadEndpoint | HostEndpoint): PolicyEntry[] {
   const labels = labelsOf(view.contents, endpoint.labels, endpoint.profile_ids);
   return policiesOf(view).filter(({ policy }) => naiveMatch(policy.selector, labels));
 }
 
-/** The endpoints of the view's host. */
+/** Returns the workload and host endpoints on the host being modeled. */
 function localEndpoints(view: View): (WorkloadEndpoint | HostEndpoint)[] {
   return [...entriesOf(view.contents, "WorkloadEndpoint"), ...entriesOf(view.contents, "HostEndpoint")]
     .filter(([key]) => isLocal(view, key.hostname))
     .map(([, value]) => value);
 }
 
-/** The policies that the dataplane needs: those that find a local endpoint, and those that say so. */
+/** Returns the policies that select a local endpoint or have the AssumeNeededOnEveryNode hint. */
 export function activePolicies(view: View): PolicyEntry[] {
   const used = new Set(
     localEndpoints(view).flatMap((endpoint) => policiesFor(view, endpoint).map(({ policy }) => policy)),
@@ -39,20 +39,20 @@ export function activePolicies(view: View): PolicyEntry[] {
   );
 }
 
-/** The profiles that local endpoints have, known or not. */
+/** Returns the profile names that local endpoints reference, including missing profiles. */
 export function activeProfiles(view: View): Set<string> {
   return new Set(localEndpoints(view).flatMap((endpoint) => endpoint.profile_ids));
 }
 
 export function hasType({ types = [] }: Policy, type: "ingress" | "egress"): boolean {
-  return types.length === 0 || types.some((one) => one.toLowerCase() === type);
+  return types.length === 0 || types.some((policyType) => policyType.toLowerCase() === type);
 }
 
 export function tierOf(policy: Policy): string {
   return policy.tier === "" ? "default" : policy.tier;
 }
 
-/** The tiers of some policies with their policies, both in order of evaluation. */
+/** Groups policies by tier and sorts tiers and policies into evaluation order. */
 export function orderedTiers(
   view: View,
   policies: readonly PolicyEntry[],
@@ -73,7 +73,7 @@ export function orderedTiers(
     }));
 }
 
-/** A tier's policies as an endpoint lists them. */
+/** Returns the tier list of an endpoint message for these policies. */
 export function tierInfos(
   view: View,
   policies: readonly PolicyEntry[],
@@ -101,7 +101,7 @@ function comparePolicies(a: PolicyEntry, b: PolicyEntry): number {
   return compareOrders(a.policy.order, b.policy.order) || compare(text(a), text(b));
 }
 
-/** Lower first; none last. */
+/** Compares two `order` values in ascending order; `undefined` sorts last. */
 function compareOrders(a: number | undefined, b: number | undefined): number {
   if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined);
   return a - b;

@@ -98,8 +98,8 @@ export function randomSetting(d: Choices): KV {
   return { key: { type: "HostConfig", hostname: d.pick(HOSTS), name }, value };
 }
 
-/** A setting of a host that says where its tunnel ends. */
-export function randomTunnelEnd(d: Choices): KV {
+/** Returns a random per-host VXLAN tunnel address or MAC address setting. */
+export function randomVtepSetting(d: Choices): KV {
   const [name, value] = d.pick([
     ["IPv4VXLANTunnelAddr", d.pick(V4)],
     ["IPv4VXLANTunnelAddr", d.pick(V4)],

@@ -82,7 +82,7 @@ export function randomHostEndpoint(d: Choices): KV {
 
 export function randomNetworkSet(d: Choices): KV {
   const value: NetworkSet = {
-    // Host bits are there on purpose: members are masked.
+    // Include a CIDR with host bits to check that IP set members are masked.
     nets: d.subset([...NETS, "10.0.0.7/30", "10.0.0.2", "192.168.0.1/32", "FD00:0::2/128"], 4),
     labels: randomLabels(d),
     ...(d.chance(0.5) && { profile_ids: d.subset(PROFILES, 2) }),

@@ -7,7 +7,7 @@ import { randomSelector } from "./random-selector.ts";
 
 export const TIERS = ["default", "tier-a", "tier-b", "tier-c"] as const;
 
-/** Each kind and whether it is namespaced; the more often, the more of them. */
+/** Policy kinds and whether each is namespaced. Repeated entries are chosen more often. */
 export const KINDS: readonly (readonly [PolicyKind, namespaced: boolean])[] = [
   ["NetworkPolicy", true],
   ["GlobalNetworkPolicy", false],
@@ -29,7 +29,7 @@ export function randomPolicy(d: Choices, rule: (d: Choices) => Rule = randomRule
     inbound_rules: d.many(3, () => rule(d)),
     outbound_rules: d.many(3, () => rule(d)),
     selector: d.chance(0.4) ? d.pick(["all()", "", "has(app)"]) : randomSelector(d),
-    // The two exclude each other.
+    // `untracked` and `pre_dnat` are mutually exclusive.
     ...(d.chance(0.3) && d.pick([{ untracked: true }, { untracked: false }, { pre_dnat: true }, { pre_dnat: false }])),
     ...(d.chance(0.3) && { apply_on_forward: d.chance(0.8) }),
     ...(d.chance(0.6) && { types: d.pick([["ingress"], ["egress"], ["Ingress", "Egress"], []]) }),

@@ -11,7 +11,7 @@ function resource(kind: ResourceKind, namespace: string, value: Resource): KV {
   return { key: { type: "Resource", kind, namespace, name: value.metadata.name }, value };
 }
 
-/** A v3 profile: where endpoints and network sets get labels from. */
+/** Returns a random v3 Profile, from which endpoints and network sets inherit labels. */
 export function randomProfile(d: Choices): KV {
   const names = [...LABEL_NAMES, "pcns.env", "pcsa.role", "pcns.istio.io/dataplane-mode"];
   const labelsToApply = Object.fromEntries(
@@ -21,7 +21,7 @@ export function randomProfile(d: Choices): KV {
   return resource("Profile", "", { apiVersion: CALICO, kind: "Profile", metadata: { name: d.pick(PROFILES) }, spec });
 }
 
-/** Labels of a profile in the old form: of no effect beside the v3 profile. */
+/** Returns random legacy ProfileLabels, which the graph must ignore. */
 export function randomProfileLabels(d: Choices): KV {
   return { key: { type: "ProfileLabels", name: d.pick(PROFILES) }, value: randomLabels(d) };
 }
@@ -77,7 +77,7 @@ export function randomService(d: Choices): KV {
 }
 
 export function randomBgpPeer(d: Choices): KV {
-  // There global() has no place.
+  // global() is not allowed in BGPPeer selectors.
   const nodeSelector = (): string => randomSelector(d, 1).replaceAll("global()", "all()");
   const spec = {
     ...d.pick([{ node: d.pick(HOSTS) }, { nodeSelector: nodeSelector() }]),
@@ -91,7 +91,7 @@ export function randomBgpPeer(d: Choices): KV {
 export function randomMigration(d: Choices): KV {
   const identifier = (withEndpoint: boolean): object => {
     const { key } = randomWorkload(d);
-    if (key.type !== "WorkloadEndpoint") throw new Error("not a workload");
+    if (key.type !== "WorkloadEndpoint") throw new Error("Expected a WorkloadEndpoint key");
     return {
       Hostname: d.pick([key.hostname, "other"]),
       OrchestratorID: key.orchestrator,

@@ -23,7 +23,7 @@ export const NAMESPACES = ["ns1", "ns2"] as const;
 
 type Draft = { -readonly [F in keyof Rule]: Rule[F] };
 
-/** A rule with any of the conditions that there are, more of them as `p` grows. */
+/** Returns a random rule that may use any match condition. `p` is the base probability of each condition. */
 export function randomRule(d: Choices, p = 0.15): Rule {
   const rule: Draft = { action: d.pick(["allow", "deny", "pass", "next-tier", "log", ""]) };
   if (d.chance(0.05)) delete rule.action;
@@ -51,20 +51,20 @@ export function randomRule(d: Choices, p = 0.15): Rule {
   return rule;
 }
 
-/** A rule with one or two conditions, so that each of them often decides. */
+/** Returns a random rule with few conditions, so that each condition often determines the verdict. */
 export function focusedRule(d: Choices): Rule {
   const action = d.pick(["allow", "allow", "deny", "pass", "log"] as const);
   if (d.chance(0.3)) return { action, ...portRule(d) };
   const full = randomRule(d, 0.4);
   const fields = Object.keys(full).filter((field) => field !== "action" && field !== "protocol");
-  const kept = new Set(["action", ...d.subset(fields, 2), ...(d.chance(0.3) ? ["protocol"] : [])]);
-  // One is nothing without the other.
-  for (const [field, other] of PAIRS) if (kept.has(field)) kept.add(other);
-  if ([...kept].some((field) => /port|icmp/.test(field))) kept.add("protocol");
-  return Object.fromEntries(Object.entries(full).filter(([field]) => kept.has(field)));
+  const selected = new Set(["action", ...d.subset(fields, 2), ...(d.chance(0.3) ? ["protocol"] : [])]);
+  // Some fields require a companion; for example, an ICMP code requires an ICMP type.
+  for (const [field, other] of PAIRS) if (selected.has(field)) selected.add(other);
+  if ([...selected].some((field) => /port|icmp/.test(field))) selected.add("protocol");
+  return Object.fromEntries(Object.entries(full).filter(([field]) => selected.has(field)));
 }
 
-/** Conditions that seldom decide beside others, and so are alone. */
+/** Returns a rule with only a port or negated ICMP match, which would rarely determine the verdict in a larger rule. */
 function portRule(d: Choices): Rule {
   const field = d.pick(PORT_FIELDS);
   switch (d.below(5)) {
@@ -86,12 +86,12 @@ const PAIRS = [
   ["dst_service", "dst_service_ns"],
 ] as const;
 
-/** A protocol with what depends on it: ports, or an ICMP type. */
+/** Adds a random protocol to the rule, with ports or an ICMP type as appropriate. */
 function randomProtocol(d: Choices, p: number, rule: Draft): void {
   if (d.chance(p)) rule["!protocol"] = d.pick(["tcp", "udp", "icmp", "udplite", 6, 47]);
   switch (d.below(5)) {
     case 0:
-      // Named ports bring a protocol of their own.
+      // Named ports need no protocol in the rule because the endpoint defines it.
       for (const field of PORT_FIELDS) if (d.chance(p)) rule[field] = d.subset(NAMED);
       return;
     case 1:
@@ -115,7 +115,7 @@ function randomProtocol(d: Choices, p: number, rule: Draft): void {
 
 const PORT_FIELDS = ["src_ports", "dst_ports", "!src_ports", "!dst_ports"] as const;
 
-/** What a rule says of its origin: of no effect on what it matches. */
+/** Adds random `orig_*` fields, which record the original selectors and do not affect matching. */
 function randomOrigin(d: Choices, p: number, rule: Draft, side: "src" | "dst"): void {
   if (d.chance(p)) rule[`orig_${side}_selector`] = randomSelector(d);
   if (d.chance(p)) rule[`orig_${side}_namespace_selector`] = randomSelector(d);

@@ -1,9 +1,9 @@
 import type { Choices } from "@bulrush/testkit";
 
-/** The last one, and __proto__ below, are traps for objects that stand for maps. */
+/** Label names. "constructor" (like "__proto__") exposes code that uses a plain object as a map. */
 const NAMES = ["app", "role", "env", "tag", "constructor"] as const;
 const VALUES = ["", "web", "db", "web-2", "b"] as const;
-/** Labels that mean something to the graph or come from profiles. */
+/** Labels that have a special meaning or are inherited from profiles. */
 const SPECIAL = [
   ["projectcalico.org/namespace", "ns1"],
   ["projectcalico.org/namespace", "ns2"],
@@ -16,13 +16,13 @@ const SPECIAL = [
 export const LABEL_NAMES: readonly string[] = NAMES;
 export const LABEL_VALUES: readonly string[] = VALUES;
 
-/** A selector in any spelling that the language has. */
+/** Returns a random selector, varying operator spelling, quoting and whitespace. */
 export function randomSelector(d: Choices, depth = 2): string {
   if (depth > 0 && d.chance(0.4)) {
     if (d.chance(0.25)) return `!${d.chance(0.3) ? "!" : ""}(${randomSelector(d, depth - 1)})`;
     const operands = [randomSelector(d, depth - 1), randomSelector(d, depth - 1), ...d.many(1, () => term(d))];
     const joiner = d.pick(["&&", "||", " && ", " || "]);
-    return operands.map((one) => (d.chance(0.7) ? `(${one})` : one)).join(joiner);
+    return operands.map((operand) => (d.chance(0.7) ? `(${operand})` : operand)).join(joiner);
   }
   return d.chance(0.15) ? `! ${term(d)}` : term(d);
 }

@@ -15,25 +15,25 @@ import { mustCidr } from "./items.ts";
 
 type RefType = "workload" | "wireguard" | "ipip" | "vxlan";
 
-/** In order: the first of an address decides what it is. */
+/** Workload and tunnel types, in order of precedence when they share an address. */
 const REF_TYPES: readonly RefType[] = ["workload", "wireguard", "ipip", "vxlan"];
 
-/** One reason for a route: a pool, a block (or an address lent out of one), an address of a host, a user of an address. */
+/** A source of a route: an IP pool, IPAM block, borrowed address, host address, or workload or tunnel address. */
 type Entry = { readonly cidr: Cidr } & (
-  | { readonly is: "pool"; readonly pool: IPPool }
-  | { readonly is: "block"; readonly node: string }
-  | { readonly is: "host"; readonly node: string }
-  | { readonly is: "ref"; readonly node: string; readonly type: RefType }
+  | { readonly kind: "pool"; readonly pool: IPPool }
+  | { readonly kind: "block"; readonly node: string }
+  | { readonly kind: "host"; readonly node: string }
+  | { readonly kind: "ref"; readonly node: string; readonly type: RefType }
 );
 
-/** Whether something on this host needs routes. Those through IPIP may be left to others. */
+/** Returns true if the configuration requires routes. Another component, such as BIRD, may program the IPIP routes. */
 function hasRoutes({ config }: View): boolean {
   const { ipipEnabled, vxlanEnabled, vxlanEnabledV6, wireguardEnabled, noEncapNeeded, programClusterRoutes } = config;
   const isIpip = ipipEnabled && (programClusterRoutes === "Enabled" || programClusterRoutes === "EnabledIPIPOnly");
   return vxlanEnabled || vxlanEnabledV6 || wireguardEnabled || noEncapNeeded || isIpip;
 }
 
-/** One route for each network that there is a reason for. */
+/** Returns the expected route for every pool, block, host, tunnel and workload CIDR. */
 export function expectedRoutes(view: View): Record<string, RouteUpdate> {
   if (!hasRoutes(view)) return {};
   const entries = [...poolEntries(view), ...blockEntries(view), ...nodeEntries(view), ...workloadEntries(view)];
@@ -46,7 +46,7 @@ export function expectedRoutes(view: View): Record<string, RouteUpdate> {
 }
 
 function poolEntries(view: View): Entry[] {
-  return entriesOf(view.contents, "IPPool").map(([, pool]) => ({ is: "pool", cidr: mustCidr(pool.cidr), pool }));
+  return entriesOf(view.contents, "IPPool").map(([, pool]) => ({ kind: "pool", cidr: mustCidr(pool.cidr), pool }));
 }
 
 function blockEntries(view: View): Entry[] {
@@ -55,14 +55,14 @@ function blockEntries(view: View): Entry[] {
   for (const [, block] of entriesOf(view.contents, "Block")) {
     const cidr = mustCidr(block.cidr);
     const owner = /^(?:host|virtual):(.+)$/.exec(block.affinity ?? "")?.[1];
-    const lent = block.allocations.flatMap((index, ordinal): Entry[] => {
+    const borrowed = block.allocations.flatMap((index, ordinal): Entry[] => {
       const node = index === null ? undefined : block.attributes[index]?.secondary?.["node"];
-      return node === undefined || node === owner ? [] : [{ is: "block", cidr: cidrOf(nth(cidr, ordinal)), node }];
+      return node === undefined || node === owner ? [] : [{ kind: "block", cidr: cidrOf(nth(cidr, ordinal)), node }];
     });
-    // The whole of a block of one address may be lent.
-    const isWhole = lent.some((entry) => compareCidrs(entry.cidr, cidr) === 0);
-    if (owner !== undefined && !isWhole) out.push({ is: "block", cidr, node: owner });
-    out.push(...lent);
+    // If the only address of a block is borrowed, the borrower's route replaces the owner's route.
+    const isFullyBorrowed = borrowed.some((entry) => compareCidrs(entry.cidr, cidr) === 0);
+    if (owner !== undefined && !isFullyBorrowed) out.push({ kind: "block", cidr, node: owner });
+    out.push(...borrowed);
   }
   return out;
 }
@@ -72,15 +72,15 @@ function nth(cidr: Cidr, ordinal: number): Address {
   return { family: cidr.family, words };
 }
 
-/** The address of a node in each family, or "". */
+/** Returns a node's primary address for each IP family, or "" if it has none. */
 export function nodeAddresses(node: NodeResource): { readonly 4: string; readonly 6: string } {
   const { bgp, addresses = [] } = node.spec ?? {};
   if (bgp?.ipv4Address !== undefined || bgp?.ipv6Address !== undefined)
     return { 4: addressOf(bgp.ipv4Address ?? ""), 6: addressOf(bgp.ipv6Address ?? "") };
   const find = (family: 4 | 6): string => {
     for (const type of ["InternalIP", "ExternalIP"])
-      for (const one of addresses)
-        if (one.type === type && one.address.includes(":") === (family === 6)) return addressOf(one.address);
+      for (const entry of addresses)
+        if (entry.type === type && entry.address.includes(":") === (family === 6)) return addressOf(entry.address);
     return "";
   };
   return { 4: find(4), 6: find(6) };
@@ -91,10 +91,10 @@ function nodeEntries(view: View): Entry[] {
   for (const [{ name }, resource] of resourcesOf(view.contents, "Node")) {
     const node = resource as NodeResource;
     const { bgp, addresses = [], wireguard } = node.spec ?? {};
-    const own = nodeAddresses(node);
-    for (const text of [own[4], own[6], ...addresses.map((one) => addressOf(one.address))]) {
+    const primary = nodeAddresses(node);
+    for (const text of [primary[4], primary[6], ...addresses.map((entry) => addressOf(entry.address))]) {
       const address = parseAddress(text);
-      if (address !== undefined) out.push({ is: "host", cidr: cidrOf(address), node: name });
+      if (address !== undefined) out.push({ kind: "host", cidr: cidrOf(address), node: name });
     }
     const tunnels: [RefType, string | undefined][] = [
       ["wireguard", wireguard?.interfaceIPv4Address],
@@ -105,7 +105,7 @@ function nodeEntries(view: View): Entry[] {
     ];
     for (const [type, text = ""] of tunnels) {
       const address = parseAddress(addressOf(text));
-      if (address !== undefined) out.push({ is: "ref", cidr: cidrOf(address), node: name, type });
+      if (address !== undefined) out.push({ kind: "ref", cidr: cidrOf(address), node: name, type });
     }
   }
   return out;
@@ -116,7 +116,7 @@ function workloadEntries(view: View): Entry[] {
     .filter(([key]) => view.config.routeSource === "WorkloadIPs" || isLocal(view, key.hostname))
     .flatMap(([key, { ipv4_nets, ipv6_nets }]) =>
       [...ipv4_nets, ...ipv6_nets].map(
-        (net): Entry => ({ is: "ref", cidr: mustCidr(net), node: key.hostname, type: "workload" }),
+        (net): Entry => ({ kind: "ref", cidr: mustCidr(net), node: key.hostname, type: "workload" }),
       ),
     );
 }
@@ -125,12 +125,12 @@ function routeOf(view: View, cidr: Cidr, entries: readonly Entry[]): RouteUpdate
   const path = entries
     .filter((entry) => containsCidr(entry.cidr, cidr))
     .sort((a, b) => a.cidr.prefixLength - b.cidr.prefixLength || rank(a) - rank(b));
-  const here = path.filter((entry) => compareCidrs(entry.cidr, cidr) === 0);
-  const pools = path.filter((entry) => entry.is === "pool").map(({ pool }) => pool);
-  const blocks = path.filter((entry) => entry.is === "block");
-  const hosts = here.filter((entry) => entry.is === "host").sort((a, b) => compare(a.node, b.node));
-  const refs = here
-    .filter((entry) => entry.is === "ref")
+  const exact = path.filter((entry) => compareCidrs(entry.cidr, cidr) === 0);
+  const pools = path.filter((entry) => entry.kind === "pool").map(({ pool }) => pool);
+  const blocks = path.filter((entry) => entry.kind === "block");
+  const hosts = exact.filter((entry) => entry.kind === "host").sort((a, b) => compare(a.node, b.node));
+  const refs = exact
+    .filter((entry) => entry.kind === "ref")
     .sort((a, b) => compare(a.node, b.node) || REF_TYPES.indexOf(a.type) - REF_TYPES.indexOf(b.type));
   const [ref] = refs;
   const owner = ref?.node ?? hosts[0]?.node ?? blocks.at(-1)?.node ?? "";
@@ -139,10 +139,10 @@ function routeOf(view: View, cidr: Cidr, entries: readonly Entry[]): RouteUpdate
   if (hosts[0] !== undefined) types.add(`${side(hosts[0].node)}_HOST`);
   if (ref !== undefined) types.add(`${side(ref.node)}_${ref.type === "workload" ? "WORKLOAD" : "TUNNEL"}`);
   const isTunnel = refs.some(({ node, type }) => node === ref?.node && type !== "workload");
-  if (hosts.length === 0 && (here.some((entry) => entry.is === "block") || !isTunnel))
+  if (hosts.length === 0 && (exact.some((entry) => entry.kind === "block") || !isTunnel))
     for (const block of blocks) types.add(`${side(block.node)}_WORKLOAD`);
   const nodeIp = addressOfNode(view, owner, cidr.family);
-  const hasTunnel = (type: RefType): boolean => refs.some((one) => one.node === ref?.node && one.type === type);
+  const hasTunnel = (type: RefType): boolean => refs.some((entry) => entry.node === ref?.node && entry.type === type);
   return {
     msg: "RouteUpdate",
     dst: formatCidr(cidr),
@@ -150,7 +150,7 @@ function routeOf(view: View, cidr: Cidr, entries: readonly Entry[]): RouteUpdate
     ip_pool_type: pools.map(poolType).findLast((type) => type !== "NONE") ?? "NONE",
     dst_node_name: owner,
     dst_node_ip: nodeIp,
-    same_subnet: pools.some(isCrossSubnet) && isInOwnSubnet(view, nodeIp),
+    same_subnet: pools.some(isCrossSubnet) && isInLocalSubnet(view, nodeIp),
     nat_outgoing: pools.some((pool) => pool.masquerade),
     local_workload: ref?.type === "workload" && side(ref.node) === "LOCAL",
     tunnel_type: { ipip: hasTunnel("ipip"), vxlan: hasTunnel("vxlan"), wireguard: hasTunnel("wireguard") },
@@ -160,7 +160,7 @@ function routeOf(view: View, cidr: Cidr, entries: readonly Entry[]): RouteUpdate
 }
 
 function rank(entry: Entry): number {
-  return ["pool", "block", "host", "ref"].indexOf(entry.is);
+  return ["pool", "block", "host", "ref"].indexOf(entry.kind);
 }
 
 function compare(a: string, b: string): number {
@@ -182,18 +182,18 @@ function isCrossSubnet(pool: IPPool): boolean {
   return pool.vxlan_mode === "cross-subnet" || pool.ipip_mode === "cross-subnet";
 }
 
-function isInOwnSubnet(view: View, nodeIp: string): boolean {
-  const own = resourcesOf(view.contents, "Node").find(([key]) => key.name === view.hostname)?.[1] as
+function isInLocalSubnet(view: View, nodeIp: string): boolean {
+  const localNode = resourcesOf(view.contents, "Node").find(([key]) => key.name === view.hostname)?.[1] as
     | NodeResource
     | undefined;
   const address = parseAddress(nodeIp);
   if (address === undefined) return false;
-  return [own?.spec?.bgp?.ipv4Address, own?.spec?.bgp?.ipv6Address]
+  return [localNode?.spec?.bgp?.ipv4Address, localNode?.spec?.bgp?.ipv6Address]
     .filter((text) => text !== undefined)
     .some((text) => containsAddress(mustCidr(text), address));
 }
 
-/** The address of `address/length`, or the address alone. */
+/** Strips the prefix length, if any, from an address. */
 function addressOf(text: string): string {
   return text.split("/")[0] ?? "";
 }

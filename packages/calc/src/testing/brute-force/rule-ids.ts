@@ -3,11 +3,10 @@ import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneState } from "../../state/dataplane-state.ts";
 
 /**
- * The ids that the rules of policies and profiles must have, beside those that they have: of each list a text. What the
- * rules say is compared elsewhere.
+ * Returns the actual and expected rule IDs of every policy and profile. Rule contents are compared separately.
  *
- * An id is the start of h(i) = SHA-224(h(i - 1), felix.Rule of rule i without its id), in base64url; h(0) is SHA-224 of
- * the seed. Policies that are not global ones have their kind and namespace in the seed.
+ * The ID of rule i is a base64url prefix of h(i) = SHA-224(h(i - 1) + the encoded felix.Rule without its ID), where
+ * h(0) = SHA-224(seed). The seed includes the policy's kind and namespace, except for a GlobalNetworkPolicy.
  */
 export function ruleIds(state: DataplaneState): { readonly actual: RuleIds; readonly expected: RuleIds } {
   const actual: Record<string, string> = {};
@@ -30,27 +29,27 @@ export function ruleIds(state: DataplaneState): { readonly actual: RuleIds; read
   return { actual, expected };
 }
 
-/** By seed. */
+/** Comma-separated rule IDs, keyed by the seed of their rule list. */
 export type RuleIds = Readonly<Record<string, string>>;
 
-/** Lists never change: one that was seen has the ids that it had, under the same seed. */
-const known = new WeakMap<readonly DataplaneRule[], { readonly seed: string; readonly ids: readonly string[] }>();
+/** Caches the computed IDs of each rule list, which is safe because the lists are immutable. */
+const idCache = new WeakMap<readonly DataplaneRule[], { readonly seed: string; readonly ids: readonly string[] }>();
 
 function chainOf(seed: string, rules: readonly DataplaneRule[]): readonly string[] {
-  const old = known.get(rules);
+  const old = idCache.get(rules);
   if (old?.seed === seed) return old.ids;
   let hash = sha224(seed);
   const ids = rules.map((rule) => {
     hash = sha224(Uint8Array.from([...hash, ...bytesOfRule(rule)]));
     return base64Url(hash).slice(0, 16);
   });
-  known.set(rules, { seed, ids });
+  idCache.set(rules, { seed, ids });
   return ids;
 }
 
-/** What a field of a message may hold: a number, a text, a nested message, or several of one. */
+/** A protobuf field value: a number, string, nested message or repeated value. */
 type Field = number | string | undefined | Message | readonly Field[];
-/** By field number. */
+/** A protobuf message, keyed by field number. */
 type Message = ReadonlyMap<number, Field>;
 
 const PORT_FIELDS: readonly (readonly [keyof DataplaneRule, number])[] = [
@@ -60,7 +59,7 @@ const PORT_FIELDS: readonly (readonly [keyof DataplaneRule, number])[] = [
   ["not_dst_ports", 106],
 ];
 
-/** Fields that hold a text or texts, by their number in felixbackend.proto. */
+/** String and repeated string fields, with their numbers in felixbackend.proto. */
 const TEXT_FIELDS: readonly (readonly [keyof DataplaneRule, number])[] = [
   ["action", 1],
   ["src_net", 4],
@@ -98,7 +97,7 @@ function bytesOfRule(rule: DataplaneRule): number[] {
       ranges?.map(({ first, last }) => message([1, first || undefined], [2, last || undefined])),
     );
   }
-  // The families are 4 and 6, and any is the default, which is not written.
+  // ANY is the default IP version, and proto3 omits default values.
   fields.set(2, rule.ip_version === "ANY" ? undefined : rule.ip_version);
   for (const [number, protocol] of [
     [3, rule.protocol],
@@ -135,11 +134,14 @@ function message(...fields: readonly (readonly [number, Field])[]): Message {
   return new Map(fields);
 }
 
-/** https://protobuf.dev/programming-guides/encoding/: fields by number; a number is type 0, all others type 2. */
+/**
+ * Encodes a message in field order, using wire type 0 for numbers and 2 for other values. See
+ * https://protobuf.dev/programming-guides/encoding/.
+ */
 function bytesOf(fields: Message): number[] {
   return [...fields]
     .sort(([a], [b]) => a - b)
-    .flatMap(([number, field]) => (isList(field) ? field : [field]).flatMap((one) => bytesOfField(number, one)));
+    .flatMap(([number, field]) => (isList(field) ? field : [field]).flatMap((value) => bytesOfField(number, value)));
 }
 
 function isList(field: Field): field is readonly Field[] {

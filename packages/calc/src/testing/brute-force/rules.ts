@@ -2,20 +2,20 @@ import type { Port, Protocol, Rule } from "@bulrush/model";
 import type { DataplaneRule, PortRange, RuleProtocol } from "@bulrush/proto";
 import { type SetSpec, setId } from "./sets.ts";
 
-/** The conditions of one end of a rule, with what its selectors and named ports mean. */
+/** A rule's source or destination conditions, with selectors, named ports and services expressed as IP sets. */
 interface Side {
   readonly nets: readonly string[];
   readonly notNets: readonly string[];
   readonly ports: readonly PortRange[];
   readonly notPorts: readonly PortRange[];
-  /** All must hold. */
+  /** IP sets that must all contain the address. */
   readonly sets: readonly SetSpec[];
-  /** None may hold. */
+  /** IP sets that must not contain the address. */
   readonly notSets: readonly SetSpec[];
-  /** One of these, or of `ports`. */
+  /** Named port IP sets. A packet must match one of these sets or one of the numeric `ports`. */
   readonly namedPorts: readonly SetSpec[];
   readonly notNamedPorts: readonly SetSpec[];
-  /** All must hold. */
+  /** Service IP sets that must all match. */
   readonly services: readonly SetSpec[];
 }
 
@@ -23,7 +23,7 @@ export function sideOf(rule: Rule, side: "src" | "dst"): Side {
   const positive = rule[`${side}_selector`] ?? "";
   const negative = rule[`!${side}_selector`] ?? "";
   let selector = positive;
-  // Both of one side form one set.
+  // A positive and a negated selector are combined into one IP set.
   if (positive !== "" && negative !== "") selector = `(${positive}) && (!(${negative}))`;
   const named = (ports: readonly Port[] | undefined): SetSpec[] =>
     (ports ?? []).filter(isNamed).map((port) => ({
@@ -34,7 +34,7 @@ export function sideOf(rule: Rule, side: "src" | "dst"): Side {
     }));
   const ports = numeric(rule[`${side}_ports`]);
   const namedPorts = named(rule[`${side}_ports`]);
-  // Members of the named ports are picked by the selector already.
+  // Named port sets already contain only the endpoints that match the selector.
   const hasSet = selector !== "" && (namedPorts.length === 0 || ports.length > 0);
   const service = rule[`${side}_service`] ?? "";
   const serviceSpec: SetSpec = {
@@ -43,8 +43,8 @@ export function sideOf(rule: Rule, side: "src" | "dst"): Side {
     withPorts: side === "dst",
   };
   return {
-    nets: listed(rule[`${side}_nets`], rule[`${side}_net`]),
-    notNets: listed(rule[`!${side}_nets`], rule[`!${side}_net`]),
+    nets: combineNets(rule[`${side}_nets`], rule[`${side}_net`]),
+    notNets: combineNets(rule[`!${side}_nets`], rule[`!${side}_net`]),
     ports,
     notPorts: numeric(rule[`!${side}_ports`]),
     sets: hasSet ? [{ kind: "selector", selector }] : [],
@@ -55,7 +55,7 @@ export function sideOf(rule: Rule, side: "src" | "dst"): Side {
   };
 }
 
-/** The sets that a rule needs. */
+/** Returns the IP sets that a rule references. */
 export function setsOf(rule: Rule): SetSpec[] {
   return [sideOf(rule, "src"), sideOf(rule, "dst")].flatMap((side) => [
     ...side.sets,
@@ -66,7 +66,7 @@ export function setsOf(rule: Rule): SetSpec[] {
   ]);
 }
 
-/** A rule as the dataplane must get it, but for its id; empty fields are left out. */
+/** Returns the expected dataplane rule without its ID. Use `plainRule` to remove its empty fields. */
 export function expectedRule(rule: Rule): object {
   const src = sideOf(rule, "src");
   const dst = sideOf(rule, "dst");
@@ -117,7 +117,7 @@ export function actionOf({ action = "" }: Rule): DataplaneRule["action"] {
   return action === "next-tier" ? "pass" : action;
 }
 
-/** The family that a rule says, or that its protocol implies. */
+/** Returns the rule's explicit IP version, or the version that its protocol implies. */
 export function ipVersionOf(rule: Rule): DataplaneRule["ip_version"] {
   if (rule.ip_version !== undefined) return rule.ip_version;
   if (rule.protocol === "icmp") return 4;
@@ -137,14 +137,14 @@ function numeric(ports: readonly Port[] | undefined): PortRange[] {
     });
 }
 
-/** Members of a named port count with this protocol only. */
+/** Returns the protocol used to resolve a rule's named ports. */
 function namedPortProtocol(protocol: Protocol | undefined): string {
   if (protocol === undefined) return "any";
   if (protocol === "udp" || protocol === 17) return "udp";
   return protocol === "sctp" || protocol === 132 ? "sctp" : "tcp";
 }
 
-function listed(nets: readonly string[] | undefined, net: string | undefined): string[] {
+function combineNets(nets: readonly string[] | undefined, net: string | undefined): string[] {
   return [...(nets ?? []), ...(net === undefined || net === "" ? [] : [net])];
 }
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { formatKey, type Update } from "@bulrush/model";
-import { Rig, type KV, update } from "../harness.ts";
+import { GraphHarness, type KV, update } from "../harness.ts";
 import { actualState } from "./actual-state.ts";
 import type { View } from "./contents.ts";
 import { expectedState } from "./expected-state.ts";
@@ -9,20 +9,20 @@ import type { Plain } from "./plain.ts";
 import { ruleIds } from "./rule-ids.ts";
 import type { Sequence } from "./sequence.ts";
 
-/** Called after each flush that ended as expected. */
+/** Called after each flush whose result matches the brute-force model. */
 export type OnFlush = (view: View, expected: Readonly<Record<string, Plain>>) => void;
 
-/** Plays a sequence on a graph; throws at the first flush after which the dataplane has not what the model says. */
+/** Runs a sequence on a graph. Throws at the first flush whose result differs from the brute-force model. */
 export function runSequence(sequence: Sequence, onFlush?: OnFlush): void {
-  const rig = new Rig(sequence.view.hostname, sequence.view.config, parametersOf);
+  const harness = new GraphHarness(sequence.view.hostname, sequence.view.config, parametersOf);
   const contents = new Map<string, KV>();
   let batch: Update[] = [];
   const send = (): void => {
-    rig.graph.onUpdates(batch);
+    harness.graph.onUpdates(batch);
     batch = [];
   };
-  const take = (one: Update): void => {
-    batch.push(one);
+  const enqueue = (next: Update): void => {
+    batch.push(next);
     if (batch.length >= sequence.batch) send();
   };
   let synced = false;
@@ -30,42 +30,42 @@ export function runSequence(sequence: Sequence, onFlush?: OnFlush): void {
   for (const step of sequence.steps) {
     if ("set" in step) {
       contents.set(formatKey(step.set.key), step.set);
-      take(update(step.set.key, step.set.value));
+      enqueue(update(step.set.key, step.set.value));
       continue;
     }
     if ("drop" in step) {
       contents.delete(formatKey(step.drop));
-      take(update(step.drop, undefined));
+      enqueue(update(step.drop, undefined));
       continue;
     }
     send();
     if ("status" in step) {
       if (step.status === "in-sync") {
         synced = true;
-        rig.inSync();
-      } else rig.graph.onStatusUpdated(step.status);
+        harness.inSync();
+      } else harness.graph.onStatusUpdated(step.status);
     } else {
-      rig.flush();
-      const sent = rig.messages.map(({ msg }) => msg);
+      harness.flush();
+      const sent = harness.messages.map(({ msg }) => msg);
       const view: View = { ...sequence.view, contents: new Map(contents) };
       const expected = expectedState(view, synced);
-      const actual = actualState(rig.state, synced);
+      const actual = actualState(harness.state, synced);
       if (JSON.stringify(actual) !== JSON.stringify(expected)) {
         for (const [section, value] of Object.entries(expected)) deepEqual(actual[section], value, section);
         deepEqual(actual, expected);
       }
-      const ids = ruleIds(rig.state);
+      const ids = ruleIds(harness.state);
       deepEqual(ids.actual, ids.expected, "rule ids");
       if (synced) {
         const inSyncs = sent.filter((msg) => msg === "InSync").length;
-        equal(inSyncs, wasReady === undefined ? 1 : 0, "InSync comes once, at the first flush that is in sync");
+        equal(inSyncs, wasReady === undefined ? 1 : 0, "InSync is sent once, on the first flush after in-sync");
         const ready = isReady(view);
-        const saysNotReady = sent.includes("DatastoreNotReady");
-        if (ready || wasReady !== false) equal(saysNotReady, !ready, "DatastoreNotReady");
+        const sentNotReady = sent.includes("DatastoreNotReady");
+        if (ready || wasReady !== false) equal(sentNotReady, !ready, "DatastoreNotReady");
         wasReady = ready;
       }
-      rig.flush();
-      deepEqual(rig.messages, [], "a flush without a change");
+      harness.flush();
+      deepEqual(harness.messages, [], "a flush without changes sends no messages");
       onFlush?.(view, expected);
     }
   }

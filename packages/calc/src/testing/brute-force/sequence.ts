@@ -8,7 +8,7 @@ import {
   randomNode,
   randomPool,
   randomSetting,
-  randomTunnelEnd,
+  randomVtepSetting,
   randomWireguard,
 } from "./random-address-plan.ts";
 import { PROFILES, randomHostEndpoint, randomNetworkSet, randomWorkload } from "./random-endpoint.ts";
@@ -25,7 +25,7 @@ import {
   randomSlice,
 } from "./random-resource.ts";
 
-/** One thing that happens to a graph. Each stands for itself, so that leaving one out leaves a sequence. */
+/** One input to a graph. Steps are independent, so the shrinker can remove any step and keep the sequence valid. */
 export type Step =
   | { readonly set: KV }
   | { readonly drop: Key }
@@ -34,15 +34,15 @@ export type Step =
 
 export interface Sequence {
   readonly steps: readonly Step[];
-  /** How many updates come in one batch at most: fewer before a status or a flush. */
+  /** Maximum number of updates per batch. A status change or flush ends a batch early. */
   readonly batch: number;
   readonly view: Omit<View, "contents">;
 }
 
-type Make = (d: Choices) => KV;
+type KVGenerator = (d: Choices) => KV;
 
-/** What policy is made of, and how often. */
-const POLICY_KINDS: readonly (readonly [number, Make])[] = [
+/** Weighted generators of the resources that affect policy. */
+const POLICY_KINDS: readonly (readonly [number, KVGenerator])[] = [
   [8, randomWorkload],
   [3, randomHostEndpoint],
   [3, randomNetworkSet],
@@ -54,7 +54,7 @@ const POLICY_KINDS: readonly (readonly [number, Make])[] = [
   [3, randomSlice],
 ];
 
-const ALL_KINDS: readonly (readonly [number, Make])[] = [
+const ALL_KINDS: readonly (readonly [number, KVGenerator])[] = [
   ...POLICY_KINDS,
   [1, randomService],
   [3, randomNode],
@@ -62,28 +62,28 @@ const ALL_KINDS: readonly (readonly [number, Make])[] = [
   [2, randomBlock],
   [1, randomWireguard],
   [1, randomSetting],
-  [3, randomTunnelEnd],
+  [3, randomVtepSetting],
   [1, randomBgpPeer],
   [1, randomMigration],
   [1, randomBgpConfig],
   [1, randomFelixConfig],
 ];
 
-function randomKV(d: Choices, kinds: readonly (readonly [number, Make])[]): KV {
-  let at = d.below(kinds.reduce((sum, [weight]) => sum + weight, 0));
-  for (const [weight, make] of kinds) {
-    if (at < weight) return make(d);
-    at -= weight;
+function randomKV(d: Choices, kinds: readonly (readonly [number, KVGenerator])[]): KV {
+  let roll = d.below(kinds.reduce((sum, [weight]) => sum + weight, 0));
+  for (const [weight, generate] of kinds) {
+    if (roll < weight) return generate(d);
+    roll -= weight;
   }
   return randomPolicy(d);
 }
 
 /**
- * Contents of a datastore, for verdicts: what policy is made of, mostly with tiers and profiles that are there, so that
- * not everything ends in the default.
+ * Returns random datastore contents for verdict tests. Most tiers and profiles exist and pass traffic, so that flows do
+ * not all end in the default deny.
  */
 export function randomContents(d: Choices): KV[] {
-  const every = (action: "allow" | "deny"): KV["value"] => ({
+  const uniformRules = (action: "allow" | "deny"): KV["value"] => ({
     inbound_rules: [{ action }],
     outbound_rules: [{ action }],
   });
@@ -92,11 +92,11 @@ export function randomContents(d: Choices): KV[] {
     return { key: { type: "Tier", name }, value: { order: d.below(3), defaultAction } };
   });
   const profiles = PROFILES.filter(() => d.chance(0.7)).map(
-    (name): KV => ({ key: { type: "ProfileRules", name }, value: every(d.chance(0.9) ? "allow" : "deny") }),
+    (name): KV => ({ key: { type: "ProfileRules", name }, value: uniformRules(d.chance(0.9) ? "allow" : "deny") }),
   );
   const policies = Array.from({ length: d.below(8) }, () => randomPolicy(d, focusedRule));
   const others = Array.from({ length: 5 + d.below(20) }, () => randomKV(d, POLICY_KINDS));
-  // Of one key, the last counts.
+  // If a key is repeated, the last value wins.
   return [...others, ...policies, ...tiers, ...profiles];
 }
 
@@ -119,12 +119,12 @@ function randomConfig(d: Choices): CalcGraphConfig {
 }
 
 /**
- * Adds, changes (of one field or more), deletes, repeats and spurious deletes, with flushes and statuses in between;
- * in sync at a random time and flushed at the end.
+ * Returns a random sequence of additions, changes, deletions, duplicate updates, status changes and flushes. The
+ * sequence reaches in-sync at a random step and ends with a flush.
  */
 export function randomSequence(d: Choices): Sequence {
-  const isWhole = d.chance(0.15);
-  const view = isWhole
+  const isAllHosts = d.chance(0.15);
+  const view = isAllHosts
     ? { hostname: "*", config: { ...DEFAULT_CALC_CONFIG, suppressOverlaps: d.chance(0.7) } }
     : { hostname: HOST, config: randomConfig(d) };
   const kinds = d.chance(0.4) ? POLICY_KINDS : ALL_KINDS;
@@ -138,23 +138,23 @@ export function randomSequence(d: Choices): Sequence {
   const syncAt = d.below(length);
   for (let i = 0; i < length; i++) {
     if (i === syncAt) steps.push({ status: "in-sync" });
-    const known = d.chance(0.35) && live.size > 0 ? d.pick([...live.values()]) : undefined;
-    if (known === undefined) {
+    const existing = d.chance(0.35) && live.size > 0 ? d.pick([...live.values()]) : undefined;
+    if (existing === undefined) {
       const kv = randomKV(d, kinds);
-      // A graph of all hosts is on no node that a peer could name.
-      if (!(isWhole && kv.key.type === "Resource" && kv.key.kind === "BGPPeer")) set(kv);
-    } else if (known.key.type === "Policy" && d.chance(0.2)) {
-      // Another kind in the place of this one: all but the kind is the same for the endpoints.
-      live.delete(formatKey(known.key));
-      steps.push({ drop: known.key });
-      set({ key: ofOtherKind(d, known.key), value: known.value });
-    } else if (d.chance(0.5)) set(changed(d, known, kinds));
-    // Equal, and not the same: as it comes from a datastore that tells it again.
-    else if (d.chance(0.2)) set({ key: known.key, value: structuredClone(known.value) });
+      // A graph for all hosts has no local node for a BGPPeer to select.
+      if (!(isAllHosts && kv.key.type === "Resource" && kv.key.kind === "BGPPeer")) set(kv);
+    } else if (existing.key.type === "Policy" && d.chance(0.2)) {
+      // Replace the policy with a copy of another kind, so that only the kind changes in endpoint policy lists.
+      live.delete(formatKey(existing.key));
+      steps.push({ drop: existing.key });
+      set({ key: withOtherKind(d, existing.key), value: existing.value });
+    } else if (d.chance(0.5)) set(mutate(d, existing, kinds));
+    // Resend an equal but distinct object, as a datastore does during a resync.
+    else if (d.chance(0.2)) set({ key: existing.key, value: structuredClone(existing.value) });
     else {
-      live.delete(formatKey(known.key));
-      steps.push({ drop: known.key });
-      if (d.chance(0.2)) steps.push({ drop: known.key });
+      live.delete(formatKey(existing.key));
+      steps.push({ drop: existing.key });
+      if (d.chance(0.2)) steps.push({ drop: existing.key });
     }
     if (d.chance(0.12)) steps.push({ flush: true });
     if (d.chance(0.03)) steps.push({ status: d.pick(i >= syncAt ? ["resync", "in-sync"] : ["resync"]) });
@@ -163,16 +163,16 @@ export function randomSequence(d: Choices): Sequence {
   return { steps, view, batch: d.pick([1, 1, 4]) };
 }
 
-/** The key of a policy of the same name in the same namespace, or without one, of another kind. */
-function ofOtherKind(d: Choices, key: PolicyKey): PolicyKey {
+/** Returns a policy key with the same name and namespace but a different kind. */
+function withOtherKind(d: Choices, key: PolicyKey): PolicyKey {
   const kinds = KINDS.filter(([kind, namespaced]) => kind !== key.kind && namespaced === (key.namespace !== ""));
   return { ...key, kind: d.pick(kinds)[0] };
 }
 
-/** The key with some fields of another value of its type. */
-function changed(d: Choices, kv: KV, kinds: readonly (readonly [number, Make])[]): KV {
-  const type = (one: KV): string => (one.key.type === "Resource" ? one.key.kind : one.key.type);
-  for (let tries = 0; tries < 60; tries++) {
+/** Returns `kv` with some fields replaced by fields of another random value of the same type. */
+function mutate(d: Choices, kv: KV, kinds: readonly (readonly [number, KVGenerator])[]): KV {
+  const type = (entry: KV): string => (entry.key.type === "Resource" ? entry.key.kind : entry.key.type);
+  for (let attempts = 0; attempts < 60; attempts++) {
     const other = randomKV(d, kinds);
     if (type(other) !== type(kv)) continue;
     const { key, value } = kv;
@@ -180,7 +180,7 @@ function changed(d: Choices, kv: KV, kinds: readonly (readonly [number, Make])[]
       if (formatKey(other.key) === formatKey(key)) return other;
       continue;
     }
-    // What belongs to the key, or to another field, stays.
+    // These fields must stay consistent with the key or with each other, so they are not changed.
     const fixed = new Set([
       "cidr",
       "namespace",

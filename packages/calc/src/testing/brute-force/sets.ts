@@ -6,7 +6,7 @@ import { type Contents, resourcesOf, type View } from "./contents.ts";
 import { itemsOf } from "./items.ts";
 import { naiveMatch } from "./naive-selector.ts";
 
-/** What a rule asks of an address (and port), and so which IP set it needs. */
+/** The definition of an IP set in the brute-force model. */
 export type SetSpec =
   | { readonly kind: "selector"; readonly selector: string }
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
@@ -32,10 +32,10 @@ export function setId(spec: SetSpec): string {
   }
 }
 
-/** A set as the dataplane must have it. */
+/** The expected type and members of a dataplane IP set. */
 export interface ExpectedSet {
   readonly type: string;
-  /** Sorted. */
+  /** The members, in sorted order. */
   readonly members: readonly string[];
 }
 
@@ -44,11 +44,11 @@ export function expectedSet(view: View, spec: SetSpec): ExpectedSet {
     case "selector":
       return { type: "NET", members: netMembers(view, netsOf(view.contents, spec.selector)) };
     case "named-port":
-      return { type: "IP_AND_PORT", members: sorted(portMembers(view.contents, spec)) };
+      return { type: "IP_AND_PORT", members: sortedUnique(portMembers(view.contents, spec)) };
     case "service":
       return spec.withPorts
-        ? { type: "IP_AND_PORT", members: sorted(servicePorts(view.contents, spec.service)) }
-        : { type: "NET", members: sorted(serviceNets(view.contents, spec.service)) };
+        ? { type: "IP_AND_PORT", members: sortedUnique(servicePorts(view.contents, spec.service)) }
+        : { type: "NET", members: sortedUnique(serviceNets(view.contents, spec.service)) };
     case "ambient":
       return { type: "IP", members: netMembers(view, netsOf(view.contents, AMBIENT_SELECTOR)) };
   }
@@ -56,12 +56,12 @@ export function expectedSet(view: View, spec: SetSpec): ExpectedSet {
 
 const MODE = "istio.io/dataplane-mode";
 
-/** Pods that are in the mesh: by themselves, or by their namespace unless they say no. */
+/** Selects pods in Istio's ambient mesh: pods that opt in, and pods in an ambient namespace that do not opt out. */
 export const AMBIENT_SELECTOR: string =
   `projectcalico.org/orchestrator == "k8s" && ` +
   `((pcns.${MODE} == "ambient" && ${MODE} != "none") || ${MODE} == "ambient")`;
 
-/** The networks of everything that a selector finds. */
+/** Returns the CIDRs of all endpoints and network sets that match a selector. */
 export function netsOf(contents: Contents, selector: string): Cidr[] {
   return itemsOf(contents)
     .filter((item) => naiveMatch(selector, item.labels))
@@ -69,15 +69,15 @@ export function netsOf(contents: Contents, selector: string): Cidr[] {
 }
 
 function netMembers(view: View, nets: readonly Cidr[]): readonly string[] {
-  const shown = nets.filter(
+  const visible = nets.filter(
     (net) =>
       !view.config.suppressOverlaps ||
       !nets.some((other) => containsCidr(other, net) && compareCidrs(other, net) !== 0),
   );
-  return sorted(shown.map(formatCidr));
+  return sortedUnique(visible.map(formatCidr));
 }
 
-/** `address,protocol:port` for each port of that name on what the selector finds. */
+/** Returns `address,protocol:port` for the named port on each endpoint that matches the selector. */
 export function portMembers(contents: Contents, spec: Extract<SetSpec, { kind: "named-port" }>): string[] {
   return itemsOf(contents)
     .filter((item) => naiveMatch(spec.selector, item.labels))
@@ -104,7 +104,7 @@ function addressesOf(slice: EndpointSliceResource): Cidr[] {
     .map(cidrOf);
 }
 
-/** `address,protocol:port` for each address and numbered port of the service's slices, ready or not. */
+/** Returns `address,protocol:port` for each address and port in a service's EndpointSlices, regardless of readiness. */
 export function servicePorts(contents: Contents, service: string): string[] {
   return slicesOf(contents, service).flatMap((slice) =>
     addressesOf(slice).flatMap((address) =>
@@ -119,7 +119,6 @@ export function serviceNets(contents: Contents, service: string): string[] {
   return slicesOf(contents, service).flatMap((slice) => addressesOf(slice).map(formatCidr));
 }
 
-/** Sorted, each once. */
-function sorted(members: readonly string[]): string[] {
+function sortedUnique(members: readonly string[]): string[] {
   return [...new Set(members)].sort();
 }

@@ -9,20 +9,20 @@ import { shrink } from "./shrink.ts";
 const policyOf = (step: Step): Policy | undefined =>
   "set" in step && step.set.key.type === "Policy" ? (step.set.value as Policy) : undefined;
 
-/** Stands for a bug: an enforced policy with a rule that logs, and a flush at some time after it. */
+/** Simulates a bug that is triggered by a policy with an inbound Log rule, followed by a flush. */
 function fails({ steps }: Sequence): boolean {
-  const at = steps.findIndex((step) => policyOf(step)?.inbound_rules.some(({ action }) => action === "log"));
-  return at >= 0 && steps.slice(at).some((step) => "flush" in step);
+  const index = steps.findIndex((step) => policyOf(step)?.inbound_rules.some(({ action }) => action === "log"));
+  return index >= 0 && steps.slice(index).some((step) => "flush" in step);
 }
 
-test("shrink() leaves only what makes a sequence fail", () => {
+test("shrink() keeps only the steps and fields that cause the failure", () => {
   let seed = 1;
   let sequence = randomSequence(new Choices(seededRandom(seed)));
   while (!fails(sequence)) sequence = randomSequence(new Choices(seededRandom(++seed)));
-  const small = shrink(sequence, fails);
+  const shrunk = shrink(sequence, fails);
   assert.ok(sequence.steps.length > 5);
-  assert.equal(small.steps.length, 2);
-  const [first, last] = small.steps;
+  assert.equal(shrunk.steps.length, 2);
+  const [first, last] = shrunk.steps;
   const policy = first && policyOf(first);
   assert.deepEqual(policy?.inbound_rules, [{ action: "log" }]);
   assert.deepEqual(policy.outbound_rules, []);
@@ -30,13 +30,13 @@ test("shrink() leaves only what makes a sequence fail", () => {
   assert.deepEqual(last, { flush: true });
 });
 
-test("shrink() ends when its tries are spent", () => {
-  let tries = 0;
+test("shrink() stops when its attempt budget is exhausted", () => {
+  let attempts = 0;
   const sequence = randomSequence(new Choices(seededRandom(1)));
-  const never = (): boolean => {
-    tries++;
+  const neverFails = (): boolean => {
+    attempts++;
     return false;
   };
-  assert.equal(shrink(sequence, never, 7), sequence);
-  assert.equal(tries, 7);
+  assert.equal(shrink(sequence, neverFails, 7), sequence);
+  assert.equal(attempts, 7);
 });

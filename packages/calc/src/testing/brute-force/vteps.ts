@@ -4,8 +4,8 @@ import { entriesOf, resourcesOf, type View } from "./contents.ts";
 import { nodeAddresses } from "./routes.ts";
 
 /**
- * The VXLAN tunnel ends of all nodes: a family counts when the node has both an address and a tunnel address in it. The
- * address is the one that routes go to, so that a node without a BGP spec has a tunnel too.
+ * Returns the expected VTEP of each node. An IP family is included if the node has both a primary address and a tunnel
+ * address for it. The primary address is chosen as for routes, so a node does not need a BGP spec.
  */
 export function expectedVteps(view: View): Record<string, unknown> {
   if (!view.config.vxlanEnabled && !view.config.vxlanEnabledV6) return {};

@@ -5,7 +5,7 @@ import type { LintContext } from "../context.ts";
 import { type Direction, DIRECTIONS, type PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
-/** What locks people, or the agents themselves, out of hosts. */
+/** Warns about host endpoint configurations that can lock out operators or agents. */
 export function* hostWarnings({ resources, policies }: LintContext): Iterable<Warning> {
   const endpoints = resources.filter(({ resource }) => resource.kind === "HostEndpoint");
   if (endpoints.length === 0) return;
@@ -13,45 +13,50 @@ export function* hostWarnings({ resources, policies }: LintContext): Iterable<Wa
   for (const entry of resources) if (entry.resource.kind === "FelixConfiguration") yield* failsafeWarnings(entry);
 }
 
-/** A host endpoint denies what no policy and no profile of its own lets go, in either direction. */
+/** Warns if a host endpoint has no profile and no policy for a direction, which denies that direction by default. */
 function* closedWarnings(entry: ManifestResource, policies: readonly PolicyView[]): Iterable<Warning> {
   const { spec, metadata } = entry.resource;
   const profiles = isObject(spec) ? spec["profiles"] : undefined;
   if (Array.isArray(profiles) && profiles.length > 0) return;
   const labels = new Map(Object.entries(metadata.labels ?? {}));
-  const own = policies.filter(({ isStaged, key, v1 }) => {
+  const selectingPolicies = policies.filter(({ isStaged, key, v1 }) => {
     const parsed = tryParseSelector(v1.selector);
     return !isStaged && key.namespace === "" && parsed.ok && parsed.selector.evaluate(labels);
   });
-  const closed = DIRECTIONS.filter((direction) => !own.some((policy) => judges(policy, direction)));
+  const closed = DIRECTIONS.filter(
+    (direction) => !selectingPolicies.some((policy) => coversDirection(policy, direction)),
+  );
   if (closed.length === 0) return;
-  const what = closed.length === 2 ? "traffic" : closed[0];
-  const message = `No policy here judges its ${what}, and it has no profile: all ${what} of the host itself there is denied, but for the failsafe ports`;
+  const traffic = closed.length === 2 ? "traffic" : closed[0];
+  const message = `This host endpoint has no profile and no policy for its ${traffic}, so all host ${traffic} on the interface is denied except on failsafe ports`;
   yield { code: "closed-host-endpoint", entry, path: ["spec"], message };
 }
 
-function judges({ v1 }: PolicyView, direction: Direction): boolean {
+function coversDirection({ v1 }: PolicyView, direction: Direction): boolean {
   const types = v1.types ?? [];
   return types.length === 0 || types.includes(direction);
 }
 
-/** What an agent needs to be mended: people by SSH, and itself its Typha. */
-const NEEDED = [
-  { name: "failsafeInboundHostPorts", port: 22, loss: "a policy can shut out SSH (TCP 22)" },
+/** Failsafe ports needed to recover from a bad policy: SSH for operators and Typha for agents. */
+const RECOVERY_PORTS = [
+  { name: "failsafeInboundHostPorts", port: 22, risk: "a policy can block SSH (TCP 22)" },
   {
     name: "failsafeOutboundHostPorts",
     port: 5473,
-    loss: "a policy can cut agents off from Typha (TCP 5473), and with that from its own correction",
+    risk: "a policy can cut agents off from Typha (TCP 5473), so that they cannot receive a fix",
   },
 ] as const;
 
 function* failsafeWarnings(entry: ManifestResource): Iterable<Warning> {
   const { spec } = entry.resource;
-  for (const { name, port, loss } of NEEDED) {
+  for (const { name, port, risk } of RECOVERY_PORTS) {
     const list = isObject(spec) ? spec[name] : undefined;
-    if (!Array.isArray(list) || list.some((one) => isObject(one) && isTcp(one["protocol"]) && one["port"] === port))
+    if (
+      !Array.isArray(list) ||
+      list.some((failsafe) => isObject(failsafe) && isTcp(failsafe["protocol"]) && failsafe["port"] === port)
+    )
       continue;
-    yield { code: "failsafe-port-missing", entry, path: ["spec", name], message: `With host endpoints, ${loss}` };
+    yield { code: "failsafe-port-missing", entry, path: ["spec", name], message: `With host endpoints, ${risk}` };
   }
 }
 

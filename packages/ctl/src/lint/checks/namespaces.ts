@@ -3,36 +3,36 @@ import type { LintContext } from "../context.ts";
 import type { PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
-/** Every cluster has them, though no manifest says so. */
-const EVERYWHERE: readonly string[] = ["default", "kube-system", "kube-public", "kube-node-lease"];
+/** Namespaces that exist in every cluster without a manifest. */
+const BUILT_IN_NAMESPACES: readonly string[] = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
-/** Policies in namespaces that are not there. */
+/** Warns about policies in namespaces that the manifests do not define. */
 export function* namespaceWarnings(context: LintContext): Iterable<Warning> {
   const known = knownNamespaces(context);
-  for (const { entry, key } of strayPolicies(context)) {
-    const near = nearestName(key.namespace, known);
-    const hint = near === undefined ? "" : `; is "${near}" meant?`;
-    const message = `There is no namespace "${key.namespace}" here: the policy is for nobody${hint}`;
+  for (const { entry, key } of orphanedPolicies(context)) {
+    const suggestion = nearestName(key.namespace, known);
+    const hint = suggestion === undefined ? "" : `; did you mean "${suggestion}"?`;
+    const message = `Namespace "${key.namespace}" is not in the manifests, so the policy applies to no endpoints${hint}`;
     yield { code: "missing-namespace", entry, path: ["metadata", "namespace"], message };
   }
 }
 
-/** The policies whose namespace is not there; none where the manifests have no namespaces, or no pods. */
-export function strayPolicies(context: LintContext): readonly PolicyView[] {
-  const { policies, population, resources } = context;
-  if (!population.hasEndpoints || !resources.some(({ resource }) => resource.kind === "Namespace")) return [];
+/** Returns the policies in undefined namespaces. Returns none if the manifests have no Namespaces or no endpoints. */
+export function orphanedPolicies(context: LintContext): readonly PolicyView[] {
+  const { policies, inventory, resources } = context;
+  if (!inventory.hasEndpoints || !resources.some(({ resource }) => resource.kind === "Namespace")) return [];
   const known = knownNamespaces(context);
   return policies.filter(({ key }) => key.namespace !== "" && !known.has(key.namespace));
 }
 
-/** What is named by a Namespace, or holds something other than policy. */
+/** Returns the namespaces that are built in, defined by a Namespace, or used by a non-policy resource. */
 function knownNamespaces({ resources, policies }: LintContext): ReadonlySet<string> {
-  const known = new Set(EVERYWHERE);
-  const own = new Set(policies.map(({ entry }) => entry));
+  const known = new Set(BUILT_IN_NAMESPACES);
+  const policyEntries = new Set(policies.map(({ entry }) => entry));
   for (const entry of resources) {
     const { kind, metadata } = entry.resource;
     if (kind === "Namespace") known.add(metadata.name);
-    else if (metadata.namespace !== undefined && !own.has(entry)) known.add(metadata.namespace);
+    else if (metadata.namespace !== undefined && !policyEntries.has(entry)) known.add(metadata.namespace);
   }
   return known;
 }

@@ -4,29 +4,29 @@ import type { ManifestResource } from "@bulrush/convert";
 import type { LintContext } from "../context.ts";
 import type { Warning } from "../warning.ts";
 
-/** A network where it was written. */
-interface Written {
+/** A CIDR string and its field path in the manifest. */
+interface CidrField {
   readonly path: FieldPath;
   readonly text: string;
 }
 
-/** Networks that are surely meant otherwise. */
+/** Warns about CIDRs with host bits, mistyped match-all CIDRs and ineffective exclusions. */
 export function* networkWarnings({ resources }: LintContext): Iterable<Warning> {
   for (const entry of resources) {
     for (const { path, text } of networksOf(entry.resource.spec)) {
       const cidr = parseCidr(text);
       if (cidr === undefined) continue;
-      if (!isMasked(cidr)) yield unmasked(entry, path, text, cidr);
-      else if (isOddZero(cidr)) yield oddZero(entry, path, text);
+      if (!isMasked(cidr)) yield unmaskedWarning(entry, path, text, cidr);
+      else if (isSuspiciousZeroCidr(cidr)) yield zeroAddressWarning(entry, path, text);
     }
     yield* exceptWarnings(entry);
   }
 }
 
-/** Fields that hold networks, in whatever kind and depth. */
+/** Names of the fields that contain CIDRs, in any kind and at any depth. */
 const NETWORK_FIELDS: ReadonlySet<string> = new Set(["nets", "notNets", "networks", "except", "cidr", "reservedCIDRs"]);
 
-function* networksOf(value: unknown, path: FieldPath = ["spec"], depth = 0): Iterable<Written> {
+function* networksOf(value: unknown, path: FieldPath = ["spec"], depth = 0): Iterable<CidrField> {
   if (depth > MAX_DEPTH) return;
   if (Array.isArray(value)) {
     for (const [i, item] of value.entries()) yield* networksOf(item, [...path, i], depth + 1);
@@ -34,36 +34,36 @@ function* networksOf(value: unknown, path: FieldPath = ["spec"], depth = 0): Ite
   }
   if (!isObject(value)) return;
   for (const [name, child] of Object.entries(value)) {
-    const at = [...path, name];
-    if (!NETWORK_FIELDS.has(name)) yield* networksOf(child, at, depth + 1);
-    else if (typeof child === "string") yield { path: at, text: child };
+    const childPath = [...path, name];
+    if (!NETWORK_FIELDS.has(name)) yield* networksOf(child, childPath, depth + 1);
+    else if (typeof child === "string") yield { path: childPath, text: child };
     else if (Array.isArray(child))
-      for (const [i, text] of child.entries()) if (typeof text === "string") yield { path: [...at, i], text };
+      for (const [i, text] of child.entries()) if (typeof text === "string") yield { path: [...childPath, i], text };
   }
 }
 
-/** No kind nests networks deeper. */
+/** Maximum depth to search for CIDR fields. No resource kind nests them deeper. */
 const MAX_DEPTH = 8;
 
-function unmasked(entry: ManifestResource, path: FieldPath, text: string, cidr: Cidr): Warning {
-  const whole = formatCidr(maskCidr(cidr));
-  const message = `"${text}" has host bits and counts as ${whole}; for the one address leave the length out`;
+function unmaskedWarning(entry: ManifestResource, path: FieldPath, text: string, cidr: Cidr): Warning {
+  const masked = formatCidr(maskCidr(cidr));
+  const message = `"${text}" has host bits set and is treated as ${masked}; omit the prefix length to match a single address`;
   return { code: "unmasked-network", entry, path, message };
 }
 
-/** 0.0.0.0/0 is everything, /1 to /8 halves and what is reserved; longer ones are the slip of who meant everything. */
-function isOddZero({ family, words, prefixLength }: Cidr): boolean {
+/** Detects a likely typo for /0, such as 0.0.0.0/24. Prefixes up to /8 are valid splits or reserved ranges. */
+function isSuspiciousZeroCidr({ family, words, prefixLength }: Cidr): boolean {
   if (words.some((word) => word !== 0)) return false;
   return family === 4 ? prefixLength > 8 && prefixLength < 32 : prefixLength > 8 && prefixLength <= 64;
 }
 
-function oddZero(entry: ManifestResource, path: FieldPath, text: string): Warning {
+function zeroAddressWarning(entry: ManifestResource, path: FieldPath, text: string): Warning {
   const all = text.includes(":") ? "::/0" : "0.0.0.0/0";
-  const message = `"${text}" holds next to no address that is used; everything is ${all}`;
+  const message = `"${text}" matches almost no usable addresses; use ${all} to match all addresses`;
   return { code: "zero-address-network", entry, path, message };
 }
 
-/** `notNets` that take nothing out of `nets`. */
+/** Warns about `notNets` entries that do not overlap `nets`. */
 function* exceptWarnings(entry: ManifestResource): Iterable<Warning> {
   const { spec } = entry.resource;
   if (!isObject(spec)) return;
@@ -81,9 +81,9 @@ function* exceptOf(entry: ManifestResource, value: unknown, path: FieldPath): It
   const nets = cidrsOf(value, "nets").map(({ cidr }) => cidr);
   if (nets.length === 0) return;
   for (const { index, text, cidr } of cidrsOf(value, "notNets")) {
-    const touches = nets.some((net) => containsCidr(net, cidr) || containsCidr(cidr, net));
-    if (touches) continue;
-    const message = `"${text}" is in none of the nets, so nothing is taken out of them`;
+    const overlaps = nets.some((net) => containsCidr(net, cidr) || containsCidr(cidr, net));
+    if (overlaps) continue;
+    const message = `"${text}" does not overlap any entry in nets, so it excludes nothing`;
     yield { code: "except-outside", entry, path: [...path, "notNets", index], message };
   }
 }

@@ -9,7 +9,7 @@ interface Pool {
   readonly cidr: Cidr;
 }
 
-/** Pools that share addresses: Calico's API refuses to create the second one. */
+/** Warns about overlapping IP pools, which Calico's API rejects. */
 export function* poolWarnings({ resources }: LintContext): Iterable<Warning> {
   const pools = resources.flatMap((entry): Pool[] => {
     const { kind, spec } = entry.resource;
@@ -17,20 +17,20 @@ export function* poolWarnings({ resources }: LintContext): Iterable<Warning> {
     const cidr = typeof text === "string" ? parseCidr(text) : undefined;
     return cidr === undefined ? [] : [{ entry, cidr: maskCidr(cidr) }];
   });
-  // Of networks that overlap one holds the other: in order, each comes after all that hold it.
-  const around: Pool[] = [];
+  // Overlapping CIDRs are always nested, so sorting puts each pool after all pools that contain it.
+  const enclosing: Pool[] = [];
   for (const pool of pools.sort((a, b) => compareCidrs(a.cidr, b.cidr))) {
-    while (around.length > 0 && !holds(around.at(-1), pool)) around.pop();
-    const outer = around.at(-1);
+    while (enclosing.length > 0 && !containsPool(enclosing.at(-1), pool)) enclosing.pop();
+    const outer = enclosing.at(-1);
     if (outer !== undefined) {
       const { name } = outer.entry.resource.metadata;
-      const message = `It overlaps with IPPool "${name}" (${formatCidr(outer.cidr)}): addresses may be given out twice`;
+      const message = `This pool overlaps IPPool "${name}" (${formatCidr(outer.cidr)}), so addresses may be allocated twice`;
       yield { code: "overlapping-pools", entry: pool.entry, path: ["spec", "cidr"], message };
     }
-    around.push(pool);
+    enclosing.push(pool);
   }
 }
 
-function holds(outer: Pool | undefined, inner: Pool): boolean {
+function containsPool(outer: Pool | undefined, inner: Pool): boolean {
   return outer !== undefined && containsCidr(outer.cidr, inner.cidr);
 }

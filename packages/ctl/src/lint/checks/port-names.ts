@@ -6,44 +6,44 @@ import type { Warning } from "../warning.ts";
 interface NamedPort {
   readonly path: FieldPath;
   readonly name: string;
-  /** Lower case; "" for any. */
+  /** Lowercase protocol name, or "" for any protocol. */
   readonly protocol: string;
 }
 
-/** Port names that no pod or endpoint has. */
-export function* portNameWarnings({ policies, population }: LintContext): Iterable<Warning> {
-  if (!population.hasEndpoints) return;
-  const has = (members: typeof population.members, { name, protocol }: NamedPort): boolean =>
+/** Warns about named ports that no pod or endpoint defines. */
+export function* portNameWarnings({ policies, inventory }: LintContext): Iterable<Warning> {
+  if (!inventory.hasEndpoints) return;
+  const has = (members: typeof inventory.members, { name, protocol }: NamedPort): boolean =>
     members.some(({ ports }) =>
       ports.some((port) => port.name === name && (protocol === "" || port.protocol === protocol)),
     );
   for (const policy of policies) {
     for (const { rules } of policy.directions) {
       for (const port of rules.flatMap((rule) => namedPorts(policy, rule))) {
-        if (has(population.members, port)) continue;
+        if (has(inventory.members, port)) continue;
         const kind = port.protocol === "" ? "" : ` ${port.protocol.toUpperCase()}`;
-        const where = has(population.hostNetwork, port) ? "only pods on their host's network have" : "no pod here has";
-        const message = `The rule matches nothing through it: ${where} a${kind} port named "${port.name}"`;
+        const reason = has(inventory.hostNetwork, port) ? "only host-network pods have" : "no pod in the manifests has";
+        const message = `The named port matches no traffic: ${reason} a${kind} port named "${port.name}"`;
         yield { code: "unknown-port-name", entry: policy.entry, path: port.path, message };
       }
     }
   }
 }
 
-function namedPorts({ key, isCalico }: PolicyView, { path, written }: RuleView): readonly NamedPort[] {
+function namedPorts({ key, isCalico }: PolicyView, { path, original }: RuleView): readonly NamedPort[] {
   if (isCalico) {
-    const protocol = typeof written["protocol"] === "string" ? written["protocol"].toLowerCase() : "";
+    const protocol = typeof original["protocol"] === "string" ? original["protocol"].toLowerCase() : "";
     return ["source", "destination"].flatMap((side) =>
-      listOf(written[side], "ports").flatMap((port, i) => named([...path, side, "ports", i], port, protocol)),
+      listOf(original[side], "ports").flatMap((port, i) => named([...path, side, "ports", i], port, protocol)),
     );
   }
   if (key.kind === "KubernetesClusterNetworkPolicy") {
-    return listOf(written, "protocols").flatMap((one, i) =>
-      isObject(one) ? named([...path, "protocols", i, "destinationNamedPort"], one["destinationNamedPort"], "") : [],
+    return listOf(original, "protocols").flatMap((item, i) =>
+      isObject(item) ? named([...path, "protocols", i, "destinationNamedPort"], item["destinationNamedPort"], "") : [],
     );
   }
-  return listOf(written, "ports").flatMap((one, i) => {
-    const { port, protocol } = isObject(one) ? one : {};
+  return listOf(original, "ports").flatMap((item, i) => {
+    const { port, protocol } = isObject(item) ? item : {};
     return named([...path, "ports", i, "port"], port, typeof protocol === "string" ? protocol.toLowerCase() : "tcp");
   });
 }

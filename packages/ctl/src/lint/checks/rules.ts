@@ -3,27 +3,27 @@ import type { LintContext } from "../context.ts";
 import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
-/** What can be seen in one policy by itself: types beside rules, rules that only log, rules after the last word. */
-export function* ruleWarnings({ policies, population }: LintContext): Iterable<Warning> {
+/** Warns about mistakes within a policy: types that do not match the rules, log-only rules and unreachable rules. */
+export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Warning> {
   for (const policy of policies) {
     const { entry, directions, v1 } = policy;
     const hasRules = directions.some(({ rules }) => rules.length > 0);
-    const endsInDeny = (population.tiers.get(v1.tier)?.defaultAction ?? "Deny") === "Deny";
+    const endsInDeny = (inventory.tiers.get(v1.tier)?.defaultAction ?? "Deny") === "Deny";
     for (const view of directions) {
-      const { direction, isTyped, rules } = view;
-      if (!isTyped && rules.length > 0) {
-        const message = `These rules do nothing: ${typeOf(view)} is not among the policy's types`;
+      const { direction, isInTypes, rules } = view;
+      if (!isInTypes && rules.length > 0) {
+        const message = `These rules have no effect: ${typeOf(view)} is not among the policy's types`;
         yield { code: "rules-without-type", entry, path: ["spec", direction], message };
         continue;
       }
       // A policy without any rule is the well-known way to deny everything.
-      if (isTyped && rules.length === 0 && hasRules && deniesWithoutRules(policy, endsInDeny)) {
-        const message = `${typeOf(view)} is among the types and has no rules: all ${direction} of what the policy selects is denied`;
+      if (isInTypes && rules.length === 0 && hasRules && deniesWithoutRules(policy, endsInDeny)) {
+        const message = `${typeOf(view)} is in the policy's types but has no rules, so all ${direction} of the selected endpoints is denied`;
         yield { code: "type-without-rules", entry, path: typesField(policy), message };
       }
-      if (!isTyped) continue;
+      if (!isInTypes) continue;
       yield* logWarnings(policy, view, endsInDeny);
-      yield* unreachable(policy, view);
+      yield* unreachableWarnings(policy, view);
     }
   }
 }
@@ -36,7 +36,10 @@ function typesField({ isCalico }: PolicyView): FieldPath {
   return isCalico ? ["spec", "types"] : ["spec", "policyTypes"];
 }
 
-/** A ClusterNetworkPolicy has a type only where it has rules; a tier that passes at its end denies nothing. */
+/**
+ * Returns whether an explicit policy type without rules denies traffic. This is never true for a ClusterNetworkPolicy,
+ * whose types follow from its rules, or in a tier whose default action is Pass.
+ */
 function deniesWithoutRules({ key, spec, isCalico }: PolicyView, endsInDeny: boolean): boolean {
   if (key.kind === "KubernetesClusterNetworkPolicy" || !endsInDeny) return false;
   return Array.isArray(spec[isCalico ? "types" : "policyTypes"]);
@@ -50,18 +53,19 @@ function* logWarnings(
   const { direction, rules } = view;
   const actions = rules.flatMap((rule) => rule.v1).map(actionOf);
   if (!isCalico || actions.length === 0 || actions.some((action) => action !== "log")) return;
-  const rest = endsInDeny
-    ? `a Log rule decides nothing, so all ${direction} is denied at the end of the tier "${v1.tier}"`
-    : "a Log rule decides nothing";
-  yield { code: "only-log-rules", entry, path: ["spec", direction], message: `All rules only log: ${rest}` };
+  const consequence = endsInDeny
+    ? `a Log rule does not allow traffic, so all ${direction} is denied at the end of the tier "${v1.tier}"`
+    : "a Log rule does not allow traffic";
+  yield { code: "only-log-rules", entry, path: ["spec", direction], message: `All rules only log: ${consequence}` };
 }
 
-function* unreachable({ entry }: PolicyView, { rules }: DirectionView): Iterable<Warning> {
+function* unreachableWarnings({ entry }: PolicyView, { rules }: DirectionView): Iterable<Warning> {
   const last = rules.findIndex(({ v1 }) => v1.some((rule) => actionOf(rule) !== "log" && isUnconditional(rule)));
   const next = last < 0 ? undefined : rules[last + 1];
   if (next === undefined) return;
-  const more = rules.length - last - 1;
-  const what = more === 1 ? "This rule is" : `This rule and what follows (${more} rules) are`;
-  const message = `${what} never looked at: rule ${last} before it matches everything`;
-  if (isObject(next.written)) yield { code: "unreachable-rule", entry, path: next.path, message };
+  const unreachableCount = rules.length - last - 1;
+  const subject =
+    unreachableCount === 1 ? "This rule is" : `This rule and all later rules (${unreachableCount} rules) are`;
+  const message = `${subject} unreachable because rule ${last} matches all traffic`;
+  if (isObject(next.original)) yield { code: "unreachable-rule", entry, path: next.path, message };
 }

@@ -10,76 +10,83 @@ import {
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
 import type { PolicyView } from "../policy-view.ts";
-import type { Population } from "../population.ts";
+import type { LintInventory } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
-import { strayPolicies } from "./namespaces.ts";
+import { orphanedPolicies } from "./namespaces.ts";
 
-/** Selectors that pick nothing that is there, and those that look at the wrong side. */
+/** Warns about selectors that match nothing or are on the wrong side of a rule. */
 export function* selectorWarnings(context: LintContext): Iterable<Warning> {
-  const { policies, population } = context;
-  const wrongSides = policies.flatMap((policy) => [...ownSideWarnings(policy, population)]);
+  const { policies, inventory } = context;
+  const wrongSides = policies.flatMap((policy) => [...ownSideWarnings(policy, inventory)]);
   yield* wrongSides;
-  if (!population.hasEndpoints) return;
-  // In a namespace that is not there nothing can be picked: that is said once.
-  const stray = new Set(strayPolicies(context));
+  if (!inventory.hasEndpoints) return;
+  // Skip policies in undefined namespaces, which already get a missing-namespace warning.
+  const orphaned = new Set(orphanedPolicies(context));
   for (const policy of policies) {
-    if (stray.has(policy)) continue;
+    if (orphaned.has(policy)) continue;
     const path = selectingField(policy);
     if (path !== undefined)
-      yield* pickWarnings(policy, path, policy.v1.selector, "the policy is for nobody", false, population);
+      yield* emptyMatchWarnings(
+        policy,
+        path,
+        policy.v1.selector,
+        "the policy applies to no endpoints",
+        false,
+        inventory,
+      );
   }
   for (const { policy, path, selector } of peerSelectors(policies)) {
-    if (stray.has(policy)) continue;
+    if (orphaned.has(policy)) continue;
     if (wrongSides.some((warning) => warning.entry === policy.entry && isWithin(path, warning.path))) continue;
-    yield* pickWarnings(policy, path, selector, "the rule matches nothing", true, population);
+    yield* emptyMatchWarnings(policy, path, selector, "the rule matches nothing", true, inventory);
   }
 }
 
-function* pickWarnings(
+function* emptyMatchWarnings(
   { entry, key }: PolicyView,
   path: FieldPath,
   selector: string,
   effect: string,
   withSets: boolean,
-  population: Population,
+  inventory: LintInventory,
 ): Iterable<Warning> {
-  // Labels of namespaces that are not there are not known.
-  if (!population.knowsNamespaces && selector.includes(NAMESPACE_LABEL_PREFIX)) return;
-  const picked = population.pick(selector);
-  if (picked === undefined) return;
-  if ([...picked].some((member) => withSets || population.members[member]?.what !== "set")) return;
-  if (population.pickHostNetwork(selector)) {
-    const message = `It selects only pods on their host's network, which policy does not see: ${effect}`;
+  // Namespace selectors cannot be checked if the manifests lack some Namespaces and their labels.
+  if (!inventory.hasAllNamespaces && selector.includes(NAMESPACE_LABEL_PREFIX)) return;
+  const matched = inventory.select(selector);
+  if (matched === undefined) return;
+  if ([...matched].some((member) => withSets || inventory.members[member]?.kind !== "set")) return;
+  if (inventory.matchesHostNetwork(selector)) {
+    const message = `The selector matches only host-network pods, which are not workload endpoints, so ${effect}`;
     yield { code: "selector-matches-host-network-only", entry, path, message };
   } else {
-    const message = `It selects nothing that is here: ${effect}${elsewhere(selector, key.namespace, withSets, population)}`;
+    const message = `The selector matches nothing in the manifests, so ${effect}${otherNamespacesHint(selector, key.namespace, withSets, inventory)}`;
     yield { code: "selector-matches-nothing", entry, path, message };
   }
 }
 
-/** The namespaces that have what was looked for in the policy's own; "" where there are none. */
-function elsewhere(selector: string, namespace: string, isPeer: boolean, population: Population): string {
+/** Returns a hint that lists the other namespaces in which a selector would match, or "" if there are none. */
+function otherNamespacesHint(selector: string, namespace: string, isPeer: boolean, inventory: LintInventory): string {
   const term = namespaceTerm(namespace);
   if (namespace === "" || !selector.includes(term)) return "";
-  const picked = population.pick(selector.replaceAll(term, `has(${NAMESPACE_LABEL})`)) ?? [];
-  const found = new Set([...picked].flatMap((member) => population.members[member]?.labels.get(NAMESPACE_LABEL) ?? []));
+  const matched = inventory.select(selector.replaceAll(term, `has(${NAMESPACE_LABEL})`)) ?? [];
+  const found = new Set([...matched].flatMap((member) => inventory.members[member]?.labels.get(NAMESPACE_LABEL) ?? []));
   if (found.size === 0) return "";
   const names = [...found]
     .sort()
-    .slice(0, MAX_NAMED)
+    .slice(0, MAX_LISTED_NAMESPACES)
     .map((name) => `"${name}"`)
     .join(", ");
-  const more = found.size > MAX_NAMED ? ` and ${found.size - MAX_NAMED} more` : "";
-  const rule = isPeer ? ", and a peer without a namespace selector of its own means the policy's namespace" : "";
-  return `; what it looks for is in ${names}${more}${rule}`;
+  const more = found.size > MAX_LISTED_NAMESPACES ? ` and ${found.size - MAX_LISTED_NAMESPACES} more` : "";
+  const rule = isPeer ? ", but a peer without a namespace selector is limited to the policy's namespace" : "";
+  return `; it would match in ${names}${more}${rule}`;
 }
 
-const MAX_NAMED = 3;
+const MAX_LISTED_NAMESPACES = 3;
 
-/** The field that narrows what a policy is for; undefined if it is for everything in its place. */
+/** Returns the path of the field that selects a policy's endpoints, or undefined if the policy selects all in scope. */
 function selectingField({ spec, key, isCalico }: PolicyView): FieldPath | undefined {
   if (isCalico) {
-    const name = ["selector", "namespaceSelector", "serviceAccountSelector"].find((one) => isSaid(spec[one]));
+    const name = ["selector", "namespaceSelector", "serviceAccountSelector"].find((field) => isSet(spec[field]));
     return name === undefined ? undefined : ["spec", name];
   }
   if (key.kind === "KubernetesClusterNetworkPolicy") return ["spec", "subject"];
@@ -88,28 +95,28 @@ function selectingField({ spec, key, isCalico }: PolicyView): FieldPath | undefi
     : undefined;
 }
 
-const SELECTING = ["selector", "namespaceSelector", "serviceAccounts"];
-const ENTITY = [...SELECTING, "notSelector", "nets", "notNets", "ports", "notPorts", "services"];
+const SELECTOR_FIELDS = ["selector", "namespaceSelector", "serviceAccounts"];
+const ENTITY_FIELDS = [...SELECTOR_FIELDS, "notSelector", "nets", "notNets", "ports", "notPorts", "services"];
 
 /**
- * In an ingress rule `destination` is what the policy selects anyway. One that selects there, says nothing of the
- * source, and picks none of the policy's own endpoints was meant for the client.
+ * Warns about a selector on the wrong side of a rule. For example, an ingress rule with no source, whose destination
+ * selector matches none of the policy's endpoints, was probably intended to select the client.
  */
-function* ownSideWarnings(policy: PolicyView, population: Population): Iterable<Warning> {
+function* ownSideWarnings(policy: PolicyView, inventory: LintInventory): Iterable<Warning> {
   if (!policy.isCalico) return;
-  const mine = population.hasEndpoints ? population.pick(policy.v1.selector) : undefined;
+  const selected = inventory.hasEndpoints ? inventory.select(policy.v1.selector) : undefined;
   for (const { direction, rules } of policy.directions) {
-    const [own, far] =
+    const [localSide, peerSide] =
       direction === "ingress" ? (["destination", "source"] as const) : (["source", "destination"] as const);
-    for (const { path, written, v1 } of rules) {
-      const name = SELECTING.find((one) => isSaid(sideOf(written, own)[one]));
-      if (name === undefined || ENTITY.some((one) => isSaid(sideOf(written, far)[one]))) continue;
+    for (const { path, original, v1 } of rules) {
+      const name = SELECTOR_FIELDS.find((field) => isSet(sideOf(original, localSide)[field]));
+      if (name === undefined || ENTITY_FIELDS.some((field) => isSet(sideOf(original, peerSide)[field]))) continue;
       const selector = (direction === "ingress" ? v1[0]?.dst_selector : v1[0]?.src_selector) ?? "";
-      const picked = population.pick(selector);
-      if (mine !== undefined && picked !== undefined && [...mine].some((member) => picked.has(member))) continue;
-      const whose = direction === "ingress" ? "who connects" : "where the connection goes";
-      const message = `In an ${direction} rule ${own} is the policy's own side, and nothing is said of ${whose}; ${far}.${name} is meant`;
-      yield { code: "selector-on-own-side", entry: policy.entry, path: [...path, own, name], message };
+      const matched = inventory.select(selector);
+      if (selected !== undefined && matched !== undefined && [...selected].some((member) => matched.has(member)))
+        continue;
+      const message = `In an ${direction} rule, ${localSide} refers to the policy's own endpoints, and ${peerSide} is not set; did you mean ${peerSide}.${name}?`;
+      yield { code: "selector-on-own-side", entry: policy.entry, path: [...path, localSide, name], message };
     }
   }
 }
@@ -119,6 +126,6 @@ function sideOf(rule: JsonObject, side: string): JsonObject {
   return isObject(entity) ? entity : {};
 }
 
-function isSaid(value: unknown): boolean {
+function isSet(value: unknown): boolean {
   return value !== undefined && value !== null && value !== "" && !(Array.isArray(value) && value.length === 0);
 }

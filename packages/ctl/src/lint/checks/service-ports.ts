@@ -6,7 +6,7 @@ import { peerSelectors } from "../peer-selectors.ts";
 import type { PolicyView, RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
 
-/** Rules with the port of a Service whose pods listen on another one: policy sees what a packet has after the Service. */
+/** Warns about rules that use a Service's port instead of its targetPort. Policy is evaluated after Service DNAT. */
 export function* servicePortWarnings({ policies, resources }: LintContext): Iterable<Warning> {
   const pods = resources.filter(({ resource }) => resource.kind === "Pod" && resource.apiVersion === "v1").map(podOf);
   const translations = Map.groupBy(
@@ -19,22 +19,22 @@ export function* servicePortWarnings({ policies, resources }: LintContext): Iter
   for (const policy of policies) {
     for (const { direction, rules } of policy.directions) {
       for (const rule of rules) {
-        for (const { path, port } of numbersOf(policy, rule)) {
+        for (const { path, port } of numericPorts(policy, rule)) {
           const candidates = translations.get(port);
           if (candidates === undefined) continue;
           const selectors =
             direction === "ingress"
               ? [policy.v1.selector]
-              : (peers.get(policy) ?? []).flatMap((one) =>
-                  one.direction === direction && isWithin(one.path, rule.path) ? [one.selector] : [],
+              : (peers.get(policy) ?? []).flatMap((peer) =>
+                  peer.direction === direction && isWithin(peer.path, rule.path) ? [peer.selector] : [],
                 );
           const targets = new Set(
-            selectors.flatMap((selector) => [...(index.pick(selector) ?? [])]).map((i) => pods[i]),
+            selectors.flatMap((selector) => [...(index.select(selector) ?? [])]).map((i) => pods[i]),
           );
           if ([...targets].some((pod) => pod?.ports.includes(port))) continue;
-          const found = candidates.find((one) => one.pods.some((pod) => targets.has(pod)));
+          const found = candidates.find((candidate) => candidate.pods.some((pod) => targets.has(pod)));
           if (found === undefined) continue;
-          const message = `${port} is a port of the Service ${found.name}, whose pods listen on ${found.targetPort}: policy sees the port of the pod`;
+          const message = `${port} is a port of the Service ${found.name}, whose pods listen on ${found.targetPort}; use the pod's port, because policy applies after DNAT`;
           yield { code: "service-port", entry: policy.entry, path, message };
         }
       }
@@ -42,7 +42,7 @@ export function* servicePortWarnings({ policies, resources }: LintContext): Iter
   }
 }
 
-/** Labels of namespaces and service accounts are left out: what asks for those is not judged. */
+/** A pod's labels and ports. Namespace and service account labels are omitted, so selectors on them are not checked. */
 interface Pod {
   readonly namespace: string;
   readonly labels: ReadonlyMap<string, string>;
@@ -50,7 +50,7 @@ interface Pod {
   readonly byName: ReadonlyMap<string, number>;
 }
 
-/** One port of a Service that is another one at its pods. */
+/** A Service port that maps to a different target port on its pods. */
 interface Translation {
   readonly name: string;
   readonly port: number;
@@ -81,31 +81,31 @@ function translationsOf({ resource }: ManifestResource, pods: readonly Pod[]): r
   const selector = isObject(spec) ? spec["selector"] : undefined;
   if (kind !== "Service" || !isObject(selector) || Object.keys(selector).length === 0) return [];
   const { name, namespace = "default" } = metadata;
-  const own = pods.filter(
+  const selectedPods = pods.filter(
     (pod) =>
       pod.namespace === namespace &&
       Object.entries(selector).every(([label, value]) => pod.labels.get(label) === value),
   );
-  return listOf(spec, "ports").flatMap((one) => {
-    const { port, targetPort } = isObject(one) ? one : {};
-    const target = typeof targetPort === "string" ? own[0]?.byName.get(targetPort) : targetPort;
+  return listOf(spec, "ports").flatMap((item) => {
+    const { port, targetPort } = isObject(item) ? item : {};
+    const target = typeof targetPort === "string" ? selectedPods[0]?.byName.get(targetPort) : targetPort;
     if (typeof port !== "number" || typeof target !== "number" || target === port) return [];
-    return [{ name: `${namespace}/${name}`, port, targetPort: target, pods: own }];
+    return [{ name: `${namespace}/${name}`, port, targetPort: target, pods: selectedPods }];
   });
 }
 
-/** Ports that a rule lets go by number; ranges are meant as they are. */
-function numbersOf(
+/** Returns a rule's single numeric destination ports. Port ranges are assumed to be intentional and are skipped. */
+function numericPorts(
   { key, isCalico }: PolicyView,
-  { path, written }: RuleView,
+  { path, original }: RuleView,
 ): readonly { path: FieldPath; port: number }[] {
   if (key.kind === "KubernetesClusterNetworkPolicy") return [];
-  const at = isCalico ? [...path, "destination", "ports"] : [...path, "ports"];
-  const ports = isCalico ? listOf(written["destination"], "ports") : listOf(written, "ports");
-  return ports.flatMap((one, i) => {
-    if (isCalico) return typeof one === "number" ? [{ path: [...at, i], port: one }] : [];
-    const { port, endPort } = isObject(one) ? one : {};
-    return typeof port === "number" && endPort === undefined ? [{ path: [...at, i, "port"], port }] : [];
+  const portsPath = isCalico ? [...path, "destination", "ports"] : [...path, "ports"];
+  const ports = isCalico ? listOf(original["destination"], "ports") : listOf(original, "ports");
+  return ports.flatMap((item, i) => {
+    if (isCalico) return typeof item === "number" ? [{ path: [...portsPath, i], port: item }] : [];
+    const { port, endPort } = isObject(item) ? item : {};
+    return typeof port === "number" && endPort === undefined ? [{ path: [...portsPath, i, "port"], port }] : [];
   });
 }
 

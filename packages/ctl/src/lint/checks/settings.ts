@@ -5,7 +5,7 @@ import { isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import type { Warning } from "../warning.ts";
 
-/** Settings of agents that are misspelt, and those that ask for what is not there. */
+/** Warns about unknown FelixConfiguration fields and settings that enable unsupported features. */
 export function* settingWarnings({ resources }: LintContext): Iterable<Warning> {
   for (const entry of resources) if (entry.resource.kind === "FelixConfiguration") yield* warningsOf(entry);
 }
@@ -18,12 +18,17 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
     const path = ["spec", name];
     const setting = FELIX_FIELDS.get(name);
     if (setting === undefined) {
-      const near = nearestName(name, FELIX_FIELDS.keys());
-      const message = `There is no such setting, and it does nothing${near === undefined ? "" : `; is "${near}" meant?`}`;
+      const suggestion = nearestName(name, FELIX_FIELDS.keys());
+      const message = `Unknown setting is ignored${suggestion === undefined ? "" : `; did you mean "${suggestion}"?`}`;
       yield { code: "unknown-setting", entry, path, message };
       continue;
     }
     if (!requestsUnsupported(setting, texts.get(setting.name) ?? "")) continue;
-    yield { code: "setting-without-effect", entry, path, message: `It has no effect here: ${setting.noEffect}` };
+    yield {
+      code: "setting-without-effect",
+      entry,
+      path,
+      message: `This setting has no effect in Bulrush: ${setting.noEffect}`,
+    };
   }
 }

@@ -1,11 +1,11 @@
 import { compareStrings } from "@bulrush/base";
 import type { LintContext } from "../context.ts";
 import { actionOf, type Direction, DIRECTIONS, isUnconditional, type PolicyView } from "../policy-view.ts";
-import type { Population } from "../population.ts";
+import type { LintInventory } from "../inventory.ts";
 import type { Warning } from "../warning.ts";
 
-/** Policies of which no rule is ever looked at, because one before it in the tier decides everything. */
-export function* shadowWarnings({ policies, population }: LintContext): Iterable<Warning> {
+/** Warns about policies that are never evaluated because an earlier policy in the tier matches all traffic. */
+export function* shadowWarnings({ policies, inventory }: LintContext): Iterable<Warning> {
   const enforced = policies.filter(({ isStaged }) => !isStaged);
   for (const tier of Map.groupBy(enforced, ({ v1 }) => v1.tier).values()) {
     const ordered = tier.toSorted(comparePolicies);
@@ -13,18 +13,19 @@ export function* shadowWarnings({ policies, population }: LintContext): Iterable
       DIRECTIONS.map((direction) => [direction, ordered.filter((policy) => decidesAll(policy, direction))]),
     );
     for (const policy of ordered) {
-      const directions = policy.directions.filter(({ isTyped, rules }) => isTyped && rules.length > 0);
+      const directions = policy.directions.filter(({ isInTypes, rules }) => isInTypes && rules.length > 0);
       const first = directions.map(({ direction }) => {
-        const before = (deciders.get(direction) ?? []).filter((one) => comparePolicies(one, policy) < 0);
+        const before = (deciders.get(direction) ?? []).filter((candidate) => comparePolicies(candidate, policy) < 0);
         return before.find(
-          (one) => !areAdded(one, policy) && isSameStage(one, policy) && covers(one, policy, population),
+          (candidate) =>
+            !areAdditive(candidate, policy) && isSameStage(candidate, policy) && covers(candidate, policy, inventory),
         );
       });
-      const by = first[0];
-      if (by === undefined || first.includes(undefined)) continue;
-      const { kind, metadata } = by.entry.resource;
+      const earlier = first[0];
+      if (earlier === undefined || first.includes(undefined)) continue;
+      const { kind, metadata } = earlier.entry.resource;
       const name = `${kind} ${metadata.namespace === undefined ? "" : `${metadata.namespace}/`}${metadata.name}`;
-      const message = `No rule of it is ever looked at: ${name} comes before it in the tier, is for the same endpoints, and matches everything`;
+      const message = `This policy is never evaluated: ${name} comes earlier in the tier, selects the same endpoints and matches all traffic`;
       yield {
         code: "shadowed-policy",
         entry: policy.entry,
@@ -35,7 +36,7 @@ export function* shadowWarnings({ policies, population }: LintContext): Iterable
   }
 }
 
-/** As the graph evaluates them: lower order first, none last, then by name, namespace and kind. */
+/** Compares policies in evaluation order: by ascending `order` (unset last), then by name, namespace and kind. */
 function comparePolicies(a: PolicyView, b: PolicyView): number {
   const orderOf = ({ v1 }: PolicyView): number => v1.order ?? Number.POSITIVE_INFINITY;
   const [x, y] = [orderOf(a), orderOf(b)];
@@ -50,12 +51,12 @@ function decidesAll({ v1 }: PolicyView, direction: Direction): boolean {
   return rules.some((rule) => actionOf(rule) !== "log" && isUnconditional(rule));
 }
 
-/** Kubernetes' own policies know no order: what each of them allows is added up. */
-function areAdded(a: PolicyView, b: PolicyView): boolean {
+/** Returns whether both policies are Kubernetes NetworkPolicies, which are additive and cannot shadow each other. */
+function areAdditive(a: PolicyView, b: PolicyView): boolean {
   return a.key.kind === "KubernetesNetworkPolicy" && b.key.kind === "KubernetesNetworkPolicy";
 }
 
-/** Untracked, pre-DNAT and forwarded traffic have lists of their own. */
+/** Returns whether two policies have the same doNotTrack, preDNAT and applyOnForward flags, and so share a chain. */
 function isSameStage({ v1: a }: PolicyView, { v1: b }: PolicyView): boolean {
   return (
     (a.untracked ?? false) === (b.untracked ?? false) &&
@@ -64,14 +65,16 @@ function isSameStage({ v1: a }: PolicyView, { v1: b }: PolicyView): boolean {
   );
 }
 
-/** True if `by` is for every endpoint that `policy` is for: by its words, or of all that is here. */
-function covers(by: PolicyView, policy: PolicyView, population: Population): boolean {
-  if (by.v1.selector === policy.v1.selector || isEverything(by.v1.selector)) return true;
-  const [theirs, mine] = [population.pick(by.v1.selector), population.pick(policy.v1.selector)];
-  if (!population.hasEndpoints || theirs === undefined || mine === undefined || mine.size === 0) return false;
-  return [...mine].every((member) => theirs.has(member));
+/**
+ * Returns whether `earlier` selects every endpoint of `policy`, by selector text or by the endpoints in the manifests.
+ */
+function covers(earlier: PolicyView, policy: PolicyView, inventory: LintInventory): boolean {
+  if (earlier.v1.selector === policy.v1.selector || selectsAll(earlier.v1.selector)) return true;
+  const [covered, selected] = [inventory.select(earlier.v1.selector), inventory.select(policy.v1.selector)];
+  if (!inventory.hasEndpoints || covered === undefined || selected === undefined || selected.size === 0) return false;
+  return [...selected].every((member) => covered.has(member));
 }
 
-function isEverything(selector: string): boolean {
+function selectsAll(selector: string): boolean {
   return selector === "" || selector === "all()";
 }

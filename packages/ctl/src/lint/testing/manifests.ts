@@ -1,10 +1,7 @@
 import type { WarningCode } from "../warning.ts";
 
-/**
- * Manifests, the warning that they are about, and the field that it names; undefined: the near miss, of which nothing
- * is said.
- */
-export type LintRow = readonly [
+/** A lint test case: manifests, a warning code and the expected field path. An undefined field expects no warning. */
+export type LintCase = readonly [
   title: string,
   code: WarningCode,
   objects: readonly object[],

@@ -8,7 +8,7 @@ import { StatusFiles } from "./status-files.ts";
 
 interface EndpointStatusInputs extends Pick<Host, "config" | "endpoints" | "interfaces"> {
   readonly hostEndpoints: HostEndpointsManager;
-  readonly routes: Pick<RoutesManager, "isTried">;
+  readonly routes: Pick<RoutesManager, "hasAttemptedRoutes">;
   readonly sysctls: InterfaceSysctls;
 }
 
@@ -33,7 +33,8 @@ export class EndpointStatuses implements Reconciler {
   #readyWorkloads(): LocalWorkload[] {
     const { endpoints, routes } = this.#inputs;
     return [...endpoints.all()].filter(
-      ({ id, endpoint }) => this.#workloads.get(workloadKey(id))?.status === "up" && routes.isTried(endpoint.name),
+      ({ id, endpoint }) =>
+        this.#workloads.get(workloadKey(id))?.status === "up" && routes.hasAttemptedRoutes(endpoint.name),
     );
   }
 
@@ -81,16 +82,19 @@ export class EndpointStatuses implements Reconciler {
     return messages;
   }
 
-  /** The wildcard is always up; one that rules no interface, or one that does not exist, is in error. */
+  /**
+   * Returns a host endpoint's status: "up" for the wildcard endpoint or if a matched interface is up, "down" if all
+   * matched interfaces are down, and "error" if the endpoint matches no existing interface.
+   */
   #hostStatus(id: string): EndpointStatus {
     const { hostEndpoints, interfaces } = this.#inputs;
     const { byInterface, wildcard } = hostEndpoints.match;
     if (wildcard === id) return "up";
     let status: EndpointStatus = "error";
     for (const [name, owner] of byInterface) {
-      const known = owner === id ? interfaces.get(name) : undefined;
-      if (known?.up === true) return "up";
-      if (known !== undefined) status = "down";
+      const link = owner === id ? interfaces.get(name) : undefined;
+      if (link?.up === true) return "up";
+      if (link !== undefined) status = "down";
     }
     return status;
   }

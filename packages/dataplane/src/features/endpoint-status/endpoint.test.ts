@@ -18,7 +18,7 @@ import { EndpointStatuses } from "./endpoint-statuses.ts";
 
 const NETS = { ipv4_nets: ["10.65.0.2/32"], ipv6_nets: ["fd65::2/128"] };
 
-describe("endpoint settings and status", () => {
+describe("endpoint sysctls and status", () => {
   let endpoints: WorkloadEndpoints;
   let interfaces: Interfaces;
   let managers: RulesetManagers;
@@ -37,7 +37,7 @@ describe("endpoint settings and status", () => {
     sysctls = new InterfaceSysctls(config, endpoints, interfaces);
     statuses = new EndpointStatuses({
       config,
-      routes: { isTried: () => true },
+      routes: { hasAttemptedRoutes: () => true },
       endpoints,
       hostEndpoints: managers.hostEndpoints,
       interfaces,
@@ -54,8 +54,8 @@ describe("endpoint settings and status", () => {
     return { failures, drift: repair.items };
   };
   const apply = () => run(sysctls).failures;
-  /** "default/a up" */
-  const told = (): string[] => {
+  /** Runs an apply and returns the reported status changes, such as "default/a up". */
+  const statusChanges = (): string[] => {
     managers.completeDeferredWork();
     return runApply({ files: new FakeFiles() }, (context) => statuses.apply(context)).messages.map(
       (message: FromDataplane) => {
@@ -66,7 +66,7 @@ describe("endpoint settings and status", () => {
     );
   };
 
-  it("InterfaceSysctls.apply() makes the host answer for the gateway and forward, once the interface is up", () => {
+  it("InterfaceSysctls.apply() enables proxy ARP and forwarding once the interface is up", () => {
     endpoints.onUpdate(workload("a", NETS));
     link("calia", 5, false);
     assert.deepEqual([apply(), kernel.writes], [[], []]);
@@ -98,79 +98,79 @@ describe("endpoint settings and status", () => {
     assert.equal(kernel.read("net/ipv4/conf/calib/rp_filter"), "0");
   });
 
-  it("InterfaceSysctls.apply() reports a failure and tries again", () => {
+  it("InterfaceSysctls.apply() reports a failed write and retries it", () => {
     endpoints.onUpdate(workload("a", NETS));
     link("calia", 5, true);
     kernel.failing = "proxy_arp";
     assert.equal(apply().length, 1);
-    assert.deepEqual(told(), ["default/a down"]);
+    assert.deepEqual(statusChanges(), ["default/a down"]);
     kernel.failing = undefined;
     assert.deepEqual(apply(), []);
-    assert.deepEqual(told(), ["default/a up"]);
+    assert.deepEqual(statusChanges(), ["default/a up"]);
   });
 
-  it("InterfaceSysctls.apply() says nothing of an interface that goes while it is at it, which stays down", () => {
+  it("InterfaceSysctls.apply() reports no failure if the interface disappears, and the endpoint stays down", () => {
     endpoints.onUpdate(workload("a", NETS));
     link("calia", 5, true);
     const write = kernel.write.bind(kernel);
     kernel.write = () => {
       throw Object.assign(new Error("no such file or directory"), { code: "ENOENT" });
     };
-    assert.deepEqual([apply(), told()], [[], ["default/a down"]]);
+    assert.deepEqual([apply(), statusChanges()], [[], ["default/a down"]]);
     kernel.write = write;
-    assert.deepEqual([apply(), told()], [[], ["default/a up"]]);
+    assert.deepEqual([apply(), statusChanges()], [[], ["default/a up"]]);
   });
 
-  it("InterfaceSysctls.apply() only warns, when proxy_delay cannot be set", () => {
+  it("InterfaceSysctls.apply() only warns when proxy_delay cannot be set", () => {
     kernel.write("net/ipv4/neigh/calia/proxy_delay", "80");
     kernel.failing = "proxy_delay";
     endpoints.onUpdate(workload("a", NETS));
     link("calia", 5, true);
     assert.deepEqual(apply(), []);
     assert.equal(warnings.length, 1);
-    assert.deepEqual(told(), ["default/a up"]);
+    assert.deepEqual(statusChanges(), ["default/a up"]);
   });
 
-  it("EndpointStatuses.apply() says up when active, up and configured; each change once", () => {
+  it("EndpointStatuses.apply() reports each change once, and up only after the interface is configured", () => {
     endpoints.onUpdate(workload("a", NETS));
-    assert.deepEqual(told(), ["default/a down"]);
+    assert.deepEqual(statusChanges(), ["default/a down"]);
     link("calia", 5, true);
-    assert.deepEqual(told(), []);
+    assert.deepEqual(statusChanges(), []);
     apply();
-    assert.deepEqual(told(), ["default/a up"]);
+    assert.deepEqual(statusChanges(), ["default/a up"]);
     link("calia", 5, false);
-    assert.deepEqual(told(), ["default/a down"]);
+    assert.deepEqual(statusChanges(), ["default/a down"]);
     endpoints.onUpdate(workloadRemove("a"));
-    assert.deepEqual(told(), ["default/a removed"]);
+    assert.deepEqual(statusChanges(), ["default/a removed"]);
   });
 
-  it("EndpointStatuses.apply() says down for an endpoint that is inactive or does not own its interface", () => {
+  it("EndpointStatuses.apply() reports down for an endpoint that is inactive or does not own its interface", () => {
     link("cali9", 5, true);
     endpoints.onUpdate(workload("a", { ...NETS, name: "cali9", state: "inactive" }));
     endpoints.onUpdate(workload("b", { ...NETS, name: "cali9" }));
     apply();
-    assert.deepEqual(told(), ["default/a down", "default/b down"]);
+    assert.deepEqual(statusChanges(), ["default/a down", "default/b down"]);
   });
 
-  it("E2: a host endpoint with a wrong name or address is in error, and up once its interface comes", () => {
+  it("reports error for a host endpoint that matches no interface, and up once the interface appears", () => {
     managers.onUpdate(hostEndpoint("named", { name: "eth7" }));
     managers.onUpdate(hostEndpoint("addressed", { expected_ipv4_addrs: ["10.9.9.9"] }));
     managers.onUpdate(hostEndpoint("star", { name: "*" }));
-    assert.deepEqual(told().sort(), ["addressed error", "named error", "star up"]);
+    assert.deepEqual(statusChanges().sort(), ["addressed error", "named error", "star up"]);
     link("eth7", 7, true);
     link("eth8", 8, true, "10.9.9.9");
-    assert.deepEqual(told().sort(), ["addressed up", "named up"]);
+    assert.deepEqual(statusChanges().sort(), ["addressed up", "named up"]);
     link("eth8", 8, false, "10.9.9.9");
-    assert.deepEqual(told(), ["addressed down"]);
+    assert.deepEqual(statusChanges(), ["addressed down"]);
   });
 
-  it("InterfaceSysctls restores at a read-back what somebody changed, and names it before", () => {
+  it("InterfaceSysctls reports a sysctl that another process changed and restores it on resync", () => {
     endpoints.onUpdate(workload("a", NETS));
     link("calia", 5, true);
     apply();
     const path = "net/ipv4/conf/calia/proxy_arp";
     kernel.write(path, "0");
-    const item = { kind: "sysctl", name: path, what: "changed", detail: "0 in place of 1" };
+    const item = { kind: "sysctl", name: path, state: "changed", detail: "0 instead of 1" };
     assert.deepEqual(sysctls.inspect(partialKernel({ sysctls: kernel })), [item]);
     assert.deepEqual(run(sysctls, kernel).drift, []);
     sysctls.queueResync();
@@ -179,7 +179,7 @@ describe("endpoint settings and status", () => {
     assert.deepEqual(sysctls.inspect(partialKernel({ sysctls: kernel })), []);
   });
 
-  it("HostSysctls names, once, what of connection tracking this kernel does not have", () => {
+  it("HostSysctls warns once about conntrack features that the kernel lacks", () => {
     const host = new HostSysctls({ ipForwarding: true, ipv6Support: true });
     kernel.missing.add("net/netfilter/nf_conntrack_sctp_timeout_established");
     for (let i = 0; i < 2; i++) {
@@ -189,14 +189,14 @@ describe("endpoint settings and status", () => {
     assert.equal(warnings.length, 1);
     assert.match(warnings[0] ?? "", /SCTP/);
     run(new HostSysctls({ ipForwarding: true, ipv6Support: true }), new FakeSysctls());
-    assert.equal(warnings.length, 1, "nothing where all is there");
+    assert.equal(warnings.length, 1, "no warning when all features are present");
   });
 
-  it("HostSysctls lets interfaces with an announced default route hear routers on, and says so", () => {
+  it("HostSysctls sets accept_ra=2 on interfaces with an advertised default route, and logs it", () => {
     const host = new HostSysctls({ ipForwarding: true, ipv6Support: true });
     const link = (index: number, name: string) => ({ index, name }) as Link;
     const links = () => [link(1, "up0"), link(2, "up1"), link(3, "lan0"), link(4, "managed0")];
-    const announced: Route[] = [
+    const advertised: Route[] = [
       { destination: "::/0", device: 1, protocol: 9 },
       { destination: "::/0", hops: [{ device: 2 }], protocol: 9 },
       { destination: "fd00::/64", device: 3, protocol: 9 },
@@ -204,26 +204,30 @@ describe("endpoint settings and status", () => {
     ];
     const path = (name: string) => `net/ipv6/conf/${name}/accept_ra`;
     for (const name of ["up0", "up1", "lan0"]) kernel.write(path(name), "1");
-    const keep = (routes: () => Route[]): void => {
+    const resyncWith = (routes: () => Route[]): void => {
       host.queueResync();
       run(host, kernel, Object.assign(new FakeRoutes(), { links, routes }));
     };
-    keep(() => announced);
+    resyncWith(() => advertised);
     assert.deepEqual(
       ["up0", "up1", "lan0", "managed0"].map((name) => kernel.read(path(name))),
       ["2", "2", "1", "0"],
     );
     assert.equal(warnings.length, 2);
     for (let i = 0; i < 2; i++)
-      keep(() => {
+      resyncWith(() => {
         throw new Error("EBUSY");
       });
     assert.equal(warnings.length, 3);
-    run(host, kernel, Object.assign(new FakeRoutes(), { routes: () => assert.fail("listed though nothing is due") }));
+    run(
+      host,
+      kernel,
+      Object.assign(new FakeRoutes(), { routes: () => assert.fail("routes were listed although no resync was due") }),
+    );
     assert.equal(warnings.length, 3);
   });
 
-  it("HostSysctls turns forwarding on, tells once what it cannot set, and restores what somebody changed", () => {
+  it("HostSysctls enables forwarding, warns once about a failed write, and repairs drift", () => {
     const host = new HostSysctls({ ipForwarding: true, ipv6Support: true });
     assert.deepEqual(run(host, kernel), { failures: [], drift: [] });
     assert.ok(kernel.writes.includes("net/ipv4/ip_forward=1"));
@@ -238,31 +242,31 @@ describe("endpoint settings and status", () => {
     assert.equal(kernel.read("net/ipv4/ip_forward"), "1");
     const other = new FakeSysctls();
     other.failing = "ip_forward";
-    const refused = new HostSysctls({ ipForwarding: true, ipv6Support: false });
+    const failingHost = new HostSysctls({ ipForwarding: true, ipv6Support: false });
     for (let i = 0; i < 2; i++) {
-      run(refused, other);
-      refused.queueResync();
+      run(failingHost, other);
+      failingHost.queueResync();
     }
     assert.equal(warnings.length, 1);
     other.failing = undefined;
     other.write("net/ipv4/ip_forward", "0");
     other.failing = "ip_forward";
-    run(refused, other);
+    run(failingHost, other);
     assert.match(
-      refused.inspect(partialKernel({ sysctls: other }))[0]?.detail ?? "",
-      /^0 in place of 1, and cannot be set: \S/,
+      failingHost.inspect(partialKernel({ sysctls: other }))[0]?.detail ?? "",
+      /^0 instead of 1, and cannot be set: \S/,
     );
     other.failing = undefined;
     assert.deepEqual(
-      refused.inspect(partialKernel({ sysctls: other })).map(({ detail }) => /cannot be set/.test(detail)),
+      failingHost.inspect(partialKernel({ sysctls: other })).map(({ detail }) => /cannot be set/.test(detail)),
       [true],
     );
-    refused.queueResync();
-    run(refused, other);
+    failingHost.queueResync();
+    run(failingHost, other);
     other.write("net/ipv4/ip_forward", "0");
     assert.deepEqual(
-      refused.inspect(partialKernel({ sysctls: other })).map(({ detail }) => detail),
-      ["0 in place of 1"],
+      failingHost.inspect(partialKernel({ sysctls: other })).map(({ detail }) => detail),
+      ["0 instead of 1"],
     );
     const off = new FakeSysctls();
     run(new HostSysctls({ ipForwarding: false, ipv6Support: true }), off);

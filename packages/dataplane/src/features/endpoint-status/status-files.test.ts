@@ -25,7 +25,7 @@ describe("status file names", () => {
     [{ orchestrator: "o", workload: "$&+=:@-_.~", endpoint: "!*'()" }, "o $&+=:@-_.~ %21%2A%27%28%29"],
   ] as const;
   for (const [parts, name] of NAMES)
-    it(`gives "${name}"`, () => {
+    it(`encodes an endpoint ID as "${name}"`, () => {
       const files = new FakeFiles();
       runApply({ files }, (context) => new StatusFiles("/run").apply(context, [{ id: parts, endpoint }]));
       assert.deepEqual(files.list("/run/endpoint-status"), [name]);
@@ -42,116 +42,116 @@ describe("StatusFiles", () => {
     status = new StatusFiles("/var/run/calico/");
   });
 
-  it("writes a file for each endpoint that is up, once, and again when it is another", () => {
+  it("writes a file for each endpoint that is up, and rewrites it only when its content changes", () => {
     assert.deepEqual(apply([A], 0).requeueAtMs, 10_000);
-    assert.deepEqual([...files.texts], [[PATH, TEXT]]);
+    assert.deepEqual([...files.contents], [[PATH, TEXT]]);
     apply([{ id, endpoint: { ...endpoint, tiers: [] } }], 1);
     assert.equal(files.writes.length, 1);
     apply([{ id, endpoint: { ...endpoint, local_bgp_peer: { bgp_peer_name: "p" } } }], 2);
-    assert.equal(files.texts.get(PATH), TEXT.replace('"bgpPeerName":""', '"bgpPeerName":"p"'));
+    assert.equal(files.contents.get(PATH), TEXT.replace('"bgpPeerName":""', '"bgpPeerName":"p"'));
   });
 
-  it("removes the file of an endpoint that is up no more", () => {
+  it("removes the file of an endpoint that is no longer up", () => {
     apply([A], 0);
     apply([], 1);
-    assert.deepEqual([...files.texts], []);
+    assert.deepEqual([...files.contents], []);
   });
 
-  it("removes unknown files at the start, and leaves those that are right", () => {
+  it("removes stale files at startup and keeps correct files", () => {
     files.write(PATH, TEXT);
     files.write("/var/run/calico/endpoint-status/k8s default%2Fgone eth0", "{}");
     apply([A], 0);
-    assert.deepEqual([...files.texts], [[PATH, TEXT]]);
+    assert.deepEqual([...files.contents], [[PATH, TEXT]]);
     assert.equal(files.writes.length, 2);
   });
 
-  it("looks at the directory every 10 s, and puts it right", () => {
+  it("resyncs the directory every 10 s", () => {
     apply([A], 0);
-    files.texts.set(PATH, "something else");
+    files.contents.set(PATH, "something else");
     files.write(`${PATH}2`, "");
     apply([A], 9999);
-    assert.equal(files.texts.get(PATH), "something else");
+    assert.equal(files.contents.get(PATH), "something else");
     assert.equal(apply([A], 10_000).requeueAtMs, 20_000);
-    assert.deepEqual([...files.texts], [[PATH, TEXT]]);
+    assert.deepEqual([...files.contents], [[PATH, TEXT]]);
     files.remove(PATH);
     apply([A], 20_000);
-    assert.equal(files.texts.get(PATH), TEXT);
+    assert.equal(files.contents.get(PATH), TEXT);
   });
 
-  it("tells of a failure, and tries again after 50 ms, doubling, 5 s at most", () => {
+  it("logs a failure once and retries with exponential backoff from 50 ms to 5 s", () => {
     files.isFull = true;
-    const pauses: number[] = [];
+    const delays: number[] = [];
     let nowMs = 0;
     for (let i = 0; i < 9; i++) {
       const { requeueAtMs = 0, logs } = apply([A], nowMs);
       assert.deepEqual(logs, i === 0 ? ["Failed to update endpoint status files"] : []);
-      pauses.push(requeueAtMs - nowMs);
+      delays.push(requeueAtMs - nowMs);
       nowMs = requeueAtMs;
     }
-    assert.deepEqual(pauses, [50, 100, 200, 400, 800, 1600, 3200, 5000, 5000]);
+    assert.deepEqual(delays, [50, 100, 200, 400, 800, 1600, 3200, 5000, 5000]);
     files.isFull = false;
     assert.deepEqual(apply([A], nowMs).requeueAtMs, nowMs + 10_000);
-    assert.equal(files.texts.get(PATH), TEXT);
+    assert.equal(files.contents.get(PATH), TEXT);
   });
 
-  it("writes and removes all others, where one cannot be written or removed", () => {
+  it("processes the remaining files when one cannot be written or removed", () => {
     const other = { endpoint, id: { ...id, workload: "default/z" } };
     const directory = "/var/run/calico/endpoint-status";
     files.write(`${directory}/k8s long`, "{}");
     files.write(`${directory}/k8s stale`, "{}");
-    files.refused = "long";
+    files.failingPath = "long";
     const long = { endpoint, id: { ...id, workload: `default/long${"x".repeat(240)}` } };
     const { logs } = apply([long, A, other], 0);
     assert.equal(logs.length, 1);
-    assert.deepEqual([...files.texts.keys()].sort(), [
+    assert.deepEqual([...files.contents.keys()].sort(), [
       PATH,
       `${directory}/k8s default%2Fz eth0`,
       `${directory}/k8s long`,
     ]);
     apply([long, A], 50);
-    assert.deepEqual([...files.texts.keys()].sort(), [PATH, `${directory}/k8s long`]);
+    assert.deepEqual([...files.contents.keys()].sort(), [PATH, `${directory}/k8s long`]);
   });
 
-  it("E4: createDataplane() writes files once it is in sync, and takes them away", async () => {
+  it("createDataplane() writes and removes status files only after in-sync", async () => {
     const host = new FakeHost();
     host.files.write("/run/x/endpoint-status/old", "{}");
     const dataplane = host.start({ EndpointStatusPathPrefix: "/run/x" });
     await host.send(dataplane, workload("a", FIELDS));
     await host.advance(1000);
-    assert.deepEqual([...host.files.texts.keys()], ["/run/x/endpoint-status/old"]);
+    assert.deepEqual([...host.files.contents.keys()], ["/run/x/endpoint-status/old"]);
     await host.send(dataplane, IN_SYNC);
     await host.advance(1000);
-    assert.deepEqual([...host.files.texts.keys()], [], "the interface is not there");
+    assert.deepEqual([...host.files.contents.keys()], [], "the interface does not exist yet");
     host.routes.setLink(5, "calia");
     await host.advance(1000);
-    assert.deepEqual([...host.files.texts], [["/run/x/endpoint-status/k8s default%2Fa eth0", TEXT]]);
-    host.files.texts.clear();
+    assert.deepEqual([...host.files.contents], [["/run/x/endpoint-status/k8s default%2Fa eth0", TEXT]]);
+    host.files.contents.clear();
     await host.advance(11_000);
-    assert.equal(host.files.texts.size, 1);
+    assert.equal(host.files.contents.size, 1);
     await host.send(dataplane, workloadRemove("a"));
     await host.advance(1000);
-    assert.equal(host.files.texts.size, 0);
+    assert.equal(host.files.contents.size, 0);
     await dataplane.stop();
   });
 
-  it("createDataplane() writes the file of an endpoint after its routes; one that is refused holds it back no longer", async () => {
+  it("createDataplane() writes a status file after attempting the routes, even if a route is rejected", async () => {
     const host = new FakeHost();
     host.routes.setLink(5, "calia");
     host.routes.failListings = true;
     const dataplane = host.start({ EndpointStatusPathPrefix: "/run/x" });
     await host.send(dataplane, workload("a", FIELDS), IN_SYNC);
     await host.advance(1000);
-    assert.deepEqual([[...host.files.texts], host.status?.ready], [[], true]);
+    assert.deepEqual([[...host.files.contents], host.status?.ready], [[], true]);
     host.routes.failWritesOf = "fd65::2/128";
     host.routes.failListings = false;
     await host.advance(11_000);
     assert.equal(host.routes.listing().length, 1);
-    assert.deepEqual([...host.files.texts.values()], [TEXT]);
+    assert.deepEqual([...host.files.contents.values()], [TEXT]);
     await dataplane.stop();
   });
 });
 
-it("hostFiles() writes whole files for all to read, lists and removes them", () => {
+it("hostFiles() writes, lists and removes world-readable files", () => {
   const folder = tempDirectory();
   const files = hostFiles();
   const directory = join(folder, "a/b");

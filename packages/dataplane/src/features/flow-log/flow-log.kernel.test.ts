@@ -39,13 +39,13 @@ kernelTests(import.meta.filename, () => {
     lab.close();
   });
 
-  it("the flow log names the rule that dropped a connection, and the one that logged one that was let through", async () => {
-    assert.equal(await lab.connect("a", "10.65.0.3", 80), "silence");
+  it("the flow log identifies the deny rule and the log rule that matched a connection", async () => {
+    assert.equal(await lab.connect("a", "10.65.0.3", 80), "timeout");
     assert.equal(await lab.connect("a", "10.65.0.3", 81), "connected");
-    const told = (verdict: string, port: number): unknown =>
+    const findFlow = (verdict: string, port: number): unknown =>
       dataplane.flows.find((flow) => flow.verdict === verdict && flow.destinationPort === port);
-    await waitFor("all three are told", () =>
-      [told("deny", 80), told("log", 80), told("log", 81)].every((found) => found !== undefined),
+    await waitFor("all three flows are reported", () =>
+      [findFlow("deny", 80), findFlow("log", 80), findFlow("log", 81)].every((found) => found !== undefined),
     );
     const { atMs, packets, sourcePort, ...rest } =
       dataplane.flows.find(({ verdict }) => verdict === "deny") ?? assert.fail();
@@ -63,6 +63,6 @@ kernelTests(import.meta.filename, () => {
       protocol: "tcp",
       destinationPort: 80,
     });
-    assert.equal(told("deny", 81), undefined);
+    assert.equal(findFlow("deny", 81), undefined);
   });
 });

@@ -35,7 +35,7 @@ const RECORD = {
 
 describe("the flow log", () => {
   let host: FakeHost;
-  const hand = (...packets: readonly LogPacket[]): void => host.logMonitor?.onPackets(packets);
+  const deliver = (...packets: readonly LogPacket[]): void => host.logMonitor?.onPackets(packets);
   const flows = (): unknown[] =>
     host.flowBatches.flatMap((batch) => batch.flows.map(({ atMs: _atMs, ...rest }) => rest));
 
@@ -47,43 +47,43 @@ describe("the flow log", () => {
     await host.send(dataplane, workload("a", { ipv4_nets: ["10.65.0.7/32"] }), IN_SYNC);
   });
 
-  it("takes no group when it is off", async () => {
-    const quiet = new FakeHost();
-    await quiet.send(quiet.start(), IN_SYNC);
-    assert.equal(quiet.logMonitor, undefined);
+  it("binds no NFLOG group when disabled", async () => {
+    const disabledHost = new FakeHost();
+    await disabledHost.send(disabledHost.start(), IN_SYNC);
+    assert.equal(disabledHost.logMonitor, undefined);
   });
 
-  it("names endpoint, tier, policy and rule, and makes one record of a flow's packets of a second", async () => {
+  it("aggregates one second of a flow's packets into a record with endpoint, tier, policy and rule", async () => {
     const atMs = host.clock.nowMs();
-    hand(PACKET, PACKET);
+    deliver(PACKET, PACKET);
     await host.advance(500);
-    hand(PACKET);
+    deliver(PACKET);
     await host.advance(500);
     assert.deepEqual(flows(), [{ ...RECORD, packets: 3 }]);
     assert.equal(host.flowBatches[0]?.flows[0]?.atMs, atMs);
-    hand(PACKET);
+    deliver(PACKET);
     await host.advance(1000);
     assert.equal(flows().length, 2);
   });
 
-  it("tells flows and rules apart", async () => {
-    hand(PACKET, { ...PACKET, sourcePort: 40001 }, { ...PACKET, prefix: "B1|L|I|default|np/shop/web|rule 1" });
+  it("creates separate records for different flows and rules", async () => {
+    deliver(PACKET, { ...PACKET, sourcePort: 40001 }, { ...PACKET, prefix: "B1|L|I|default|np/shop/web|rule 1" });
     await host.advance(1000);
     assert.equal(flows().length, 3);
   });
 
-  it("names the endpoint that a packet leaves from the interface that it came in by", async () => {
-    hand({ ...PACKET, prefix: "B1|D|E|||no profile", inDevice: 5, outDevice: 2 });
+  it("identifies the endpoint of an egress packet by its input interface", async () => {
+    deliver({ ...PACKET, prefix: "B1|D|E|||no profile", inDevice: 5, outDevice: 2 });
     await host.advance(1000);
     assert.deepEqual(flows(), [
       { ...RECORD, direction: "egress", tier: "", policy: "", rule: "no profile", packets: 1 },
     ]);
   });
 
-  it("names the interface of a host endpoint, and nothing when it is gone", async () => {
-    hand({ ...PACKET, hook: 1, inDevice: 2, outDevice: 0 }, { ...PACKET, outDevice: 99 });
-    const { outDevice: _none, ...inward } = PACKET;
-    hand({ ...inward, sourcePort: 1 });
+  it("reports the interface name for a host endpoint, or an empty name if the interface is unknown", async () => {
+    deliver({ ...PACKET, hook: 1, inDevice: 2, outDevice: 0 }, { ...PACKET, outDevice: 99 });
+    const { outDevice: _none, ...inbound } = PACKET;
+    deliver({ ...inbound, sourcePort: 1 });
     await host.advance(1000);
     assert.deepEqual(
       host.flowBatches[0]?.flows.map(({ endpoint }) => endpoint),
@@ -91,26 +91,26 @@ describe("the flow log", () => {
     );
   });
 
-  it("counts what it was not told, and flows beyond its bound, as lost", async () => {
-    for (let i = 0; i < 1005; i++) hand({ ...PACKET, sourcePort: i });
+  it("counts kernel buffer overruns and flows over the limit as lost", async () => {
+    for (let i = 0; i < 1005; i++) deliver({ ...PACKET, sourcePort: i });
     host.logMonitor?.onLost();
     await host.advance(1000);
     assert.deepEqual([host.flowBatches[0]?.flows.length, host.flowBatches[0]?.lost], [1000, 6]);
   });
 
-  it("passes packets of other rules by", async () => {
-    hand({ ...PACKET, prefix: "someone else" });
+  it("ignores packets with an unrecognized log prefix", async () => {
+    deliver({ ...PACKET, prefix: "someone else" });
     await host.advance(1000);
     assert.deepEqual(host.flowBatches, []);
   });
 
-  it("asks again for groups that another program has", async () => {
+  it("retries binding NFLOG groups that another process holds", async () => {
     const busy = new FakeHost();
     const other = { groups: [1, 2], onPackets: () => {}, onLost: () => {}, onError: () => {} };
     busy.logMonitor = other;
     await busy.send(busy.start(ON), IN_SYNC);
     await busy.advance(30_000);
-    assert.equal(busy.logs.filter((line) => /packet log/.test(line)).length, 1);
+    assert.equal(busy.logs.filter((line) => /NFLOG groups/.test(line)).length, 1);
     busy.logMonitor = undefined;
     await busy.advance(10_000);
     assert.notEqual(busy.logMonitor, undefined);

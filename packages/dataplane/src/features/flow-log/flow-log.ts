@@ -6,26 +6,26 @@ import { addressesOf } from "../../core/workload-endpoints.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 
-/** Packets of one flow and rule within this time are one record. */
-const SPAN_MS = 1000;
-/** Flows of one span; packets of more are counted as lost. */
+/** Packets of the same flow and rule within this window are aggregated into one record. */
+const WINDOW_MS = 1000;
+/** Maximum number of flows per aggregation window. Packets of further flows are counted as lost. */
 const MAX_FLOWS = 1000;
 const RETRY_MS = 10_000;
 
 /**
- * Makes records of flows out of the packets that our rules hand up.
+ * Aggregates the packets that policy rules send to NFLOG into flow records.
  *
- *     rule (10 packets a second) ──> kernel buffer ──> by flow and rule, for a second ──> onFlows
+ *     rule (10 packets/s) ──> kernel buffer ──> aggregate by flow and rule for 1 s ──> onFlows
  *
- * Groups that another program holds are asked for again every 10 s.
- * Invariant: `#flows` is not empty, or `#lost` not 0, exactly while the flush timer is set.
+ * If another process holds the NFLOG groups, binding is retried every 10 s.
+ * Invariant: the flush timer is set if and only if `#flows` is not empty or `#lost` is not 0.
  */
 export class FlowLog implements Reconciler {
   readonly #host: Host;
   readonly #onFlows: (batch: FlowBatch) => void;
   #monitor: LogMonitor | undefined;
-  #retry: CancelTimer | undefined;
-  #flush: CancelTimer | undefined;
+  #cancelRetry: CancelTimer | undefined;
+  #cancelFlush: CancelTimer | undefined;
   readonly #flows = new Map<string, { record: FlowRecord; packets: number }>();
   #lost = 0;
   #warned = false;
@@ -37,14 +37,14 @@ export class FlowLog implements Reconciler {
 
   start(): void {
     if (!this.#host.config.flowLog) return;
-    this.#retry = undefined;
+    this.#cancelRetry = undefined;
     try {
       this.#monitor = this.#host.kernel.openLogMonitor({
         groups: Object.values(FLOW_LOG_GROUPS),
         onPackets: (packets) => {
-          for (const packet of packets) this.#take(packet);
+          for (const packet of packets) this.#onPacket(packet);
         },
-        onLost: () => this.#lose(),
+        onLost: () => this.#countLost(),
         onError: (error) => this.#fail(error),
       });
       this.#warned = false;
@@ -54,22 +54,22 @@ export class FlowLog implements Reconciler {
   }
 
   async stop(): Promise<void> {
-    this.#retry?.();
-    this.#flush?.();
+    this.#cancelRetry?.();
+    this.#cancelFlush?.();
     await this.#monitor?.close();
   }
 
   #fail(error: unknown): void {
     this.#monitor = undefined;
     if (this.#host.signal.aborted) return;
-    // The same failure every ten seconds is said once.
+    // Log only the first of consecutive failures.
     if (!this.#warned)
-      this.#host.log("warn", "Take the packet log, will try again every 10 s", { error: messageOf(error) });
+      this.#host.log("warn", "Failed to listen on NFLOG groups; retrying every 10 s", { error: messageOf(error) });
     this.#warned = true;
-    this.#retry = this.#host.clock.after(RETRY_MS, () => this.start());
+    this.#cancelRetry = this.#host.clock.after(RETRY_MS, () => this.start());
   }
 
-  #take(packet: LogPacket): void {
+  #onPacket(packet: LogPacket): void {
     const source = parseFlowPrefix(packet.prefix);
     if (source === undefined) return;
     const key = [
@@ -82,21 +82,21 @@ export class FlowLog implements Reconciler {
       packet.icmp?.type,
       packet.icmp?.code,
     ].join(" ");
-    const known = this.#flows.get(key);
-    if (known !== undefined) known.packets++;
-    else if (this.#flows.size >= MAX_FLOWS) this.#lose();
-    else this.#flows.set(key, { record: this.#record(packet, source), packets: 1 });
-    this.#arm();
+    const existing = this.#flows.get(key);
+    if (existing !== undefined) existing.packets++;
+    else if (this.#flows.size >= MAX_FLOWS) this.#countLost();
+    else this.#flows.set(key, { record: this.#createRecord(packet, source), packets: 1 });
+    this.#scheduleFlush();
   }
 
-  #lose(): void {
+  #countLost(): void {
     this.#lost++;
-    this.#arm();
+    this.#scheduleFlush();
   }
 
-  #arm(): void {
-    this.#flush ??= this.#host.clock.after(SPAN_MS, () => {
-      this.#flush = undefined;
+  #scheduleFlush(): void {
+    this.#cancelFlush ??= this.#host.clock.after(WINDOW_MS, () => {
+      this.#cancelFlush = undefined;
       const flows = [...this.#flows.values()].map(({ packets, record }) => ({ ...record, packets }));
       const lost = this.#lost;
       this.#flows.clear();
@@ -105,11 +105,11 @@ export class FlowLog implements Reconciler {
     });
   }
 
-  #record(packet: LogPacket, source: FlowSource): FlowRecord {
+  #createRecord(packet: LogPacket, source: FlowSource): FlowRecord {
     const { clock, endpoints, interfaces } = this.#host;
-    // What comes to an endpoint goes out by its interface, and what leaves it came in by it.
+    // Ingress packets leave the host through the workload's interface; egress packets arrive on it.
     const device = source.direction === "ingress" ? packet.outDevice : packet.inDevice;
-    // A host endpoint's packets have the one device of their hook.
+    // Host endpoint packets have only an input or an output device, depending on the hook.
     const name = interfaces.byIndex(device ?? packet.inDevice ?? packet.outDevice ?? 0)?.name ?? "";
     const address = source.direction === "ingress" ? packet.destination : packet.source;
     const workload =

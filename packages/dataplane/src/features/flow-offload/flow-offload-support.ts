@@ -4,12 +4,13 @@ import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
 import { probe } from "../../kernel/nftables/probe.ts";
 
-/** The first kernel that deletes flows out of a flow table when conntrack is asked to. */
-const FIRST_WITH_DELETION = { major: 6, minor: 4 } as const;
+/** The first Linux version in which deleting a conntrack entry also removes the flow from its flowtable. */
+const MIN_KERNEL_VERSION = { major: 6, minor: 4 } as const;
 
 /**
- * The settings without flow offload where this kernel cannot do it right, with a warning. Flows of an address that a
- * workload has given up must be deleted before the next one gets it, and before Linux 6.4 those in a flow table are not.
+ * Returns the configuration, with flow offload disabled and a warning logged if the kernel cannot offload safely. The
+ * flows of a released workload address must be deleted before the address is reused, and Linux before 6.4 does not
+ * delete offloaded flows.
  */
 export function withSupportedOffload(
   config: DataplaneConfig,
@@ -17,22 +18,22 @@ export function withSupportedOffload(
   log: Log,
 ): DataplaneConfig {
   if (!config.flowOffload) return config;
-  const why = whyNot(kernel);
-  if (why === undefined) return config;
-  log("warn", `Flow offload stays off: ${why}`, { setting: "NFTablesFlowTableOffload" });
+  const reason = unsupportedReason(kernel);
+  if (reason === undefined) return config;
+  log("warn", `Flow offload is disabled: ${reason}`, { setting: "NFTablesFlowTableOffload" });
   return { ...config, flowOffload: false };
 }
 
-function whyNot({ nft, sysctls }: Pick<Kernel, "nft" | "sysctls">): string | undefined {
+function unsupportedReason({ nft, sysctls }: Pick<Kernel, "nft" | "sysctls">): string | undefined {
   const release = sysctls.read("kernel/osrelease") ?? "";
-  if (!deletesOffloaded(release)) return `Linux ${release} does not delete flows that are in a flow table`;
-  return hasFlowtables(nft) ? undefined : "this kernel has no flow tables (nf_flow_table, nft_flow_offload)";
+  if (!deletesOffloaded(release)) return `Linux ${release} cannot delete offloaded flows (6.4 or later is required)`;
+  return hasFlowtables(nft) ? undefined : "the kernel does not support flowtables (nf_flow_table, nft_flow_offload)";
 }
 
 function deletesOffloaded(release: string): boolean {
   const [, major = "0", minor = "0"] = /^([0-9]+)\.([0-9]+)/.exec(release) ?? [];
-  const { major: wantedMajor, minor: wantedMinor } = FIRST_WITH_DELETION;
-  return Number(major) > wantedMajor || (Number(major) === wantedMajor && Number(minor) >= wantedMinor);
+  const { major: minMajor, minor: minMinor } = MIN_KERNEL_VERSION;
+  return Number(major) > minMajor || (Number(major) === minMajor && Number(minor) >= minMinor);
 }
 
 function hasFlowtables(nft: NftConnection): boolean {

@@ -17,39 +17,39 @@ const FLOWTABLE = `table ip probe {
 }`;
 
 /**
- * Why flow tables cannot be used here, by the words of nft(8) and of the kernel's release; `undefined`: they can. Before
- * 6.4, a flow that is deleted stays in its flow table.
+ * Returns the reason why flowtables are unusable on this machine, or `undefined` if they are usable. Checks the kernel
+ * release and probes with nft(8).
  */
-function whyNoFlowtables(): string | undefined {
+function flowtablesUnsupportedReason(): string | undefined {
   const [major = 0, minor = 0] = release().split(/[.-]/).map(Number);
   if (major < 6 || (major === 6 && minor < 4)) return "kernels before 6.4 cannot delete offloaded flows";
   const { status, stderr } = spawnSync("nft", ["-c", "-f", "-"], { encoding: "utf8", input: FLOWTABLE });
   if (status === 0) return undefined;
   assert.match(stderr, /No such file or directory|not supported/);
-  return "this kernel has no flow tables";
+  return "this kernel has no flowtables";
 }
 
 function defineTests(): void {
-  const why = whyNoFlowtables();
+  const skipReason = flowtablesUnsupportedReason();
   let lab: KernelLab;
   let dataplane: KernelDataplane;
-  let send: (word: string) => Promise<string>;
+  let send: (message: string) => Promise<string>;
 
   const pod = (fields: Parameters<typeof workload>[1] = {}): ToDataplane =>
     workload("a", { ipv4_nets: [`${A}/32`], mac: lab.macOf("a"), profile_ids: ["open"], ...fields });
-  /** Packets to the pod that came to the forward hook. */
-  const atHook = (): number =>
+  /** Returns the number of packets to the pod that have reached the forward hook. */
+  const forwardHookPackets = (): number =>
     Number(dataplane.kernel.nft.readTable("ip", "probe")?.chains.get("ahead")?.rules[0]?.counter?.packets ?? 0n);
-  /** Some words there and back, and how many packets to the pod met the hook meanwhile. */
+  /** Echoes five messages and returns how many packets to the pod reached the forward hook meanwhile. */
   const exchange = async (): Promise<number> => {
-    const before = atHook();
+    const before = forwardHookPackets();
     for (let i = 0; i < 5; i++) assert.equal(await send("word"), "word");
-    return atHook() - before;
+    return forwardHookPackets() - before;
   };
-  /** Until a round of words meets the hook, or does not. A flow is handed over by a packet of its own. */
-  const untilRiding = async (isRiding: boolean): Promise<void> => {
-    for (let tries = 0; tries < 100; tries++) if (((await exchange()) === 0) === isRiding) return;
-    assert.fail(isRiding ? "the flow meets the rules" : "the flow goes past the rules");
+  /** Sends traffic until the flow reaches the expected offload state. The kernel offloads a flow only on a packet. */
+  const waitForOffloadState = async (isOffloaded: boolean): Promise<void> => {
+    for (let tries = 0; tries < 100; tries++) if (((await exchange()) === 0) === isOffloaded) return;
+    assert.fail(isOffloaded ? "the flow was not offloaded" : "the flow is still offloaded");
   };
 
   before(async () => {
@@ -68,32 +68,32 @@ function defineTests(): void {
     await dataplane.stop();
   });
 
-  it("reaches in-sync on a kernel without usable flow tables", {
-    skip: why === undefined && "this kernel has flow tables",
+  it("reaches in-sync on a kernel without usable flowtables", {
+    skip: skipReason === undefined && "this kernel has flowtables",
   }, async () => {
-    await waitFor("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
+    await waitFor("the dataplane is in sync", () => dataplane.status()?.phase === "in-sync");
     assert.deepEqual(dataplane.kernel.nft.flowtables("ip", "calico"), []);
   });
 
   it("offloads a flow, and returns it to the rules while a QoS limit applies", {
-    skip: why ?? skipWithoutDscp(),
+    skip: skipReason ?? skipWithoutDscp(),
   }, async () => {
     send = await lab.openConnection("ext", A, 80);
     assert.deepEqual(dataplane.kernel.nft.flowtables("ip", "calico")[0]?.devices.toSorted(), ["calia", "eth0"]);
-    await untilRiding(true);
+    await waitForOffloadState(true);
     for (const fields of [
       { qos_controls: { ingressMaxConnections: 9 } },
       { qos_controls: { egressPacketRate: 1_000_000 } },
       { qos_policies: [{ destination: "external", dscp: 46 }] },
     ]) {
       await dataplane.send(pod(fields));
-      await untilRiding(false);
+      await waitForOffloadState(false);
       await dataplane.send(pod());
-      await untilRiding(true);
+      await waitForOffloadState(true);
     }
     lab.run("nft delete table ip probe");
     await dataplane.send(pod({ state: "inactive" }));
-    assert.equal(await send("word"), "", "a workload that is down by its owner's wish is cut off");
+    assert.equal(await send("word"), "", "traffic to an inactive workload is dropped");
   });
 }
 

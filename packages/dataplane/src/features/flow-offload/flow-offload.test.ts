@@ -14,12 +14,12 @@ const pod = (name: string, address: string, fields: Partial<DataplaneWorkloadEnd
 describe("Flow offload", () => {
   let host: FakeHost;
   let dataplane: InspectableDataplane;
-  const gone = new Set<string>();
+  const missingDevices = new Set<string>();
 
   const devices = (family: "ip" | "ip6" = "ip"): string[] | undefined =>
     host.nft.flowtables(family, "calico")[0]?.devices.toSorted();
   const exceptions = (): string[] => [...(host.table()?.sets.get("cali40no-flow-offload")?.elements ?? [])].sort();
-  /** Kinds of what was written to flow tables of IPv4, in order, since `from`. */
+  /** Returns the kinds of the IPv4 flowtable operations, in order, starting at transaction index `from`. */
   const flowtableWrites = (from = 0): string[] =>
     host.nft.transactions
       .slice(from)
@@ -28,8 +28,8 @@ describe("Flow offload", () => {
       .map(({ kind }) => kind);
 
   beforeEach(() => {
-    gone.clear();
-    host = new FakeHost({ hasDevice: (name) => !gone.has(name) });
+    missingDevices.clear();
+    host = new FakeHost({ hasDevice: (name) => !missingDevices.has(name) });
     host.routes.setLink(1, "lo");
     host.routes.setLink(2, "eth0");
     host.routes.setLink(3, "docker0");
@@ -48,14 +48,14 @@ describe("Flow offload", () => {
     await dataplane.stop();
   });
 
-  it("N17: makes the flow tables of both families, with no device to be had", async () => {
+  it("creates IPv4 and IPv6 flowtables even when no device is eligible", async () => {
     host.routes.removeLink(2);
     await start(ON);
     assert.deepEqual([devices(), devices("ip6"), host.fatal], [[], [], []]);
     await dataplane.stop();
   });
 
-  it("has the interfaces of active workloads that are up, tunnels, and the host's own that match", async () => {
+  it("includes up interfaces of active workloads, tunnels and matching host interfaces", async () => {
     host.routes.setLink(10, "cali1");
     host.routes.setLink(11, "cali2", false);
     host.routes.setLink(12, "cali3");
@@ -68,18 +68,18 @@ describe("Flow offload", () => {
       pod("2", "10.65.0.2"),
       pod("4", "10.65.0.4", { state: "inactive" }),
     );
-    const wanted = ["cali1", "eth0", "tunl0", "vxlan.calico"];
-    assert.deepEqual([devices(), devices("ip6")], [wanted, wanted]);
+    const expected = ["cali1", "eth0", "tunl0", "vxlan.calico"];
+    assert.deepEqual([devices(), devices("ip6")], [expected, expected]);
     await dataplane.stop();
   });
 
-  it("takes the host's own interfaces by NFTablesFlowTableDataIfacePattern", async () => {
+  it("selects host interfaces by NFTablesFlowTableDataIfacePattern", async () => {
     await start({ ...ON, NFTablesFlowTableDataIfacePattern: "^docker" });
     assert.deepEqual(devices(), ["docker0"]);
     await dataplane.stop();
   });
 
-  it("follows interfaces and workloads that come and go, and nobody takes its writes for another's", async () => {
+  it("tracks added and removed interfaces and workloads without reporting its own writes as drift", async () => {
     host.routes.setLink(10, "cali1");
     await start(ON, pod("1", "10.65.0.1"));
     assert.deepEqual(devices(), ["cali1", "eth0"]);
@@ -87,7 +87,7 @@ describe("Flow offload", () => {
     host.routes.setLink(11, "cali2");
     await host.advance(1000);
     assert.deepEqual(devices(), ["cali1", "cali2", "eth0"]);
-    // The kernel takes a device out by itself when it goes.
+    // The kernel automatically removes a deleted device from flowtables.
     host.nft.dropDevice("cali1");
     host.routes.removeLink(10);
     await host.advance(1000);
@@ -98,40 +98,40 @@ describe("Flow offload", () => {
     assert.deepEqual(
       [host.status?.phase, host.status?.counters.drift.device, host.status?.counters.nftReads],
       ["in-sync", 0, 3],
-      "each of the three tables was read at the start alone",
+      "each of the three tables was read only at startup",
     );
     await dataplane.stop();
   });
 
-  it("leaves out a device that the kernel misses, asks for it five times more, and again when it changes", async () => {
-    gone.add("cali1");
+  it("skips a device that the kernel cannot find, stops after five attempts, and retries when it changes", async () => {
+    missingDevices.add("cali1");
     host.routes.setLink(10, "cali1");
     host.routes.setLink(11, "cali2");
     await start(ON, pod("1", "10.65.0.1"), pod("2", "10.65.0.2"));
     assert.deepEqual(devices(), ["cali2", "eth0"]);
     assert.equal(host.status?.phase, "in-sync");
     await host.advance(60_000);
-    gone.clear();
+    missingDevices.clear();
     await host.advance(60_000);
-    assert.deepEqual(devices(), ["cali2", "eth0"], "it was given up");
+    assert.deepEqual(devices(), ["cali2", "eth0"], "retries have stopped");
     host.routes.setLink(10, "cali1", true, 1400);
     await host.advance(1000);
     assert.deepEqual(devices(), ["cali1", "cali2", "eth0"]);
     await dataplane.stop();
   });
 
-  it("finds a device that comes late by the retry", async () => {
-    gone.add("cali1");
+  it("adds a device that appears late on the next retry", async () => {
+    missingDevices.add("cali1");
     host.routes.setLink(10, "cali1");
     await start(ON, pod("1", "10.65.0.1"));
-    gone.clear();
+    missingDevices.clear();
     assert.deepEqual(devices(), ["eth0"]);
     await host.advance(6000);
     assert.deepEqual(devices(), ["cali1", "eth0"]);
     await dataplane.stop();
   });
 
-  it("N20: flows of addresses with bounds or DSCP go back to the rules, at one stroke, and may ride again after", async () => {
+  it("atomically stops offloading addresses with QoS limits or DSCP, and resumes when those are removed", async () => {
     host.routes.setLink(10, "cali1");
     await start(ON, pod("1", "10.65.0.1"), pod("2", "10.65.0.2"));
     assert.deepEqual([exceptions(), flowtableWrites()], [[], ["add-flowtable", "add-flowtable"]]);
@@ -146,27 +146,30 @@ describe("Flow offload", () => {
       await host.send(dataplane, pod("1", "10.65.0.1", fields));
       await host.advance(1000);
       assert.deepEqual(exceptions(), ["10.65.0.1"], JSON.stringify(fields));
-      const remake = host.nft.transactions.find(
+      const recreation = host.nft.transactions.find(
         ({ operations }, i) => i >= before && operations.some(({ kind }) => kind === "delete-flowtable"),
       );
-      const inOne = remake?.operations.map(({ kind }) => kind) ?? [];
+      const operationKinds = recreation?.operations.map(({ kind }) => kind) ?? [];
       for (const kind of ["delete-flowtable", "add-flowtable", "add-elements", "add-rule"])
-        assert.ok(inOne.includes(kind as (typeof inOne)[number]), `${kind} for ${JSON.stringify(fields)}`);
+        assert.ok(
+          operationKinds.includes(kind as (typeof operationKinds)[number]),
+          `${kind} for ${JSON.stringify(fields)}`,
+        );
       assert.deepEqual(devices(), fields.state === "inactive" ? ["eth0"] : ["cali1", "eth0"]);
 
       const cleared = host.nft.transactions.length;
       await host.send(dataplane, pod("1", "10.65.0.1"));
       await host.advance(1000);
       assert.deepEqual([exceptions(), devices()], [[], ["cali1", "eth0"]]);
-      assert.ok(!flowtableWrites(cleared).includes("delete-flowtable"), "nothing has to leave");
+      assert.ok(!flowtableWrites(cleared).includes("delete-flowtable"), "no flows need to be evicted");
     }
     await host.send(dataplane, pod("1", "10.65.0.1", { qos_controls: { ingressBandwidth: 1_000_000 } }));
     await host.advance(1000);
-    assert.deepEqual(exceptions(), [], "a bound of bandwidth is a queue, which flow tables do not pass by");
+    assert.deepEqual(exceptions(), [], "bandwidth limits use qdiscs, which offloaded flows do not bypass");
     await dataplane.stop();
   });
 
-  it("keeps off an interface whose packets are judged one by one by do-not-track policy", async () => {
+  it("excludes an interface that has do-not-track policy", async () => {
     const endpoint = (untracked: boolean): ToDataplane =>
       hostEndpoint("h", { name: "eth0", untracked_tiers: untracked ? [tier("default", [policyId("gnp/n")])] : [] });
     await start(ON, endpoint(false));
@@ -177,7 +180,7 @@ describe("Flow offload", () => {
     await dataplane.stop();
   });
 
-  it("writes nothing at a restart with nothing changed, and makes the tables anew when exceptions came meanwhile", async () => {
+  it("writes nothing on restart, unless new exceptions require recreating the flowtables", async () => {
     host.routes.setLink(10, "cali1");
     await start(ON, pod("1", "10.65.0.1"));
     await dataplane.stop();
@@ -191,7 +194,7 @@ describe("Flow offload", () => {
     await dataplane.stop();
   });
 
-  it("is taken away when it is switched off", async () => {
+  it("removes the flowtables when disabled", async () => {
     await start(ON);
     await dataplane.stop();
     await start({});
@@ -199,17 +202,17 @@ describe("Flow offload", () => {
     await dataplane.stop();
   });
 
-  it("puts back devices and flow tables that somebody took away", async () => {
+  it("restores devices and flowtables that another process deleted", async () => {
     await start(ON);
     const table = { family: "ip", name: "calico" } as const;
     host.nft.edit((tx) => tx.deleteFlowtableDevices(table, { name: "calico", devices: ["eth0"] }));
-    await host.editLoudly((tx) => tx.flushChain(table, "filter-cali-FORWARD").deleteFlowtable(table, "calico"));
+    await host.editAndNotify((tx) => tx.flushChain(table, "filter-cali-FORWARD").deleteFlowtable(table, "calico"));
     await host.advance(1000);
-    assert.deepEqual([devices(), host.missing([IN_SYNC], ON)], [["eth0"], ""]);
+    assert.deepEqual([devices(), host.rulesetDiff([IN_SYNC], ON)], [["eth0"], ""]);
     await dataplane.stop();
   });
 
-  it("names devices that somebody took away or added, before they are put right and after", async () => {
+  it("reports externally added or removed devices as drift, then as repairs", async () => {
     await start(ON);
     const table = { family: "ip", name: "calico" } as const;
     host.nft.edit((tx) =>
@@ -217,34 +220,34 @@ describe("Flow offload", () => {
         .deleteFlowtableDevices(table, { name: "calico", devices: ["eth0"] })
         .addFlowtable(table, { name: "calico", devices: ["docker0"] }),
     );
-    const wanted = ["eth0 in the flow table of ip missing", "docker0 in the flow table of ip unknown"];
-    const words = (items: readonly DriftItem[]): string[] => items.map(({ name, what }) => `${name} ${what}`);
+    const expected = ["eth0 in the ip flowtable missing", "docker0 in the ip flowtable unknown"];
+    const summarize = (items: readonly DriftItem[]): string[] => items.map(({ name, state }) => `${name} ${state}`);
     const report = dataplane.inspect();
     await host.settle();
-    assert.deepEqual(words((await report).differences), wanted);
+    assert.deepEqual(summarize((await report).differences), expected);
     await host.advance(200_000);
     assert.deepEqual(devices(), ["eth0"]);
     assert.equal(host.status?.counters.drift.device, 2);
     const after = dataplane.inspect();
     await host.settle();
     const { differences, repairs } = await after;
-    assert.deepEqual([differences, repairs.map(({ items }) => words(items))], [[], [wanted]]);
+    assert.deepEqual([differences, repairs.map(({ items }) => summarize(items))], [[], [expected]]);
     await dataplane.stop();
   });
 
   for (const [name, release, hasFlowtables] of [
-    ["has no flow tables", "6.18.0", false],
-    ["does not delete flows that are in one", "6.3.9-rc1", true],
-    ["does not say what it is", "", true],
+    ["has no flowtables", "6.18.0", false],
+    ["cannot delete offloaded flows", "6.3.9-rc1", true],
+    ["reports no version", "", true],
   ] as const)
-    it(`stays off, says so once and holds nothing up where the kernel ${name}`, async () => {
+    it(`stays disabled, warns once and reaches in-sync when the kernel ${name}`, async () => {
       host = new FakeHost({ hasFlowtables });
       host.sysctls.write("kernel/osrelease", release);
       await start(ON, pod("1", "10.65.0.1"));
       await host.advance(120_000);
       assert.deepEqual([devices(), host.status?.phase, host.fatal], [undefined, "in-sync", []]);
-      assert.equal(host.logs.filter((line) => line.includes("Flow offload stays off")).length, 1);
-      assert.equal(host.missing([pod("1", "10.65.0.1"), IN_SYNC]), "", "the ruleset is that without it");
+      assert.equal(host.logs.filter((line) => line.includes("Flow offload is disabled")).length, 1);
+      assert.equal(host.rulesetDiff([pod("1", "10.65.0.1"), IN_SYNC]), "", "the ruleset has no offload rules");
       await dataplane.stop();
     });
 });

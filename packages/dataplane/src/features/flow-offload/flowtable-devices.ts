@@ -8,16 +8,17 @@ import type { Kernel } from "../../kernel/kernel.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { flowTable } from "../policy/render/flow-offload.ts";
 
-/** A device that the kernel says it does not have, though we know it: asked for again so often, so much later. */
-const MAX_TRIES = 5;
+/** Maximum number of attempts to add a device to a flowtable when the kernel returns ENOENT for it. */
+const MAX_ATTEMPTS = 5;
 const RETRY_MS = 5000;
 
 /**
- * The devices at which packets of offloaded flows are picked up: interfaces of active workloads, tunnels, and the host's own
- * interfaces whose names match, all while they are up. Not those with do-not-track policy, which judges each packet. One
- * transaction changes them all; where the kernel misses a device that has just gone, each is added by itself.
+ * Reconciles the devices of the nftables flowtables: interfaces of active workloads, tunnels, and host interfaces that
+ * match NFTablesFlowTableDataIfacePattern, while they are up. Interfaces with do-not-track policy are excluded, because
+ * that policy must see every packet. All changes go in one transaction. If it fails because a device was just deleted,
+ * each device is written separately.
  *
- * Invariant: `#missing` counts the tries of each wanted device that the kernel said it does not have.
+ * Invariant: `#missing` counts the attempts for each desired device for which the kernel returned ENOENT.
  */
 export class FlowtableDevices implements Reconciler {
   readonly #host: Host;
@@ -25,113 +26,113 @@ export class FlowtableDevices implements Reconciler {
   readonly #missing = new Map<string, number>();
   #retryAtMs: number | undefined;
   #isDirty = true;
-  #devices = 0;
+  #deviceCount = 0;
 
   constructor(host: Host, policy: PolicyReconciler) {
     this.#policy = policy;
     this.#host = host;
-    const touch = (): void => {
+    const markDirty = (): void => {
       this.#isDirty = true;
     };
-    host.endpoints.onInterfaceChange.add(touch);
-    policy.managers.hostEndpoints.onMatchChange.add(touch);
+    host.endpoints.onInterfaceChange.add(markDirty);
+    policy.managers.hostEndpoints.onMatchChange.add(markDirty);
     host.interfaces.onChange.add((name) => {
       this.#missing.delete(name);
-      touch();
+      markDirty();
     });
   }
 
   apply(context: ApplyContext): void {
     if (!this.#host.config.flowOffload) return;
     const { kernel, nowMs } = context;
-    const wasAsked = this.#isDirty;
+    const wasDirty = this.#isDirty;
     const isRetry = this.#retryAtMs !== undefined && nowMs >= this.#retryAtMs;
     if (isRetry) this.#retryAtMs = undefined;
-    const wanted = this.#wanted(isRetry);
+    const desired = this.#desiredDevices(isRetry);
     const { interfaces } = this.#host;
     for (const name of this.#missing.keys()) if (interfaces.get(name)?.up !== true) this.#missing.delete(name);
     try {
-      const changes = this.#changes(wanted, kernel.nft);
-      this.#bring(changes);
+      const changes = this.#changes(desired, kernel.nft);
+      this.#applyChanges(changes);
       this.#isDirty = false;
-      if (this.#missing.size > 0 && [...this.#missing.values()].some((tries) => tries < MAX_TRIES))
+      if (this.#missing.size > 0 && [...this.#missing.values()].some((attempts) => attempts < MAX_ATTEMPTS))
         this.#retryAtMs ??= nowMs + RETRY_MS;
-      if (!wasAsked && !isRetry) context.repaired(changes.flatMap((change) => driftOf(this.#withoutMissing(change))));
+      if (!wasDirty && !isRetry) context.repaired(changes.flatMap((change) => driftOf(this.#withoutMissing(change))));
     } catch (error) {
       this.#isDirty = true;
       context.fail("update flowtable devices", error);
     }
     context.requeueAt(this.#retryAtMs);
-    context.counters.flowtableDevices = { present: this.#devices, missing: this.#missing.size };
+    context.counters.flowtableDevices = { present: this.#deviceCount, missing: this.#missing.size };
   }
 
-  /** A flow table that is gone is its ruleset's. */
+  /** Returns drift in the flowtables' device lists. A missing flowtable is reported as ruleset drift instead. */
   inspect({ nft }: Kernel): readonly DriftItem[] {
     if (!this.#host.config.flowOffload || this.#isDirty) return [];
-    return this.#changes(this.#wanted(false), nft).flatMap(driftOf);
+    return this.#changes(this.#desiredDevices(false), nft).flatMap(driftOf);
   }
 
-  #changes(wanted: ReadonlySet<string>, nft: NftConnection): Change[] {
+  #changes(desired: ReadonlySet<string>, nft: NftConnection): Change[] {
     return [...this.#policy.managers.tables].flatMap(([family, table]) => {
       const present = nft.flowtables(table.family, table.name).find(({ name }) => name === flowTable(family).name);
-      return present === undefined ? [] : [changeOf(family, table, present, wanted)];
+      return present === undefined ? [] : [diffDevices(family, table, present, desired)];
     });
   }
 
-  #bring(changes: readonly Change[]): void {
-    const write = (transaction: Transaction): void => this.#policy.programmer.runAside(transaction);
-    this.#devices = changes.reduce((sum, { present }) => sum + present.length, 0);
-    const open = changes.filter(({ added, removed }) => added.length + removed.length > 0);
-    if (open.length === 0) return;
+  #applyChanges(changes: readonly Change[]): void {
+    const write = (transaction: Transaction): void => this.#policy.programmer.runOutOfBand(transaction);
+    this.#deviceCount = changes.reduce((sum, { present }) => sum + present.length, 0);
+    const pending = changes.filter(({ added, removed }) => added.length + removed.length > 0);
+    if (pending.length === 0) return;
     const transaction = new Transaction();
-    for (const { added, flowtable, removed, table } of open) {
+    for (const { added, flowtable, removed, table } of pending) {
       transaction.deleteFlowtableDevices(table, { name: flowtable, devices: removed });
       if (added.length > 0) transaction.addFlowtable(table, { name: flowtable, devices: added });
     }
-    const gone = new Set<string>();
-    if (tolerates(() => write(transaction))) this.#book(open, gone);
+    const notFound = new Set<string>();
+    if (tryWrite(() => write(transaction))) this.#recordApplied(pending, notFound);
     else {
-      for (const { added, flowtable, removed, table } of open) {
+      for (const { added, flowtable, removed, table } of pending) {
         for (const device of removed)
-          tolerates(() =>
+          tryWrite(() =>
             write(new Transaction().deleteFlowtableDevices(table, { name: flowtable, devices: [device] })),
           );
         for (const device of added)
-          if (!tolerates(() => write(new Transaction().addFlowtable(table, { name: flowtable, devices: [device] }))))
-            gone.add(device);
+          if (!tryWrite(() => write(new Transaction().addFlowtable(table, { name: flowtable, devices: [device] }))))
+            notFound.add(device);
       }
-      for (const device of gone) this.#missing.set(device, (this.#missing.get(device) ?? 0) + 1);
-      this.#book(open, gone);
+      for (const device of notFound) this.#missing.set(device, (this.#missing.get(device) ?? 0) + 1);
+      this.#recordApplied(pending, notFound);
     }
   }
 
-  #book(done: readonly Change[], gone: ReadonlySet<string>): void {
-    for (const { added, removed } of done) {
-      this.#devices += added.filter((name) => !gone.has(name)).length - removed.length;
-      for (const name of added) if (!gone.has(name)) this.#missing.delete(name);
+  #recordApplied(applied: readonly Change[], notFound: ReadonlySet<string>): void {
+    for (const { added, removed } of applied) {
+      this.#deviceCount += added.filter((name) => !notFound.has(name)).length - removed.length;
+      for (const name of added) if (!notFound.has(name)) this.#missing.delete(name);
     }
-    assert(this.#devices >= 0, "A flow table has fewer devices than none");
+    assert(this.#deviceCount >= 0, "Flowtable device count is negative");
   }
 
-  /** A device that is just going is nobody's doing. */
+  /** Omits devices that the kernel could not find. A device that is being deleted is not drift. */
   #withoutMissing(change: Change): Change {
     return { ...change, added: change.added.filter((name) => !this.#missing.has(name)) };
   }
 
-  /** Those that the kernel did not have last time are left out, but for a retry. */
-  #wanted(isRetry: boolean): Set<string> {
+  /** Returns the desired flowtable devices. Devices that the kernel could not find are included only on a retry. */
+  #desiredDevices(isRetry: boolean): Set<string> {
     const { config, endpoints, interfaces } = this.#host;
     const tunnels = tunnelDevices(config);
-    const wanted = new Set<string>();
+    const desired = new Set<string>();
     for (const { name, up } of interfaces.all()) {
       if (!up || this.#policy.managers.hostEndpoints.hasUntrackedPolicy(name)) continue;
-      const tries = this.#missing.get(name) ?? 0;
-      if (tries >= MAX_TRIES || (tries > 0 && !isRetry)) continue;
+      const attempts = this.#missing.get(name) ?? 0;
+      if (attempts >= MAX_ATTEMPTS || (attempts > 0 && !isRetry)) continue;
       if (isWorkloadInterface(name, config.InterfacePrefix)) {
-        if (endpoints.ownerOf(name)?.endpoint.state === "active") wanted.add(name);
-      } else if (tunnels.has(name) || config.NFTablesFlowTableDataIfacePattern.test(name)) wanted.add(name);
+        if (endpoints.ownerOf(name)?.endpoint.state === "active") desired.add(name);
+      } else if (tunnels.has(name) || config.NFTablesFlowTableDataIfacePattern.test(name)) desired.add(name);
     }
-    return wanted;
+    return desired;
   }
 }
 
@@ -143,33 +144,33 @@ interface Change {
   readonly removed: readonly string[];
 }
 
-function changeOf(
+function diffDevices(
   family: Family,
   { family: nftFamily, name }: TableRef,
   { devices }: FlowtableReadback,
-  wanted: ReadonlySet<string>,
+  desired: ReadonlySet<string>,
 ): Change {
   return {
     table: { family: nftFamily, name },
     flowtable: flowTable(family).name,
     present: devices,
-    added: [...wanted].filter((device) => !devices.includes(device)).sort(),
-    removed: devices.filter((device) => !wanted.has(device)),
+    added: [...desired].filter((device) => !devices.includes(device)).sort(),
+    removed: devices.filter((device) => !desired.has(device)),
   };
 }
 
 function driftOf({ added, removed, table: { family } }: Change): DriftItem[] {
-  const item = (device: string, what: DriftItem["what"]): DriftItem => ({
+  const item = (device: string, state: DriftItem["state"]): DriftItem => ({
     kind: "device",
-    name: `${device} in the flow table of ${family}`,
-    what,
+    name: `${device} in the ${family} flowtable`,
+    state,
     detail: "",
   });
   return [...added.map((name) => item(name, "missing")), ...removed.map((name) => item(name, "unknown"))];
 }
 
-/** False when the write was refused since something is not there. */
-function tolerates(write: () => void): boolean {
+/** Runs `write` and returns false if it fails with ENOENT. Rethrows other errors. */
+function tryWrite(write: () => void): boolean {
   try {
     write();
     return true;

@@ -13,11 +13,11 @@ const EXT = "192.168.7.2";
 const P = policyId("np/default/p");
 const port = (number: number) => ({ first: number, last: number });
 
-/** Rules that somebody has taken away, flows that come in meanwhile, and what is left of these afterwards. */
+/** Tests that denied connections opened while the rules were missing are terminated when the rules are restored. */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
   let dataplane: KernelDataplane;
-  const world = () =>
+  const initialMessages = () =>
     [
       policy(P, [rule("allow", { protocol: { name: "tcp" }, dst_ports: [port(80)] })]),
       profile("open", [], [rule("allow")]),
@@ -34,7 +34,9 @@ kernelTests(import.meta.filename, () => {
     const conntrack = openConntrack();
     const found = conntrack
       .flows()
-      .filter(({ original, reply }) => [original.source, reply.source].some((one) => one === A || one === A6));
+      .filter(({ original, reply }) =>
+        [original.source, reply.source].some((address) => address === A || address === A6),
+      );
     conntrack.close();
     return found;
   };
@@ -44,7 +46,7 @@ kernelTests(import.meta.filename, () => {
       .sort((a, b) => a - b);
   const start = async (): Promise<void> => {
     dataplane = startKernelDataplane();
-    await dataplane.send(...world());
+    await dataplane.send(...initialMessages());
     await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   };
 
@@ -52,7 +54,7 @@ kernelTests(import.meta.filename, () => {
     lab = new KernelLab();
     lab.addIpv6("fd07::1", "fd07::2", "fd65::/64");
     lab.addPod("a", A, A6);
-    // Somebody else's rules keep connection tracking on while ours are gone, as kube-proxy's would.
+    // A separate table keeps conntrack enabled while Bulrush's tables are deleted, as kube-proxy's rules would.
     for (const family of ["ip", "ip6"])
       lab.nft(`table ${family} other { chain c { type filter hook forward priority 10; ct state new counter; }; }`);
     await Promise.all([lab.serve("a", 80, 81), lab.serve("ext", 82)]);
@@ -63,9 +65,9 @@ kernelTests(import.meta.filename, () => {
     lab.close();
   });
 
-  it("a connection that is denied does not outlive the repair, and allowed ones do, of both families", async () => {
+  it("a repair terminates denied IPv4 and IPv6 connections and keeps allowed connections", async () => {
     const allowed = [await lab.openConnection("ext", A, 80), await lab.openConnection("a", EXT, 82)];
-    // As a program that stops listening to the kernel would find it: the table is gone for as long as this takes.
+    // Stop the dataplane so that it cannot restore the tables before the connections are open.
     await dataplane.stop();
     lab.nft("delete table ip calico; delete table ip6 calico;");
     const denied = [await lab.openConnection("ext", A, 81), await lab.openConnection("ext", A6, 81)];
@@ -74,22 +76,25 @@ kernelTests(import.meta.filename, () => {
     const { sourcePort = 0 } =
       flows().find(({ family, original }) => family === 4 && original.destinationPort === 81)?.original ?? {};
     await start();
-    await waitFor("the denied ones are no more tracked", () => !tracked().includes(81));
-    // A packet of the old connection from the pod, who may start what it likes: it must not be taken for a start.
+    await waitFor("the denied connections are no longer tracked", () => !tracked().includes(81));
+    // The pod's egress is unrestricted, but its stray packet must not reopen the connection in reverse.
     lab.nft(`table ip other { chain p { type filter hook prerouting priority -400; tcp sport 81 counter; }; }`);
     lab.sendIpv4("a", strayAck(A, EXT, 81, sourcePort));
-    await waitFor("it has come by", () => !/counter packets 0 /.test(lab.run("nft list chain ip other p")));
+    await waitFor(
+      "the stray packet has arrived",
+      () => !/counter packets 0 /.test(lab.run("nft list chain ip other p")),
+    );
     assert.ok(flows().every(({ original }) => original.sourcePort !== 81));
     for (const echo of allowed) assert.equal(await echo("two"), "two");
     for (const echo of denied) assert.equal(await echo("two"), "");
     assert.deepEqual(tracked(), [80, 82]);
   });
 
-  for (const [what, change] of [
-    ["the rules alone were gone", "flush table ip calico;"],
-    ["the table was asleep", "table ip calico { flags dormant; }"],
+  for (const [condition, change] of [
+    ["the table was flushed", "flush table ip calico;"],
+    ["the table was dormant", "table ip calico { flags dormant; }"],
   ] as const)
-    it(`a connection that came in while ${what}, and nobody looked, ends with the next start`, async () => {
+    it(`startup terminates a denied connection that was opened while ${condition}`, async () => {
       const allowed = await lab.openConnection("ext", A, 80);
       assert.equal(await allowed("one"), "one");
       await dataplane.stop();
@@ -97,38 +102,38 @@ kernelTests(import.meta.filename, () => {
       const denied = await lab.openConnection("ext", A, 81);
       assert.equal(await denied("one"), "one");
       await start();
-      await waitFor("the denied one is no more tracked", () => !tracked().includes(81));
+      await waitFor("the denied connection is no longer tracked", () => !tracked().includes(81));
       assert.equal(await allowed("two"), "two");
       assert.equal(await denied("two"), "");
     });
 
-  it("a table that is put to sleep under a running dataplane is woken, with what else was changed", async () => {
+  it("a running dataplane reactivates a dormant table and repairs its chains", async () => {
     lab.nft(`table ip calico { flags dormant; }
       delete chain ip calico filter-INPUT; flush chain ip calico filter-FORWARD;`);
     const rules = (): string => lab.run("nft list table ip calico");
-    await waitFor("all of it is back", () => {
+    await waitFor("the table is fully restored", () => {
       const text = rules();
       return (
         !text.includes("dormant") && text.includes("chain filter-INPUT") && /filter-FORWARD \{[^}]*jump/.test(text)
       );
     });
-    assert.equal(await lab.connect("ext", A, 81), "silence");
+    assert.equal(await lab.connect("ext", A, 81), "timeout");
     assert.equal(await lab.connect("ext", A, 80), "connected");
   });
 
-  it("a connection that came in while rules were flushed under a running dataplane ends with the repair", async () => {
+  it("a running dataplane terminates a denied flow that started while a chain was flushed", async () => {
     const echo = await lab.openConnection("ext", A, 80);
-    const outside = await lab.openDatagrams("ext", EXT, 4001);
+    const outside = await lab.openUdpSocket("ext", EXT, 4001);
     const isTracked = (): boolean => tracked().some((number) => number >= 5000);
-    // Until one has come through: the repair is quick, and the hole has to be hit. Each is a flow of its own.
+    // The repair is fast, so repeat until a datagram passes while the chain is empty. Each datagram is a new flow.
     let next = 5000;
-    await waitFor("a datagram has passed a hole", () => {
+    await waitFor("a datagram has passed the flushed chain", () => {
       lab.nft("flush chain ip calico filter-FORWARD");
       outside.send(A, next++, "x");
       return isTracked();
     });
-    const isWhole = (): boolean => lab.run("nft list chain ip calico filter-FORWARD").includes("jump");
-    await waitFor("the hole is closed, and the flow ended", () => isWhole() && !isTracked());
+    const isRestored = (): boolean => lab.run("nft list chain ip calico filter-FORWARD").includes("jump");
+    await waitFor("the chain is restored and the flow is deleted", () => isRestored() && !isTracked());
     for (let port = 5000; port < next; port++) outside.send(A, port, "late");
     assert.equal(await echo("one"), "one");
     assert.ok(!isTracked());

@@ -6,73 +6,76 @@ import type { FlowAccess, RouteAccess } from "../../kernel/kernel.ts";
 import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
 import { type FirstPacket, PacketEvaluator } from "./packet-evaluator.ts";
 
-/** enum ip_conntrack_status: IPS_EXPECTED, of a flow that another one has announced. */
+/** IPS_EXPECTED (enum ip_conntrack_status): the flow is RELATED to another connection. */
 const EXPECTED = 1;
-/** IPS_SRC_NAT and IPS_DST_NAT. */
+/** Conntrack status bits IPS_SRC_NAT and IPS_DST_NAT. */
 const TRANSLATED = 0x30;
-/** IANA protocol number. */
+/** IANA protocol number of TCP. */
 const TCP = 6;
 
-/** A flow that is to end. */
+/** A tracked flow that policy denies and that must be terminated. */
 interface DeniedFlow {
   readonly flow: Flow;
-  /** Its packets are to be refused for a while. Else it is only forgotten, as they are others' to judge. */
-  readonly isRefused: boolean;
+  /** True to block the flow's packets temporarily. If false, only its conntrack entry is deleted. */
+  readonly shouldBlock: boolean;
 }
 
-/** `forgotten`: by conntrack alone. `refused`: its packets too, for a while. */
-type FlowEnd = "stays" | "forgotten" | "refused";
+/** Result of rechecking a flow. `delete` removes its conntrack entry; `block` also blocks its packets temporarily. */
+type FlowAction = "keep" | "delete" | "block";
 
-/** What a recheck needs to know. Nothing of it may change during the call. */
+/** Inputs for rechecking tracked flows against policy. They must not change during the recheck. */
 export interface RecheckInputs {
   readonly routes: Pick<RouteAccess, "routes">;
   readonly conntrack: Pick<FlowAccess, "deleteFlowsWhere">;
   readonly interfaces: Interfaces;
-  /** The interface, a tunnel too, leads out of the host to machines that may send by another one of these as well. */
+  /** Returns true for an external interface or tunnel. A remote host's packets may arrive on any of these uplinks. */
   readonly isUplink: (interfaceName: string) => boolean;
   readonly isWorkload: (interfaceName: string) => boolean;
-  /** The rules that are in force, by family. */
+  /** The programmed nftables table of each IP family. */
   readonly tables: ReadonlyMap<Family, TableState>;
 }
 
 /**
- * Finds the flows that policy denies. Whatever is established is let through by every later packet, so a flow that was
- * made while somebody had taken the rules away would live for as long as it likes.
+ * Returns the tracked flows that policy denies. The rules accept all established flows, so a flow that started while
+ * the rules were missing would otherwise continue indefinitely.
  *
- *     tracked flow ──> its first packet, as it would come now ──rules in force──> dropped: the flow is to end
- *                                                                              └> accepted, or not known: it stays
+ *     tracked flow ──> reconstructed first packet ──current rules──> dropped: terminate the flow
+ *                                                                 └> accepted or unknown: keep the flow
  *
- * A flow of an allowed connection is never among them, as its translated addresses would be lost with it. Flows that others
- * have announced (RELATED) stay, and those of other zones. Throws when flows or routes cannot be listed.
+ * Allowed flows are never returned, because deleting their entries would lose their NAT state. RELATED flows and flows
+ * in other conntrack zones are kept too. Throws if flows or routes cannot be listed.
  */
 export function findDeniedFlows(inputs: RecheckInputs): DeniedFlow[] {
-  const judge = judgeOfFlows(inputs);
+  const evaluate = createFlowEvaluator(inputs);
   const denied: DeniedFlow[] = [];
-  // One by one as they are listed, so that a large table is never held in memory. Nothing is deleted here.
+  // Use deleteFlowsWhere() only to stream the entries, so that a large conntrack table is never held in memory.
   inputs.conntrack.deleteFlowsWhere((flow) => {
-    const end = judge(flow);
-    if (end !== "stays") denied.push({ flow, isRefused: end === "refused" });
+    const action = evaluate(flow);
+    if (action !== "keep") denied.push({ flow, shouldBlock: action === "block" });
     return false;
   });
   return denied;
 }
 
-/** Judges single flows, for as long as nothing of the inputs changes. Throws when routes cannot be listed. */
-export function judgeOfFlows(inputs: Omit<RecheckInputs, "conntrack">): (flow: Flow) => FlowEnd {
+/**
+ * Returns a function that evaluates a flow against policy, valid until the inputs change. Throws if routes cannot be
+ * listed.
+ */
+export function createFlowEvaluator(inputs: Omit<RecheckInputs, "conntrack">): (flow: Flow) => FlowAction {
   const { interfaces, isUplink, isWorkload, routes, tables } = inputs;
   const uplinks = [...interfaces.all()].flatMap(({ name, up }) => (up && isUplink(name) ? [name] : []));
-  const benches = new Map<Family, Bench>();
+  const contexts = new Map<Family, EvaluationContext>();
   for (const [family, table] of tables) {
-    const ways = new Ways(routes, family, interfaces);
-    benches.set(family, { ways, judge: new PacketEvaluator(table), uplinks, isWorkload });
+    const routeLookup = new RouteLookup(routes, family, interfaces);
+    contexts.set(family, { routeLookup, evaluator: new PacketEvaluator(table), uplinks, isWorkload });
   }
   return (flow) => {
-    const bench = benches.get(flow.family);
-    return bench === undefined ? "stays" : endOf(flow, bench);
+    const context = contexts.get(flow.family);
+    return context === undefined ? "keep" : decideAction(flow, context);
   };
 }
 
-/** Removes exactly these from the kernel's table. Gives how many were still there. */
+/** Deletes the conntrack entries of the denied flows. Returns the number of entries deleted. */
 export function deleteFlows(denied: readonly DeniedFlow[], conntrack: RecheckInputs["conntrack"]): number {
   const keys = new Set(denied.map(({ flow }) => flowKey(flow)));
   return keys.size === 0 ? 0 : conntrack.deleteFlowsWhere((flow) => keys.has(flowKey(flow)));
@@ -83,45 +86,51 @@ function flowKey({ original, protocol, zone }: Flow): string {
   return `${zone} ${protocol} ${source} ${sourcePort} ${destination} ${destinationPort}`;
 }
 
-/** What flows of one family are judged by. */
-interface Bench {
-  readonly ways: Ways;
-  readonly judge: PacketEvaluator;
+/** The routes, rules and interfaces used to evaluate flows of one IP family. */
+interface EvaluationContext {
+  readonly routeLookup: RouteLookup;
+  readonly evaluator: PacketEvaluator;
   readonly uplinks: readonly string[];
   readonly isWorkload: RecheckInputs["isWorkload"];
 }
 
 /**
- * What is denied is refused, unless the other side may start the same flow, and perhaps has: a flow that conntrack came
- * to know by an answer has the server's port as its source. Ports tell, as a client's is seldom the lower one. TCP then
- * stays; of all else the next packet of the side that may starts it anew.
+ * Decides whether to keep, delete or block a flow. A denied flow is blocked unless conntrack may have recorded an
+ * allowed connection in reverse, which happens when the first packet that it sees is a reply. That is assumed for a
+ * flow without NAT whose source port does not exceed its destination port. Such a flow is kept if it is TCP. Otherwise
+ * its entry is deleted, and the next packet in the allowed direction recreates it.
  */
-function endOf(flow: Flow, bench: Bench): FlowEnd {
-  if (!isDenied(flow, bench)) return "stays";
+function decideAction(flow: Flow, context: EvaluationContext): FlowAction {
+  if (!isDenied(flow, context)) return "keep";
   const { original, protocol, reply, status } = flow;
   const { destinationPort = 0, sourcePort = 0 } = original;
-  if ((status & TRANSLATED) !== 0 || sourcePort > destinationPort) return "refused";
-  if (isDenied({ ...flow, original: reply, reply: original }, bench)) return "refused";
-  return protocol === TCP ? "stays" : "forgotten";
+  if ((status & TRANSLATED) !== 0 || sourcePort > destinationPort) return "block";
+  if (isDenied({ ...flow, original: reply, reply: original }, context)) return "block";
+  return protocol === TCP ? "keep" : "delete";
 }
 
 /**
- * Packets of others may come by another interface than the one that leads to them, and meet another host endpoint there:
- * a flow is denied when it is by each of them.
+ * Returns true if policy denies the flow on every interface that it could use. With asymmetric routing, packets can
+ * arrive on any uplink, and each uplink can have a different host endpoint.
  */
-function isDenied(flow: Flow, bench: Bench): boolean {
+function isDenied(flow: Flow, context: EvaluationContext): boolean {
   if (flow.zone !== 0 || (flow.status & EXPECTED) !== 0) return false;
-  const { ways, uplinks } = bench;
+  const { routeLookup, uplinks } = context;
   const { original, reply } = flow;
-  // The destination as it was translated; the source is translated behind all of our rules.
-  const from = ways.to(original.source);
-  const to = ways.to(reply.source);
+  // Policy sees the destination after DNAT and the source before SNAT.
+  const from = routeLookup.interfaceFor(original.source);
+  const to = routeLookup.interfaceFor(reply.source);
   if (from === undefined || to === undefined || (from === LOCAL && to === LOCAL)) return false;
-  const [starts = [], ends = []] = [from, to].map((name) => (uplinks.includes(name) ? uplinks : [name]));
-  return starts.every((start) => ends.every((end) => isDeniedBetween(flow, start, end, bench)));
+  const [inInterfaces = [], outInterfaces = []] = [from, to].map((name) => (uplinks.includes(name) ? uplinks : [name]));
+  return inInterfaces.every((start) => outInterfaces.every((end) => isDeniedBetween(flow, start, end, context)));
 }
 
-function isDeniedBetween(flow: Flow, from: string, to: string, { isWorkload, judge, ways }: Bench): boolean {
+function isDeniedBetween(
+  flow: Flow,
+  from: string,
+  to: string,
+  { isWorkload, evaluator, routeLookup }: EvaluationContext,
+): boolean {
   const { original, reply } = flow;
   const packet: FirstPacket = {
     family: flow.family,
@@ -134,7 +143,7 @@ function isDeniedBetween(flow: Flow, from: string, to: string, { isWorkload, jud
     destinationPort: reply.sourcePort,
     status: flow.status,
   };
-  const sent: FirstPacket = {
+  const preDnat: FirstPacket = {
     ...packet,
     outInterface: LOCAL,
     destination: original.destination,
@@ -142,27 +151,28 @@ function isDeniedBetween(flow: Flow, from: string, to: string, { isWorkload, jud
   };
   const filter = (hook: "input" | "forward" | "output"): readonly [string] => [layered("filter", HOOK_CHAIN[hook])];
   if (from === LOCAL) {
-    // Do-not-track policy sees it on its way to where it was sent, which may be another one.
-    const outInterface = original.destination === reply.source ? to : ways.to(original.destination);
+    // Do-not-track policy sees the packet before DNAT, when the output interface may be different.
+    const outInterface = original.destination === reply.source ? to : routeLookup.interfaceFor(original.destination);
     if (outInterface === undefined) return false;
-    const output = [layered("raw", HOOK_CHAIN.output), { ...sent, outInterface }] as const;
+    const output = [layered("raw", HOOK_CHAIN.output), { ...preDnat, outInterface }] as const;
     const postrouting = [layered("mangle", HOOK_CHAIN.postrouting), { ...packet, inInterface: LOCAL }] as const;
-    return judge.evaluate(packet, [output, filter("output"), postrouting]) === "drop";
+    return evaluator.evaluate(packet, [output, filter("output"), postrouting]) === "drop";
   }
-  const prerouting = [layered("mangle", HOOK_CHAIN.prerouting), sent] as const;
+  const prerouting = [layered("mangle", HOOK_CHAIN.prerouting), preDnat] as const;
   const rest = [prerouting, filter(to === LOCAL ? "input" : "forward")];
-  // Do-not-track policy is of host endpoints. For workloads there are only routes to be asked, of which nothing is known.
-  const chains = isWorkload(from) ? rest : [[layered("raw", HOOK_CHAIN.prerouting), sent] as const, ...rest];
-  return judge.evaluate(packet, chains) === "drop";
+  // Skip the raw chain for workloads: do-not-track policy applies only to host endpoints, and the evaluator cannot
+  // model the chain's reverse path check.
+  const chains = isWorkload(from) ? rest : [[layered("raw", HOOK_CHAIN.prerouting), preDnat] as const, ...rest];
+  return evaluator.evaluate(packet, chains) === "drop";
 }
 
-/** This host itself, as the interface of a packet that comes from it or goes to it. */
+/** Placeholder interface name for packets from or to the host itself. */
 const LOCAL = "";
-/** linux/rtnetlink.h: RT_TABLE_LOCAL, what the kernel takes for its own, and asks ahead of the main one. */
+/** RT_TABLE_LOCAL (linux/rtnetlink.h): routes for the host's own addresses, consulted before the main table. */
 const LOCAL_TABLE = 255;
 
-/** Which interface leads to an address, by the tables local and main; rules of policy routing are not asked. */
-class Ways {
+/** Finds the output interface for an address from the local and main routing tables. Ignores routing rules. */
+class RouteLookup {
   readonly #local = new CidrTrie<boolean>();
   readonly #main = new CidrTrie<{ readonly metric: number; readonly name: string | undefined }>();
 
@@ -174,20 +184,20 @@ class Ways {
     for (const { destination, device, metric = 0, type } of access.routes({ family })) {
       const cidr = parseCidr(destination);
       if (cidr === undefined) continue;
-      const known = this.#main.get(cidr);
-      if (known !== undefined && known.metric <= metric) continue;
-      // A route without one device, or without any, says nothing of the interface.
+      const existing = this.#main.get(cidr);
+      if (existing !== undefined && existing.metric <= metric) continue;
+      // Multipath and non-unicast routes do not identify a single interface.
       const isPlain = device !== undefined && (type === undefined || type === "unicast");
       this.#main.set(cidr, { metric, name: isPlain ? interfaces.byIndex(device)?.name : undefined });
     }
   }
 
-  /** "" for this host's own addresses; `undefined` where it is not known. */
-  to(text: string): string | undefined {
+  /** Returns the name of the interface that routes to an address, "" for a local address, or `undefined` if unknown. */
+  interfaceFor(text: string): string | undefined {
     const address = parseAddress(text);
     if (address === undefined) return undefined;
-    const own = this.#local.lookup(address)?.[1];
-    if (own !== undefined) return own ? LOCAL : undefined;
+    const isLocal = this.#local.lookup(address)?.[1];
+    if (isLocal !== undefined) return isLocal ? LOCAL : undefined;
     return this.#main.lookup(address)?.[1].name;
   }
 }

@@ -22,7 +22,7 @@ const HOST = "192.168.7.1";
 const REMOTE = "192.168.7.2";
 const P = policyId("np/default/p");
 const WEB = { protocol: { name: "tcp" }, dst_ports: [{ first: 80, last: 80 }] } as const;
-const WORLD = [
+const INITIAL_MESSAGES = [
   policy(P, [rule("allow", WEB)]),
   profile("open", [], [rule("allow")]),
   workload("a", { ipv4_nets: [`${A}/32`], profile_ids: ["open"], tiers: [tier("default", [P])] }),
@@ -42,10 +42,10 @@ function flow(from: string, to: string, port: number, fields: Partial<Flow> = {}
   };
 }
 
-describe("after rules were missing", () => {
+describe("flow recheck after an enforcement gap", () => {
   let host: FakeHost;
   let dataplane: InspectableDataplane;
-  const portsLeft = (): number[] => host.flows.tracked.map(({ original }) => original.destinationPort ?? 0);
+  const remainingPorts = (): number[] => host.flows.tracked.map(({ original }) => original.destinationPort ?? 0);
 
   beforeEach(async () => {
     host = new FakeHost();
@@ -53,27 +53,27 @@ describe("after rules were missing", () => {
     host.routes.setLink(5, "calia");
     host.routes.putRoute({ destination: "0.0.0.0/0", device: 2, via: "192.168.7.9", metric: 0 });
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
   });
 
-  it("flows that policy denies are ended, and all others stay", async () => {
+  it("terminates flows that policy denies and keeps all others", async () => {
     host.flows.tracked = [
       flow(REMOTE, A, 80),
       flow(REMOTE, A, 81),
       flow(A, REMOTE, 82),
       flow(REMOTE, "10.99.0.1", 83),
-      // An announced one, and one of another zone.
+      // A RELATED flow and a flow in another conntrack zone.
       flow(REMOTE, A, 84, { status: 1 }),
       flow(REMOTE, A, 85, { zone: 7 }),
     ];
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(200);
-    assert.deepEqual(portsLeft(), [80, 82, 83, 84, 85]);
-    assert.ok(host.logs.some((line) => line.startsWith("warn End flows that policy denies")));
+    assert.deepEqual(remainingPorts(), [80, 82, 83, 84, 85]);
+    assert.ok(host.logs.some((line) => line.startsWith("warn Terminated denied flows")));
   });
 
-  it("a flow to a service is judged by where it was sent on", async () => {
+  it("evaluates a Service flow by its post-DNAT destination", async () => {
     const service = (port: number): Flow => ({
       ...flow(REMOTE, "10.96.0.1", 443),
       original: { source: REMOTE, destination: "10.96.0.1", sourcePort: port + 1000, destinationPort: 443 },
@@ -81,7 +81,7 @@ describe("after rules were missing", () => {
       status: 0x20,
     });
     host.flows.tracked = [service(80), service(8080)];
-    await host.editLoudly((transaction) => transaction.flushChain(CALICO, "filter-cali-tw-calia"));
+    await host.editAndNotify((transaction) => transaction.flushChain(CALICO, "filter-cali-tw-calia"));
     await host.advance(200);
     assert.deepEqual(
       host.flows.tracked.map(({ reply }) => reply.sourcePort),
@@ -89,7 +89,7 @@ describe("after rules were missing", () => {
     );
   });
 
-  it("a flow of the host stays where one interface lets it in, though another leads back", async () => {
+  it("keeps a host flow that one uplink allows, even if the return route uses another", async () => {
     const web = { protocol: { name: "tcp" }, dst_ports: [{ first: 443, last: 443 }] } as const;
     const id = policyId("gnp/web");
     host.routes.setLink(3, "eth1");
@@ -102,18 +102,19 @@ describe("after rules were missing", () => {
     );
     await host.advance(500);
     host.flows.tracked = [flow(REMOTE, HOST, 443), flow(REMOTE, HOST, 444)];
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(200);
-    assert.deepEqual(portsLeft(), [443]);
+    assert.deepEqual(remainingPorts(), [443]);
   });
 
-  it("a flow that do-not-track policy lets in or out of the host stays", async () => {
+  it("keeps host flows that do-not-track policy allows", async () => {
     const id = policyId("gnp/fast");
-    const at = (port: number) => ({ protocol: { name: "tcp" }, dst_ports: [{ first: port, last: port }] }) as const;
+    const tcpPort = (port: number) =>
+      ({ protocol: { name: "tcp" }, dst_ports: [{ first: port, last: port }] }) as const;
     host.routes.putRoute({ destination: `${HOST}/32`, device: 2, table: 255, type: "local", metric: 0 });
     await host.send(
       dataplane,
-      policy(id, [rule("allow", at(7000))], [rule("allow", at(7002))], { untracked: true }),
+      policy(id, [rule("allow", tcpPort(7000))], [rule("allow", tcpPort(7002))], { untracked: true }),
       hostEndpoint("fast", { name: "eth0", untracked_tiers: [tier("default", [id], [id], "Pass")] }),
     );
     await host.advance(500);
@@ -123,12 +124,12 @@ describe("after rules were missing", () => {
       flow(HOST, REMOTE, 7002),
       flow(HOST, REMOTE, 7003),
     ];
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(200);
-    assert.deepEqual(portsLeft(), [7000, 7002]);
+    assert.deepEqual(remainingPorts(), [7000, 7002]);
   });
 
-  it("a flow that the other side may start, and perhaps has, is not refused", async () => {
+  it("does not block a flow that may be an allowed connection tracked in reverse", async () => {
     const between = (from: number, to: number, protocol: number): Flow => ({
       ...flow(REMOTE, A, to),
       protocol,
@@ -142,165 +143,169 @@ describe("after rules were missing", () => {
       between(5000, 5000, udp),
       between(40001, 53, udp),
     ];
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(200);
-    // What conntrack came to know by an answer of a server outside is allowed: the pod may have asked it.
-    assert.deepEqual(portsLeft(), [40000]);
-    assert.deepEqual([...(host.nft.readTable("ip", "calico-ended")?.sets.get("ended")?.elements ?? [])].sort(), [
-      `tcp . ${A} . 82 . ${REMOTE} . 40000`,
-      `tcp . ${REMOTE} . 40000 . ${A} . 82`,
-      `udp . ${A} . 53 . ${REMOTE} . 40001`,
-      `udp . ${REMOTE} . 40001 . ${A} . 53`,
-    ]);
-    // Where the pod may start nothing, it cannot have.
+    // Conntrack may have first seen an external server's reply to the pod, so that flow is kept.
+    assert.deepEqual(remainingPorts(), [40000]);
+    assert.deepEqual(
+      [...(host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? [])].sort(),
+      [
+        `tcp . ${A} . 82 . ${REMOTE} . 40000`,
+        `tcp . ${REMOTE} . 40000 . ${A} . 82`,
+        `udp . ${A} . 53 . ${REMOTE} . 40001`,
+        `udp . ${REMOTE} . 40001 . ${A} . 53`,
+      ],
+    );
+    // With all egress denied, the pod cannot have opened the connection.
     await host.advance(61_000);
     await host.send(dataplane, profile("open", [], []));
     await host.advance(500);
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(200);
-    assert.deepEqual(portsLeft(), []);
+    assert.deepEqual(remainingPorts(), []);
   });
 
-  it("what is refused is let go as soon as policy allows it, or its pod is gone", async () => {
-    const refused = (): string[] =>
-      [...(host.nft.readTable("ip", "calico-ended")?.sets.get("ended")?.elements ?? [])].sort();
-    const of = (port: number): string[] => [
+  it("unblocks a flow as soon as policy allows it or its pod is removed", async () => {
+    const blocked = (): string[] =>
+      [...(host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? [])].sort();
+    const elementsFor = (port: number): string[] => [
       `tcp . ${A} . ${port} . ${REMOTE} . ${40000 + port}`,
       `tcp . ${REMOTE} . ${40000 + port} . ${A} . ${port}`,
     ];
     host.flows.tracked = [flow(REMOTE, A, 81), flow(REMOTE, A, 82)];
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(500);
-    assert.deepEqual(refused(), [...of(81), ...of(82)].sort());
+    assert.deepEqual(blocked(), [...elementsFor(81), ...elementsFor(82)].sort());
     const wide = { protocol: { name: "tcp" }, dst_ports: [{ first: 80, last: 81 }] } as const;
     await host.send(dataplane, policy(P, [rule("allow", wide)]));
     await host.advance(1000);
-    assert.deepEqual(refused(), of(82));
+    assert.deepEqual(blocked(), elementsFor(82));
     await host.send(dataplane, workloadRemove("a"));
     await host.advance(1000);
-    assert.deepEqual(refused(), []);
+    assert.deepEqual(blocked(), []);
   });
 
-  it("a flow that may come through WireGuard stays, though the uplink's forward policy denies what is not encrypted", async () => {
+  it("keeps a flow that may arrive over WireGuard when the uplink's forward policy denies all traffic", async () => {
     const id = policyId("gnp/forward");
     const guarded = [
       policy(id, [rule("deny")], [rule("deny")]),
       hostEndpoint("guarded", { name: "eth0", forward_tiers: [tier("default", [id], [id])] }),
     ];
-    const left: number[][] = [];
+    const remaining: number[][] = [];
     for (const WireguardEnabled of ["false", "true"]) {
       await dataplane.stop();
       host.routes.setLink(6, "wireguard.cali");
       dataplane = host.start({ WireguardEnabled });
-      await host.send(dataplane, ...guarded, ...WORLD);
+      await host.send(dataplane, ...guarded, ...INITIAL_MESSAGES);
       await host.advance(1000);
-      // It is there all the same where its packets are refused by then.
+      // Recreate the conntrack entries, even if the previous iteration blocked their packets.
       host.flows.tracked = [flow(REMOTE, A, 80), flow(REMOTE, A, 81)];
-      await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+      await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
       await host.advance(2000);
-      left.push(portsLeft());
+      remaining.push(remainingPorts());
     }
-    assert.deepEqual(left, [[], [80]]);
+    assert.deepEqual(remaining, [[], [80]]);
   });
 
-  it("is done once a repair, and not while nothing is repaired", async () => {
-    const { listed } = host.flows;
+  it("runs once per repair and not otherwise", async () => {
+    const { dumpCount } = host.flows;
     await host.send(dataplane, policy(P, [rule("allow")]));
     dataplane.resync();
     await host.advance(1000);
-    assert.equal(host.flows.listed, listed);
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    assert.equal(host.flows.dumpCount, dumpCount);
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(1000);
-    assert.equal(host.flows.listed, listed + 1);
+    assert.equal(host.flows.dumpCount, dumpCount + 1);
   });
 
-  it("is not done where others added what nothing leads to", async () => {
-    const { listed } = host.flows;
-    await host.editLoudly((transaction) => transaction.addChain(CALICO, "somebody"));
+  it("does not run when another process only added an unreferenced chain", async () => {
+    const { dumpCount } = host.flows;
+    await host.editAndNotify((transaction) => transaction.addChain(CALICO, "foreign"));
     await host.advance(2000);
-    assert.equal(host.table()?.chains.has("somebody"), false);
-    assert.equal(host.flows.listed, listed);
+    assert.equal(host.table()?.chains.has("foreign"), false);
+    assert.equal(host.flows.dumpCount, dumpCount);
   });
 
-  for (const [how, change] of [
+  for (const [condition, change] of [
     [
       "without rules",
       (transaction) => [...(host.table()?.chains.keys() ?? [])].forEach((name) => transaction.flushChain(CALICO, name)),
     ],
     [
-      "without the rules that a base chain leads to",
+      "without the rules that a base chain jumps to",
       (transaction) => transaction.flushChain(CALICO, "filter-cali-FORWARD"),
     ],
   ] as const satisfies readonly (readonly [string, (transaction: Transaction) => void])[])
-    it(`is done by a start that finds the table ${how}`, async () => {
+    it(`runs when startup finds the table ${condition}`, async () => {
       await dataplane.stop();
       host.nft.edit(change);
       host.flows.tracked = [flow(REMOTE, A, 80), flow(REMOTE, A, 81)];
       dataplane = host.start();
-      await host.send(dataplane, ...WORLD);
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       await host.advance(1000);
-      assert.deepEqual(portsLeft(), [80]);
+      assert.deepEqual(remainingPorts(), [80]);
     });
 
-  it("is tried four times where flows cannot be listed, and given up", async () => {
+  it("gives up after four attempts when flows cannot be listed", async () => {
     host.flows.failing = "*";
-    const { listed } = host.flows;
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
+    const { dumpCount } = host.flows;
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(4000);
-    assert.equal(host.flows.listed, listed + 4);
+    assert.equal(host.flows.dumpCount, dumpCount + 4);
     assert.equal(host.status?.phase, "in-sync");
   });
 
-  it("is made up for by the next start, where a stop came between the repair and it", async () => {
-    const isNoted = (): boolean => host.nft.readTable("ip", "calico-ended")?.chains.has("judge") === true;
+  it("runs at the next startup if the agent stopped between the repair and the recheck", async () => {
+    const hasMarker = (): boolean =>
+      host.nft.readTable("ip", "calico-blocklist")?.chains.has("recheck-pending") === true;
     host.flows.tracked = [flow(REMOTE, A, 80), flow(REMOTE, A, 81)];
     host.flows.failing = "*";
-    await host.editLoudly((transaction) => transaction.deleteTable(CALICO));
-    assert.deepEqual([portsLeft(), isNoted()], [[80, 81], true]);
+    await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
+    assert.deepEqual([remainingPorts(), hasMarker()], [[80, 81], true]);
     await dataplane.stop();
     host.flows.failing = undefined;
     assert.equal(host.table()?.chains.has("filter-cali-FORWARD"), true, "the rules are back");
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
-    assert.deepEqual([portsLeft(), isNoted()], [[80], false]);
+    assert.deepEqual([remainingPorts(), hasMarker()], [[80], false]);
     await dataplane.stop();
-    const { listed } = host.flows;
+    const { dumpCount } = host.flows;
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
-    assert.equal(host.flows.listed, listed, "it is done once");
+    assert.equal(host.flows.dumpCount, dumpCount, "the recheck runs only once");
   });
 
-  it("is noted in the kernel with the repair, in one batch, until it is done", async () => {
+  it("writes its marker in the repair transaction and removes the marker when done", async () => {
     const seen: string[] = [];
     const run = host.nft.run.bind(host.nft);
     host.nft.run = (transaction) => {
       const writes = new Set(transaction.operations.map(({ table }) => `${table.family} ${table.name}`));
-      const isDue = host.nft.readTable("ip", "calico-ended")?.chains.has("judge") === true;
+      const isDue = host.nft.readTable("ip", "calico-blocklist")?.chains.has("recheck-pending") === true;
       seen.push(`${[...writes].join(", ")} ${isDue}`);
       run(transaction);
     };
-    await host.editLoudly((transaction) => transaction.flushChain(CALICO, "filter-cali-FORWARD"));
+    await host.editAndNotify((transaction) => transaction.flushChain(CALICO, "filter-cali-FORWARD"));
     await host.advance(200);
-    assert.deepEqual(seen, ["ip calico-ended, ip calico false", "ip calico-ended true"]);
-    assert.equal(host.nft.readTable("ip", "calico-ended"), undefined);
+    assert.deepEqual(seen, ["ip calico-blocklist, ip calico false", "ip calico-blocklist true"]);
+    assert.equal(host.nft.readTable("ip", "calico-blocklist"), undefined);
   });
 
-  it("is done by a start that finds no table, and by none that finds one", async () => {
+  it("runs at startup if the table is missing, but not if it is intact", async () => {
     await dataplane.stop();
-    const { listed } = host.flows;
+    const { dumpCount } = host.flows;
     host.flows.tracked = [flow(REMOTE, A, 81)];
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(200);
-    assert.equal(host.flows.listed, listed);
+    assert.equal(host.flows.dumpCount, dumpCount);
     await dataplane.stop();
     host.nft.edit((transaction) => transaction.deleteTable(CALICO));
     host.routes.dropRoute({ destination: `${A}/32`, metric: 1024 });
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
-    assert.deepEqual(portsLeft(), []);
+    assert.deepEqual(remainingPorts(), []);
   });
 });

@@ -3,10 +3,10 @@ import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
-import { deleteFlows, findDeniedFlows, judgeOfFlows, type RecheckInputs } from "./denied-flows.ts";
-import { EndedFlows } from "./ended-flows.ts";
+import { deleteFlows, findDeniedFlows, createFlowEvaluator, type RecheckInputs } from "./denied-flows.ts";
+import { FlowBlocklist } from "./flow-blocklist.ts";
 
-const MAX_TRIES = 4;
+const MAX_ATTEMPTS = 4;
 
 /**
  * Ends the connections that were established while rules were missing and that policy denies. The write that restores
@@ -17,10 +17,10 @@ export class FlowRecheck implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: RulesetManagers;
   readonly #pacer = new ReadBackPacer();
-  readonly #ended = new EndedFlows();
+  readonly #blocklist = new FlowBlocklist();
   #isAdopted = false;
   #isDue = false;
-  #tries = 0;
+  #attempts = 0;
   /** The number of nftables transactions when the blocked flows were last evaluated. */
   #generation = -1;
 
@@ -36,50 +36,50 @@ export class FlowRecheck implements Reconciler {
   /** Schedules a recheck. Returns the operations that persist it, for the write that restores the rules. */
   noteEnforcementGap(): readonly NftOperation[] {
     this.#isDue = true;
-    this.#tries = 0;
-    return this.#ended.remember();
+    this.#attempts = 0;
+    return this.#blocklist.markRecheckDue();
   }
 
   apply(context: ApplyContext): void {
     const { clock, counters } = this.#host;
     this.#writeBlocklist(context);
-    const isStale = this.#ended.isRefusing && this.#generation !== counters.nftTransactions;
+    const isStale = this.#blocklist.hasBlockedFlows && this.#generation !== counters.nftTransactions;
     if (!this.#isDue && !isStale) return;
     const startMs = clock.monotonicMs();
     const waitMs = this.#pacer.waitMs(startMs);
     if (waitMs > 0) return context.requeueAt(startMs + waitMs);
     this.#generation = counters.nftTransactions;
-    if (this.#isDue) this.#endDenied(context);
+    if (this.#isDue) this.#terminateDenied(context);
     else this.#unblockAllowed(context);
-    this.#pacer.done(startMs, clock.monotonicMs());
+    this.#pacer.record(startMs, clock.monotonicMs());
   }
 
-  #endDenied(context: ApplyContext): void {
+  #terminateDenied(context: ApplyContext): void {
     const { kernel, log, nowMs } = context;
     try {
       this.#isDue = false;
       const denied = findDeniedFlows(this.#inputs());
-      const blocked = denied.flatMap(({ flow, isRefused }) => (isRefused ? [flow] : []));
-      const overflow = this.#ended.add(blocked, nowMs);
+      const blocked = denied.flatMap(({ flow, shouldBlock }) => (shouldBlock ? [flow] : []));
+      const overflow = this.#blocklist.add(blocked, nowMs);
       if (overflow > 0) log("warn", "Too many denied flows to block them all; some may resume", { flows: overflow });
       // Block first. Otherwise a packet could recreate the conntrack entry right after its deletion.
       this.#writeBlocklist(context);
       const flows = deleteFlows(denied, kernel.conntrack);
-      if (flows > 0) log("warn", "End flows that policy denies, since rules were missing for a while", { flows });
-      this.#ended.forget();
+      if (flows > 0) log("warn", "Terminated denied flows after an enforcement gap", { flows });
+      this.#blocklist.clearRecheckDue();
       this.#writeBlocklist(context);
     } catch (error) {
-      context.fail("end flows that policy denies", error);
-      this.#isDue = ++this.#tries < MAX_TRIES;
-      if (!this.#isDue) log("warn", "Gave up ending flows that policy denies; they stay open", { attempts: MAX_TRIES });
+      context.fail("terminate denied flows", error);
+      this.#isDue = ++this.#attempts < MAX_ATTEMPTS;
+      if (!this.#isDue) log("warn", "Gave up terminating denied flows; they stay open", { attempts: MAX_ATTEMPTS });
     }
   }
 
   /** After a rule change, policy may allow a blocked flow, or another pod may own its address. */
   #unblockAllowed(context: ApplyContext): void {
     try {
-      const evaluate = judgeOfFlows(this.#inputs());
-      this.#ended.forgive((flow) => evaluate(flow) === "refused");
+      const evaluate = createFlowEvaluator(this.#inputs());
+      this.#blocklist.unblockAllowed((flow) => evaluate(flow) === "block");
       this.#writeBlocklist(context);
     } catch (error) {
       context.fail("reevaluate blocked flows", error);
@@ -104,14 +104,14 @@ export class FlowRecheck implements Reconciler {
     const now = { monotonicMs: clock.monotonicMs(), unixMs: clock.nowMs() };
     try {
       if (!this.#isAdopted) {
-        this.#ended.adopt(kernel.nft, now);
-        this.#isDue ||= this.#ended.isDue;
+        this.#blocklist.adopt(kernel.nft, now);
+        this.#isDue ||= this.#blocklist.isRecheckDue;
       }
       this.#isAdopted = true;
-      this.#ended.write(kernel.nft, now);
-      context.requeueAt(this.#ended.nextMs);
+      this.#blocklist.write(kernel.nft, now);
+      context.requeueAt(this.#blocklist.nextExpiryMs);
     } catch (error) {
-      context.fail("block ended flows", error);
+      context.fail("block terminated flows", error);
     }
   }
 }

@@ -4,46 +4,48 @@ import { CT_STATE, type Literal, type Operand, type Right, type Statement, type 
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { SetContents } from "./set-contents.ts";
 
-/** What rules may ask of a packet that starts a flow. */
+/** The fields of a flow's first packet that rules can match on. */
 export interface FirstPacket {
   readonly family: Family;
-  /** "" where the packet has none: it comes from this host, or is for it. */
+  /**
+   * Input interface name, or "" for a packet from the host. Likewise, `outInterface` is "" for a packet to the host.
+   */
   readonly inInterface: string;
   readonly outInterface: string;
-  /** Canonical addresses. */
+  /** Source IP address. Both addresses are in canonical text form. */
   readonly source: string;
   readonly destination: string;
   /** IP protocol number. */
   readonly protocol: number;
-  /** Missing where the protocol has none, or they are not known. */
+  /** Source port. Ports are `undefined` if they are unknown or the protocol has none. */
   readonly sourcePort: number | undefined;
   readonly destinationPort: number | undefined;
-  /** IPS_ bits of its flow. */
+  /** The flow's conntrack status bits (IPS_*). */
   readonly status: number;
 }
 
-/** `unknown`: it takes more than is known of the packet. */
+/** The verdict for a packet. `unknown` means that a rule depends on information that the evaluator lacks. */
 export type Outcome = "accept" | "drop" | "unknown";
 
 type Match = boolean | "unknown";
-/** `undefined`: not known. */
+/** The value of a rule operand, or `undefined` if unknown. */
 type Value = Literal | undefined;
-/** How a chain ends: `end` is its last rule, or a return. */
-type ChainEnd = Outcome | "end";
+/** The result of evaluating a chain. `end` means that evaluation hit a return or passed the last rule. */
+type ChainResult = Outcome | "end";
 
-/** A chain that leads back to itself is refused by the kernel; this only keeps a fault of ours from going on for ever. */
+/** Maximum chain jump depth. The kernel rejects loops, so this limit only guards against a bug in the renderer. */
 const MAX_DEPTH = 32;
 
-/** A packet and the marks that it has by now. */
+/** A packet under evaluation and its current packet mark. */
 interface Walk {
   readonly packet: FirstPacket;
   mark: number;
 }
 
 /**
- * What the rules of one table make of packets that start a flow, without the kernel: rules are walked as nf_tables walks
- * them. A limit is taken as not reached, so that policy alone decides. What cannot be known of a packet makes the answer
- * `unknown`, never a guess.
+ * Evaluates a flow's first packet against an nftables table in user space, traversing the rules as the kernel does.
+ * Rate and connection limits are assumed not to be reached, so only policy decides. The outcome is `unknown` if a rule
+ * depends on a packet field that is not available.
  */
 export class PacketEvaluator {
   readonly #table: TableState;
@@ -56,39 +58,39 @@ export class PacketEvaluator {
   }
 
   /**
-   * Of the base chains that are named, in this order; a chain that is not there lets everything through. Marks go on from
-   * one to the next.
+   * Evaluates the packet against the named base chains in order. Each entry can override the packet that its chain
+   * sees. A missing base chain accepts all packets. The packet mark carries over between chains.
    */
   evaluate(packet: FirstPacket, baseChains: readonly (readonly [name: string, packet?: FirstPacket])[]): Outcome {
     let mark = 0;
-    for (const [name, seen] of baseChains) {
+    for (const [name, override] of baseChains) {
       if (!this.#table.chains.has(name)) continue;
-      const walk: Walk = { packet: seen ?? packet, mark };
-      const end = this.#walkChain(name, walk, 0);
-      if (end === "drop" || end === "unknown") return end;
+      const walk: Walk = { packet: override ?? packet, mark };
+      const result = this.#walkChain(name, walk, 0);
+      if (result === "drop" || result === "unknown") return result;
       ({ mark } = walk);
     }
     return "accept";
   }
 
-  #walkChain(name: string, walk: Walk, depth: number): ChainEnd {
+  #walkChain(name: string, walk: Walk, depth: number): ChainResult {
     const chain = this.#table.chains.get(name);
     if (chain === undefined || depth > MAX_DEPTH) return "unknown";
     for (const { statements } of chain.rules) {
-      const end = this.#walkRule(statements, walk, depth);
-      if (end === "return") return "end";
-      if (end !== "next") return end;
+      const result = this.#walkRule(statements, walk, depth);
+      if (result === "return") return "end";
+      if (result !== "next") return result;
     }
     return "end";
   }
 
-  #walkRule(statements: readonly Statement[], walk: Walk, depth: number): ChainEnd | "next" | "return" {
+  #walkRule(statements: readonly Statement[], walk: Walk, depth: number): ChainResult | "next" | "return" {
     for (const statement of statements) {
       switch (statement.kind) {
         case "match": {
-          const holds = this.#matches(statement, walk);
-          if (holds === "unknown") return "unknown";
-          if (!holds) return "next";
+          const isMatch = this.#matches(statement, walk);
+          if (isMatch === "unknown") return "unknown";
+          if (!isMatch) return "next";
           break;
         }
         case "limit":
@@ -132,7 +134,7 @@ export class PacketEvaluator {
     verdict: Extract<Statement, { kind: "verdict" }>["verdict"],
     walk: Walk,
     depth: number,
-  ): ChainEnd | "next" | "return" {
+  ): ChainResult | "next" | "return" {
     switch (verdict.kind) {
       case "accept":
       case "drop":
@@ -142,12 +144,12 @@ export class PacketEvaluator {
       case "continue":
         return "next";
       case "goto": {
-        const end = this.#walkChain(verdict.chain, walk, depth + 1);
-        return end === "end" ? "return" : end;
+        const result = this.#walkChain(verdict.chain, walk, depth + 1);
+        return result === "end" ? "return" : result;
       }
       case "jump": {
-        const end = this.#walkChain(verdict.chain, walk, depth + 1);
-        return end === "end" ? "next" : end;
+        const result = this.#walkChain(verdict.chain, walk, depth + 1);
+        return result === "end" ? "next" : result;
       }
     }
   }
@@ -155,9 +157,9 @@ export class PacketEvaluator {
   #matches({ left, op, right }: Extract<Statement, { kind: "match" }>, walk: Walk): Match {
     const value = this.#value(left, walk);
     if (value === undefined) return "unknown";
-    const holds = this.#compare(value, right);
-    if (holds === "unknown") return "unknown";
-    return op === "==" ? holds : !holds;
+    const isMatch = this.#compare(value, right);
+    if (isMatch === "unknown") return "unknown";
+    return op === "==" ? isMatch : !isMatch;
   }
 
   #value(operand: Operand, { mark, packet }: Walk): Value {

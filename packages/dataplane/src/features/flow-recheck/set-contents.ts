@@ -1,7 +1,7 @@
 import { canonicalCidr } from "@bulrush/ip";
 import type { SetState } from "@bulrush/nftables";
 
-/** Asks sets of a table what they hold. Prefix lengths of interval sets are remembered: use it while no set changes. */
+/** Tests membership in nftables sets. Caches the prefix lengths of interval sets, so the sets must not change. */
 export class SetContents {
   readonly #sets: ReadonlyMap<string, SetState>;
   readonly #lengths = new Map<string, readonly number[]>();
@@ -10,7 +10,10 @@ export class SetContents {
     this.#sets = sets;
   }
 
-  /** `undefined` when there is no such set. `key`: an address, or the fields of a concatenation joined by " . ". */
+  /**
+   * Returns whether the named set contains `key`, or `undefined` if the set does not exist. The key is an address, or
+   * the fields of a concatenation joined by " . ".
+   */
   has(name: string, key: string): boolean | undefined {
     const set = this.#sets.get(name);
     if (set === undefined) return undefined;

@@ -5,11 +5,11 @@ import { kernelTests } from "@bulrush/testkit";
 import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { IN_SYNC } from "../../testing/messages.ts";
 
-const OTHERS = `
+const FOREIGN_CHAINS = `
   chain DOCKER { ip daddr 172.17.0.2 tcp dport 80 counter accept; }
   chain FORWARD { type filter hook forward priority filter; policy accept;`;
 const FOREIGN = `
-table ip filter {${OTHERS}
+table ip filter {${FOREIGN_CHAINS}
     counter jump DOCKER
     ip saddr 10.0.0.0/8 counter accept comment "kubernetes forwarding rules"
   }
@@ -33,7 +33,7 @@ add chain ip nat cali-POSTROUTING
 insert rule ip nat POSTROUTING jump cali-POSTROUTING`;
 
 kernelTests(import.meta.filename, () => {
-  const nft = (...words: readonly string[]): string => execFileSync("nft", words, { encoding: "utf8" });
+  const nft = (...args: readonly string[]): string => execFileSync("nft", args, { encoding: "utf8" });
   const load = (rules: string): void => void execFileSync("nft", ["-f", "-"], { input: rules });
   const foreign = (): string =>
     [
@@ -44,7 +44,7 @@ kernelTests(import.meta.filename, () => {
       .map(([family = "", name = ""]) => nft("list", "table", family, name))
       .join("");
 
-  it("N9: rules of an earlier Felix go, and everything of others is as it was", async () => {
+  it("removes the iptables rules of an earlier Felix and leaves other programs' rules unchanged", async () => {
     load(FOREIGN);
     const before = foreign();
     load(FELIX);

@@ -18,8 +18,8 @@ const accept = (comment?: string): RuleState => ({
 const refusal = (): NftError =>
   new NftError("Transaction refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction" });
 
-/** A table as iptables-nft and an earlier Felix left it, beside rules of Docker and Kubernetes. */
-function spoil(host: FakeHost): void {
+/** Creates an iptables-nft filter table with leftover Felix rules next to Docker and Kubernetes rules. */
+function addLeftovers(host: FakeHost): void {
   host.nft.edit((transaction) =>
     transaction
       .addTable(FILTER)
@@ -38,8 +38,8 @@ function spoil(host: FakeHost): void {
   );
 }
 
-/** "CHAIN: key, key" of what is left. */
-function left(host: FakeHost): string[] {
+/** Returns the chains in the filter table, each formatted as "CHAIN: rule key, rule key". */
+function remainingChains(host: FakeHost): string[] {
   const table = host.nft.readTable("ip", "filter");
   return [...(table?.chains.values() ?? [])].map(
     ({ name, rules }) => `${name}: ${rules.map(({ key }) => key).join(", ")}`,
@@ -47,23 +47,23 @@ function left(host: FakeHost): string[] {
 }
 const FOREIGN = ["FORWARD: immediate 0 jump DOCKER, immediate 0 accept", "DOCKER: immediate 0 accept"];
 
-describe("what an earlier Felix has left in the tables of iptables", () => {
+describe("cleanup of leftover Felix iptables rules", () => {
   let host: FakeHost;
 
   beforeEach(() => {
     host = new FakeHost();
-    spoil(host);
+    addLeftovers(host);
   });
 
-  it("N9: goes when our own rules are in force, and what others have there stays as it is", async () => {
+  it("runs after the nftables rules are programmed and keeps other programs' rules", async () => {
     await host.send(host.start(), IN_SYNC);
-    assert.deepEqual(left(host), FOREIGN);
+    assert.deepEqual(remainingChains(host), FOREIGN);
     const kinds = host.nft.transactions.map(({ operations }) => operations.map(({ table }) => table.name));
     assert.ok(kinds[0]?.every((name) => name.startsWith("calico")));
     assert.ok(kinds.at(-1)?.every((name) => name === "filter"));
   });
 
-  it("is looked for once, and nothing is written where there is none", async () => {
+  it("scans once and writes nothing when there are no leftovers", async () => {
     const clean = new FakeHost();
     clean.nft.edit((transaction) =>
       transaction.addTable(FILTER).addChain(FILTER, "DOCKER").addRule(FILTER, "DOCKER", accept()),
@@ -83,17 +83,17 @@ describe("what an earlier Felix has left in the tables of iptables", () => {
     );
   });
 
-  it("keeps a chain that a rule of somebody else's chain leads to, empty", async () => {
+  it("flushes but keeps a Felix chain that another program's chain jumps to", async () => {
     host.nft.edit((transaction) => transaction.addRule(FILTER, "DOCKER", jump("cali-from-wl")));
     await host.send(host.start(), IN_SYNC);
-    assert.deepEqual(left(host), [
+    assert.deepEqual(remainingChains(host), [
       FOREIGN[0],
       "cali-from-wl: ",
       "DOCKER: immediate 0 accept, immediate 0 jump cali-from-wl",
     ]);
   });
 
-  it("is tried again a few times when it cannot be removed, and never ends the agent", async () => {
+  it("retries a failed removal without stopping the agent", async () => {
     const dataplane = host.start();
     const run = host.nft.run.bind(host.nft);
     let refused = 0;
@@ -105,14 +105,14 @@ describe("what an earlier Felix has left in the tables of iptables", () => {
       run(transaction, options);
     };
     await host.send(dataplane, IN_SYNC);
-    assert.notDeepEqual(left(host), FOREIGN);
+    assert.notDeepEqual(remainingChains(host), FOREIGN);
     await host.advance(25_000);
-    assert.deepEqual([refused, left(host)], [2, FOREIGN]);
+    assert.deepEqual([refused, remainingChains(host)], [2, FOREIGN]);
     assert.deepEqual(host.fatal, []);
-    assert.ok(host.logs.some((line) => line.startsWith("info Removed rules of an earlier Felix")));
+    assert.ok(host.logs.some((line) => line.startsWith("info Removed the iptables rules of an earlier Felix")));
   });
 
-  it("is left alone after six tries", async () => {
+  it("gives up after six attempts", async () => {
     const run = host.nft.run.bind(host.nft);
     let refused = 0;
     host.nft.run = (transaction, options) => {
@@ -128,7 +128,7 @@ describe("what an earlier Felix has left in the tables of iptables", () => {
   });
 });
 
-it("planRemoval() knows the mark in the comment match of iptables", () => {
+it("planRemoval() recognizes Felix's marker in an iptables comment match", () => {
   const match = (name: string, text: string): string =>
     `unknown match 0x${Buffer.from(`\u000c\u0000\u0001\u0000${name}\0${text}\0`).toString("hex")}`;
   const keys = [
@@ -142,7 +142,7 @@ it("planRemoval() knows the mark in the comment match of iptables", () => {
     kind: "readback",
     ...FILTER,
     generation: 1,
-    asleep: false,
+    dormant: false,
     chains: new Map([["INPUT", { name: "INPUT", base, rules: keys.map((key, handle) => ({ key, handle })) }]]),
     sets: new Map(),
     maps: new Map(),
@@ -152,7 +152,7 @@ it("planRemoval() knows the mark in the comment match of iptables", () => {
 });
 
 for (const name of ["cali-FORWARD", "califw-eth0", "felix-old"])
-  it(`planRemoval() takes the chain ${name} out with the rules that lead to it, and what it led to`, () => {
+  it(`planRemoval() removes chain ${name}, the jumps to it and the chains that it jumps to`, () => {
     const nft = new FakeNft();
     nft.edit((transaction) =>
       transaction

@@ -13,26 +13,26 @@ import { LOOPBACK, type VxlanTunnel } from "./vxlan-tunnel.ts";
 
 const BOOT_PROTOCOL = 3;
 
-/** A route and where it goes. */
-interface Placed {
+/** A desired route with its route class and output interface. */
+interface DesiredRoute {
   readonly routeClass: RouteClass;
   readonly interfaceName: string;
   readonly target: RouteTarget;
 }
 
 /**
- * Routes to workloads of other hosts, and blackholes for the blocks of this one, from what the graph says of networks:
+ * Translates the calculation graph's route updates into routes to remote workloads and blackholes for local blocks:
  *
- *     block or address of another host
- *       VXLAN pool     same subnet and parent device known: by the host's address on the parent device
- *                      else by the tunnel's other end, on the tunnel device
- *       IPIP pool      the same, with tunl0
- *       no tunnel      by the host's address on the parent device, where that is ours to write
- *     end of another host's tunnel     on the tunnel device
- *     block of this host               blackhole: what no workload has must not leave again
+ *     remote block or address
+ *       VXLAN pool        same subnet, parent device known: via the node's address on the parent device
+ *                         otherwise: via the node's tunnel endpoint on the VXLAN device
+ *       IPIP pool         as for VXLAN, but on tunl0
+ *       no encapsulation  via the node's address on the parent device, if ProgramClusterRoutes allows it
+ *     remote tunnel endpoint   directly on the VXLAN device
+ *     local block              blackhole, so that packets to unassigned addresses do not loop
  *
- * Invariant: `#placed` is what the tables were told, by network; networks whose answer may be another now are in
- * `#dirty`.
+ * Invariants: `#submitted` holds the routes passed to the route tables, by destination. `#dirty` holds the destinations
+ * whose route must be recomputed.
  */
 export class ClusterRoutes implements Reconciler {
   readonly #config: DataplaneConfig;
@@ -40,13 +40,13 @@ export class ClusterRoutes implements Reconciler {
   readonly #tables: ReadonlyMap<Family, RouteTable>;
   readonly #tunnels: ReadonlyMap<Family, VxlanTunnel>;
   readonly #routes = new Map<string, RouteUpdate>();
-  readonly #placed = new Map<string, Placed>();
+  readonly #submitted = new Map<string, DesiredRoute>();
   readonly #byNode = new Map<string, Set<string>>();
   readonly #dirty = new Set<string>();
-  readonly #ownHost = new Map<Family, string>();
-  /** The interface that has this host's address, by family, as of the last look. */
+  readonly #nodeAddresses = new Map<Family, string>();
+  /** The interface that had this node's address at the last apply, by IP family. */
   readonly #parents = new Map<Family, string | undefined>();
-  /** What is left by each kind of tunnel, as of the last look. */
+  /** The MTU of each tunnel type at the last apply. */
   #mtus: TunnelMtus;
   #encapsulation: Encapsulation | undefined;
   #parentsStale = true;
@@ -70,11 +70,11 @@ export class ClusterRoutes implements Reconciler {
   onUpdate(message: ToDataplane): void {
     switch (message.msg) {
       case "RouteUpdate":
-        this.#forget(message.dst);
-        this.#remember(message);
+        this.#removeRoute(message.dst);
+        this.#addRoute(message);
         return;
       case "RouteRemove":
-        this.#forget(message.dst);
+        this.#removeRoute(message.dst);
         return;
       case "VXLANTunnelEndpointUpdate":
       case "VXLANTunnelEndpointRemove":
@@ -83,7 +83,7 @@ export class ClusterRoutes implements Reconciler {
         return;
       case "Encapsulation":
         this.#encapsulation = message;
-        this.#markAll();
+        this.#markAllDirty();
         return;
       default:
     }
@@ -94,21 +94,21 @@ export class ClusterRoutes implements Reconciler {
       this.#findParents();
       this.#findMtus();
     }
-    for (const dst of this.#dirty) this.#place(dst);
+    for (const dst of this.#dirty) this.#syncRoute(dst);
     this.#dirty.clear();
   }
 
-  #remember(route: RouteUpdate): void {
+  #addRoute(route: RouteUpdate): void {
     this.#routes.set(route.dst, route);
     const nets = this.#byNode.get(route.dst_node_name) ?? new Set();
     this.#byNode.set(route.dst_node_name, nets.add(route.dst));
     this.#dirty.add(route.dst);
     if (!route.types.includes("LOCAL_HOST") || route.dst_node_ip === "") return;
-    this.#ownHost.set(familyOf(route.dst), route.dst_node_ip);
+    this.#nodeAddresses.set(familyOf(route.dst), route.dst_node_ip);
     this.#parentsStale = true;
   }
 
-  #forget(dst: string): void {
+  #removeRoute(dst: string): void {
     const route = this.#routes.get(dst);
     if (route === undefined) return;
     this.#routes.delete(dst);
@@ -118,21 +118,21 @@ export class ClusterRoutes implements Reconciler {
     this.#dirty.add(dst);
   }
 
-  #markAll(): void {
+  #markAllDirty(): void {
     for (const dst of this.#routes.keys()) this.#dirty.add(dst);
   }
 
   #findParents(): void {
     this.#parentsStale = false;
     for (const [family, tunnel] of this.#tunnels) {
-      const host = tunnel.own?.host ?? this.#ownHost.get(family);
+      const host = tunnel.localEndpoint?.host ?? this.#nodeAddresses.get(family);
       const owner = host === undefined ? undefined : this.#interfaceWith(host);
-      // No other host is on the loopback device.
+      // Other nodes are not reachable through the loopback device.
       const parent = owner === LOOPBACK ? undefined : owner;
       if (parent === this.#parents.get(family)) continue;
       this.#parents.set(family, parent);
       tunnel.queueResync();
-      this.#markAll();
+      this.#markAllDirty();
     }
   }
 
@@ -141,66 +141,67 @@ export class ClusterRoutes implements Reconciler {
     const { ipip, vxlan } = this.#mtus;
     if (mtus.ipip === ipip && mtus.vxlan[4] === vxlan[4] && mtus.vxlan[6] === vxlan[6]) return;
     this.#mtus = mtus;
-    this.#markAll();
+    this.#markAllDirty();
   }
 
   #interfaceWith(address: string): string | undefined {
-    const own = new Set([...this.#tunnels.values()].map(({ deviceName }) => deviceName));
-    for (const { addresses, name } of this.#interfaces.all()) if (addresses.has(address) && !own.has(name)) return name;
+    const tunnelNames = new Set([...this.#tunnels.values()].map(({ deviceName }) => deviceName));
+    for (const { addresses, name } of this.#interfaces.all())
+      if (addresses.has(address) && !tunnelNames.has(name)) return name;
     return undefined;
   }
 
-  #place(dst: string): void {
+  #syncRoute(dst: string): void {
     const family = familyOf(dst);
     const table = this.#tables.get(family);
     if (table === undefined) return;
     const route = this.#routes.get(dst);
-    const next = route === undefined ? undefined : this.#placeOf(route, family);
-    const before = this.#placed.get(dst);
-    if (before !== undefined && (next === undefined || !isSamePlace(before, next)))
-      table.dropRoute(before.routeClass, before.interfaceName, before.target);
+    const next = route === undefined ? undefined : this.#desiredRoute(route, family);
+    const previous = this.#submitted.get(dst);
+    if (previous !== undefined && (next === undefined || !hasSameClassAndInterface(previous, next)))
+      table.dropRoute(previous.routeClass, previous.interfaceName, previous.target);
     if (next === undefined) {
-      this.#placed.delete(dst);
+      this.#submitted.delete(dst);
       return;
     }
     table.putRoute(next.routeClass, next.interfaceName, next.target);
-    this.#placed.set(dst, next);
+    this.#submitted.set(dst, next);
   }
 
-  #placeOf(route: RouteUpdate, family: Family): Placed | undefined {
+  #desiredRoute(route: RouteUpdate, family: Family): DesiredRoute | undefined {
     const { ip_pool_type: poolType, types } = route;
     const tunnel = this.#tunnels.get(family);
-    if (types.includes("REMOTE_TUNNEL") && route.tunnel_type.vxlan && tunnel?.isOn === true)
+    if (types.includes("REMOTE_TUNNEL") && route.tunnel_type.vxlan && tunnel?.isEnabled === true)
       return this.#onTunnel(route, tunnel, {});
-    // Also another tunnel's end that its host borrowed: the block around it leads to the wrong one.
-    if (types.includes("REMOTE_WORKLOAD") && !this.#isHere(route))
+    // This includes borrowed tunnel addresses, because the enclosing block's route leads to the wrong node.
+    if (types.includes("REMOTE_WORKLOAD") && !this.#isLocal(route))
       switch (poolType) {
         case "VXLAN":
-          return this.#byVxlan(route, family, tunnel);
+          return this.#viaVxlan(route, family, tunnel);
         case "IPIP":
-          return this.#byIpip(route, family);
+          return this.#viaIpip(route, family);
         case "NO_ENCAP":
-          return this.#writesPlain() ? this.#byParent("no-encap", route, family) : undefined;
+          return this.#programsNoEncap() ? this.#viaParent("no-encap", route, family) : undefined;
         case "NONE":
           return undefined;
         default:
           return unreachable(poolType);
       }
-    if (!types.includes("LOCAL_WORKLOAD") || route.local_workload || isOneAddress(route.dst)) return undefined;
-    if (poolType === "VXLAN" && tunnel?.isOn === true) return this.#blackhole("blackhole-vxlan", route);
-    if (poolType === "IPIP" && this.#writesIpip()) return this.#blackhole("blackhole-ipip", route);
-    if (poolType === "NO_ENCAP" && this.#writesPlain()) return this.#blackhole("blackhole-no-encap", route);
+    if (!types.includes("LOCAL_WORKLOAD") || route.local_workload || isSingleAddress(route.dst)) return undefined;
+    if (poolType === "VXLAN" && tunnel?.isEnabled === true) return this.#blackhole("blackhole-vxlan", route);
+    if (poolType === "IPIP" && this.#programsIpip()) return this.#blackhole("blackhole-ipip", route);
+    if (poolType === "NO_ENCAP" && this.#programsNoEncap()) return this.#blackhole("blackhole-no-encap", route);
     return undefined;
   }
 
-  /** An address that was borrowed from the block of another host is of both, and here all the same. */
-  #isHere({ dst_node_name: node, local_workload: isLocal }: RouteUpdate): boolean {
+  /** Returns true if the destination is on this node. A borrowed address has both local and remote route types. */
+  #isLocal({ dst_node_name: node, local_workload: isLocal }: RouteUpdate): boolean {
     return isLocal || (node !== "" && node === this.#config.FelixHostname);
   }
 
-  #byVxlan(route: RouteUpdate, family: Family, tunnel: VxlanTunnel | undefined): Placed | undefined {
-    if (tunnel?.isOn !== true) return undefined;
-    const direct = route.same_subnet ? this.#byParent("vxlan-same-subnet", route, family) : undefined;
+  #viaVxlan(route: RouteUpdate, family: Family, tunnel: VxlanTunnel | undefined): DesiredRoute | undefined {
+    if (tunnel?.isEnabled !== true) return undefined;
+    const direct = route.same_subnet ? this.#viaParent("vxlan-same-subnet", route, family) : undefined;
     if (direct !== undefined) return direct;
     const peer = tunnel.peer(route.dst_node_name);
     return peer === undefined
@@ -208,21 +209,21 @@ export class ClusterRoutes implements Reconciler {
       : this.#onTunnel(route, tunnel, { via: peer.address, onlink: true, scope: "universe" });
   }
 
-  #byIpip(route: RouteUpdate, family: Family): Placed | undefined {
-    if (family === 6 || !this.#writesIpip() || route.dst_node_ip === "") return undefined;
-    const direct = route.same_subnet ? this.#byParent("ipip-same-subnet", route, family) : undefined;
+  #viaIpip(route: RouteUpdate, family: Family): DesiredRoute | undefined {
+    if (family === 6 || !this.#programsIpip() || route.dst_node_ip === "") return undefined;
+    const direct = route.same_subnet ? this.#viaParent("ipip-same-subnet", route, family) : undefined;
     const via = { via: route.dst_node_ip, onlink: true, scope: "universe", mtu: this.#mtus.ipip } as const;
     return direct ?? { routeClass: "ipip-tunnel", interfaceName: IPIP_DEVICE, target: this.#target(route, via) };
   }
 
-  #byParent(routeClass: RouteClass, route: RouteUpdate, family: Family): Placed | undefined {
+  #viaParent(routeClass: RouteClass, route: RouteUpdate, family: Family): DesiredRoute | undefined {
     const parent = this.#parents.get(family);
     if (parent === undefined || route.dst_node_ip === "") return undefined;
     const via = { via: route.dst_node_ip, onlink: true, scope: "universe" } as const;
     return { routeClass, interfaceName: parent, target: this.#target(route, via) };
   }
 
-  #onTunnel(route: RouteUpdate, tunnel: VxlanTunnel, fields: Partial<RouteTarget>): Placed {
+  #onTunnel(route: RouteUpdate, tunnel: VxlanTunnel, fields: Partial<RouteTarget>): DesiredRoute {
     const mtu = this.#mtus.vxlan[familyOf(route.dst)];
     return {
       routeClass: "vxlan-tunnel",
@@ -231,7 +232,7 @@ export class ClusterRoutes implements Reconciler {
     };
   }
 
-  #blackhole(routeClass: RouteClass, route: RouteUpdate): Placed {
+  #blackhole(routeClass: RouteClass, route: RouteUpdate): DesiredRoute {
     const target = this.#target(route, { type: "blackhole", scope: "universe" });
     return { routeClass, interfaceName: NO_INTERFACE, target };
   }
@@ -240,9 +241,9 @@ export class ClusterRoutes implements Reconciler {
     const { DeviceRouteProtocol } = this.#config;
     return {
       destination: route.dst,
-      // The kernel's default tells nothing.
+      // RTPROT_BOOT is the default for manually added routes, so it cannot identify Bulrush's routes.
       protocol: DeviceRouteProtocol === BOOT_PROTOCOL ? OWN_PROTOCOL : DeviceRouteProtocol,
-      // What the kernel makes of no metric.
+      // These are the kernel's default route metrics for IPv4 and IPv6.
       metric: familyOf(route.dst) === 4 ? 0 : 1024,
       type: "unicast",
       scope: "link",
@@ -250,11 +251,11 @@ export class ClusterRoutes implements Reconciler {
     };
   }
 
-  #writesIpip(): boolean {
+  #programsIpip(): boolean {
     return this.#config.clusterRoutes.ipip && this.#encapsulation?.ipip_enabled === true;
   }
 
-  #writesPlain(): boolean {
+  #programsNoEncap(): boolean {
     return this.#config.clusterRoutes.noEncap && this.#encapsulation?.no_encap_needed === true;
   }
 }
@@ -276,11 +277,11 @@ function familyOf(cidr: string): Family {
   return cidr.includes(":") ? 6 : 4;
 }
 
-function isOneAddress(text: string): boolean {
+function isSingleAddress(text: string): boolean {
   const cidr = parseCidr(text);
   return cidr?.prefixLength === (cidr?.family === 4 ? 32 : 128);
 }
 
-function isSamePlace(a: Placed, b: Placed): boolean {
+function hasSameClassAndInterface(a: DesiredRoute, b: DesiredRoute): boolean {
   return a.routeClass === b.routeClass && a.interfaceName === b.interfaceName;
 }

@@ -3,30 +3,30 @@ import type { Encapsulation } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 
-/** Where no interface tells: what fits the common clouds. */
+/** Host MTU assumed when no interface matches MTUIfacePattern. It fits the common cloud networks. */
 const FALLBACK_MTU = 1460;
 
-/** Bytes that VXLAN puts around a packet: outer Ethernet 14, IP 20 or 40, UDP 8, VXLAN 8 (RFC 7348). */
+/** VXLAN overhead in bytes: Ethernet 14, IP 20 or 40, UDP 8, VXLAN 8 (RFC 7348). */
 const VXLAN_OVERHEAD = { 4: 50, 6: 70 } as const;
 
-/** IP in IP: one more IPv4 header (RFC 2003). */
+/** IPIP overhead in bytes: one extra IPv4 header (RFC 2003). */
 const IPIP_OVERHEAD = 20;
 
-/** WireGuard: IP 20 or 40, UDP 8, and 32 of its own. */
+/** WireGuard overhead in bytes: IP 20 or 40, UDP 8, WireGuard 32. */
 const WIREGUARD_OVERHEAD = { 4: 60, 6: 80 } as const;
 
-/** What Azure's network puts around encrypted packets of hosts themselves. */
+/** Extra bytes reserved for Azure's network on AKS when WireGuard host encryption is enabled. */
 const AKS_OVERHEAD = 100;
 
-/** The lowest MTU of the interfaces that are up and whose names match. */
+/** Returns the lowest MTU of the interfaces that are up and match `pattern`, or 1460 if there are none. */
 export function hostMtu(interfaces: Interfaces, pattern: RegExp): number {
   let mtu: number | undefined;
-  for (const known of interfaces.all())
-    if (known.up && pattern.test(known.name) && (mtu === undefined || known.mtu < mtu)) mtu = known.mtu;
+  for (const link of interfaces.all())
+    if (link.up && pattern.test(link.name) && (mtu === undefined || link.mtu < mtu)) mtu = link.mtu;
   return mtu ?? FALLBACK_MTU;
 }
 
-/** The MTU of each kind of tunnel: as configured, or what is left of the host's. */
+/** Returns a tunnel's configured MTU or, if unset, the host MTU minus the encapsulation overhead. */
 export function tunnelMtu(
   kind: "vxlan" | "ipip" | "wireguard",
   family: Family,
@@ -47,7 +47,7 @@ function aksOverhead({ isAks, WireguardHostEncryptionEnabled }: DataplaneConfig)
   return isAks && WireguardHostEncryptionEnabled ? AKS_OVERHEAD : 0;
 }
 
-/** The MTU that pods may have: the lowest of the tunnels that are on, or the host's without any. */
+/** Returns the pod MTU: the minimum of the host MTU and the MTUs of all enabled tunnels. */
 export function podMtu(config: DataplaneConfig, encapsulation: Encapsulation, interfaces: Interfaces): number {
   const host = hostMtu(interfaces, config.MTUIfacePattern);
   const mtus = [host];

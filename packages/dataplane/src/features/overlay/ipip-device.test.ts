@@ -7,7 +7,7 @@ import { clusterRoute, encapsulation, IN_SYNC } from "../../testing/messages.ts"
 
 const ON = encapsulation({ ipip_enabled: true });
 const OFF = encapsulation({});
-const own = (dst: string, fields: Partial<RouteUpdate> = {}): ToDataplane =>
+const localTunnelRoute = (dst: string, fields: Partial<RouteUpdate> = {}): ToDataplane =>
   clusterRoute(dst, {
     types: ["LOCAL_TUNNEL"],
     ip_pool_type: "IPIP",
@@ -26,7 +26,7 @@ describe("IpipDevice", () => {
   const addresses = (): string[] =>
     host.routes
       .addresses()
-      .filter((known) => known.device === device()?.index)
+      .filter((entry) => entry.device === device()?.index)
       .map(({ address }) => address);
 
   beforeEach(() => {
@@ -34,9 +34,9 @@ describe("IpipDevice", () => {
     host.routes.setLink(2, "eth0");
   });
 
-  it("is made where pools ask for it, with its MTU and its one address", async () => {
+  it("creates tunl0 with its MTU and address when an IP pool uses IPIP", async () => {
     start();
-    await host.send(dataplane, ON, own("10.65.0.0/32"), IN_SYNC);
+    await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(1000);
     const link = device() ?? assert.fail("no device");
     assert.deepEqual([link.kind, link.mtu, link.up, addresses()], ["ipip", 1480, true, ["10.65.0.0/32"]]);
@@ -44,35 +44,35 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
-  for (const [who, routes] of [
+  for (const [mode, routes] of [
     ["Enabled", ["10.65.1.0/26 dev tunl0"]],
     ["EnabledNoEncapOnly", []],
     ["Disabled", []],
   ] as const)
-    it(`is kept, and has its address, whoever writes the routes: ProgramClusterRoutes is ${who}`, async () => {
-      start({ ProgramClusterRoutes: who });
-      const far = { ip_pool_type: "IPIP", dst_node_name: "elm", dst_node_ip: "192.168.0.2" } as const;
-      await host.send(dataplane, ON, own("10.65.0.0/32"), clusterRoute("10.65.1.0/26", far), IN_SYNC);
+    it(`configures tunl0 when ProgramClusterRoutes is ${mode}`, async () => {
+      start({ ProgramClusterRoutes: mode });
+      const remote = { ip_pool_type: "IPIP", dst_node_name: "elm", dst_node_ip: "192.168.0.2" } as const;
+      await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), clusterRoute("10.65.1.0/26", remote), IN_SYNC);
       await host.advance(1000);
       const listed = host.routes.listing().map((line) => line.split(" ").slice(0, 3).join(" "));
       assert.deepEqual([device()?.up, addresses(), listed], [true, ["10.65.0.0/32"], routes]);
       await dataplane.stop();
     });
 
-  it("is brought up, where the kernel has made it, and loses other addresses", async () => {
+  it("brings up an existing tunl0 and removes stale addresses", async () => {
     host.routes.setLink(7, "tunl0", false);
     host.routes.addAddress(7, "10.99.0.1/32");
     start();
-    await host.send(dataplane, ON, own("10.65.0.0/32"), IN_SYNC);
+    await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(1000);
     assert.deepEqual([device()?.mtu, device()?.up, addresses()], [1480, true, ["10.65.0.0/32"]]);
-    await host.send(dataplane, { msg: "RouteRemove", dst: "10.65.0.0/32" }, own("10.65.0.64/32"));
+    await host.send(dataplane, { msg: "RouteRemove", dst: "10.65.0.0/32" }, localTunnelRoute("10.65.0.64/32"));
     await host.advance(1000);
     assert.deepEqual(addresses(), ["10.65.0.64/32"]);
     await dataplane.stop();
   });
 
-  it("V4: its MTU follows the host's, but for one that is set", async () => {
+  it("follows the host MTU unless IpInIpMtu is set", async () => {
     start();
     await host.send(dataplane, ON, IN_SYNC);
     await host.advance(1000);
@@ -87,10 +87,10 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
-  it("has its address taken away when no pool asks for it any more, and is left alone otherwise", async () => {
+  it("removes the address but keeps the device when IPIP is disabled", async () => {
     host.routes.setLink(7, "tunl0");
     start();
-    await host.send(dataplane, ON, own("10.65.0.0/32"), IN_SYNC);
+    await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(1000);
     await host.send(dataplane, OFF);
     await host.advance(1000);
@@ -98,9 +98,9 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
-  it("is put right within 10 s when somebody changes it without a word, and that is counted and kept", async () => {
+  it("restores a removed address on the periodic resync and records the repair", async () => {
     start();
-    await host.send(dataplane, ON, own("10.65.0.0/32"), IN_SYNC);
+    await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(1000);
     host.routes.moveAddress("10.65.0.0/32", undefined);
     await host.advance(11_000);
@@ -108,7 +108,7 @@ describe("IpipDevice", () => {
     assert.equal(host.status?.counters.drift.device, 1);
     const report = dataplane.inspect();
     await host.settle();
-    const item = { kind: "device", name: "tunl0", what: "changed", detail: "address missing" };
+    const item = { kind: "device", name: "tunl0", state: "changed", detail: "address missing" };
     assert.deepEqual(
       (await report).repairs.map(({ items }) => items),
       [[item]],
@@ -116,7 +116,7 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
-  it("reports a kernel without IPIP, and holds nothing else back", async () => {
+  it("reports a kernel without IPIP and still reaches in-sync", async () => {
     host.routes.missingKinds.add("ipip");
     start();
     const node: ToDataplane = {
@@ -127,7 +127,7 @@ describe("IpipDevice", () => {
       asnumber: "",
       labels: new Map(),
     };
-    await host.send(dataplane, node, ON, own("10.65.0.0/32"), IN_SYNC);
+    await host.send(dataplane, node, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(40_000);
     assert.equal(host.status?.phase, "in-sync");
     assert.match(host.status?.protection.problems[0]?.remedy ?? "", /modprobe ipip/);
@@ -137,9 +137,9 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
-  it("R22: is not touched where routes are not ours", async () => {
+  it("does nothing when RouteSyncDisabled is set", async () => {
     start({ RouteSyncDisabled: "true" });
-    await host.send(dataplane, ON, own("10.65.0.0/32"), IN_SYNC);
+    await host.send(dataplane, ON, localTunnelRoute("10.65.0.0/32"), IN_SYNC);
     await host.advance(1000);
     assert.equal(device(), undefined);
     await dataplane.stop();

@@ -11,36 +11,36 @@ import { isOwnIpipAddress } from "../policy/render/tunnel-rules.ts";
 import { hostMtu, tunnelMtu } from "./host-mtu.ts";
 import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
 
-/** The device is looked at this often. */
-const CHECK_MS = 10_000;
+/** Interval between resyncs of the IPIP device. */
+const RESYNC_INTERVAL_MS = 10_000;
 
-/** The kernel has no such device. */
-const NOT_THERE = ["EOPNOTSUPP", "ENOENT"] as const;
+/** Errors from link creation that mean the kernel does not support IPIP. */
+const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "ENOENT"] as const;
 
 /**
- * The device of IP in IP: up, with the MTU that is left, and this host's address in the tunnel, whoever writes the routes.
+ * Reconciles the IPIP device's link state, MTU and tunnel address, whether Bulrush or BIRD programs the routes.
  *
- *     unknown ──Encapsulation──> off: addresses of a device that is there are taken away, once
- *                           └──> on: made where it is missing, MTU, up, its one address; looked at every 10 s
+ *     unknown ──Encapsulation──> disabled: remove the addresses of an existing device, once
+ *                           └──> enabled: create and configure the device; resync every 10 s
  */
 export class IpipDevice implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
-  /** This host's networks in the tunnel, as the graph tells them: one, but for the moment of a change. */
+  /** This node's IPIP tunnel addresses, as CIDRs. There is more than one only while the address is changing. */
   readonly #addresses = new Set<string>();
   #enabled: boolean | undefined;
   #isDirty = true;
-  /** To be looked at, though nothing else is wanted: what is found then is somebody else's doing. */
-  #isDue = false;
+  /** A resync is pending. If the desired state is unchanged, any difference that the resync finds is drift. */
+  #isResyncDue = false;
   #nextCheckMs = 0;
-  #isMissing = false;
+  #isUnsupported = false;
   #error: string | undefined;
 
   constructor(config: DataplaneConfig, interfaces: Interfaces) {
     this.#config = config;
     this.#interfaces = interfaces;
     interfaces.onChange.add((name) => {
-      if (name === IPIP_DEVICE) this.#isDue = true;
+      if (name === IPIP_DEVICE) this.#isResyncDue = true;
       else if (config.MTUIfacePattern.test(name)) this.#isDirty = true;
     });
   }
@@ -63,52 +63,53 @@ export class IpipDevice implements Reconciler {
   }
 
   #fault(): TunnelFault | undefined {
-    if (this.#isMissing) return { cause: "no-kernel-support" };
+    if (this.#isUnsupported) return { cause: "no-kernel-support" };
     if (this.#error !== undefined) return { cause: "failed", error: this.#error };
     return this.#addresses.size === 0 ? { cause: "no-tunnel-address" } : undefined;
   }
 
   queueResync(): void {
-    this.#isDue = true;
+    this.#isResyncDue = true;
   }
 
   apply(context: ApplyContext): void {
     if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return;
-    if (this.#isDirty || this.#isDue || (this.#enabled && context.nowMs >= this.#nextCheckMs)) this.#sync(context);
+    if (this.#isDirty || this.#isResyncDue || (this.#enabled && context.nowMs >= this.#nextCheckMs))
+      this.#sync(context);
     if (this.#enabled) context.requeueAt(this.#nextCheckMs);
   }
 
   #sync(context: ApplyContext): void {
     const access = context.kernel.routes;
     const written: RouteOperation[] = [];
-    let isMissing = false;
+    let isUnsupported = false;
     try {
-      for (const operations of this.#rounds(access)) {
+      for (const operations of this.#planBatches(access)) {
         written.push(...operations);
         for (const { error, operation } of access.apply(operations))
-          if (operation.kind === "add-link" && hasErrno(error, ...NOT_THERE)) isMissing = true;
+          if (operation.kind === "add-link" && hasErrno(error, ...UNSUPPORTED_ERRNOS)) isUnsupported = true;
           else context.fail(`configure ${IPIP_DEVICE}`, error);
       }
     } catch (error) {
       context.fail(`configure ${IPIP_DEVICE}`, error);
     }
-    if (!this.#isDirty && !isMissing && !this.#isMissing) context.repaired(deviceDrift(IPIP_DEVICE, written));
-    this.#isDue = false;
+    if (!this.#isDirty && !isUnsupported && !this.#isUnsupported) context.repaired(deviceDrift(IPIP_DEVICE, written));
+    this.#isResyncDue = false;
     this.#isDirty = context.hasFailed;
-    this.#isMissing = isMissing;
+    this.#isUnsupported = isUnsupported;
     this.#error = context.failures[0]?.cause;
-    this.#nextCheckMs = context.nowMs + CHECK_MS;
+    this.#nextCheckMs = context.nowMs + RESYNC_INTERVAL_MS;
   }
 
   inspect({ routes: access }: Kernel): readonly DriftItem[] {
-    if (this.#enabled === undefined || this.#config.RouteSyncDisabled || this.#isMissing) return [];
-    // Only the first round: the next is about what this one would have made.
-    for (const operations of this.#rounds(access)) return deviceDrift(IPIP_DEVICE, operations);
+    if (this.#enabled === undefined || this.#config.RouteSyncDisabled || this.#isUnsupported) return [];
+    // Inspect only the first batch of operations, because later batches assume that it was applied.
+    for (const operations of this.#planBatches(access)) return deviceDrift(IPIP_DEVICE, operations);
     return [];
   }
 
-  /** What is to be written, each round worked out when the one before is done. */
-  *#rounds(access: RouteAccess): Generator<readonly RouteOperation[]> {
+  /** Yields batches of netlink operations. The caller must apply each batch before requesting the next. */
+  *#planBatches(access: RouteAccess): Generator<readonly RouteOperation[]> {
     const find = (): Link | undefined => access.links().find(({ name }) => name === IPIP_DEVICE);
     const mtu = tunnelMtu("ipip", 4, this.#config, hostMtu(this.#interfaces, this.#config.MTUIfacePattern));
     let link = find();
@@ -120,14 +121,14 @@ export class IpipDevice implements Reconciler {
     const operations: RouteOperation[] = [];
     if (this.#enabled === true && (link.mtu !== mtu || !link.up))
       operations.push({ kind: "change-link", link: link.index, change: { mtu, up: true } });
-    const wanted = new Set(this.#enabled === true ? this.#addresses : []);
+    const desired = new Set(this.#enabled === true ? this.#addresses : []);
     const stale: RouteOperation[] = [];
-    for (const known of access.addresses())
-      if (known.device === link.index && !known.address.includes(":") && !wanted.delete(known.address))
-        stale.push({ kind: "delete-address", address: known });
-    for (const address of wanted)
+    for (const existing of access.addresses())
+      if (existing.device === link.index && !existing.address.includes(":") && !desired.delete(existing.address))
+        stale.push({ kind: "delete-address", address: existing });
+    for (const address of desired)
       operations.push({ kind: "replace-address", address: { device: link.index, address } });
-    // Last: with the last address of a device, the kernel drops all of its routes.
+    // Delete stale addresses last: the kernel drops a device's routes when its last address is removed.
     operations.push(...stale);
     if (operations.length > 0) yield operations;
   }

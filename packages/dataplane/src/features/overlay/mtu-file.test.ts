@@ -23,61 +23,61 @@ describe("MtuFile", () => {
   const CASES: readonly (readonly [string, Record<string, boolean>, Record<string, string>, string])[] = [
     ["without a tunnel", {}, {}, "1500"],
     ["with IPIP", { ipip_enabled: true }, {}, "1480"],
-    ["with VXLAN of IPv4", { vxlan_enabled: true }, {}, "1450"],
-    ["with VXLAN of both families", { vxlan_enabled: true, vxlan_enabled_v6: true }, {}, "1430"],
-    ["with VXLAN of IPv6 where IPv6 is off", { vxlan_enabled_v6: true }, { Ipv6Support: "false" }, "1500"],
+    ["with IPv4 VXLAN", { vxlan_enabled: true }, {}, "1450"],
+    ["with dual-stack VXLAN", { vxlan_enabled: true, vxlan_enabled_v6: true }, {}, "1430"],
+    ["with IPv6 VXLAN when IPv6 is disabled", { vxlan_enabled_v6: true }, { Ipv6Support: "false" }, "1500"],
     ["with WireGuard", { ipip_enabled: true }, { WireguardEnabled: "true" }, "1440"],
     [
-      "with WireGuard of hosts themselves on AKS",
+      "with WireGuard host encryption on AKS",
       {},
       { ClusterType: "k8s,kdd,aks", WireguardEnabled: "true", WireguardHostEncryptionEnabled: "true" },
       "1340",
     ],
-    ["with WireGuard of pods on AKS", {}, { ClusterType: "k8s,AKS", WireguardEnabled: "true" }, "1440"],
-    ["with WireGuard of IPv6", {}, { WireguardEnabledV6: "true" }, "1420"],
+    ["with WireGuard pod encryption on AKS", {}, { ClusterType: "k8s,AKS", WireguardEnabled: "true" }, "1440"],
+    ["with IPv6 WireGuard", {}, { WireguardEnabledV6: "true" }, "1420"],
     [
-      "with MTUs that are set",
+      "with configured tunnel MTUs",
       { ipip_enabled: true, vxlan_enabled: true },
       { IpInIpMtu: "1300", VXLANMTU: "1400" },
       "1300",
     ],
   ];
-  for (const [what, tunnels, settings, mtu] of CASES)
-    it(`says ${mtu} ${what}`, () => {
+  for (const [condition, tunnels, settings, mtu] of CASES)
+    it(`writes ${mtu} ${condition}`, () => {
       const { file, files, link } = setUp(settings);
       link("eth0", 1500);
       file.onUpdate(encapsulation(tunnels));
       assert.deepEqual(apply(file, files), []);
-      assert.deepEqual([...files.texts], [[PATH, mtu]]);
+      assert.deepEqual([...files.contents], [[PATH, mtu]]);
     });
 
-  it("V4: follows the host's MTU, and is written when it is another only", () => {
+  it("follows the host MTU and writes only when the value changes", () => {
     const { file, files, interfaces, link } = setUp();
-    files.texts.set(PATH, "1450");
+    files.contents.set(PATH, "1450");
     link("eth0", 1500);
-    assert.deepEqual([apply(file, files), files.writes], [[], []], "the tunnels are not known");
+    assert.deepEqual([apply(file, files), files.writes], [[], []], "the encapsulation is not known yet");
     file.onUpdate(encapsulation({ vxlan_enabled: true }));
     apply(file, files);
     assert.deepEqual(files.writes, []);
     link("eth0", 1400);
     apply(file, files);
-    assert.equal(files.texts.get(PATH), "1350");
+    assert.equal(files.contents.get(PATH), "1350");
     interfaces.put("eth0", undefined);
     apply(file, files);
-    assert.equal(files.texts.get(PATH), "1410", "50 below 1460, where no interface tells");
+    assert.equal(files.contents.get(PATH), "1410", "the fallback MTU of 1460 minus the VXLAN overhead");
   });
 
-  it("tells of a failure, and tries again", () => {
+  it("reports a failed write and retries it", () => {
     const { file, files } = setUp();
     file.onUpdate(encapsulation({}));
     files.isFull = true;
     assert.match(apply(file, files)[0]?.cause ?? "", /no space left/);
     files.isFull = false;
     assert.deepEqual(apply(file, files), []);
-    assert.equal(files.texts.get(PATH), "1460");
+    assert.equal(files.contents.get(PATH), "1460");
   });
 
-  it("is not written where none is wanted", () => {
+  it("writes nothing when MTUFile is none", () => {
     const { file, files } = setUp({ MTUFile: "none" });
     file.onUpdate(encapsulation({}));
     assert.deepEqual([apply(file, files), files.writes], [[], []]);

@@ -5,8 +5,8 @@ import type { Interfaces } from "../../kernel/interfaces.ts";
 import { podMtu } from "./host-mtu.ts";
 
 /**
- * Tells those who make pods' interfaces (a CNI plugin) the MTU that fits into every tunnel that pods' packets may take.
- * Nothing is written before it is known which tunnels there are.
+ * Writes the pod MTU to a file that the CNI plugin reads. The MTU fits every enabled tunnel, so the file is not written
+ * until the encapsulation is known.
  */
 export class MtuFile implements Reconciler {
   readonly #config: DataplaneConfig;

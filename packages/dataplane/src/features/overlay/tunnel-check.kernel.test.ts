@@ -5,8 +5,8 @@ import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
 import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
-import { clusterRoute, encapsulation, IN_SYNC, tunnelEnd, workload } from "../../testing/messages.ts";
-import { MAC_A, ON } from "../../testing/vxlan-ends.ts";
+import { clusterRoute, encapsulation, IN_SYNC, tunnelEndpoint, workload } from "../../testing/messages.ts";
+import { MAC_A, VXLAN_ENABLED } from "../../testing/vxlan-fixture.ts";
 
 const node = (hostname: string, ipv4_addr: string): ToDataplane => ({
   msg: "HostMetadataUpdate",
@@ -17,7 +17,7 @@ const node = (hostname: string, ipv4_addr: string): ToDataplane => ({
   labels: new Map(),
 });
 const NODE = node("oak", "192.168.7.1/24");
-const ownEnd = (host: string): ToDataplane => tunnelEnd("oak", `10.65.0.0, ${MAC_A}, ${host}`);
+const localVtep = (host: string): ToDataplane => tunnelEndpoint("oak", `10.65.0.0, ${MAC_A}, ${host}`);
 
 function start(t: TestContext, settings: Readonly<Record<string, string>> = {}) {
   const { send, status, stop } = startKernelDataplane({ FelixHostname: "oak", ...settings });
@@ -34,9 +34,9 @@ kernelTests(import.meta.filename, () => {
   const lab = new KernelLab();
   const exists = (device: string): boolean => spawnSync("ip", ["link", "show", device]).status === 0;
 
-  test("names each missing prerequisite of VXLAN until the device exists", options, async (t) => {
+  test("reports each missing prerequisite of VXLAN until the device exists", options, async (t) => {
     const { send, problems } = start(t);
-    await send(ON, IN_SYNC);
+    await send(VXLAN_ENABLED, IN_SYNC);
     assert.equal(problems(), "", "a host with no Node and no pods needs no tunnel");
     await send(node("oak", ""));
     assert.match(
@@ -45,10 +45,10 @@ kernelTests(import.meta.filename, () => {
     );
     await send(NODE);
     assert.match(problems(), /has no IPv4 tunnel address.*tunnelAddresses/);
-    await send(ownEnd("192.168.9.9"));
+    await send(localVtep("192.168.9.9"));
     assert.match(problems(), /no interface has the node address 192.168.9.9/);
     lab.run("ip link add rival type vxlan id 4096 dstport 4789");
-    await send(ownEnd("192.168.7.1"));
+    await send(localVtep("192.168.7.1"));
     assert.match(problems(), /EEXIST|exists/);
     assert.equal(exists("vxlan.calico"), false);
     lab.run("ip link del rival");
@@ -60,14 +60,14 @@ kernelTests(import.meta.filename, () => {
     const { send, problems } = start(t);
     const joining = [node("elm", ""), clusterRoute("10.65.1.0/26", { dst_node_name: "elm" })];
     // The kernel refuses to replace a forwarding entry for a multicast MAC address.
-    const broken = tunnelEnd("fir", "10.65.2.0, 01:00:5e:00:00:01, 192.168.7.3");
-    await send(ON, NODE, ownEnd("192.168.7.1"), ...joining, broken, IN_SYNC);
+    const broken = tunnelEndpoint("fir", "10.65.2.0, 01:00:5e:00:00:01, 192.168.7.3");
+    await send(VXLAN_ENABLED, NODE, localVtep("192.168.7.1"), ...joining, broken, IN_SYNC);
     assert.equal(problems(), "");
   });
 
   test("needs no IPv6 tunnel on an IPv4 node until a pod has an IPv6 address", options, async (t) => {
     const { send, problems } = start(t);
-    await send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), NODE, ownEnd("192.168.7.1"), IN_SYNC);
+    await send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), NODE, localVtep("192.168.7.1"), IN_SYNC);
     assert.equal(problems(), "");
     await send(workload("a", { ipv6_nets: ["fd65::1/128"] }));
     assert.match(problems(), /vxlan-v6.calico .* has no IPv6 address/);

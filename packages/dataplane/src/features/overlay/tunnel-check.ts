@@ -5,7 +5,7 @@ import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 
-/** Why this node's end of a tunnel does not work. Trouble with a remote node is not a fault of this node. */
+/** The reason why this node's tunnel endpoint does not work. Problems with remote nodes are not included. */
 export type TunnelFault =
   | { readonly cause: "no-tunnel-address" | "no-kernel-support" | "key-not-published" }
   | { readonly cause: "no-parent"; readonly address: string }
@@ -47,16 +47,16 @@ export class TunnelCheck implements Reconciler {
     if (this.#config.RouteSyncDisabled) return;
     protection.problems = this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
       const state = tunnel.state();
-      const found = state && this.#diagnose(state);
-      if (state === undefined || found === undefined || !this.#uses(state.family)) return [];
+      const diagnosis = state && this.#diagnose(state);
+      if (state === undefined || diagnosis === undefined || !this.#usesFamily(state.family)) return [];
       const effect = state.type === "WireGuard" ? "is not encrypted" : "can fail";
-      const message = `${state.type} tunnel ${state.device} is unavailable, so pod traffic between nodes ${effect}: ${found.cause}`;
-      return [{ kind: "TunnelUnavailable", subject: state.device, message, remedy: found.remedy }];
+      const message = `${state.type} tunnel ${state.device} is unavailable, so pod traffic between nodes ${effect}: ${diagnosis.cause}`;
+      return [{ kind: "TunnelUnavailable", subject: state.device, message, remedy: diagnosis.remedy }];
     });
   }
 
   /** Whether pods on this host have, or will have, addresses of the family. A dual-stack cluster may have single-stack nodes. */
-  #uses(family: Family): boolean {
+  #usesFamily(family: Family): boolean {
     if ([...this.#endpoints.all()].some(({ endpoint }) => endpoint[`ipv${family}_nets`].length > 0)) return true;
     const node = this.#node;
     // A host with neither a Node nor pods only enforces host endpoint policy.

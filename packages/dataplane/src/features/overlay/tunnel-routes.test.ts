@@ -3,9 +3,9 @@ import { beforeEach, describe, it } from "node:test";
 import type { DataplaneHandle } from "../../api/handle.ts";
 import type { FakeHost } from "../../testing/fake-host.ts";
 import { clusterRoute, encapsulation, hostEndpoint, IN_SYNC } from "../../testing/messages.ts";
-import { ELM, ELM_BLOCK, oakHost, ON, OWN, toElm } from "../../testing/vxlan-ends.ts";
+import { ELM, ELM_BLOCK, oakHost, VXLAN_ENABLED, LOCAL_VTEP, toElm } from "../../testing/vxlan-fixture.ts";
 
-describe("routes of tunnels", () => {
+describe("tunnel routes", () => {
   let host: FakeHost;
   let dataplane: DataplaneHandle;
 
@@ -19,19 +19,19 @@ describe("routes of tunnels", () => {
     host = oakHost();
   });
 
-  const cases: readonly (readonly [what: string, route: ReturnType<typeof clusterRoute>, expected: string[]])[] = [
+  const cases: readonly (readonly [title: string, route: ReturnType<typeof clusterRoute>, expected: string[]])[] = [
     [
-      "a block of another host: by its end",
+      "routes a remote block via its node's tunnel endpoint",
       ELM_BLOCK,
       ["10.65.1.0/26 dev vxlan.calico proto 80 metric 0 via 10.65.1.0 onlink mtu 1450"],
     ],
     [
-      "a borrowed address: by its host's end",
+      "routes a borrowed address via the borrowing node's tunnel endpoint",
       clusterRoute("10.65.0.9/32", { ...toElm, borrowed: true }),
       ["10.65.0.9/32 dev vxlan.calico proto 80 metric 0 via 10.65.1.0 onlink mtu 1450"],
     ],
     [
-      "the end itself: on the device",
+      "routes a remote tunnel address directly on the VXLAN device",
       clusterRoute("10.65.1.0/32", {
         ...toElm,
         types: ["REMOTE_TUNNEL"],
@@ -40,53 +40,70 @@ describe("routes of tunnels", () => {
       ["10.65.1.0/32 dev vxlan.calico proto 80 metric 0 mtu 1450"],
     ],
     [
-      "a block of a host in the same subnet: without a tunnel",
+      "routes a same-subnet node's block without encapsulation",
       clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }),
       ["10.65.1.0/26 dev eth0 proto 80 metric 0 via 192.168.0.2 onlink"],
     ],
     [
-      "R18: a block of this host: a blackhole",
+      "blackholes a local block",
       clusterRoute("10.65.0.0/26", { types: ["LOCAL_WORKLOAD"], dst_node_name: "oak" }),
       ["10.65.0.0/26 dev - proto 80 metric 0 blackhole"],
     ],
     [
-      "R18: a block of one address: none",
+      "does not blackhole a single-address block",
       clusterRoute("10.65.0.0/32", { types: ["LOCAL_WORKLOAD"], dst_node_name: "oak" }),
       [],
     ],
     [
-      "a host: none of ours",
+      "programs no route to a remote host address",
       clusterRoute("192.168.0.2/32", { types: ["REMOTE_HOST"], ip_pool_type: "NONE", ...toElm }),
       [],
     ],
-    ["a pool: none", clusterRoute("10.65.0.0/16", { types: [] }), []],
+    ["programs no route for an IP pool", clusterRoute("10.65.0.0/16", { types: [] }), []],
     [
-      "a block without a tunnel: not ours to write",
+      "programs no route for an unencapsulated block by default",
       clusterRoute("10.66.1.0/26", { ...toElm, ip_pool_type: "NO_ENCAP" }),
       [],
     ],
-    ["a block of IPIP, which is off: none", clusterRoute("10.67.1.0/26", { ...toElm, ip_pool_type: "IPIP" }), []],
+    [
+      "programs no route for an IPIP block when IPIP is disabled",
+      clusterRoute("10.67.1.0/26", { ...toElm, ip_pool_type: "IPIP" }),
+      [],
+    ],
   ];
-  for (const [what, route, expected] of cases)
-    it(what, async () => {
+  for (const [title, route, expected] of cases)
+    it(title, async () => {
       start();
-      await host.send(dataplane, ON, OWN, ELM, route, IN_SYNC);
+      await host.send(dataplane, VXLAN_ENABLED, LOCAL_VTEP, ELM, route, IN_SYNC);
       await host.advance(1000);
       assert.deepEqual(routes(), expected);
     });
 
-  it("R18: the blackhole goes with the block", async () => {
+  it("removes the blackhole when the block is removed", async () => {
     start();
-    await host.send(dataplane, ON, OWN, clusterRoute("10.65.0.0/26", { types: ["LOCAL_WORKLOAD"] }), IN_SYNC);
+    await host.send(
+      dataplane,
+      VXLAN_ENABLED,
+      LOCAL_VTEP,
+      clusterRoute("10.65.0.0/26", { types: ["LOCAL_WORKLOAD"] }),
+      IN_SYNC,
+    );
     await host.advance(1000);
     await host.send(dataplane, { msg: "RouteRemove", dst: "10.65.0.0/26" });
     await host.advance(1000);
     assert.deepEqual(routes(), []);
   });
 
-  it("routes by an interface come back at once when it has lost its last address and got it back, which nobody tells", async () => {
+  it("restores routes that the kernel silently dropped when an interface briefly lost its last address", async () => {
     start();
-    await host.send(dataplane, ON, OWN, ELM, clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }), IN_SYNC);
+    await host.send(
+      dataplane,
+      VXLAN_ENABLED,
+      LOCAL_VTEP,
+      ELM,
+      clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }),
+      IN_SYNC,
+    );
     await host.advance(1000);
     const before = routes();
     assert.match(before.join(), /dev eth0/);
@@ -98,9 +115,16 @@ describe("routes of tunnels", () => {
     assert.deepEqual(routes(), before);
   });
 
-  it("R19: routes in the same subnet follow the host's address to another interface", async () => {
+  it("moves same-subnet routes when the node address moves to another interface", async () => {
     start();
-    await host.send(dataplane, ON, OWN, ELM, clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }), IN_SYNC);
+    await host.send(
+      dataplane,
+      VXLAN_ENABLED,
+      LOCAL_VTEP,
+      ELM,
+      clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }),
+      IN_SYNC,
+    );
     await host.advance(1000);
     host.routes.setLink(9, "bond0");
     host.routes.moveAddress("192.168.0.1/24", 9);
@@ -109,18 +133,25 @@ describe("routes of tunnels", () => {
     assert.equal(device()?.vxlan?.parent, 9);
   });
 
-  it("R20: same subnet or not, the tunnel takes it while the parent device is not known", async () => {
+  it("uses the tunnel for same-subnet routes while the parent device is unknown", async () => {
     start();
-    await host.send(dataplane, ON, OWN, ELM, clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }), IN_SYNC);
+    await host.send(
+      dataplane,
+      VXLAN_ENABLED,
+      LOCAL_VTEP,
+      ELM,
+      clusterRoute("10.65.1.0/26", { ...toElm, same_subnet: true }),
+      IN_SYNC,
+    );
     await host.advance(1000);
     host.routes.moveAddress("192.168.0.1/24", undefined);
     await host.advance(1000);
     assert.deepEqual(routes(), ["10.65.1.0/26 dev vxlan.calico proto 80 metric 0 via 10.65.1.0 onlink mtu 1450"]);
   });
 
-  it("come when the peer's end is known, and go with it", async () => {
+  it("adds and removes routes together with the peer's tunnel endpoint", async () => {
     start();
-    await host.send(dataplane, ON, OWN, ELM_BLOCK, IN_SYNC);
+    await host.send(dataplane, VXLAN_ENABLED, LOCAL_VTEP, ELM_BLOCK, IN_SYNC);
     await host.advance(1000);
     assert.deepEqual(routes(), []);
     await host.send(dataplane, ELM);
@@ -131,19 +162,19 @@ describe("routes of tunnels", () => {
     assert.deepEqual(routes(), []);
   });
 
-  it("without a tunnel and by IPIP, where that is ours to write, with blackholes for own blocks", async () => {
+  it("programs unencapsulated routes, IPIP routes and blackholes when ProgramClusterRoutes is Enabled", async () => {
     host.routes.setLink(7, "tunl0");
     start({ ProgramClusterRoutes: "Enabled" });
-    const own = { types: ["LOCAL_WORKLOAD"], dst_node_name: "oak" } as const;
+    const local = { types: ["LOCAL_WORKLOAD"], dst_node_name: "oak" } as const;
     await host.send(
       dataplane,
       encapsulation({ ipip_enabled: true, no_encap_needed: true }),
       clusterRoute("192.168.0.1/32", { types: ["LOCAL_HOST"], ip_pool_type: "NONE", dst_node_ip: "192.168.0.1" }),
       clusterRoute("10.66.1.0/26", { ...toElm, ip_pool_type: "NO_ENCAP" }),
-      clusterRoute("10.66.0.0/26", { ...own, ip_pool_type: "NO_ENCAP" }),
+      clusterRoute("10.66.0.0/26", { ...local, ip_pool_type: "NO_ENCAP" }),
       clusterRoute("10.67.1.0/26", { ...toElm, ip_pool_type: "IPIP" }),
       clusterRoute("10.67.2.0/26", { ...toElm, ip_pool_type: "IPIP", same_subnet: true }),
-      clusterRoute("10.67.0.0/26", { ...own, ip_pool_type: "IPIP" }),
+      clusterRoute("10.67.0.0/26", { ...local, ip_pool_type: "IPIP" }),
       IN_SYNC,
     );
     await host.advance(1000);
@@ -156,10 +187,10 @@ describe("routes of tunnels", () => {
     ]);
   });
 
-  it("never lead to this host itself: by an address borrowed from another host's block, or a block of its own inside of one", async () => {
+  it("never routes via this node for addresses or blocks that it borrowed", async () => {
     host.routes.setLink(7, "tunl0");
     start({ ProgramClusterRoutes: "Enabled" });
-    const here = {
+    const borrowedLocal = {
       types: ["REMOTE_WORKLOAD", "LOCAL_WORKLOAD"],
       dst_node_name: "oak",
       dst_node_ip: "192.168.0.1",
@@ -168,17 +199,17 @@ describe("routes of tunnels", () => {
     await host.send(
       dataplane,
       encapsulation({ ipip_enabled: true, vxlan_enabled: true, no_encap_needed: true }),
-      OWN,
+      LOCAL_VTEP,
       ELM,
       clusterRoute("192.168.0.1/32", { types: ["LOCAL_HOST"], ip_pool_type: "NONE", dst_node_ip: "192.168.0.1" }),
-      // IPAM says it before the workload is known.
-      clusterRoute("10.67.1.1/32", { ...here, ip_pool_type: "IPIP" }),
-      clusterRoute("10.67.1.2/32", { ...here, ip_pool_type: "IPIP", local_workload: true }),
-      clusterRoute("10.65.1.1/32", { ...here, same_subnet: true, local_workload: true }),
-      clusterRoute("10.66.1.1/32", { ...here, ip_pool_type: "NO_ENCAP", local_workload: true }),
-      clusterRoute("10.67.1.64/26", { ...here, ip_pool_type: "IPIP" }),
-      // Borrowed from this host by another one.
-      clusterRoute("10.67.0.9/32", { ...here, ...toElm, ip_pool_type: "IPIP" }),
+      // IPAM reports the borrowed address before the workload is known.
+      clusterRoute("10.67.1.1/32", { ...borrowedLocal, ip_pool_type: "IPIP" }),
+      clusterRoute("10.67.1.2/32", { ...borrowedLocal, ip_pool_type: "IPIP", local_workload: true }),
+      clusterRoute("10.65.1.1/32", { ...borrowedLocal, same_subnet: true, local_workload: true }),
+      clusterRoute("10.66.1.1/32", { ...borrowedLocal, ip_pool_type: "NO_ENCAP", local_workload: true }),
+      clusterRoute("10.67.1.64/26", { ...borrowedLocal, ip_pool_type: "IPIP" }),
+      // Another node borrowed this address from a local block.
+      clusterRoute("10.67.0.9/32", { ...borrowedLocal, ...toElm, ip_pool_type: "IPIP" }),
       IN_SYNC,
     );
     await host.advance(1000);
@@ -188,22 +219,22 @@ describe("routes of tunnels", () => {
     ]);
   });
 
-  it("lead to the end of a tunnel by the pool's way if its host borrowed the address, and else by its block", async () => {
+  it("programs a host route to a remote IPIP or WireGuard tunnel address only if it is borrowed", async () => {
     host.routes.setLink(7, "tunl0");
     start({ ProgramClusterRoutes: "Enabled" });
     const ipip = { vxlan: false, ipip: true, wireguard: false };
     const wireguard = { vxlan: false, ipip: false, wireguard: true };
-    const far = { ...toElm, types: ["REMOTE_WORKLOAD", "REMOTE_TUNNEL"], borrowed: true } as const;
-    const own = { types: ["REMOTE_WORKLOAD", "LOCAL_TUNNEL"], dst_node_name: "oak", borrowed: true } as const;
+    const remote = { ...toElm, types: ["REMOTE_WORKLOAD", "REMOTE_TUNNEL"], borrowed: true } as const;
+    const local = { types: ["REMOTE_WORKLOAD", "LOCAL_TUNNEL"], dst_node_name: "oak", borrowed: true } as const;
     await host.send(
       dataplane,
       encapsulation({ ipip_enabled: true, vxlan_enabled: true, no_encap_needed: true }),
-      OWN,
+      LOCAL_VTEP,
       ELM,
       clusterRoute("192.168.0.1/32", { types: ["LOCAL_HOST"], ip_pool_type: "NONE", dst_node_ip: "192.168.0.1" }),
-      clusterRoute("10.67.2.5/32", { ...far, ip_pool_type: "IPIP", tunnel_type: ipip }),
-      clusterRoute("10.66.2.5/32", { ...far, ip_pool_type: "NO_ENCAP", tunnel_type: wireguard }),
-      clusterRoute("10.67.2.6/32", { ...own, ip_pool_type: "IPIP", tunnel_type: ipip }),
+      clusterRoute("10.67.2.5/32", { ...remote, ip_pool_type: "IPIP", tunnel_type: ipip }),
+      clusterRoute("10.66.2.5/32", { ...remote, ip_pool_type: "NO_ENCAP", tunnel_type: wireguard }),
+      clusterRoute("10.67.2.6/32", { ...local, ip_pool_type: "IPIP", tunnel_type: ipip }),
       clusterRoute("10.67.1.0/32", {
         ...toElm,
         types: ["REMOTE_TUNNEL"],
@@ -219,9 +250,17 @@ describe("routes of tunnels", () => {
     ]);
   });
 
-  it("R22: nothing is written where routes are not ours, not even the device", async () => {
+  it("programs neither routes nor the device when RouteSyncDisabled is set", async () => {
     start({ RouteSyncDisabled: "true" });
-    await host.send(dataplane, ON, OWN, ELM, ELM_BLOCK, hostEndpoint("eth0", { name: "eth0" }), IN_SYNC);
+    await host.send(
+      dataplane,
+      VXLAN_ENABLED,
+      LOCAL_VTEP,
+      ELM,
+      ELM_BLOCK,
+      hostEndpoint("eth0", { name: "eth0" }),
+      IN_SYNC,
+    );
     await host.advance(20_000);
     assert.deepEqual([host.routes.writes, device()], [[], undefined]);
   });

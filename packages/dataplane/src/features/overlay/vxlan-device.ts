@@ -1,75 +1,75 @@
 import { type Family, parseCidr } from "@bulrush/ip";
 import type { InterfaceAddress, Link, RouteOperation, VxlanLink } from "@bulrush/netlink";
 
-/** A tunnel device as wanted, with the one address that this host has in the tunnel. */
+/** The desired state of a VXLAN device, including this node's tunnel address. */
 export interface VxlanDevice extends VxlanLink {
   readonly name: string;
   readonly mac: string;
   readonly mtu: number;
   readonly local: string;
-  /** Index of the device that has `local`; missing where that is the loopback device, by which nothing leaves. */
+  /** Index of the interface that has the `local` address. Omitted for the loopback device, which cannot transmit. */
   readonly parent?: number;
-  /** Without a length. */
+  /** The tunnel IP address, without a prefix length. */
   readonly address: string;
 }
 
-/** What has to be done to a device: all at once where it exists, else first to make it. */
+/** Operations that create or adjust a VXLAN device. After a `create` plan, plan again to assign the address. */
 export type DevicePlan =
-  | { readonly kind: "make"; readonly operations: readonly RouteOperation[] }
+  | { readonly kind: "create"; readonly operations: readonly RouteOperation[] }
   | { readonly kind: "adjust"; readonly operations: readonly RouteOperation[]; readonly index: number };
 
 /**
- * What makes the device as it should be. What cannot be changed on a live device (kind, identifier, port, addresses,
- * parent, MAC) makes it be made anew.
+ * Plans the operations that bring a VXLAN device to its desired state. The device is recreated if it differs in
+ * anything but MTU, link state or tunnel address.
  *
- *     missing ──make──> there ──adjust: MTU, up, its one address──> as wanted
- *        ^                │ other kind, VNI, port, local address, parent, MAC, mode
- *        └───delete───────┘
+ *     missing ──create──> exists ──adjust MTU, link state, address──> in sync
+ *        ^                  │ different kind, VNI, port, local address, parent, MAC or mode
+ *        └────delete────────┘
  */
 export function planVxlanDevice(
-  wanted: VxlanDevice,
+  desired: VxlanDevice,
   link: Link | undefined,
   addresses: readonly InterfaceAddress[],
   family: Family,
 ): DevicePlan {
-  const { address, ...vxlan } = wanted;
-  if (link === undefined || !isSame(wanted, link)) {
-    const make: RouteOperation = { kind: "add-vxlan", vxlan: { ...vxlan, up: true } };
-    return { kind: "make", operations: link === undefined ? [make] : [deletion(wanted.name), make] };
+  const { address, ...vxlan } = desired;
+  if (link === undefined || !isCompatible(desired, link)) {
+    const create: RouteOperation = { kind: "add-vxlan", vxlan: { ...vxlan, up: true } };
+    return { kind: "create", operations: link === undefined ? [create] : [deleteLinkOperation(desired.name), create] };
   }
   const operations: RouteOperation[] = [];
-  const mtu = link.mtu === wanted.mtu ? {} : { mtu: wanted.mtu };
+  const mtu = link.mtu === desired.mtu ? {} : { mtu: desired.mtu };
   const up = link.up ? {} : { up: true };
-  if (link.mtu !== wanted.mtu || !link.up)
+  if (link.mtu !== desired.mtu || !link.up)
     operations.push({ kind: "change-link", link: link.index, change: { ...mtu, ...up } });
-  const full = `${address}/${family === 4 ? 32 : 128}`;
+  const hostCidr = `${address}/${family === 4 ? 32 : 128}`;
   let present = false;
   const stale: RouteOperation[] = [];
-  for (const known of addresses) {
-    if (known.device !== link.index || parseCidr(known.address)?.family !== family) continue;
-    if (known.address === full) present = true;
-    // The kernel's own, which IPv6 needs.
-    else if (!known.address.startsWith("fe80:")) stale.push({ kind: "delete-address", address: known });
+  for (const existing of addresses) {
+    if (existing.device !== link.index || parseCidr(existing.address)?.family !== family) continue;
+    if (existing.address === hostCidr) present = true;
+    // Keep the kernel's link-local address, which IPv6 needs.
+    else if (!existing.address.startsWith("fe80:")) stale.push({ kind: "delete-address", address: existing });
   }
   if (!present)
-    operations.push({ kind: "replace-address", address: { device: link.index, address: full, noDad: true } });
-  // Last: with the last IPv4 address of a device, the kernel drops all of its routes.
+    operations.push({ kind: "replace-address", address: { device: link.index, address: hostCidr, noDad: true } });
+  // Delete stale addresses last: the kernel drops a device's routes when its last IPv4 address is removed.
   operations.push(...stale);
   return { kind: "adjust", operations, index: link.index };
 }
 
-export function deletion(name: string): RouteOperation {
+export function deleteLinkOperation(name: string): RouteOperation {
   return { kind: "delete-link", link: name };
 }
 
-function isSame(wanted: VxlanDevice, { mac, vxlan }: Link): boolean {
+function isCompatible(desired: VxlanDevice, { mac, vxlan }: Link): boolean {
   return (
     vxlan !== undefined &&
-    mac === wanted.mac &&
-    vxlan.vni === wanted.vni &&
-    vxlan.port === wanted.port &&
-    vxlan.local === wanted.local &&
-    vxlan.parent === wanted.parent &&
+    mac === desired.mac &&
+    vxlan.vni === desired.vni &&
+    vxlan.port === desired.port &&
+    vxlan.local === desired.local &&
+    vxlan.parent === desired.parent &&
     vxlan.group === undefined &&
     !vxlan.external &&
     !vxlan.gbp &&

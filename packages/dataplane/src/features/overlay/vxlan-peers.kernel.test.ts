@@ -15,22 +15,22 @@ const PEERS = [
 kernelTests(import.meta.filename, () => {
   let routes: RouteConnection;
   let device = 0;
-  const listed = (forwarding: boolean): string[] =>
+  const listEntries = (forwarding: boolean): string[] =>
     routes
-      .neighbours(forwarding ? { device, forwarding } : { device, family: 4 })
+      .neighbors(forwarding ? { device, forwarding } : { device, family: 4 })
       .map(({ address, mac }) => (forwarding ? `${mac} to ${address}` : `${address} at ${mac}`))
       .sort();
   const plan = () =>
-    planPeers(device, PEERS, routes.neighbours({ device, family: 4 }), routes.neighbours({ device, forwarding: true }));
-  const bring = (): void => {
+    planPeers(device, PEERS, routes.neighbors({ device, family: 4 }), routes.neighbors({ device, forwarding: true }));
+  const reconcile = (): void => {
     assert.deepEqual(routes.apply(plan()), []);
-    assert.deepEqual(listed(true), [`${MAC_B} to 192.0.2.2`, `${MAC_C} to 192.0.2.3`]);
-    assert.deepEqual(listed(false), [`10.65.1.0 at ${MAC_B}`, `10.65.2.0 at ${MAC_C}`]);
+    assert.deepEqual(listEntries(true), [`${MAC_B} to 192.0.2.2`, `${MAC_C} to 192.0.2.3`]);
+    assert.deepEqual(listEntries(false), [`10.65.1.0 at ${MAC_B}`, `10.65.2.0 at ${MAC_C}`]);
     assert.deepEqual(plan(), [], "nothing is left to do");
   };
-  const bridge = (words: string): void => void execFileSync("bridge", words.split(" "));
+  const bridge = (command: string): void => void execFileSync("bridge", command.split(" "));
 
-  test("planPeers() writes entries that read back as they are, and puts right what others did to them", () => {
+  test("planPeers() converges and repairs entries that another process changed", () => {
     routes = openRouteConnection();
     const vxlan = {
       name: "vx",
@@ -43,20 +43,20 @@ kernelTests(import.meta.filename, () => {
     };
     routes.write({ kind: "add-vxlan", vxlan });
     device = routes.link("vx")?.index ?? assert.fail("no device");
-    bring();
+    reconcile();
 
-    // One more host for a MAC, ahead of its own and behind it; another host in its place; a MAC of nobody.
+    // Tamper with the FDB: an extra destination for a MAC, only wrong destinations, then an unknown MAC.
     bridge(`fdb append ${MAC_B} dev vx dst 192.0.2.9`);
-    bring();
+    reconcile();
     bridge(`fdb del ${MAC_C} dev vx dst 192.0.2.3`);
     bridge(`fdb append ${MAC_C} dev vx dst 192.0.2.8`);
     bridge(`fdb append ${MAC_C} dev vx dst 192.0.2.9`);
-    bring();
+    reconcile();
     bridge(`fdb append 66:00:00:00:00:0d dev vx dst 192.0.2.4`);
-    bring();
+    reconcile();
     execFileSync("ip", ["neigh", "replace", "10.65.1.0", "lladdr", MAC_C, "dev", "vx", "nud", "permanent"]);
     execFileSync("ip", ["neigh", "add", "10.65.9.0", "lladdr", MAC_C, "dev", "vx", "nud", "permanent"]);
-    bring();
+    reconcile();
     routes.write({ kind: "delete-link", link: "vx" });
     routes.close();
   });

@@ -1,26 +1,26 @@
 import { compareStrings } from "@bulrush/base";
-import type { Neighbour, RouteOperation } from "@bulrush/netlink";
+import type { Neighbor, RouteOperation } from "@bulrush/netlink";
 import { PERMANENT } from "../routes/static-neighbors.ts";
 
 /** A node's VXLAN tunnel endpoint. */
 export interface VxlanPeer {
-  /** Its address in the tunnel. */
+  /** The node's VXLAN tunnel address. */
   readonly address: string;
   readonly mac: string;
-  /** The address of its host. */
+  /** The node's underlay IP address. */
   readonly host: string;
 }
 
 /**
- * What makes the neighbours (tunnel address to MAC) and forwarding entries (MAC to host) of the tunnel device those of
- * the peers. Entries that are not permanent, or without a MAC, are the kernel's or somebody else's. Of peers that share
- * a MAC, the one with the lowest address has the forwarding entry.
+ * Plans the operations that sync the VXLAN device's neighbor entries (tunnel address to MAC) and FDB entries (MAC to
+ * node address) with `peers`. Entries that are not permanent or have no MAC are ignored. If peers share a MAC, the peer
+ * whose address sorts first gets the FDB entry.
  */
 export function planPeers(
   device: number,
   peers: Iterable<VxlanPeer>,
-  neighbours: readonly Neighbour[],
-  forwarding: readonly Neighbour[],
+  neighbors: readonly Neighbor[],
+  forwarding: readonly Neighbor[],
 ): RouteOperation[] {
   const macs = new Map<string, string>();
   const hosts = new Map<string, string>();
@@ -29,38 +29,37 @@ export function planPeers(
     if (!hosts.has(mac)) hosts.set(mac, host);
   }
   return [
-    ...differences(device, macs, neighbours, { key: "address", value: "mac" }),
-    ...differences(device, hosts, forwarding, { key: "mac", value: "address" }),
+    ...diffEntries(device, macs, neighbors, { key: "address", value: "mac" }),
+    ...diffEntries(device, hosts, forwarding, { key: "mac", value: "address" }),
   ];
 }
 
-function differences(
+function diffEntries(
   device: number,
-  wanted: ReadonlyMap<string, string>,
-  listed: readonly Neighbour[],
+  desired: ReadonlyMap<string, string>,
+  actual: readonly Neighbor[],
   { key, value }: { readonly key: "address" | "mac"; readonly value: "address" | "mac" },
 ): RouteOperation[] {
   const isForwarding = key === "mac" ? { forwarding: true } : {};
   const operations: RouteOperation[] = [];
-  const present = new Map<string, Neighbour[]>();
-  for (const entry of listed) {
+  const present = new Map<string, Neighbor[]>();
+  for (const entry of actual) {
     const name = entry[key];
     if (entry.device !== device || name === undefined || entry.mac === undefined) continue;
     if (((entry.state ?? 0) & PERMANENT) === 0) continue;
-    if (!wanted.has(name)) operations.push({ kind: "delete-neighbour", neighbour: entry });
+    if (!desired.has(name)) operations.push({ kind: "delete-neighbor", neighbor: entry });
     else present.set(name, [...(present.get(name) ?? []), entry]);
   }
-  for (const [name, target] of wanted) {
+  for (const [name, target] of desired) {
     const entries = present.get(name) ?? [];
     const others = entries.filter((entry) => entry[value] !== target);
-    // A MAC may lead to several hosts: a replacement takes the place of one of them, and the others stay.
-    const isThere = others.length < entries.length;
-    for (const neighbour of isThere ? others : others.slice(1))
-      operations.push({ kind: "delete-neighbour", neighbour });
-    if (isThere) continue;
+    // A MAC can have several FDB destinations. A replace overwrites only one, so delete the rest explicitly.
+    const exists = others.length < entries.length;
+    for (const neighbor of exists ? others : others.slice(1)) operations.push({ kind: "delete-neighbor", neighbor });
+    if (exists) continue;
     operations.push({
-      kind: "replace-neighbour",
-      neighbour: { device, state: PERMANENT, ...isForwarding, ...entryOf(key, name, target) },
+      kind: "replace-neighbor",
+      neighbor: { device, state: PERMANENT, ...isForwarding, ...entryOf(key, name, target) },
     });
   }
   return operations;

@@ -11,29 +11,29 @@ import type { Interface, Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
 import { hostMtu, tunnelMtu } from "./host-mtu.ts";
 import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
-import { deletion, planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
+import { deleteLinkOperation, planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
 import { planPeers, type VxlanPeer } from "./vxlan-peers.ts";
 
-/** Hosts that are routed to by several links have their address there. */
+/** Name of the loopback device. Multihomed nodes often have their node address on it. */
 export const LOOPBACK = "lo";
 
-/** The device and its entries are looked at this often, and so soon after a failure. */
-const CHECK_MS = 10_000;
+/** Interval between resyncs of the VXLAN device and its peer entries. */
+const RESYNC_INTERVAL_MS = 10_000;
 const RETRY_MS = 1000;
 
 /**
- * The VXLAN device of one family with its neighbours and forwarding entries.
+ * Reconciles the VXLAN device of one IP family, with its neighbor and FDB entries.
  *
- *     unknown ──Encapsulation──> off: a device that is there is deleted
- *                           └──> on: no own end ──> as when off
- *                                    own end and parent device known ──> device, address, entries; looked at every 10 s
+ *     unknown ──Encapsulation──> disabled: delete an existing device
+ *                           └──> enabled: no local tunnel endpoint ──> same as disabled
+ *                                         endpoint and parent device known ──> configure; resync every 10 s
  */
 export class VxlanTunnel implements Reconciler {
   readonly #family: Family;
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
   readonly #peers = new Map<string, VxlanPeer>();
-  #own: VxlanPeer | undefined;
+  #localEndpoint: VxlanPeer | undefined;
   #enabled: boolean | undefined;
   #isDirty = true;
   #nextCheckMs = 0;
@@ -52,13 +52,13 @@ export class VxlanTunnel implements Reconciler {
     return VXLAN_DEVICE[this.#family];
   }
 
-  /** True when the pools ask for it. */
-  get isOn(): boolean {
+  /** True if VXLAN is enabled for this IP family. */
+  get isEnabled(): boolean {
     return this.#enabled === true;
   }
 
-  get own(): VxlanPeer | undefined {
-    return this.#own;
+  get localEndpoint(): VxlanPeer | undefined {
+    return this.#localEndpoint;
   }
 
   peer(node: string): VxlanPeer | undefined {
@@ -71,7 +71,7 @@ export class VxlanTunnel implements Reconciler {
       this.#isDirty = true;
     } else if (message.msg === "VXLANTunnelEndpointUpdate" || message.msg === "VXLANTunnelEndpointRemove") {
       const endpoint = message.msg === "VXLANTunnelEndpointUpdate" ? endpointOf(message, this.#family) : undefined;
-      if (message.node === this.#config.FelixHostname) this.#own = endpoint;
+      if (message.node === this.#config.FelixHostname) this.#localEndpoint = endpoint;
       else if (endpoint === undefined) this.#peers.delete(message.node);
       else this.#peers.set(message.node, endpoint);
       this.#isDirty = true;
@@ -82,24 +82,24 @@ export class VxlanTunnel implements Reconciler {
     this.#isDirty = true;
   }
 
-  /** The interface that has this host's end: outer packets leave by it. `undefined` while none has it. */
+  /** Returns the interface that has this node's address and sends the encapsulated packets, if there is one. */
   parent(): Interface | undefined {
-    const host = this.#own?.host;
+    const host = this.#localEndpoint?.host;
     if (host === undefined) return undefined;
-    for (const known of this.#interfaces.all())
-      if (known.name !== this.deviceName && known.addresses.has(host)) return known;
+    for (const link of this.#interfaces.all())
+      if (link.name !== this.deviceName && link.addresses.has(host)) return link;
     return undefined;
   }
 
   state(): TunnelState | undefined {
-    return this.isOn
+    return this.isEnabled
       ? { type: "VXLAN", device: this.deviceName, family: this.#family, fault: this.#fault() }
       : undefined;
   }
 
   #fault(): TunnelFault | undefined {
-    if (this.#own === undefined) return { cause: "no-tunnel-address" };
-    return this.parent() === undefined ? { cause: "no-parent", address: this.#own.host } : this.#deviceFault;
+    if (this.#localEndpoint === undefined) return { cause: "no-tunnel-address" };
+    return this.parent() === undefined ? { cause: "no-parent", address: this.#localEndpoint.host } : this.#deviceFault;
   }
 
   apply(context: ApplyContext): void {
@@ -112,7 +112,7 @@ export class VxlanTunnel implements Reconciler {
     const access = context.kernel.routes;
     this.#deviceFault = undefined;
     try {
-      for (const operations of this.#rounds(access)) {
+      for (const operations of this.#planBatches(access)) {
         context.counters.routeWrites += operations.length;
         if (!this.#isDirty) context.repaired(deviceDrift(this.deviceName, operations));
         const rejected = write(access, operations);
@@ -124,58 +124,59 @@ export class VxlanTunnel implements Reconciler {
       this.#deviceFault ??= { cause: "failed", error: messageOf(error) };
     }
     this.#isDirty = context.hasFailed;
-    this.#nextCheckMs = context.nowMs + (context.hasFailed ? RETRY_MS : CHECK_MS);
+    this.#nextCheckMs = context.nowMs + (context.hasFailed ? RETRY_MS : RESYNC_INTERVAL_MS);
   }
 
-  /** What is other than meant at the moment. Writes nothing; throws when a listing fails. */
+  /** Returns the drift of the VXLAN device and its entries. Read-only. Throws if a netlink dump fails. */
   inspect({ routes: access }: Kernel): DriftItem[] {
     if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return [];
     const items: DriftItem[] = [];
-    for (const operations of this.#rounds(access)) {
+    for (const operations of this.#planBatches(access)) {
       items.push(...deviceDrift(this.deviceName, operations));
-      // The next round is about what this one would have made.
+      // Later batches assume that the device was created or deleted.
       if (operations.some(({ kind }) => kind === "add-vxlan" || kind === "delete-link")) break;
     }
     return items;
   }
 
-  /** What is to be written, each round worked out when the one before is done. */
-  *#rounds(access: RouteAccess): Generator<readonly RouteOperation[]> {
+  /** Yields batches of netlink operations. The caller must apply each batch before requesting the next. */
+  *#planBatches(access: RouteAccess): Generator<readonly RouteOperation[]> {
     const find = () => access.links().find(({ name }) => name === this.deviceName);
-    // Without an end of its own the address on a device that is left may be another host's by now.
-    if (!this.isOn || this.#own === undefined) {
-      if (find()?.kind === "vxlan") yield [deletion(this.deviceName)];
+    // Without a local tunnel endpoint, a leftover device's address may now belong to another node.
+    if (!this.isEnabled || this.#localEndpoint === undefined) {
+      if (find()?.kind === "vxlan") yield [deleteLinkOperation(this.deviceName)];
       return;
     }
-    const wanted = this.#device();
-    if (wanted === undefined) return;
-    let plan = planVxlanDevice(wanted, find(), access.addresses(), this.#family);
+    const desired = this.#desiredDevice();
+    if (desired === undefined) return;
+    let plan = planVxlanDevice(desired, find(), access.addresses(), this.#family);
     yield plan.operations;
-    if (plan.kind === "make") {
-      plan = planVxlanDevice(wanted, find(), access.addresses(), this.#family);
-      if (plan.kind === "make") throw new Error("The kernel made it other than asked for");
+    if (plan.kind === "create") {
+      plan = planVxlanDevice(desired, find(), access.addresses(), this.#family);
+      if (plan.kind === "create")
+        throw new Error("VXLAN device is missing or has unexpected attributes after creation");
       yield plan.operations;
     }
     const { index: device } = plan;
-    const neighbours = access.neighbours({ family: this.#family, device });
-    const forwarding = access.neighbours({ device, forwarding: true });
-    yield planPeers(device, this.#peers.values(), neighbours, forwarding);
+    const neighbors = access.neighbors({ family: this.#family, device });
+    const forwarding = access.neighbors({ device, forwarding: true });
+    yield planPeers(device, this.#peers.values(), neighbors, forwarding);
   }
 
-  #device(): VxlanDevice | undefined {
+  #desiredDevice(): VxlanDevice | undefined {
     const parent = this.parent();
-    const own = this.#own;
-    if (own === undefined || parent === undefined) return undefined;
+    const local = this.#localEndpoint;
+    if (local === undefined || parent === undefined) return undefined;
     const { MTUIfacePattern, VXLANPort, VXLANVNI } = this.#config;
     return {
       name: this.deviceName,
-      mac: own.mac.toLowerCase(),
+      mac: local.mac.toLowerCase(),
       mtu: tunnelMtu("vxlan", this.#family, this.#config, hostMtu(this.#interfaces, MTUIfacePattern)),
       vni: VXLANVNI,
       port: VXLANPort,
-      local: own.host,
+      local: local.host,
       ...(parent.name === LOOPBACK ? {} : { parent: parent.index }),
-      address: own.address,
+      address: local.address,
     };
   }
 }
@@ -184,12 +185,12 @@ function write(access: RouteAccess, operations: readonly RouteOperation[]): Oper
   if (operations.length === 0) return [];
   return access
     .apply(operations)
-    .filter(({ error, operation }) => !(operation.kind === "delete-neighbour" && isNotFound(error)));
+    .filter(({ error, operation }) => !(operation.kind === "delete-neighbor" && isNotFound(error)));
 }
 
 /** A failed neighbor entry affects one remote node, not the device. */
 function deviceFault(failures: readonly OperationFailure[]): TunnelFault | undefined {
-  const failure = failures.find(({ operation }) => !("neighbour" in operation));
+  const failure = failures.find(({ operation }) => !("neighbor" in operation));
   if (failure === undefined) return undefined;
   if (failure.operation.kind === "add-vxlan" && hasErrno(failure.error, "EOPNOTSUPP"))
     return { cause: "no-kernel-support" };

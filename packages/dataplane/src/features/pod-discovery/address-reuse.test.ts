@@ -37,7 +37,7 @@ describe("a pod address that appears on a new veth", () => {
     assert.ok(hasPolicy(host, "veth5"));
   });
 
-  it("stays closed after a reboot until the Kubernetes API has been reachable for the whole delay", async (context) => {
+  it("stays blocked after a reboot until the Kubernetes API has been reachable for the whole delay", async (context) => {
     const host = new FakeHost();
     const dataplane = host.start({ DatastoreType: "kubernetes" });
     context.after(() => dataplane.stop());

@@ -25,9 +25,9 @@ describe("bindEndpoints()", () => {
     it(`${title}, in any order`, () => {
       for (const ordered of [requests, requests.toReversed()]) {
         const result = bindEndpoints(ordered, new Set(["taken"]), 0);
-        const bindings = requests.map((one) => result.get(one));
+        const bindings = requests.map((bindRequest) => result.get(bindRequest));
         assert.deepEqual(
-          bindings.map((one) => (one?.state === "bound" ? one.veth.name : one?.state)),
+          bindings.map((binding) => (binding?.state === "bound" ? binding.veth.name : binding?.state)),
           expected,
         );
       }

@@ -1,7 +1,7 @@
 import type { Attachment } from "../../core/workload-endpoints.ts";
 
 /**
- * How long a new veth stays closed when the only endpoint with its address may be stale. The kernel cannot tell a
+ * How long a new veth stays blocked when the only endpoint with its address may be stale. The kernel cannot tell a
  * recreated sandbox from a new pod that reuses the address, so the kubelet gets this long to report the difference.
  */
 export const REUSE_DELAY_MS = 15_000;
@@ -32,7 +32,7 @@ export type Binding =
 /** An endpoint that needs an interface. */
 export interface BindRequest {
   readonly addresses: readonly string[];
-  /** Unbound veths that have one of the addresses. */
+  /** Unbound veths that have one of the endpoint's addresses. */
   readonly candidates: readonly Veth[];
   /** The addresses may have passed to another pod without the datastore knowing yet. */
   readonly mayBeStale: boolean;
@@ -40,7 +40,7 @@ export interface BindRequest {
 }
 
 /**
- * Assigns veths to endpoints. An ambiguous address binds nothing, so its traffic stays closed. Pure.
+ * Assigns veths to endpoints. An ambiguous address binds nothing, so its traffic stays blocked. Pure.
  *
  * @param taken Addresses of the endpoints that already have an interface.
  * @param nowMs Monotonic time.
@@ -55,7 +55,7 @@ export function bindEndpoints<R extends BindRequest>(
     ({ address }) => address,
   );
   const result = new Map<R, Binding>();
-  const open = new Set<R>();
+  const unresolved = new Set<R>();
   for (const request of requests) {
     const { addresses, candidates, mayBeStale, previous } = request;
     const rivals = addresses.flatMap((ip) => claimants.get(ip) ?? []).filter((claim) => claim.request !== request);
@@ -66,7 +66,7 @@ export function bindEndpoints<R extends BindRequest>(
         state: previous.state === "missing" || previous.state === "conflict" ? "missing" : "detached",
       });
     else if (mayBeStale && rivals.length > 0) result.set(request, { state: "conflict" });
-    else open.add(request);
+    else unresolved.add(request);
   }
 
   // A pod with NET_ADMIN can add a neighbor's address to its own. Binding the unambiguous endpoints first eliminates
@@ -75,7 +75,7 @@ export function bindEndpoints<R extends BindRequest>(
   const remaining = (request: R): Veth[] => request.candidates.filter(({ index }) => !assigned.has(index));
   for (let before = -1; assigned.size > before; ) {
     before = assigned.size;
-    const unambiguous = [...open].filter((request) => remaining(request).length === 1);
+    const unambiguous = [...unresolved].filter((request) => remaining(request).length === 1);
     for (const group of Map.groupBy(unambiguous, (request) => remaining(request)[0]?.index).values()) {
       const current = group.filter(({ mayBeStale }) => !mayBeStale);
       const [request, rival] = current.length > 0 ? current : group;
@@ -83,10 +83,10 @@ export function bindEndpoints<R extends BindRequest>(
       if (request === undefined || veth === undefined || rival !== undefined) continue;
       result.set(request, bind(request, veth, nowMs));
       assigned.add(veth.index);
-      open.delete(request);
+      unresolved.delete(request);
     }
   }
-  for (const request of open) result.set(request, { state: "conflict" });
+  for (const request of unresolved) result.set(request, { state: "conflict" });
   return result;
 }
 

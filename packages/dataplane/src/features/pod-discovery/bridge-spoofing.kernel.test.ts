@@ -58,7 +58,7 @@ kernelTests(import.meta.filename, () => {
     const pods = [cniPod("friend", 2, "open"), cniPod("attacker", 3, "open"), cniPod("victim", 4, "from-2")];
     const send = (pod: string, to: string, from: string, payload: string): void =>
       lab.sendFrame(pod, `${to}${from}`.replaceAll(":", "") + payload);
-    /** A veth delivers a frame before the sender's write returns. */
+    /** Sends the frames and returns the names of those that reached the victim. Veth delivery is synchronous. */
     const delivered = (pod: string, frames: ReturnType<typeof attacks>): string[] => {
       const [own, victim] = [lab.macOf(pod), lab.macOf("victim")];
       return Object.entries(frames).flatMap(([name, [payload, to = victim]]) => {
@@ -96,7 +96,7 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(delivered("attacker", attacks(3)), []);
     });
 
-    void test("cannot do so before it has an endpoint either", () => {
+    void test("cannot reach the victim with forged frames before it has an endpoint", () => {
       assert.deepEqual(delivered("unknown", attacks(5)), []);
     });
 
@@ -118,7 +118,7 @@ kernelTests(import.meta.filename, () => {
       await assertPaths(lab, { open: [["friend", 4]] });
     });
 
-    void test("is closed and reported if it copies a neighbor's MAC address before it is bound", async () => {
+    void test("is blocked and reported if it copies a neighbor's MAC address before it is bound", async () => {
       lab.run(`ip -n unknown link set eth0 address ${lab.macOf("victim")}`);
       await dataplane.send(cniPod("unknown", 5, "open"));
       await assertPaths(lab, { closed: [["unknown", 1]] });

@@ -12,7 +12,7 @@ kernelTests(import.meta.filename, () => {
   }, () => {
     let lab: CniLab;
     let dataplane: KernelDataplane;
-    const untilClosed = (veth: string) =>
+    const waitUntilBlocked = (veth: string) =>
       waitFor(`${veth} is a pod interface`, () => lab.run("nft list sets ip").includes(veth));
     /** Attaches a pod as the AWS VPC CNI does. */
     const attachAws = (pod: string, veth: string, address: string): void => {
@@ -33,9 +33,9 @@ kernelTests(import.meta.filename, () => {
       await dataplane.stop();
     });
 
-    void test("closes an AWS veth until its endpoint arrives, then applies the policy", async () => {
+    void test("blocks an AWS veth until its endpoint arrives, then applies the policy", async () => {
       attachAws("aws", "eni0123456789a", "10.65.1.2");
-      await untilClosed("eni0123456789a");
+      await waitUntilBlocked("eni0123456789a");
       await assertPaths(lab, { closed: [["aws", ["192.168.7.2"]]] });
       await dataplane.send(
         workload("aws", { name: "cali0123456789a", ipv4_nets: ["10.65.1.2/32"], profile_ids: ["open"] }),
@@ -51,17 +51,17 @@ kernelTests(import.meta.filename, () => {
       await assertPaths(lab, { closed: [["first", ["192.168.7.2", "fd07::2"]]] });
     });
 
-    void test("closes a ptp veth that has the gateway address of a known pod", async () => {
-      await untilClosed(lab.attach("ptp", "second", 3));
+    void test("blocks a ptp veth that has the gateway address of a known pod", async () => {
+      await waitUntilBlocked(lab.attach("ptp", "second", 3));
       await assertPaths(lab, { closed: [["second", ["192.168.7.2", "fd07::2"]]] });
     });
 
     void test("drops a spoofed source from a routed veth", async () => {
       await dataplane.send(cniPod("second", 3, "open"));
       lab.run("ip -n second addr add 10.65.1.2/32 dev eth0");
-      const server = await lab.openDatagrams("ext", "192.168.7.2", 53);
-      (await lab.openDatagrams("second", "10.65.1.2", 5000)).send("192.168.7.2", 53, "spoofed");
-      (await lab.openDatagrams("second", "10.65.0.3", 5000)).send("192.168.7.2", 53, "genuine");
+      const server = await lab.openUdpSocket("ext", "192.168.7.2", 53);
+      (await lab.openUdpSocket("second", "10.65.1.2", 5000)).send("192.168.7.2", 53, "spoofed");
+      (await lab.openUdpSocket("second", "10.65.0.3", 5000)).send("192.168.7.2", 53, "genuine");
       assert.equal(await server.receive(), "genuine");
     });
 

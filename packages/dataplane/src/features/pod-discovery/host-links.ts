@@ -54,7 +54,7 @@ export class HostLinks {
     return link?.kind === "bridge" ? link : undefined;
   }
 
-  /** Whether policy reaches the link by its name alone, as with Calico's CNI plugin. */
+  /** Whether the link's name alone identifies it as a workload interface, as with Calico's CNI plugin. */
   isNamedWorkload(link: Link): boolean {
     return link.master === undefined && isWorkloadInterface(link.name, this.#prefixes);
   }
@@ -79,12 +79,12 @@ function isNamespaceVeth({ kind, parentNamespaceId }: Link): boolean {
   return kind === "veth" && parentNamespaceId !== undefined;
 }
 
-/** The evidence from which {@link classifyLinks} works. */
+/** The node state that {@link classifyLinks} uses to identify pod interfaces. */
 export interface LinkEvidence {
   readonly links: HostLinks;
   readonly routes: RouteSummary;
   readonly interfaces: Interfaces;
-  /** From the Node resource. */
+  /** The pod CIDRs from the Node resource. */
   readonly podCidrs: readonly string[];
   readonly nodeAddresses: readonly string[];
   /** Addresses of the endpoints that have been seen on a veth. */
@@ -97,9 +97,9 @@ export interface LinkEvidence {
 
 /**
  * Sorts the node's links into pod interfaces and external interfaces. The remaining veths and bridges, such as Docker's
- * or a bridge that pods share with an uplink, stay unclassified: only their packets with a pod address meet policy.
+ * or a bridge that pods share with an uplink, stay unclassified: policy applies only to their pod-address packets.
  *
- * A pod address alone is not sufficient, because Calico IPAM ignores pod CIDRs and may use this node's on another node.
+ * A pod address alone is not sufficient, because Calico IPAM ignores pod CIDRs and may use this node's range elsewhere.
  */
 export function classifyLinks(evidence: LinkEvidence): PodNetwork {
   const { cniBridges, endpointAddresses, interfaces, links, nodeAddresses, podCidrs, routes, used } = evidence;
@@ -138,7 +138,7 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
       !links.isNamedWorkload(link) &&
       ((link.kind !== "veth" && link.kind !== "bridge") || isUplink(link) || routes.transit.has(link.index)),
   );
-  const names = (some: readonly Link[]): string[] => some.map(({ name }) => name).sort();
+  const names = (subset: readonly Link[]): string[] => subset.map(({ name }) => name).sort();
   return {
     cidrs: withoutOverlaps([...podCidrs, ...endpointAddresses]),
     interfaces: names([...podVeths, ...dedicatedBridges]),

@@ -16,33 +16,33 @@ import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes } from "./
 import { readPreviousRun, restoreVeth } from "./previous-run.ts";
 import { assessPods } from "./unprotected-pods.ts";
 
-/** The kernel sends no event for an address inside a pod or for a loaded module, so both are polled while awaited. */
+/** Poll interval while waiting for a pod's address or for br_netfilter. The kernel sends no event for either. */
 const POLL_MS = 500;
-/** A pod that keeps its address this long after losing its interface is not terminating, and may be attached otherwise. */
+/** A pod that keeps its address this long after losing its interface is assumed to be running, not terminating. */
 const DETACHED_GRACE_MS = 30_000;
-/** Exists only while the br_netfilter module is loaded. */
+/** A sysctl that exists only while the br_netfilter module is loaded. */
 const BR_NETFILTER_SYSCTL = "net/bridge/bridge-nf-call-iptables";
 /** With link-local learning, a pod could move a neighbor's MAC address to its own port with one LLDP frame. */
 export const POD_BRIDGE_OPTIONS = { callsNetfilter: true, linkLocalLearning: false } as const;
 
-/** An endpoint as the datastore describes it, and what the kernel shows for it. */
+/** A local endpoint from the datastore and its binding to a kernel interface. */
 interface Pod {
   workload: LocalWorkload;
   readonly addresses: readonly string[];
   binding: Binding;
   /** Monotonic time since which `binding` is `detached`. */
   detachedAtMs?: number | undefined;
-  /** See `BindRequest.mayBeStale`. */
+  /** True if the pod's addresses may have been reassigned without the datastore reflecting it yet. */
   mayBeStale: boolean;
-  /** A veth has had one of its addresses, so they stay closed on unknown interfaces. */
+  /** True once a veth has had one of the pod's addresses. The addresses then stay blocked on unknown interfaces. */
   seenOnVeth: boolean;
 }
 
-/** State of the loop that pod discovery reads. */
+/** The dataplane loop state that pod discovery reads. */
 export interface DiscoveryInputs {
   /** Returns the links as the interface monitor last saw them. */
   readonly listLinks: () => readonly Link[];
-  /** See `DataplaneHandle.setInputStale`. */
+  /** Returns true while datastore updates may be out of date. See `DataplaneHandle.setInputStale`. */
   readonly isInputStale: () => boolean;
 }
 
@@ -61,7 +61,7 @@ export class PodAttachments implements Reconciler {
   readonly #inputs: DiscoveryInputs;
   readonly #policy: PolicyReconciler;
   readonly #pods = new Map<string, Pod>();
-  /** See `LinkEvidence`. Entries are removed with their links. */
+  /** Indexes of the veths and bridges that have carried an endpoint. Entries are removed with their links. */
   readonly #used = new Set<number>();
   readonly #cniBridges = new Set<number>();
   readonly #flows = new FlowCleanup();
@@ -70,9 +70,9 @@ export class PodAttachments implements Reconciler {
   /** Why bridged packets bypass the IP hooks, by bridge name. */
   readonly #bridgeErrors = new Map<string, string>();
   #node = { podCidrs: [] as readonly string[], nodeAddresses: [] as readonly string[] };
-  /** `undefined` until the first discovery has succeeded. */
+  /** The node's links at the last discovery; `undefined` until the first discovery has succeeded. */
   #links: HostLinks | undefined;
-  /** `undefined` while the routes need to be listed again. */
+  /** Cached summary of the main routing table; `undefined` while the routes need to be listed again. */
   #routes: RouteSummary | undefined;
   /** The pods that ran before the agent started are bound, so any further binding is a new pod. */
   #knowsRunningPods = false;
@@ -87,7 +87,7 @@ export class PodAttachments implements Reconciler {
   onUpdate(message: ToDataplane): void {
     if (message.msg === "WorkloadEndpointUpdate") this.#update({ id: message.id, endpoint: message.endpoint });
     else if (message.msg === "WorkloadEndpointRemove") {
-      this.#forget(workloadKey(message.id));
+      this.#remove(workloadKey(message.id));
       this.#host.endpoints.onUpdate(message);
     } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.FelixHostname) {
       const nodeAddresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
@@ -101,7 +101,7 @@ export class PodAttachments implements Reconciler {
   }
 
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
-    if (event.kind === "address-gone") return false;
+    if (event.kind === "address-removed") return false;
     const { kind, route } = event;
     const isRelevant = (route.hops ?? [route]).some(({ device = 0, via }) => {
       const link = this.#links?.byIndex.get(device);
@@ -168,7 +168,7 @@ export class PodAttachments implements Reconciler {
     const addresses = addressesOf(workload.endpoint);
     let pod = this.#pods.get(key);
     if (pod?.workload.endpoint.name !== workload.endpoint.name || !isDeepStrictEqual(pod.addresses, addresses)) {
-      this.#forget(key);
+      this.#remove(key);
       pod = { workload, addresses, binding: { state: "missing" }, mayBeStale: false, seenOnVeth: false };
       this.#pods.set(key, pod);
     }
@@ -176,7 +176,7 @@ export class PodAttachments implements Reconciler {
     this.#publish(pod);
   }
 
-  #forget(key: string): void {
+  #remove(key: string): void {
     const pod = this.#pods.get(key);
     if (pod?.binding.state === "bound") for (const address of pod.addresses) this.#released.add(address);
     this.#pods.delete(key);
@@ -191,7 +191,7 @@ export class PodAttachments implements Reconciler {
     }
   }
 
-  /** Restores the previous run's bindings, so that a restart opens nothing and changes no pod's identity. */
+  /** Restores the previous run's bindings, so that a restart unblocks no traffic and changes no pod's identity. */
   #adopt(links: HostLinks, kernel: Kernel): void {
     const previous = links.all.some((link) => links.mayCarryPods(link)) ? readPreviousRun(kernel.nft) : undefined;
     if (previous === undefined) return;
@@ -243,7 +243,7 @@ export class PodAttachments implements Reconciler {
       this.#setBinding(pod, this.#hasDuplicateMac(binding, links) ? { state: "conflict" } : binding, links);
   }
 
-  /** Applies the passage of time. Both timers wait for the datastore, so they start again while it is unreachable. */
+  /** Advances a binding's reuse delay and detach grace period. Both restart while the datastore is unreachable. */
   #ageBinding(pod: Pod, nowMs: number): Binding {
     if (pod.binding.state === "delayed" && this.#inputs.isInputStale()) return { state: "detached" };
     if (pod.binding.state !== "detached") return pod.binding;
@@ -335,7 +335,7 @@ export class PodAttachments implements Reconciler {
     return this.#routes;
   }
 
-  /** Returns the names of the pod bridges. */
+  /** Classifies the node's links, passes the result to the policy managers, and returns the pod bridges' names. */
   #classify(links: HostLinks, kernel: Kernel): readonly string[] {
     for (const indexes of [this.#used, this.#cniBridges])
       for (const index of indexes) if (!links.byIndex.has(index)) indexes.delete(index);
@@ -352,7 +352,7 @@ export class PodAttachments implements Reconciler {
     return network.bridges;
   }
 
-  /** Uses the per-bridge options and not the sysctls, which would also affect bridges that carry no pods. */
+  /** Enables netfilter on pod bridges with per-bridge options. The sysctls would also affect bridges without pods. */
   #enableBridgeNetfilter(bridges: readonly string[], links: HostLinks, kernel: Kernel): void {
     this.#bridgeErrors.clear();
     for (const name of bridges) {

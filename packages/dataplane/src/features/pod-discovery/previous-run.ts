@@ -7,7 +7,7 @@ import type { HostLinks } from "./host-links.ts";
 
 /** The state of pod discovery that an earlier run of the agent left in the ruleset. */
 export interface PreviousRun {
-  /** By endpoint digest. */
+  /** The recorded veth bindings, by endpoint digest. */
   readonly bindings: ReadonlyMap<string, BindingRecord>;
   /** Names of the veths and bridges that were known to carry pods. */
   readonly podInterfaces: ReadonlySet<string>;

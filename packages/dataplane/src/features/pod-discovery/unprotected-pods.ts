@@ -21,11 +21,11 @@ interface NodeFacts {
 export function assessPods(pods: Iterable<AssessedPod>, node: NodeFacts): Protection {
   const running = [...pods].filter((pod) => isRunning(pod, node));
   const problems = running.flatMap((pod): ProtectionProblem[] => {
-    const found = diagnose(pod, node);
-    if (found === undefined) return [];
+    const diagnosis = diagnose(pod, node);
+    if (diagnosis === undefined) return [];
     const subject = pod.workload.id.workload;
-    const message = `Pod ${subject} (${pod.addresses.join(", ")}) is not protected: ${found.cause}`;
-    return [{ kind: "UnprotectedPod", subject, message, remedy: found.remedy }];
+    const message = `Pod ${subject} (${pod.addresses.join(", ")}) is not protected: ${diagnosis.cause}`;
+    return [{ kind: "UnprotectedPod", subject, message, remedy: diagnosis.remedy }];
   });
   return { workloads: running.length, problems };
 }

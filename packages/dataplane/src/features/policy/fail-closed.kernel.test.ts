@@ -13,7 +13,7 @@ const EXT6 = "fd07::2";
 const Q = policyId("gnp/q");
 const TCP = { name: "tcp" } as const;
 
-/** What stays open on a closed host, and what does not stay open on a closed pod. */
+/** Tests the traffic that is exempt from host endpoint policy, and the isolation of admin-down workloads. */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
   let dataplane: KernelDataplane;
@@ -34,34 +34,34 @@ kernelTests(import.meta.filename, () => {
     lab.close();
   });
 
-  it("neighbour discovery works on a host endpoint that allows but one port, both ways", async () => {
+  it("allows neighbor discovery in both directions on a host endpoint that allows only one port", async () => {
     const ports = (port: number) => ({ protocol: TCP, dst_ports: [{ first: port, last: port }] });
     await dataplane.send(
       policy(Q, [rule("allow", ports(7000))], [rule("allow", ports(81))]),
       hostEndpoint("eth0", { name: "eth0", tiers: [tier("default", [Q], [Q])] }),
     );
-    const forget = (): void => {
+    const flushNeighbors = (): void => {
       lab.run("ip -6 neigh flush dev eth0");
       lab.run("ip -n ext -6 neigh flush dev eth0");
     };
-    forget();
+    flushNeighbors();
     assert.equal(await lab.connect("ext", HOST6, 7000), "connected");
-    forget();
+    flushNeighbors();
     assert.equal(await lab.connect(undefined, EXT6, 81), "connected");
-    assert.equal(await lab.connect(undefined, EXT6, 82), "silence");
+    assert.equal(await lab.connect(undefined, EXT6, 82), "timeout");
     await dataplane.send({ msg: "HostEndpointRemove", id: "eth0" });
   });
 
-  for (const guarded of [false, true])
-    it(`a workload that is set down loses its open flows, ${guarded ? "also beside a host endpoint" : "both ways"}`, async () => {
-      if (guarded)
+  for (const hasHostEndpoint of [false, true])
+    it(`blocks established flows of an admin-down workload, ${hasHostEndpoint ? "with" : "without"} a host endpoint`, async () => {
+      if (hasHostEndpoint)
         await dataplane.send(hostEndpoint("eth0", { name: "eth0", forward_tiers: [tier("default", [Q], [Q])] }));
       await dataplane.send(policy(Q, [rule("allow")], [rule("allow")]), pod("active"));
-      const coming = await lab.openConnection("ext", A, 80);
-      const going = await lab.openConnection("a", EXT, 81);
-      assert.deepEqual([await coming("one"), await going("one")], ["one", "one"]);
+      const inbound = await lab.openConnection("ext", A, 80);
+      const outbound = await lab.openConnection("a", EXT, 81);
+      assert.deepEqual([await inbound("one"), await outbound("one")], ["one", "one"]);
       await dataplane.send(pod("inactive"));
-      assert.deepEqual([await coming("two"), await going("two")], ["", ""]);
+      assert.deepEqual([await inbound("two"), await outbound("two")], ["", ""]);
       await dataplane.send(pod("active"));
     });
 });

@@ -18,7 +18,7 @@ kernelTests(import.meta.filename, () => {
     lab.addPod("a", A);
     lab.addPod("b", B);
     await lab.serve("a", 80);
-    // As kube-proxy does: the backend for the service, and the host's address as the source of what comes back to its sender.
+    // Imitate kube-proxy: DNAT the Service IP to the backend, and masquerade hairpin traffic.
     lab.run(
       "nft -f -",
       `table ip kube {
@@ -30,7 +30,7 @@ kernelTests(import.meta.filename, () => {
   after(() => lab.close());
 
   for (const action of ["ACCEPT", "RETURN"])
-    it(`a pod that nothing may reach reaches itself by its own service, and nobody else does: ${action}`, async () => {
+    it(`allows only hairpin traffic to an isolated pod when the allow action is ${action}`, async () => {
       running = startKernelDataplane({ NftablesFilterAllowAction: action });
       const isolated = (name: string, address: string) =>
         workload(name, {
@@ -50,6 +50,6 @@ kernelTests(import.meta.filename, () => {
         ["b", A],
         ["ext", A],
       ] as const)
-        assert.equal(await lab.connect(from, to, 80), "silence", `${from} to ${to}`);
+        assert.equal(await lab.connect(from, to, 80), "timeout", `${from} to ${to}`);
     });
 });

@@ -14,7 +14,7 @@ import {
   rule,
   workload,
 } from "../../testing/messages.ts";
-import { POD, POLICY, PROFILE, refusal, SET, WORLD } from "../../testing/small-world.ts";
+import { POD, POLICY, PROFILE, transactionError, SET, INITIAL_MESSAGES } from "../../testing/single-pod-fixture.ts";
 
 const LIMITED = workload("b", {
   qos_controls: { ingressMaxConnections: 5, egressPacketRate: 10, ingressBandwidth: 1000 },
@@ -36,11 +36,11 @@ async function run(missing: readonly Statement["kind"][], ...messages: readonly 
 }
 
 describe("KernelSupport", () => {
-  const rows: readonly (readonly [
+  const cases: readonly (readonly [
     missing: Statement["kind"],
-    told: RegExp,
-    asked: readonly ToDataplane[],
-    instead: readonly ToDataplane[],
+    warning: RegExp,
+    requested: readonly ToDataplane[],
+    effective: readonly ToDataplane[],
   ])[] = [
     [
       "set-dscp",
@@ -59,19 +59,19 @@ describe("KernelSupport", () => {
     ],
     [
       "connlimit",
-      /^warn Bounds of connections do not hold/,
+      /^warn Ignoring connection limits/,
       [LIMITED],
       [workload("b", { qos_controls: { egressPacketRate: 10, ingressBandwidth: 1000 } })],
     ],
     [
       "limit",
-      /^warn Packet rates do not hold/,
+      /^warn Ignoring packet rate limits/,
       [LIMITED],
       [workload("b", { qos_controls: { ingressMaxConnections: 5, ingressBandwidth: 1000 } })],
     ],
     [
       "log",
-      /^warn Rules that log do nothing/,
+      /^warn Ignoring Log rules/,
       LOGGING,
       [
         policy(policyId("np/default/p"), [
@@ -82,30 +82,30 @@ describe("KernelSupport", () => {
       ],
     ],
   ];
-  for (const [missing, told, asked, instead] of rows) {
-    it(`has all else programmed by a kernel without ${missing}, and says so once`, async () => {
-      const host = await run([missing], SET, POLICY, PROFILE, ...asked, POD, IN_SYNC, ...asked);
+  for (const [missing, warning, requested, effective] of cases) {
+    it(`programs the remaining rules and warns once when the kernel lacks ${missing}`, async () => {
+      const host = await run([missing], SET, POLICY, PROFILE, ...requested, POD, IN_SYNC, ...requested);
       assert.deepEqual(host.fatal, []);
       assert.ok(host.messages.some(({ msg }) => msg === "DataplaneInSync"));
-      assert.equal(host.missing([SET, POLICY, PROFILE, ...instead, POD, IN_SYNC]), "");
-      assert.equal(host.logs.filter((line) => told.test(line)).length, 1);
+      assert.equal(host.rulesetDiff([SET, POLICY, PROFILE, ...effective, POD, IN_SYNC]), "");
+      assert.equal(host.logs.filter((line) => warning.test(line)).length, 1);
     });
 
-    it(`leaves what a kernel with ${missing} is asked for as it is`, async () => {
-      const host = await run([], SET, POLICY, PROFILE, ...asked, POD, IN_SYNC);
-      assert.equal(host.missing([SET, POLICY, PROFILE, ...asked, POD, IN_SYNC]), "");
+    it(`leaves messages unchanged when the kernel supports ${missing}`, async () => {
+      const host = await run([], SET, POLICY, PROFILE, ...requested, POD, IN_SYNC);
+      assert.equal(host.rulesetDiff([SET, POLICY, PROFILE, ...requested, POD, IN_SYNC]), "");
       assert.deepEqual(
-        host.logs.filter((line) => told.test(line)),
+        host.logs.filter((line) => warning.test(line)),
         [],
       );
     });
   }
 
-  it("asks nothing of the kernel while nobody asks for any of it", async () => {
+  it("does not probe the kernel until a message needs an optional feature", async () => {
     const host = new FakeHost();
     const dataplane = host.start();
-    host.nft.failRuns(refusal());
-    await host.send(dataplane, ...WORLD.slice(0, -1));
+    host.nft.failRuns(transactionError());
+    await host.send(dataplane, ...INITIAL_MESSAGES.slice(0, -1));
     assert.deepEqual(host.logs, []);
     await dataplane.stop();
   });

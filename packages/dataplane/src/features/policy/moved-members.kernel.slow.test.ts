@@ -8,7 +8,7 @@ import { zeroCounters } from "../../api/status.ts";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
-import { planQuietly, planTakeover, standbyOf } from "../../kernel/nftables/table-swap.ts";
+import { planWithoutHooks, planTakeover, standbyOf } from "../../kernel/nftables/table-swap.ts";
 import { testConfig } from "../../testing/config.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
@@ -17,12 +17,10 @@ import { RulesetManagers } from "./managers/ruleset-managers.ts";
 const SOURCE = "10.65.0.2";
 const TARGET = "10.65.0.3";
 const P = policyId("np/default/p");
-/** A non-atomic update leaks within this many batches and packets. */
-const LEAST = { batches: 300, packets: 50_000n } as const;
+/** Minimum test length. A non-atomic update leaks a packet within this many batches and packets. */
+const MINIMUM = { batches: 300, packets: 50_000n } as const;
 
-/**
- * Packets as fast as they come, from an address that is denied at all times, while the kernel's sets that say so change.
- */
+/** Floods packets from an address that policy always denies, while the kernel sets that contain the address change. */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
   let nft: NftConnection;
@@ -38,13 +36,15 @@ kernelTests(import.meta.filename, () => {
     do {
       managers.completeDeferredWork();
       await programmer.apply();
-    } while (managers.hasLeftovers);
+    } while (managers.hasDeferredRemovals);
   };
-  /** Packets of the flood before and behind our rules. Of a table of its own, since rules that change count anew. */
-  const counts = (): { came: bigint; passed: bigint } => {
+  /**
+   * Returns flood packet counts before and after policy. Uses a separate table, as rewritten rules lose their counters.
+   */
+  const counts = (): { received: bigint; passed: bigint } => {
     const chains = nft.readTable("ip", "probe")?.chains;
     const packets = (chain: string): bigint => chains?.get(chain)?.rules[0]?.counter?.packets ?? 0n;
-    return { came: packets("ahead"), passed: packets("behind") };
+    return { received: packets("ahead"), passed: packets("behind") };
   };
 
   before(() => {
@@ -62,7 +62,7 @@ kernelTests(import.meta.filename, () => {
     nft = openNftConnection();
     const config = testConfig();
     const interfaces = new Interfaces();
-    managers = new RulesetManagers({ config, endpoints, interfaces, log: () => assert.fail("bad member") });
+    managers = new RulesetManagers({ config, endpoints, interfaces, log: () => assert.fail("invalid IP set member") });
     programmer = new RulesetProgrammer({
       nft,
       clock: systemClock({ keepAlive: true }),
@@ -84,62 +84,62 @@ kernelTests(import.meta.filename, () => {
   });
 
   const deny = (set: string): ToDataplane => policy(P, [rule("deny", { src_ip_set_ids: [set] }), rule("allow")]);
-  const world = (...members: readonly string[]): ToDataplane[] => [
-    ipSet("s:spies", "NET", ...members),
-    deny("s:spies"),
+  const fixture = (...members: readonly string[]): ToDataplane[] => [
+    ipSet("s:denied", "NET", ...members),
+    deny("s:denied"),
     profile("open", [rule("allow")], [rule("allow")]),
     workload("a", { name: "calia", profile_ids: ["open"] }),
     workload("b", { name: "calib", profile_ids: ["open"], tiers: [tier("default", [P])] }),
   ];
 
-  /** Goes to and fro between two states, and says what got through. */
-  const toAndFro = async (there: readonly ToDataplane[], back: readonly ToDataplane[]): Promise<void> => {
+  /** Alternates between two states and asserts that no packet leaked. */
+  const alternate = async (change: readonly ToDataplane[], revert: readonly ToDataplane[]): Promise<void> => {
     const before = counts();
     let batches = 0;
-    for (; batches < LEAST.batches || counts().came < before.came + LEAST.packets; batches++) {
-      await program(...(batches % 2 === 0 ? there : back));
+    for (; batches < MINIMUM.batches || counts().received < before.received + MINIMUM.packets; batches++) {
+      await program(...(batches % 2 === 0 ? change : revert));
       if (batches % 50 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
-    if (batches % 2 === 1) await program(...back);
+    if (batches % 2 === 1) await program(...revert);
     const after = counts();
-    assert.equal(after.passed - before.passed, 0n, `packets got through in ${batches} batches`);
+    assert.equal(after.passed - before.passed, 0n, `packets leaked during ${batches} batches`);
   };
 
-  it("nothing passes while an address moves between single addresses and networks", async () => {
-    await program(...world(`${SOURCE}/32`));
+  it("leaks no packets while an address moves between the hash set and the interval set", async () => {
+    await program(...fixture(`${SOURCE}/32`));
     const wide = ["10.65.0.0/30"];
-    await toAndFro([ipSetDelta("s:spies", wide, [`${SOURCE}/32`])], [ipSetDelta("s:spies", [`${SOURCE}/32`], wide)]);
+    await alternate([ipSetDelta("s:denied", wide, [`${SOURCE}/32`])], [ipSetDelta("s:denied", [`${SOURCE}/32`], wide)]);
   });
 
-  it("nothing passes while an address moves between parts that both have other members", async () => {
-    await program(ipSet("s:spies", "NET", `${SOURCE}/32`, "10.99.0.1/32", "10.98.0.0/16"));
+  it("leaks no packets while an address moves between kernel sets that both have other members", async () => {
+    await program(ipSet("s:denied", "NET", `${SOURCE}/32`, "10.99.0.1/32", "10.98.0.0/16"));
     const wide = ["10.65.0.0/30"];
-    await toAndFro([ipSetDelta("s:spies", wide, [`${SOURCE}/32`])], [ipSetDelta("s:spies", [`${SOURCE}/32`], wide)]);
+    await alternate([ipSetDelta("s:denied", wide, [`${SOURCE}/32`])], [ipSetDelta("s:denied", [`${SOURCE}/32`], wide)]);
   });
 
-  it("nothing passes while a policy changes over to another set of networks", async () => {
-    await program(ipSet("s:spies", "NET", "10.65.0.0/30"));
-    await toAndFro(
-      [ipSet("s:others", "NET", "10.65.0.0/29"), deny("s:others"), { msg: "IPSetRemove", id: "s:spies" }],
-      [ipSet("s:spies", "NET", "10.65.0.0/30"), deny("s:spies"), { msg: "IPSetRemove", id: "s:others" }],
+  it("leaks no packets while a policy switches to another CIDR set", async () => {
+    await program(ipSet("s:denied", "NET", "10.65.0.0/30"));
+    await alternate(
+      [ipSet("s:others", "NET", "10.65.0.0/29"), deny("s:others"), { msg: "IPSetRemove", id: "s:denied" }],
+      [ipSet("s:denied", "NET", "10.65.0.0/30"), deny("s:denied"), { msg: "IPSetRemove", id: "s:others" }],
     );
   });
 
-  it("nothing passes while the whole table is made anew, again and again", async () => {
+  it("leaks no packets while the table is rebuilt repeatedly", async () => {
     const others = Array.from({ length: 2000 }, (_, i) => `10.70.${i >> 5}.${(i & 31) * 8}/30`);
-    await program(ipSet("s:spies", "NET", "10.65.0.0/30", ...others), deny("s:spies"));
-    const wanted = [...managers.tables.values()].map((table) => table.state());
-    const standby = wanted.map(standbyOf);
+    await program(ipSet("s:denied", "NET", "10.65.0.0/30", ...others), deny("s:denied"));
+    const desired = [...managers.tables.values()].map((table) => table.state());
+    const standby = desired.map(standbyOf);
     const before = counts();
-    // One batch that deletes and adds the table lets some through in so many tries.
-    for (let rounds = 0; rounds < 60 || counts().came < before.came + LEAST.packets; rounds++) {
-      nft.run(planQuietly(standby));
-      nft.run(planTakeover(standby, wanted));
-      nft.run(planQuietly(wanted));
-      nft.run(planTakeover(wanted, standby));
+    // Deleting and recreating the table in a single transaction would leak packets within this many rounds.
+    for (let rounds = 0; rounds < 60 || counts().received < before.received + MINIMUM.packets; rounds++) {
+      nft.run(planWithoutHooks(standby));
+      nft.run(planTakeover(standby, desired));
+      nft.run(planWithoutHooks(desired));
+      nft.run(planTakeover(desired, standby));
       await new Promise((resolve) => setImmediate(resolve));
     }
     const after = counts();
-    assert.equal(after.passed - before.passed, 0n, "packets got through");
+    assert.equal(after.passed - before.passed, 0n, "packets leaked");
   });
 });

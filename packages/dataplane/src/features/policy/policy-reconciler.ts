@@ -30,9 +30,9 @@ export class PolicyReconciler implements Reconciler {
       nft: host.kernel.nft,
       tables,
       watch: this.#watch,
-      isFilter: ({ family }) => enforcesPolicy(family),
-      leavesHoles: (items) => items.some(isEnforcementGap),
-      onHoles: onGap,
+      enforcesPolicy: ({ family }) => enforcesPolicy(family),
+      causesGap: (items) => items.some(isEnforcementGap),
+      onGap,
     });
   }
 
@@ -53,8 +53,9 @@ export class PolicyReconciler implements Reconciler {
     do {
       this.managers.completeDeferredWork();
       await this.programmer.apply();
-    } while (this.managers.hasLeftovers);
-    // Bypasses `repaired`, because the programmer counts every object of a lost table and reports only the table.
+    } while (this.managers.hasDeferredRemovals);
+    // Sets the repair report directly, because the programmer has already updated the drift counters. It counts every
+    // object of a lost table but reports only the table.
     Object.assign(repair, this.#watch.takeRepair());
     const [ip, ip6] = [...this.managers.tables.values()].map((table) => table.counts());
     for (const kind of ["chains", "rules", "sets"] as const)
@@ -74,8 +75,11 @@ function enforcesPolicy(family: string): boolean {
   return family === "ip" || family === "ip6";
 }
 
-/** An unknown object is unreachable unless one of our chains was changed too, and NAT chains deny nothing. */
-function isEnforcementGap({ name, what }: DriftItem): boolean {
+/**
+ * Returns true if the drift may have let packets bypass policy. An unexpected object is unreachable unless one of our
+ * chains was changed too, and NAT chains deny nothing.
+ */
+function isEnforcementGap({ name, state }: DriftItem): boolean {
   const [family = "", object = ""] = name.split(" ");
-  return what !== "unknown" && enforcesPolicy(family) && !object.startsWith(layered("nat", ""));
+  return state !== "unknown" && enforcesPolicy(family) && !object.startsWith(layered("nat", ""));
 }

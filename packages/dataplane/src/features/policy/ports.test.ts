@@ -11,16 +11,20 @@ const POD = "10.65.0.2";
 const PEER = "10.65.9.9";
 const PROTOCOLS = { tcp: 6, udp: 17, sctp: 132 } as const;
 type Protocol = keyof typeof PROTOCOLS;
-/** The named port is at both ends' addresses, for TCP 5000 and UDP 5001. */
-const NAMED = ipSet("n:web", "IP_AND_PORT", ...[POD, PEER].flatMap((one) => [`${one},tcp:5000`, `${one},udp:5001`]));
+/** A named port that resolves to TCP 5000 and UDP 5001 on both the pod and its peer. */
+const NAMED = ipSet(
+  "n:web",
+  "IP_AND_PORT",
+  ...[POD, PEER].flatMap((address) => [`${address},tcp:5000`, `${address},udp:5001`]),
+);
 const isNamed = (protocol: Protocol, port: number): boolean =>
   (protocol === "tcp" && port === 5000) || (protocol === "udp" && port === 5001);
 
-/** Whether a packet into the pod is let through by the one rule. */
+/** Returns a predicate that tests whether an allow rule with these fields admits a packet to the pod. */
 function allows(fields: Partial<DataplaneRule>): (packet: Partial<FirstPacket>) => boolean {
   const messages = [NAMED, policy(P, [rule("allow", fields)]), workload("a", { tiers: [tier("default", [P])] })];
-  const judge = new PacketEvaluator(renderRuleset(messages, testConfig())[0] ?? assert.fail());
-  const plain: FirstPacket = {
+  const evaluator = new PacketEvaluator(renderRuleset(messages, testConfig())[0] ?? assert.fail());
+  const defaults: FirstPacket = {
     family: 4,
     inInterface: "eth0",
     outInterface: "calia",
@@ -32,9 +36,9 @@ function allows(fields: Partial<DataplaneRule>): (packet: Partial<FirstPacket>) 
     status: 0,
   };
   return (packet) => {
-    const judgement = judge.evaluate({ ...plain, ...packet }, [["filter-FORWARD"]]);
-    assert.notEqual(judgement, "unknown");
-    return judgement === "accept";
+    const verdict = evaluator.evaluate({ ...defaults, ...packet }, [["filter-FORWARD"]]);
+    assert.notEqual(verdict, "unknown");
+    return verdict === "accept";
   };
 }
 
@@ -44,8 +48,8 @@ for (const side of ["src", "dst"] as const)
       for (const named of [false, true]) {
         if (count === 0 && !named) continue;
         const numbers = Array.from({ length: count }, (_, i) => 1000 + 2 * i);
-        const what = `${count} ports${named ? " and a named one" : ""}, ${side}${negated ? ", negated" : ""}`;
-        test(`P9: only the ports that are listed: ${what}`, () => {
+        const title = `${count} ports${named ? " and a named port" : ""}, ${side}${negated ? ", negated" : ""}`;
+        test(`matches exactly the listed ports: ${title}`, () => {
           const prefix = negated ? (`not_${side}` as const) : side;
           for (const protocol of Object.keys(PROTOCOLS) as Protocol[]) {
             const passes = allows({
@@ -67,12 +71,12 @@ for (const side of ["src", "dst"] as const)
         });
       }
 
-test("P10: a named port of one protocol is not that of another with its number", () => {
+test("a named port does not match the same number in another protocol", () => {
   const passes = allows({ protocol: { name: "tcp" }, dst_named_port_ip_set_ids: ["n:web"] });
   assert.deepEqual([passes({ destinationPort: 5000 }), passes({ destinationPort: 5001 })], [true, false]);
 });
 
-test("P12: without a protocol in the rule, a named port matches by that of its entry", () => {
+test("a named port uses its own protocol when the rule has none", () => {
   const passes = allows({ dst_named_port_ip_set_ids: ["n:web"] });
   assert.equal(passes({ protocol: PROTOCOLS.tcp, destinationPort: 5000 }), true);
   assert.equal(passes({ protocol: PROTOCOLS.udp, destinationPort: 5001 }), true);
@@ -80,19 +84,19 @@ test("P12: without a protocol in the rule, a named port matches by that of its e
   assert.equal(passes({ protocol: PROTOCOLS.sctp, destinationPort: 5000 }), false);
 });
 
-test("thousands of ports in one rule are exactly those", () => {
+test("matches exactly the listed ports when a rule has thousands", () => {
   const numbers = Array.from({ length: 5000 }, (_, i) => 2 * i + 1);
   const ports = numbers.map((number) => ({ first: number, last: number }));
   const passes = allows({ protocol: { name: "tcp" }, dst_ports: ports });
-  const not = allows({ protocol: { name: "tcp" }, not_dst_ports: ports });
+  const passesNegated = allows({ protocol: { name: "tcp" }, not_dst_ports: ports });
   for (const port of [1, 2, 4999, 5000, 9997, 9998, 9999, 10_000, 65_535]) {
     const isListed = port % 2 === 1 && port < 10_000;
     assert.equal(passes({ destinationPort: port }), isListed, String(port));
-    assert.equal(not({ destinationPort: port }), !isListed, String(port));
+    assert.equal(passesNegated({ destinationPort: port }), !isListed, String(port));
   }
 });
 
-test("protocols by number and name, and excluded ones, are what they say", () => {
+test("matches and excludes protocols by name and by number", () => {
   const cases: readonly (readonly [Partial<DataplaneRule>, readonly number[]])[] = [
     [{ protocol: { number: 132 } }, [132]],
     [{ protocol: { name: "UDPLite" } }, [136]],
@@ -101,11 +105,11 @@ test("protocols by number and name, and excluded ones, are what they say", () =>
     [{ not_protocol: { name: "SCTP" } }, [6, 17, 136, 253]],
     [{ protocol: { number: 6 }, not_protocol: { name: "tcp" } }, []],
   ];
-  for (const [fields, wanted] of cases) {
+  for (const [fields, expected] of cases) {
     const passes = allows(fields);
     assert.deepEqual(
       [6, 17, 132, 136, 253].filter((protocol) => passes({ protocol })),
-      wanted,
+      expected,
       JSON.stringify(fields),
     );
   }

@@ -6,9 +6,9 @@ import { Interfaces } from "../../kernel/interfaces.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
 
 /**
- * The whole ruleset that a dataplane would program after these messages: tables `ip calico`, with IPv6
- * `ip6 calico`, and `arp calico-arp`. Pure: the managers of the apply loop make it, on a host whose interfaces are not known (host endpoints
- * that are matched by address alone have no chains).
+ * Returns the ruleset that the dataplane would program after these messages: the tables `ip calico`, `arp calico-arp`
+ * and, if IPv6 is enabled, `ip6 calico`. Does no I/O. Interfaces are unknown, so host endpoints that match only by
+ * address get no chains.
  */
 export function renderRuleset(messages: Iterable<ToDataplane>, config: DataplaneConfig): TableState[] {
   const endpoints = new WorkloadEndpoints();
@@ -18,5 +18,5 @@ export function renderRuleset(messages: Iterable<ToDataplane>, config: Dataplane
     managers.onUpdate(message);
   }
   managers.completeDeferredWork();
-  return managers.allTables.filter((table) => table.isWanted).map((table) => table.state());
+  return managers.allTables.filter((table) => table.shouldExist).map((table) => table.state());
 }

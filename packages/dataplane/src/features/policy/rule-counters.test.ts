@@ -7,7 +7,7 @@ const count = (packets: number): Pick<CountedRule, "counter"> => ({
   counter: { packets: BigInt(packets), bytes: BigInt(packets * 100) },
 });
 
-/** As an endpoint under one policy of a tier has it. */
+/** The counted rules of a workload endpoint with one policy in one tier. */
 const ENDPOINT: readonly CountedRule[] = [
   { chain: "filter-cali-tw-calia", ...count(50) },
   { chain: "filter-cali-tw-calia", comment: "Start of tier security" },
@@ -25,13 +25,13 @@ const ENDPOINT: readonly CountedRule[] = [
   { chain: "filter-cali-INPUT", comment: "Something else", ...count(9) },
 ];
 
-const brief = ({ direction, packets, policy, rule, tier }: RuleCounter): string =>
+const summarize = ({ direction, packets, policy, rule, tier }: RuleCounter): string =>
   `${tier}|${policy}|${direction}|${rule}|${packets}`;
 
 describe("readRuleCounters()", () => {
-  it("tells tier, policy, direction and rule of every counter of a policy, profile or endpoint", () => {
+  it("reports the tier, policy, direction and rule of every policy, profile and endpoint counter", () => {
     const counters = readRuleCounters({ rules: (family) => (family === "ip" ? [...ENDPOINT] : []) });
-    assert.deepEqual(counters.map(brief), [
+    assert.deepEqual(counters.map(summarize), [
       "||egress|Packet rate limit|2",
       "||ingress|Connection limit|8",
       "||ingress|Drop if no profiles matched|1",
@@ -43,7 +43,7 @@ describe("readRuleCounters()", () => {
     ]);
   });
 
-  it("finds the tier of a policy that stands in a group", () => {
+  it("finds the tier of a policy in a group", () => {
     const rules: readonly CountedRule[] = [
       { chain: "filter-cali-gi-hash", target: "filter-cali-pi-gnp/a" },
       { chain: "filter-cali-gi-hash", target: "filter-cali-pi-gnp/b" },
@@ -52,17 +52,17 @@ describe("readRuleCounters()", () => {
       { chain: "filter-cali-tw-calia", target: "filter-cali-gi-hash" },
     ];
     const counters = readRuleCounters({ rules: (family) => (family === "ip" ? [...rules] : []) });
-    assert.deepEqual(counters.map(brief), ["security|gnp/b|ingress|rule 0|3"]);
+    assert.deepEqual(counters.map(summarize), ["security|gnp/b|ingress|rule 0|3"]);
   });
 
-  it("adds up both families, and all hooks and endpoints", () => {
-    const more: readonly CountedRule[] = [
+  it("sums counters across IP families, hooks and endpoints", () => {
+    const mangleRules: readonly CountedRule[] = [
       { chain: "mangle-cali-pi-np/red/web", comment: "rule 0", ...count(10) },
       { chain: "mangle-cali-fh-eth0", comment: "Start of tier security" },
       { chain: "mangle-cali-fh-eth0", target: "mangle-cali-pi-np/red/web" },
     ];
     const counters = readRuleCounters({
-      rules: (family) => (family === "ip" ? [...ENDPOINT] : [...ENDPOINT, ...more]),
+      rules: (family) => (family === "ip" ? [...ENDPOINT] : [...ENDPOINT, ...mangleRules]),
     });
     const rule = counters.find(({ policy, rule: name }) => policy === "np/red/web" && name === "rule 0");
     assert.deepEqual([rule?.packets, rule?.bytes, rule?.tier], [16n, 1600n, "security"]);
@@ -75,10 +75,10 @@ describe("busiest()", () => {
     return { tier: "t", policy: `p${i}`, direction, rule: "rule 0", packets: BigInt(i), bytes: BigInt(i * 10) };
   });
 
-  it("keeps all that fit", () => assert.deepEqual(busiest(counters, 10), counters));
+  it("returns all counters when they are within the limit", () => assert.deepEqual(busiest(counters, 10), counters));
 
-  it("keeps the busiest, and adds up the rest by direction", () => {
-    assert.deepEqual(busiest(counters, 4).map(brief), [
+  it("returns the busiest counters and sums the rest by direction", () => {
+    assert.deepEqual(busiest(counters, 4).map(summarize), [
       "t|p9|egress|rule 0|9",
       "t|p8|ingress|rule 0|8",
       "|(others)|ingress||12",

@@ -1,14 +1,14 @@
 import { compareStrings } from "@bulrush/base";
 import type { CountedRule, NftConnection } from "@bulrush/nftables";
 
-/** Packets that one rule has seen, of both families and all hooks. */
+/** The packets and bytes that one rule matched, summed over both IP families and all hooks. */
 export interface RuleCounter {
-  /** "" for what belongs to no tier: profiles, and ends of endpoints. */
+  /** The tier name, or "" for profile and endpoint rules that belong to no tier. */
   readonly tier: string;
-  /** "np/default/allow-dns", "gnp/base"; "profile NAME"; "" for what an endpoint's own chains do. */
+  /** The rule's owner, such as "np/default/allow-dns", "gnp/base" or "profile NAME". Empty for endpoint chain rules. */
   readonly policy: string;
   readonly direction: "ingress" | "egress";
-  /** As the ruleset comments it: "rule 0", "End of tier default", "Drop if no profiles matched", "Connection limit". */
+  /** The rule's nftables comment, such as "rule 0", "End of tier default" or "Connection limit". */
   readonly rule: string;
   readonly packets: bigint;
   readonly bytes: bigint;
@@ -17,7 +17,7 @@ export interface RuleCounter {
 const FAMILIES = ["ip", "ip6"] as const;
 const TABLE = "calico";
 
-/** Chains of policies and profiles, and of endpoints (render/names.ts). */
+/** Patterns for the chain names that render/names.ts generates. */
 const POLICY_CHAIN = /^(?:raw|mangle|filter)-cali-(pi|po|pri|pro)-(.+)$/;
 const ENDPOINT_CHAIN = /^(?:raw|mangle|filter)-cali-(tw|fw|tl|fl|tr|fr|th|fh|thfw|fhfw)-/;
 const GROUP_CHAIN = /^(?:raw|mangle|filter)-cali-(gi|go)-/;
@@ -26,9 +26,10 @@ const TIER_START = "Start of tier ";
 const TIER_END = "End of tier ";
 
 /**
- * What the rules of policies and profiles, and the ends of tiers and endpoints, have counted since their chain was
- * written last. Read from the kernel, and from nothing else: tiers are told by the comments of endpoint chains. Sorted by
- * tier, policy, direction and rule. Throws an NftError when the listing fails.
+ * Reads the counters of policy, profile and endpoint rules from the kernel, sorted by tier, policy, direction and rule.
+ * A counter resets when its rule is rewritten. Tiers are derived from the comments in endpoint chains.
+ *
+ * @throws NftError if the rules cannot be listed.
  */
 export function readRuleCounters(nft: Pick<NftConnection, "rules">): RuleCounter[] {
   const sums = new Map<string, { -readonly [K in keyof RuleCounter]: RuleCounter[K] }>();
@@ -50,15 +51,16 @@ export function readRuleCounters(nft: Pick<NftConnection, "rules">): RuleCounter
   return [...sums].sort(([a], [b]) => compareStrings(a, b)).map(([, counter]) => counter);
 }
 
-/** The tier of each policy chain: that under whose heading endpoint chains jump to it, or to a group that jumps to it. */
+/** Maps each policy chain to its tier, using the "Start of tier" comment before the jump to the policy or its group. */
 function tiersOf(rules: readonly CountedRule[]): ReadonlyMap<string, string> {
   const tiers = new Map<string, string>();
   let chain = "";
   let tier = "";
-  for (const { chain: own, comment, target } of rules) {
-    if (own !== chain) tier = "";
-    chain = own;
-    if (comment?.startsWith(TIER_START) === true && ENDPOINT_CHAIN.test(own)) tier = comment.slice(TIER_START.length);
+  for (const { chain: ruleChain, comment, target } of rules) {
+    if (ruleChain !== chain) tier = "";
+    chain = ruleChain;
+    if (comment?.startsWith(TIER_START) === true && ENDPOINT_CHAIN.test(ruleChain))
+      tier = comment.slice(TIER_START.length);
     if (target !== undefined && tier !== "") tiers.set(target, tier);
   }
   for (const { chain: group, target } of rules) {
@@ -93,22 +95,22 @@ function counterOf(
 }
 
 /**
- * At most `most` counters: the busiest ones as they are, and the rest as one a direction with the policy `(others)`, so
- * that the sum stays right.
+ * Returns at most `limit` counters. Those with the most packets are unchanged. The rest are summed into one `(others)`
+ * counter per direction, which preserves the totals.
  */
-export function busiest(counters: readonly RuleCounter[], most: number): RuleCounter[] {
-  if (counters.length <= most) return [...counters];
+export function busiest(counters: readonly RuleCounter[], limit: number): RuleCounter[] {
+  if (counters.length <= limit) return [...counters];
   const sorted = counters.toSorted((a, b) => (a.packets === b.packets ? 0 : a.packets > b.packets ? -1 : 1));
-  const bound = Math.max(0, most - 2);
-  const kept = sorted.slice(0, bound);
+  const cutoff = Math.max(0, limit - 2);
+  const top = sorted.slice(0, cutoff);
   for (const direction of ["ingress", "egress"] as const) {
-    const rest = sorted.slice(bound).filter((counter) => counter.direction === direction);
+    const rest = sorted.slice(cutoff).filter((counter) => counter.direction === direction);
     let [packets, bytes] = [0n, 0n];
     for (const counter of rest) {
       packets += counter.packets;
       bytes += counter.bytes;
     }
-    if (rest.length > 0) kept.push({ tier: "", policy: "(others)", direction, rule: "", packets, bytes });
+    if (rest.length > 0) top.push({ tier: "", policy: "(others)", direction, rule: "", packets, bytes });
   }
-  return kept;
+  return top;
 }

@@ -5,7 +5,7 @@ import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 
-/** With the prefix, as long as a name may be (IFNAMSIZ of linux/if.h), and with what nobody expects in one. */
+/** Interface name suffixes with unusual characters. With "cali", the first reaches the maximum length (IFNAMSIZ). */
 const NAMES = ["0123456.9ab", "-x_y", "1"] as const;
 const P = policyId("np/default/p");
 
@@ -41,13 +41,13 @@ kernelTests(import.meta.filename, () => {
   });
 
   for (const [i, name] of NAMES.entries())
-    it(`a workload on cali${name} has its policy, its route and its settings`, async () => {
+    it(`programs the policy, route and sysctls of a workload on cali${name}`, async () => {
       assert.equal(await lab.connect("ext", addressOf(i), 80), "connected");
-      assert.equal(await lab.connect("ext", addressOf(i), 81), "silence");
+      assert.equal(await lab.connect("ext", addressOf(i), 81), "timeout");
       assert.equal(lab.run(`cat /proc/sys/net/ipv4/conf/cali${name}/proxy_arp`), "1\n");
     });
 
-  it("nft reads what it prints of such rules", () => {
+  it("nft can parse its own listing of rules with unusual interface names", () => {
     for (const family of ["ip", "ip6"]) lab.run("nft -c -f -", lab.run(`nft list table ${family} calico`));
   });
 
@@ -58,10 +58,10 @@ kernelTests(import.meta.filename, () => {
     lab.run(`ip link set cali${name} name calinew`);
     lab.run("ip link set calinew up");
     await dataplane.send(pod(name, index, "calinew"));
-    await waitFor("the route is by the new name", () =>
+    await waitFor("the route uses the new interface name", () =>
       lab.run("ip route").includes(`${addressOf(index)} dev calinew`),
     );
     await waitFor("the pod is reachable", async () => (await lab.connect("ext", addressOf(index), 80)) === "connected");
-    assert.equal(await lab.connect("ext", addressOf(index), 81), "silence");
+    assert.equal(await lab.connect("ext", addressOf(index), 81), "timeout");
   });
 });

@@ -9,19 +9,19 @@ import { repeat } from "../../core/repeat.ts";
 import { forwardingProblem } from "./forwarding-problem.ts";
 import { type PodProbe, podProbes } from "./pod-probes.ts";
 
-/** iptables-legacy has no change notifications. */
+/** Interval between host firewall checks. Polling is needed because iptables-legacy has no change notifications. */
 const POLL_MS = 2000;
-/** Routes of another CNI change without notice to this class. */
+/** Maximum age of the cached probes. The forwarding check is not notified when another CNI changes routes. */
 const PROBES_MAX_AGE_MS = 30_000;
 /** After listing all chains, wait this many times as long as it took before listing them again. */
 const LISTING_PAUSE = { factor: 50, maxMs: 60_000 } as const;
-/** A single failure is normal while another program replaces its rules. */
+/** Consecutive firewall read failures before a warning. One is normal while another program replaces its rules. */
 const FAILURES_BEFORE_WARNING = 5;
 
-/** kube-proxy's rules only drop traffic to Services, and grow with their number. */
+/** Tables that are not checked: Bulrush's own, and kube-proxy's, which is large and drops only Service traffic. */
 const SKIPPED_TABLES = /^(kube-proxy|calico|calico-.*)$/;
 const SKIPPED_CHAINS: ReadonlySet<string> = new Set(["KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-PROXY-FIREWALL"]);
-/** Read by name, so that they never wait for a listing. */
+/** The iptables FORWARD chains. They are read by name, so checking them never waits for a full chain listing. */
 const IPTABLES_CHAINS: readonly ForwardChainRef[] = [
   { family: "ip", table: "filter", name: "FORWARD" },
   { family: "ip6", table: "filter", name: "FORWARD" },
@@ -35,12 +35,12 @@ export class ForwardingCheck implements Reconciler {
   #probes: readonly PodProbe[] = [];
   #probesExpireMs = -Infinity;
   #listing = { generation: -1, nextMs: -Infinity, chains: IPTABLES_CHAINS };
-  /** The nftables generation that `#nftProblems` was computed for; undefined once other host have changed. */
+  /** The nftables generation that `#nftProblems` was computed for; undefined after the probes or chains change. */
   #generation: number | undefined;
   #nftProblems: readonly ProtectionProblem[] = [];
   #problems: readonly ProtectionProblem[] = [];
   #failures = 0;
-  /** Before the first apply the pods have no routes yet. */
+  /** True after the first apply. Before that, the pods have no routes to probe. */
   #applied = false;
 
   constructor(host: Host) {

@@ -28,7 +28,7 @@ function commands(
   if (table === "firewalld")
     return ["firewall-cmd --permanent --zone=trusted --add-source=POD_CIDR", "firewall-cmd --reload"];
   const prefix = pod.hasOwnDevice
-    ? [...prefixes, "veth", "eni"].find((one) => pod.device.name.startsWith(one))
+    ? [...prefixes, "veth", "eni"].find((candidate) => pod.device.name.startsWith(candidate))
     : undefined;
   const devices = (wildcard: string): string => (prefix === undefined ? pod.device.name : prefix + wildcard);
   // Appending keeps the existing rules, kube-proxy's among them, in effect.

@@ -89,7 +89,7 @@ function pods(family: 4 | 6): ToDataplane[] {
   ];
 }
 
-/** The problems that a new dataplane has reported by the time it acknowledges its first apply. */
+/** Starts a dataplane and returns the problems that it has reported by the end of its first apply. */
 async function problemsWith(messages: readonly ToDataplane[]): Promise<readonly ProtectionProblem[]> {
   const dataplane = startKernelDataplane();
   await dataplane.send(...messages, IN_SYNC);
@@ -175,7 +175,7 @@ kernelTests(import.meta.filename, () => {
         IN_SYNC,
       );
       await waitFor("only the firewall is reported", () => problems()[0]?.kind === "ForwardingBlocked");
-      assert.equal(await lab.connect(name, ADDRESSES[4].ext, 80), "silence");
+      assert.equal(await lab.connect(name, ADDRESSES[4].ext, 80), "timeout");
       const remedy = problems()[0]?.remedy.split("`")[1] ?? "";
       assert.ok(remedy.includes(` -i ${device} `), remedy);
       sh(remedy);

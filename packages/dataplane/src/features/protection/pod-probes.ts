@@ -5,7 +5,7 @@ import type { Interfaces } from "../../kernel/interfaces.ts";
 
 /** A connection between two pods that the host must forward. */
 export interface PodProbe extends Probe {
-  /** The local pod at one end. */
+  /** The local pod that is the source or destination of the probe. */
   readonly pod: ProbeEnd & { readonly hasOwnDevice: boolean };
 }
 

@@ -6,19 +6,19 @@ import { deviceDrift } from "../../kernel/device-drift.ts";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
-import { type Bandwidth, planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "./bandwidth-plan.ts";
+import { type Bandwidth, planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "./bandwidth-plan.ts";
 import { tokenBucketOf } from "./token-bucket.ts";
 
-/** The queue device is made in the first round, and set up in the second. */
+/** Planning passes per apply: the first creates an IFB device and the second configures it. */
 const ROUNDS = 2;
 
 const UNLIMITED: Bandwidth = { ingress: undefined, egress: undefined };
 
 /**
- * The bandwidth of workloads. Interfaces without a limit cost nothing: the kernel's queues are listed at the start, with
- * each refresh, and when an interface changes that has a limit or had one.
+ * Enforces workload bandwidth limits with token bucket qdiscs. Interfaces without a limit cause no work: qdiscs are
+ * listed only at startup, on resync, and on a change to an interface that has or had a limit.
  *
- * Invariant: `#limited` holds every interface that may have a queue of ours in the kernel, once everything was listed.
+ * Invariant: after the first full listing, `#limited` holds every interface that may have a Bulrush qdisc.
  */
 export class BandwidthManager implements Reconciler {
   readonly #endpoints: WorkloadEndpoints;
@@ -32,7 +32,7 @@ export class BandwidthManager implements Reconciler {
     this.#endpoints = endpoints;
     this.#prefixes = prefixes;
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
-    interfaces.onChange.add((name) => this.#noteInterface(name));
+    interfaces.onChange.add((name) => this.#onInterfaceChange(name));
   }
 
   queueResync(): void {
@@ -46,20 +46,20 @@ export class BandwidthManager implements Reconciler {
       this.#dirty.clear();
       return;
     }
-    const asked = new Set(this.#dirty);
-    /** Interfaces of which a write has failed: the next rounds are those of the others. */
-    const stuck = new Set<string>();
+    const changed = new Set(this.#dirty);
+    /** Interfaces with a failed write. Later passes skip them. */
+    const failedInterfaces = new Set<string>();
     const access = context.kernel.routes;
     try {
       for (let round = 0; round < ROUNDS; round++) {
-        const { operations, owners } = without(stuck, this.#plan(access, isResync, names));
+        const { operations, owners } = excludeInterfaces(failedInterfaces, this.#plan(access, isResync, names));
         if (operations.length === 0) break;
-        const isDrift = (name: string): boolean => this.#listedOnce && round === 0 && !asked.has(name);
+        const isDrift = (name: string): boolean => this.#listedOnce && round === 0 && !changed.has(name);
         context.repaired(driftOf(new Set(owners.filter(isDrift)), operations, owners));
         const failed = access.apply(operations).filter(({ error }) => !hasErrno(error, "ENODEV", "ENOENT"));
         for (const { error, index } of failed) {
           context.fail(`limit the bandwidth of ${owners[index]}`, error);
-          stuck.add(owners[index] ?? "");
+          failedInterfaces.add(owners[index] ?? "");
         }
       }
     } catch (error) {
@@ -75,27 +75,27 @@ export class BandwidthManager implements Reconciler {
   inspect({ routes: access }: Kernel): readonly DriftItem[] {
     const limited = [...this.#limited];
     const { operations, owners } = this.#plan(access, true, new Set());
-    // What a plan has noted is true of the kernel once it was carried out.
+    // Planning updates `#limited` as if the plan were applied, so restore it.
     this.#limited.clear();
     for (const name of limited) this.#limited.add(name);
     return driftOf(new Set(owners), operations, owners);
   }
 
-  /** A queue device that somebody takes away is wanted by the interface that it is named after. */
-  #noteInterface(name: string): void {
-    if (!name.startsWith(QUEUE_DEVICE_PREFIX)) {
+  /** Marks a limited workload interface dirty when it or its IFB device changes. */
+  #onInterfaceChange(name: string): void {
+    if (!name.startsWith(IFB_DEVICE_PREFIX)) {
       if (this.#limited.has(name) || this.#hasLimit(name)) this.#dirty.add(name);
       return;
     }
-    for (const limited of this.#limited) if (queueDeviceOf(limited) === name) this.#dirty.add(limited);
+    for (const limited of this.#limited) if (ifbDeviceName(limited) === name) this.#dirty.add(limited);
   }
 
   #hasLimit(name: string): boolean {
-    const { egress, ingress } = this.#wanted(name, 0);
+    const { egress, ingress } = this.#desiredBandwidth(name, 0);
     return ingress !== undefined || egress !== undefined;
   }
 
-  #wanted(name: string, mtu: number): Bandwidth {
+  #desiredBandwidth(name: string, mtu: number): Bandwidth {
     const controls = this.#endpoints.managedOwnerOf(name)?.endpoint.qos_controls;
     if (controls === undefined) return UNLIMITED;
     return { ingress: tokenBucketOf(controls, "ingress", mtu), egress: tokenBucketOf(controls, "egress", mtu) };
@@ -107,27 +107,27 @@ export class BandwidthManager implements Reconciler {
     const qdiscs = Map.groupBy(access.qdiscs(), ({ device }) => device);
     const operations: RouteOperation[] = [];
     const owners: string[] = [];
-    const add = (name: string, more: readonly RouteOperation[]): void => {
-      operations.push(...more);
-      for (const _ of more) owners.push(name);
+    const add = (name: string, planned: readonly RouteOperation[]): void => {
+      operations.push(...planned);
+      for (const _ of planned) owners.push(name);
     };
-    const wantedDevices = new Set<string>();
+    const desiredDevices = new Set<string>();
     for (const link of links) {
       if (!isWorkloadInterface(link.name, this.#prefixes)) continue;
-      const wanted = this.#wanted(link.name, link.mtu);
-      const isLimited = wanted.ingress !== undefined || wanted.egress !== undefined;
-      const queueDevice = byName.get(queueDeviceOf(link.name));
-      if (queueDevice !== undefined || isLimited) wantedDevices.add(queueDeviceOf(link.name));
+      const desired = this.#desiredBandwidth(link.name, link.mtu);
+      const isLimited = desired.ingress !== undefined || desired.egress !== undefined;
+      const ifbDevice = byName.get(ifbDeviceName(link.name));
+      if (ifbDevice !== undefined || isLimited) desiredDevices.add(ifbDeviceName(link.name));
       if (!isResync && !names.has(link.name)) continue;
       if (isLimited) this.#limited.add(link.name);
       else this.#limited.delete(link.name);
-      const own = [...(qdiscs.get(link.index) ?? []), ...(qdiscs.get(queueDevice?.index ?? 0) ?? [])];
-      const filters = own.some(({ kind }) => kind === "ingress") ? access.ingressFilters(link.index) : [];
-      add(link.name, planBandwidth(wanted, { link, queueDevice, qdiscs: own, filters }));
+      const linkQdiscs = [...(qdiscs.get(link.index) ?? []), ...(qdiscs.get(ifbDevice?.index ?? 0) ?? [])];
+      const filters = linkQdiscs.some(({ kind }) => kind === "ingress") ? access.ingressFilters(link.index) : [];
+      add(link.name, planBandwidth(desired, { link, ifbDevice, qdiscs: linkQdiscs, filters }));
     }
-    const ownerOf = new Map([...this.#limited].map((name) => [queueDeviceOf(name), name]));
+    const ownerOf = new Map([...this.#limited].map((name) => [ifbDeviceName(name), name]));
     for (const name of this.#limited) if (!byName.has(name)) this.#limited.delete(name);
-    for (const link of stale(links, wantedDevices))
+    for (const link of staleIfbDevices(links, desiredDevices))
       add(ownerOf.get(link.name) ?? link.name, [{ kind: "delete-link", link: link.index }]);
     return { operations, owners };
   }
@@ -135,22 +135,22 @@ export class BandwidthManager implements Reconciler {
 
 interface Plan {
   readonly operations: readonly RouteOperation[];
-  /** For each operation, the workload interface that it is about. */
+  /** The workload interface that each operation belongs to, at the same index as in `operations`. */
   readonly owners: readonly string[];
 }
 
-/** Queue devices whose interface is gone. */
-function stale(links: readonly Link[], wanted: ReadonlySet<string>): Link[] {
-  return links.filter(({ kind, name }) => kind === "ifb" && name.startsWith(QUEUE_DEVICE_PREFIX) && !wanted.has(name));
+/** Returns the IFB devices whose workload interface no longer exists. */
+function staleIfbDevices(links: readonly Link[], desired: ReadonlySet<string>): Link[] {
+  return links.filter(({ kind, name }) => kind === "ifb" && name.startsWith(IFB_DEVICE_PREFIX) && !desired.has(name));
 }
 
-function without(stuck: ReadonlySet<string>, { operations, owners }: Plan): Plan {
-  if (stuck.size === 0) return { operations, owners };
-  const isLeft = (_: unknown, i: number): boolean => !stuck.has(owners[i] ?? "");
-  return { operations: operations.filter(isLeft), owners: owners.filter(isLeft) };
+function excludeInterfaces(failedInterfaces: ReadonlySet<string>, { operations, owners }: Plan): Plan {
+  if (failedInterfaces.size === 0) return { operations, owners };
+  const isIncluded = (_: unknown, i: number): boolean => !failedInterfaces.has(owners[i] ?? "");
+  return { operations: operations.filter(isIncluded), owners: owners.filter(isIncluded) };
 }
 
-/** What the operations of these interfaces say, each with the interface that it is about in `owners`. */
+/** Converts the planned operations of the named interfaces into drift items. `owners[i]` owns `operations[i]`. */
 function driftOf(
   names: ReadonlySet<string>,
   operations: readonly RouteOperation[],

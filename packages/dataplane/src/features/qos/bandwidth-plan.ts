@@ -10,50 +10,50 @@ import {
 } from "@bulrush/netlink";
 import { isSameBucket } from "./token-bucket.ts";
 
-/** Devices whose queues hold back what workloads send. The kernel gives names 15 bytes. */
-export const QUEUE_DEVICE_PREFIX = "bwcali";
+/** Name prefix of the IFB (intermediate functional block) devices that shape workload egress traffic. */
+export const IFB_DEVICE_PREFIX = "bwcali";
+/** Maximum length of an interface name (IFNAMSIZ - 1). */
 const NAME_BYTES = 15;
 
-/** The queue device of a workload interface. */
-export function queueDeviceOf(interfaceName: string): string {
+/** Returns the name of the IFB device for a workload interface. */
+export function ifbDeviceName(interfaceName: string): string {
   const hash = createHash("sha256").update(interfaceName).digest("hex");
-  return `${QUEUE_DEVICE_PREFIX}${hash}`.slice(0, NAME_BYTES);
+  return `${IFB_DEVICE_PREFIX}${hash}`.slice(0, NAME_BYTES);
 }
 
-/** The bandwidth of one workload interface as wanted. */
+/** The desired bandwidth limits of a workload interface. `undefined` means unlimited. */
 export interface Bandwidth {
   readonly ingress: TokenBucket | undefined;
   readonly egress: TokenBucket | undefined;
 }
 
-/** What the kernel has of one workload interface. */
+/** The kernel's traffic control state for a workload interface. */
 export interface QueueState {
   readonly link: Link;
-  readonly queueDevice: Link | undefined;
+  readonly ifbDevice: Link | undefined;
   readonly qdiscs: readonly Qdisc[];
   readonly filters: readonly Filter[];
 }
 
 /**
- * What brings an interface nearer to its bandwidth. The queue device has to be there before it can be named: then comes
- * a second round.
+ * Plans the next operations toward an interface's desired bandwidth limits. An IFB device must exist before it can be
+ * configured, so a new egress limit takes two calls.
  *
- *     to the workload:     cali1, root: token bucket
- *     from the workload:   cali1, ingress: redirect ──> bwcali1, root: token bucket ──> on its way, as from cali1
+ *     to the workload:     cali1 root: token bucket
+ *     from the workload:   cali1 ingress: redirect ──> bwcali1 root: token bucket ──> continues as if from cali1
  *
- * The bucket is in place before anything is redirected to it. A token bucket at the root of a workload interface is ours,
- * whoever put it there, and so is what redirects to a queue device of ours; other qdiscs stay where there is no limit,
- * and are replaced where there is one.
+ * The token bucket is installed before the redirect. Bulrush owns any root token bucket on a workload interface and any
+ * redirect to its IFB devices. Other qdiscs are replaced only if the workload has a limit.
  */
-export function planBandwidth(wanted: Bandwidth, state: QueueState): RouteOperation[] {
-  return [...planIngress(wanted.ingress, state), ...planEgress(wanted.egress, state)];
+export function planBandwidth(desired: Bandwidth, state: QueueState): RouteOperation[] {
+  return [...planIngress(desired.ingress, state), ...planEgress(desired.egress, state)];
 }
 
-function planIngress(wanted: TokenBucket | undefined, { link, qdiscs }: QueueState): RouteOperation[] {
+function planIngress(desired: TokenBucket | undefined, { link, qdiscs }: QueueState): RouteOperation[] {
   const root = qdiscs.find((qdisc) => qdisc.device === link.index && qdisc.parent === QDISC_ROOT);
-  if (wanted === undefined)
+  if (desired === undefined)
     return root?.kind === "tbf" ? [{ kind: "delete-qdisc", qdisc: { kind: "tbf", device: link.index } }] : [];
-  return planBucket(wanted, link.index, root);
+  return planBucket(desired, link.index, root);
 }
 
 function planBucket(bucket: TokenBucket, device: number, root: Qdisc | undefined): RouteOperation[] {
@@ -61,34 +61,34 @@ function planBucket(bucket: TokenBucket, device: number, root: Qdisc | undefined
   return [{ kind: "replace-qdisc", qdisc: { kind: "tbf", device, bucket } }];
 }
 
-function planEgress(wanted: TokenBucket | undefined, state: QueueState): RouteOperation[] {
-  const { filters, link, qdiscs, queueDevice } = state;
+function planEgress(desired: TokenBucket | undefined, state: QueueState): RouteOperation[] {
+  const { filters, link, qdiscs, ifbDevice } = state;
   const device = link.index;
   const ingress = { kind: "ingress", device } as const;
   const hasIngress = qdiscs.some((qdisc) => qdisc.device === device && qdisc.parent === QDISC_INGRESS);
-  if (wanted === undefined) {
-    if (queueDevice === undefined) return [];
-    const redirects = filters.some(({ redirectTo }) => redirectTo === queueDevice.index);
+  if (desired === undefined) {
+    if (ifbDevice === undefined) return [];
+    const redirects = filters.some(({ redirectTo }) => redirectTo === ifbDevice.index);
     return [
       ...(redirects ? [{ kind: "delete-qdisc", qdisc: ingress } as const] : []),
-      { kind: "delete-link", link: queueDevice.index },
+      { kind: "delete-link", link: ifbDevice.index },
     ];
   }
-  if (queueDevice === undefined)
+  if (ifbDevice === undefined)
     return [
       {
         kind: "add-link",
-        plain: { name: queueDeviceOf(link.name), kind: "ifb", mtu: link.mtu, up: true },
+        plain: { name: ifbDeviceName(link.name), kind: "ifb", mtu: link.mtu, up: true },
       },
     ];
   const operations: RouteOperation[] = [];
-  if (!queueDevice.up) operations.push({ kind: "change-link", link: queueDevice.index, change: { up: true } });
-  const root = qdiscs.find((qdisc) => qdisc.device === queueDevice.index && qdisc.parent === QDISC_ROOT);
-  operations.push(...planBucket(wanted, queueDevice.index, root));
+  if (!ifbDevice.up) operations.push({ kind: "change-link", link: ifbDevice.index, change: { up: true } });
+  const root = qdiscs.find((qdisc) => qdisc.device === ifbDevice.index && qdisc.parent === QDISC_ROOT);
+  operations.push(...planBucket(desired, ifbDevice.index, root));
   const [first] = filters;
-  if (first?.redirectTo === queueDevice.index) return operations;
+  if (first?.redirectTo === ifbDevice.index) return operations;
   if (hasIngress && first !== undefined) operations.push({ kind: "delete-qdisc", qdisc: ingress });
   if (!hasIngress || first !== undefined) operations.push({ kind: "replace-qdisc", qdisc: ingress });
-  operations.push({ kind: "add-redirect", redirect: { device, to: queueDevice.index } });
+  operations.push({ kind: "add-redirect", redirect: { device, to: ifbDevice.index } });
   return operations;
 }

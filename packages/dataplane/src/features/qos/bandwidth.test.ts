@@ -8,46 +8,46 @@ import { partialKernel, runApply } from "../../testing/apply.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { workload, workloadRemove } from "../../testing/messages.ts";
 import { BandwidthManager } from "./bandwidth-manager.ts";
-import { queueDeviceOf } from "./bandwidth-plan.ts";
+import { ifbDeviceName } from "./bandwidth-plan.ts";
 import { isSameBucket, tokenBucketOf } from "./token-bucket.ts";
 
 type Controls = DataplaneWorkloadEndpoint["qos_controls"];
 
 describe("tokenBucketOf()", () => {
-  const cases: readonly { readonly what: string; readonly controls: Controls; readonly bucket: unknown }[] = [
-    { what: "no controls", controls: undefined, bucket: undefined },
-    { what: "other controls", controls: { ingressPacketRate: 5, egressBandwidth: 8000 }, bucket: undefined },
+  const cases: readonly { readonly title: string; readonly controls: Controls; readonly bucket: unknown }[] = [
+    { title: "no controls", controls: undefined, bucket: undefined },
+    { title: "unrelated controls", controls: { ingressPacketRate: 5, egressBandwidth: 8000 }, bucket: undefined },
     {
-      what: "10 Mbit/s with a burst of 4 Gibit",
+      title: "10 Mbit/s with a burst of 4 Gibit",
       controls: { ingressBandwidth: 10e6, ingressBurst: 2 ** 32 },
       bucket: { rate: 1_250_000, burst: 536_870_912, limit: 31_250 + 536_870_912 },
     },
     {
-      what: "a peak with its burst in bytes",
+      title: "a peak with its burst in bytes",
       controls: { ingressBandwidth: 10e6, ingressBurst: 800_000, ingressPeakrate: 100e6, ingressMinburst: 3000 },
       bucket: { rate: 1_250_000, burst: 100_000, limit: 131_250, peakRate: 12_500_000, peakBurst: 3000 },
     },
     {
-      what: "bursts of less than one packet",
+      title: "bursts of less than one packet",
       controls: { ingressBandwidth: 1000, ingressBurst: 1000, ingressPeakrate: 1010, ingressMinburst: 1000 },
       bucket: { rate: 125, burst: 1514, limit: 3 + 1514, peakRate: 126, peakBurst: 1514 },
     },
     {
-      what: "a peak without a burst of its own",
+      title: "a peak without a burst of its own",
       controls: { ingressBandwidth: 10e6, ingressBurst: 800_000, ingressPeakrate: 100e6 },
       bucket: { rate: 1_250_000, burst: 100_000, limit: 131_250, peakRate: 12_500_000, peakBurst: 1514 },
     },
     {
-      what: "the greatest of all",
+      title: "the maximum values",
       controls: { ingressBandwidth: 1e15, ingressBurst: 34_359_738_360 },
       bucket: { rate: 125e12, burst: 4_294_967_295, limit: 4_294_967_295 },
     },
   ];
-  for (const { bucket, controls, what } of cases)
-    it(`makes of ${what} what the kernel takes`, () =>
+  for (const { bucket, controls, title } of cases)
+    it(`converts ${title} to kernel parameters`, () =>
       assert.deepEqual(tokenBucketOf(controls, "ingress", 1500), bucket));
 
-  it("is recognised by isSameBucket(), though bursts come back a tick off", () => {
+  it("isSameBucket() tolerates bursts that read back one tick off", () => {
     const bucket = { rate: 1_250_000, burst: 100_000, limit: 131_250, peakRate: 12_500_000, peakBurst: 3000 };
     assert.ok(isSameBucket(bucket, { ...bucket, burst: 99_999, peakBurst: 2999 }));
     for (const change of [{ rate: 1 }, { limit: 131_251 }, { peakRate: 13_000_000 }, { peakBurst: 4000 }])
@@ -61,7 +61,7 @@ describe("tokenBucketOf()", () => {
 
 describe("BandwidthManager", () => {
   const BOTH = { ingressBandwidth: 10e6, ingressBurst: 8e6, egressBandwidth: 20e6, egressBurst: 8e6 } as const;
-  const QUEUE = queueDeviceOf("calia");
+  const IFB_DEVICE = ifbDeviceName("calia");
   let kernel: FakeRoutes;
   let endpoints: WorkloadEndpoints;
   let interfaces: Interfaces;
@@ -77,13 +77,13 @@ describe("BandwidthManager", () => {
     interfaces = new Interfaces();
     manager = new BandwidthManager(endpoints, interfaces, ["cali"]);
   };
-  /** The operations of one call, by kind. */
+  /** Runs one apply and returns the kinds of the operations written. */
   const writes = (): string[] => {
     kernel.writes.length = 0;
     assert.deepEqual(reconcile().failures, []);
     return kernel.writes.map((text) => text.split(" ")[0] ?? "");
   };
-  /** "calia 1250000" for each token bucket at a root. */
+  /** Returns the device and rate of each root token bucket, such as "calia 1250000". */
   const buckets = (): string[] =>
     kernel.queues
       .qdiscs()
@@ -98,21 +98,23 @@ describe("BandwidthManager", () => {
     link(6, "eth0");
   });
 
-  it("puts a bucket on the interface, and one on a queue device that all its packets are redirected to", () => {
+  it("shapes ingress on the interface and egress on an IFB device", () => {
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     writes();
-    assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
-    assert.deepEqual(kernel.queues.filters(5), [{ device: 5, kind: "u32", redirectTo: kernel.link(QUEUE)?.index }]);
-    assert.ok(QUEUE.startsWith("bwcali") && QUEUE.length === 15);
+    assert.deepEqual(buckets(), [`${IFB_DEVICE} 2500000`, "calia 1250000"]);
+    assert.deepEqual(kernel.queues.filters(5), [
+      { device: 5, kind: "u32", redirectTo: kernel.link(IFB_DEVICE)?.index },
+    ]);
+    assert.ok(IFB_DEVICE.startsWith("bwcali") && IFB_DEVICE.length === 15);
     assert.deepEqual(writes(), []);
   });
 
-  it("has the bucket in place before anything is redirected to it", () => {
+  it("installs the token bucket before the redirect", () => {
     endpoints.onUpdate(workload("a", { qos_controls: { egressBandwidth: 20e6 } }));
     assert.deepEqual(writes(), ["add-link", "replace-qdisc", "replace-qdisc", "add-redirect"]);
   });
 
-  it("looks at nothing while no workload has a limit", () => {
+  it("lists no qdiscs while no workload has a limit", () => {
     writes();
     const { listings } = kernel.queues;
     endpoints.onUpdate(workload("a"));
@@ -121,39 +123,39 @@ describe("BandwidthManager", () => {
     assert.equal(kernel.queues.listings, listings);
   });
 
-  it("changes the bucket alone, when the limit changes", () => {
+  it("replaces only the token bucket when the limit changes", () => {
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     writes();
     endpoints.onUpdate(workload("a", { qos_controls: { ...BOTH, egressBandwidth: 40e6 } }));
     assert.deepEqual(writes(), ["replace-qdisc"]);
-    assert.deepEqual(buckets(), [`${QUEUE} 5000000`, "calia 1250000"]);
+    assert.deepEqual(buckets(), [`${IFB_DEVICE} 5000000`, "calia 1250000"]);
   });
 
-  for (const [what, message] of [
-    ["the limit goes", workload("a")],
-    ["the workload goes", workloadRemove("a")],
+  for (const [condition, message] of [
+    ["the limit is removed", workload("a")],
+    ["the workload is removed", workloadRemove("a")],
   ] as const)
-    it(`takes all of it away when ${what}`, () => {
+    it(`removes the qdiscs, filter and IFB device when ${condition}`, () => {
       endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
       writes();
       endpoints.onUpdate(message);
       writes();
-      assert.deepEqual([buckets(), kernel.queues.filters(5), kernel.link(QUEUE)], [[], [], undefined]);
+      assert.deepEqual([buckets(), kernel.queues.filters(5), kernel.link(IFB_DEVICE)], [[], [], undefined]);
     });
 
-  it("takes the queue device away with its interface", () => {
+  it("deletes the IFB device when its workload interface is deleted", () => {
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     writes();
     kernel.removeLink(5);
     interfaces.put("calia", undefined);
     writes();
-    assert.equal(kernel.link(QUEUE), undefined);
+    assert.equal(kernel.link(IFB_DEVICE), undefined);
     link(9, "calia");
     writes();
-    assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
+    assert.deepEqual(buckets(), [`${IFB_DEVICE} 2500000`, "calia 1250000"]);
   });
 
-  it("writes nothing at a restart, and takes away what was left behind", () => {
+  it("writes nothing on an unchanged restart, and removes leftovers", () => {
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     writes();
     start();
@@ -167,64 +169,66 @@ describe("BandwidthManager", () => {
     assert.deepEqual(writes(), ["delete-link"]);
   });
 
-  it("puts right at a refresh what somebody else changed, counts it and names it", () => {
+  it("reports, counts and repairs drift on resync", () => {
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     writes();
     kernel.apply([{ kind: "delete-qdisc", qdisc: { kind: "ingress", device: 5 } }]);
     kernel.queues.put({ device: 5, kind: "fq_codel", handle: 2, parent: QDISC_ROOT });
     manager.queueResync();
-    const named = manager.inspect(partialKernel({ routes: kernel }));
+    const inspected = manager.inspect(partialKernel({ routes: kernel }));
     const { counters, repair } = reconcile();
     const [drift, repaired] = [counters.drift.device, repair.items];
     assert.deepEqual(
-      repaired?.map(({ kind, name, what }) => [kind, name, what]),
+      repaired?.map(({ kind, name, state }) => [kind, name, state]),
       [["device", "calia", "changed"]],
     );
-    assert.deepEqual(repaired, named);
+    assert.deepEqual(repaired, inspected);
     assert.equal(drift, 1);
-    assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
+    assert.deepEqual(buckets(), [`${IFB_DEVICE} 2500000`, "calia 1250000"]);
     assert.equal(kernel.queues.filters(5).length, 1);
     assert.equal(reconcile().counters.drift.device, 0);
   });
 
-  it("makes the queue device again as soon as somebody takes it away", () => {
+  it("recreates an IFB device as soon as another process deletes it", () => {
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     writes();
-    const index = kernel.link(QUEUE)?.index ?? 0;
-    interfaces.put(QUEUE, { name: QUEUE, index, up: true, mtu: 1500, addresses: new Set() });
+    const index = kernel.link(IFB_DEVICE)?.index ?? 0;
+    interfaces.put(IFB_DEVICE, { name: IFB_DEVICE, index, up: true, mtu: 1500, addresses: new Set() });
     kernel.removeLink(index);
-    interfaces.put(QUEUE, undefined);
+    interfaces.put(IFB_DEVICE, undefined);
     writes();
-    assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
-    assert.deepEqual(kernel.queues.filters(5), [{ device: 5, kind: "u32", redirectTo: kernel.link(QUEUE)?.index }]);
+    assert.deepEqual(buckets(), [`${IFB_DEVICE} 2500000`, "calia 1250000"]);
+    assert.deepEqual(kernel.queues.filters(5), [
+      { device: 5, kind: "u32", redirectTo: kernel.link(IFB_DEVICE)?.index },
+    ]);
   });
 
-  it("leaves other queues on workload interfaces without a limit, and all of other interfaces", () => {
+  it("keeps foreign qdiscs on unlimited workload interfaces and on host interfaces", () => {
     kernel.queues.put({ device: 5, kind: "fq_codel", handle: 1, parent: QDISC_ROOT });
     kernel.queues.put({ device: 6, kind: "tbf", handle: 1, parent: QDISC_ROOT });
     endpoints.onUpdate(workload("a"));
     assert.deepEqual(writes(), []);
   });
 
-  it("sets that of others at once, where one interface takes none", () => {
+  it("limits the other interfaces when one rejects its qdisc", () => {
     link(7, "calib");
-    kernel.queues.refusing.add(7);
+    kernel.queues.failingDevices.add(7);
     endpoints.onUpdate(workload("b", { qos_controls: BOTH }));
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     assert.equal(reconcile().failures.length, 1);
-    assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
+    assert.deepEqual(buckets(), [`${IFB_DEVICE} 2500000`, "calia 1250000"]);
     assert.equal(kernel.queues.filters(5).length, 1);
-    kernel.queues.refusing.clear();
+    kernel.queues.failingDevices.clear();
     writes();
     assert.equal(buckets().length, 4);
   });
 
-  it("tells of a kernel without queue devices, and tries again", () => {
+  it("reports a kernel without IFB support and retries", () => {
     kernel.missingKinds.add("ifb");
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
     assert.equal(reconcile().failures.length, 1);
     kernel.missingKinds.clear();
     writes();
-    assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
+    assert.deepEqual(buckets(), [`${IFB_DEVICE} 2500000`, "calia 1250000"]);
   });
 });

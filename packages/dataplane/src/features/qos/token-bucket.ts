@@ -2,18 +2,18 @@ import type { TokenBucket } from "@bulrush/netlink";
 import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
 import type { Direction } from "../policy/render/names.ts";
 
-const BITS = 8;
-/** The kernel takes sizes of 32 bits. */
+const BITS_PER_BYTE = 8;
+/** Maximum burst and queue size. The kernel stores them in 32 bits. */
 const MAX_BYTES = 0xffffffff;
-/** What waits for tokens longer than this is dropped. */
+/** Maximum time in seconds that a packet may wait for tokens. It determines the queue size. */
 const LATENCY_S = 0.025;
-/** A packet has the link's own header beside what the MTU counts (ETH_HLEN). */
+/** Ethernet header length (ETH_HLEN), which the MTU does not include. */
 const LINK_HEADER_BYTES = 14;
 
 /**
- * The bucket of a workload's bandwidth in one direction, or `undefined` where there is no limit. Controls are in bits (and
- * bits a second), but for the burst at the peak rate, which is in bytes. No bucket is smaller than one packet: that
- * would let nothing through at all.
+ * Returns the token bucket for a workload's bandwidth limit in one direction, or `undefined` if there is no limit. The
+ * controls are in bits and bits per second, except Minburst, which is in bytes. The result is in bytes. Bursts are
+ * raised to at least one packet, because a smaller bucket would drop full-size packets.
  */
 export function tokenBucketOf(
   controls: DataplaneWorkloadEndpoint["qos_controls"],
@@ -23,31 +23,31 @@ export function tokenBucketOf(
   const bandwidth = controls?.[`${direction}Bandwidth`] ?? 0;
   if (bandwidth <= 0) return undefined;
   const onePacket = mtu + LINK_HEADER_BYTES;
-  const rate = Math.max(1, Math.floor(bandwidth / BITS));
-  const burst = bounded(Math.floor((controls?.[`${direction}Burst`] ?? 0) / BITS), onePacket);
-  const peakRate = Math.floor((controls?.[`${direction}Peakrate`] ?? 0) / BITS);
+  const rate = Math.max(1, Math.floor(bandwidth / BITS_PER_BYTE));
+  const burst = clampBytes(Math.floor((controls?.[`${direction}Burst`] ?? 0) / BITS_PER_BYTE), onePacket);
+  const peakRate = Math.floor((controls?.[`${direction}Peakrate`] ?? 0) / BITS_PER_BYTE);
   const limit = Math.min(MAX_BYTES, Math.floor(rate * LATENCY_S) + burst);
   if (peakRate <= rate) return { rate, burst, limit };
-  return { rate, burst, limit, peakRate, peakBurst: bounded(controls?.[`${direction}Minburst`] ?? 0, onePacket) };
+  return { rate, burst, limit, peakRate, peakBurst: clampBytes(controls?.[`${direction}Minburst`] ?? 0, onePacket) };
 }
 
 /**
- * True when the kernel's bucket is the wanted one. Bursts are listed as times, and come back a little off; but the limit
- * says the burst as well.
+ * Returns true if the kernel's token bucket matches the desired bucket. The kernel reports bursts as rounded times, so
+ * the burst is compared through `limit`, which includes it, and the peak burst with a tolerance.
  */
-export function isSameBucket(wanted: TokenBucket, present: TokenBucket | undefined): boolean {
-  if (present === undefined) return false;
-  if (wanted.rate !== present.rate || wanted.limit !== present.limit) return false;
-  if (wanted.peakRate === undefined || present.peakRate === undefined) return wanted.peakRate === present.peakRate;
-  const tolerance = 2 + 2 * TICK_S * wanted.peakRate;
+export function isSameBucket(desired: TokenBucket, actual: TokenBucket | undefined): boolean {
+  if (actual === undefined) return false;
+  if (desired.rate !== actual.rate || desired.limit !== actual.limit) return false;
+  if (desired.peakRate === undefined || actual.peakRate === undefined) return desired.peakRate === actual.peakRate;
+  const tolerance = 2 + 2 * TICK_S * desired.peakRate;
   return (
-    wanted.peakRate === present.peakRate && Math.abs((wanted.peakBurst ?? 0) - (present.peakBurst ?? 0)) <= tolerance
+    desired.peakRate === actual.peakRate && Math.abs((desired.peakBurst ?? 0) - (actual.peakBurst ?? 0)) <= tolerance
   );
 }
 
-/** PSCHED_TICKS2NS: the unit of the times that the kernel lists. */
+/** Length in seconds of a packet scheduler tick (PSCHED_TICKS2NS), the unit in which the kernel reports bursts. */
 const TICK_S = 64e-9;
 
-function bounded(bytes: number, least: number): number {
-  return Math.min(MAX_BYTES, Math.max(least, bytes));
+function clampBytes(bytes: number, min: number): number {
+  return Math.min(MAX_BYTES, Math.max(min, bytes));
 }

@@ -2,43 +2,44 @@ import { type Cidr, type Family, formatAddress, isHostCidr, parseCidr } from "@b
 import type { InterfaceAddress, Link } from "@bulrush/netlink";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 
-/** A network that a device of this host is in, with all that speaking there takes. */
+/** A host interface's directly attached subnets in one IP family, with the addresses needed to send ARP or NDP. */
 export interface HostNetwork {
   readonly family: Family;
   readonly device: number;
   readonly name: string;
   readonly mac: string;
-  /** An address of the device; in IPv6 its link-local one, if it has any. */
+  /** Source address on the interface. For IPv6 it is the link-local address, if there is one. */
   readonly from: string;
-  /** Networks, with more than one address each. */
+  /** The interface's subnets, excluding /32 and /128. */
   readonly subnets: readonly Cidr[];
 }
 
 const NO_MAC = "00:00:00:00:00:00";
 
 /**
- * The networks of the devices that are up, that are Ethernet's, and that `isOurs` does not say are part of this dataplane.
- * Interfaces whose addresses do not count are not among them.
+ * Returns the networks of the Ethernet interfaces that are up and not managed by the dataplane. Addresses that the
+ * interface monitor excludes are ignored.
  */
 export function hostNetworks(
   interfaces: Interfaces,
   links: readonly Link[],
   addresses: readonly InterfaceAddress[],
-  isOurs: (name: string) => boolean,
+  isManaged: (name: string) => boolean,
 ): HostNetwork[] {
   const networks: HostNetwork[] = [];
   for (const { index: device, mac, name } of links) {
-    const known = interfaces.get(name);
-    if (mac === undefined || mac === NO_MAC || known?.up !== true || known.index !== device || isOurs(name)) continue;
+    const monitored = interfaces.get(name);
+    if (mac === undefined || mac === NO_MAC || monitored?.up !== true || monitored.index !== device || isManaged(name))
+      continue;
     for (const family of [4, 6] as const) {
       const subnets: Cidr[] = [];
       let from: string | undefined;
-      for (const { address, device: of } of addresses) {
-        const cidr = of === device ? parseCidr(address) : undefined;
+      for (const { address, device: addressDevice } of addresses) {
+        const cidr = addressDevice === device ? parseCidr(address) : undefined;
         if (cidr?.family !== family) continue;
         const text = formatAddress(cidr);
         if (isLinkLocal(text)) from = text;
-        else if (known.addresses.has(text)) {
+        else if (monitored.addresses.has(text)) {
           from ??= text;
           if (!isHostCidr(cidr)) subnets.push(cidr);
         }

@@ -6,11 +6,11 @@ import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, profile, rule, workload } from "../../testing/messages.ts";
 
-/** Out of the network that the outside machine is in, as is the address of a service that leads to the pod. */
+/** The pod and Service addresses are in the external machine's subnet. */
 const POD = "192.168.7.130";
 const POD_6 = "fd00:7::82";
 const SERVICE = "192.168.7.200";
-const NOBODY = "192.168.7.131";
+const UNUSED_ADDRESS = "192.168.7.131";
 
 const pool = (cidr: string): ToDataplane => ({
   msg: "IPAMPoolUpdate",
@@ -31,7 +31,7 @@ kernelTests(import.meta.filename, () => {
       FelixHostname: "oak",
       LocalSubnetL2Reachability: "PodsAndLoadBalancers",
     });
-    // What kube-proxy does for a service.
+    // DNAT the Service address to the pod, as kube-proxy would.
     lab.nft(
       `table ip services { chain pre { type nat hook prerouting priority -100; ip daddr ${SERVICE} dnat to ${POD}; }; }`,
     );
@@ -75,19 +75,20 @@ kernelTests(import.meta.filename, () => {
 
   const connects = (address: string) =>
     waitFor(`${address} is reachable`, async () => (await lab.connect("ext", address, 80)) === "connected");
-  const found = (address: string): string =>
+  const neighborEntry = (address: string): string =>
     lab
       .run("ip -n ext neigh")
       .split("\n")
       .find((line) => line.startsWith(`${address} `)) ?? "";
 
-  it("a machine of the host's own network reaches pods and services that have addresses of it, and finds nobody else there", async () => {
+  it("a machine on the host's subnet reaches pod and Service addresses in that subnet, but not unused addresses", async () => {
     await connects(POD);
     await connects(POD_6);
     await connects(SERVICE);
     const mac = /link\/ether ([0-9a-f:]+)/.exec(lab.run("ip link show dev eth0"))?.[1] ?? assert.fail("no MAC");
-    for (const address of [POD, POD_6, SERVICE]) assert.ok(found(address).includes(`lladdr ${mac}`), found(address));
-    assert.notEqual(await lab.connect("ext", NOBODY, 80), "connected");
-    assert.ok(!found(NOBODY).includes("lladdr"), found(NOBODY));
+    for (const address of [POD, POD_6, SERVICE])
+      assert.ok(neighborEntry(address).includes(`lladdr ${mac}`), neighborEntry(address));
+    assert.notEqual(await lab.connect("ext", UNUSED_ADDRESS, 80), "connected");
+    assert.ok(!neighborEntry(UNUSED_ADDRESS).includes("lladdr"), neighborEntry(UNUSED_ADDRESS));
   });
 });

@@ -9,7 +9,7 @@ import {
   parseAddress,
   parseCidr,
 } from "@bulrush/ip";
-import type { NeighbourResponder } from "@bulrush/netlink";
+import type { NeighborResponder } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
@@ -18,57 +18,55 @@ import type { LiveMigrations } from "../routes/live-migrations.ts";
 import { type HostNetwork, hostNetworks } from "./host-networks.ts";
 import { hashOf, ownerOf } from "./service-owner.ts";
 
-/** Questions are answered this late at most: who asks waits for a second before it asks again. */
-const LISTEN_MS = 25;
-/** Devices that nobody can listen at are tried again after this long. */
+/** Poll interval for ARP and NDP requests, well below the one second after which a requester retransmits. */
+const POLL_MS = 25;
+/** Delay before retrying an interface on which the responder could not be opened. */
 const RETRY_MS = 10_000;
-/** One that was lost is opened anew after this long: a link that is down for less is told to nobody. */
+/** Delay before reopening a failed responder. The interface monitor does not report shorter link flaps. */
 const REOPEN_MS = 200;
 
-/** A host of the cluster. */
+/** A node that can own Service addresses. */
 interface ClusterHost {
   readonly address: Address;
-  /** Of its name. */
+  /** Hash of the node name, for rendezvous hashing. */
   readonly hash: number;
 }
 
-/** One network that is spoken to. */
+/** An ARP or NDP responder for one interface and IP family. */
 interface Listener {
-  readonly responder: NeighbourResponder;
-  /** What it was opened for: it is opened anew for anything else. */
+  readonly responder: NeighborResponder;
+  /** The interface index, MAC and source address that the responder was opened with. A change reopens it. */
   readonly key: string;
 }
 
 /**
- * Pods and services with addresses out of a network that this host is in are found there without a router: the host answers
- * ARP and neighbour discovery for them, and tells of them when they come and from time to time.
+ * Makes pod and Service addresses in the host's own subnets reachable without a router. The host replies to ARP and NDP
+ * requests for these addresses, and announces them when they are added and periodically afterward.
  *
- *     pods of this host (not those that are to come, or have left) ─┐
- *     addresses given to LoadBalancer services: this host's share ──┼─ in a pool without encapsulation, in a subnet of a
- *                                                                   v  device, of no host: answered for at that device
- *     questions wait in the kernel, and are looked for every 25 ms; without an address at a device nobody listens there
+ *     local pods (except migration sources and pending targets) ─┐
+ *     LoadBalancer ingress addresses that this node owns ────────┴─> in an unencapsulated pool and in an interface's
+ *                                                                    subnet, and not a node address ──> responder
  *
- * Of an address of a service one host of its subnet is the owner, by a hash: each service needs one way in, not one by
- * every host.
- * Nothing of it is in the kernel: it ends with the process, and neighbours remember the answers for a while.
+ * Each Service address is owned by one node in its subnet, chosen by hash. The responders run in user space and poll
+ * every 25 ms. They stop with the process; neighbors then rely on their caches.
  *
- * Invariant: `#listeners` has one for each family and device with an address, under the name of both; the timer runs as
- * long as there is one.
+ * Invariants: `#listeners` has an entry for each interface and IP family with an address to serve. The poll timer runs
+ * while `#listeners` is not empty.
  */
 export class LocalReachability implements Reconciler {
   readonly #host: Host;
   readonly #migrations: LiveMigrations;
   readonly #pools = new Map<string, Cidr>();
-  /** Addresses by service. */
+  /** LoadBalancer ingress addresses, by Service "namespace/name". */
   readonly #services = new Map<string, readonly string[]>();
-  /** Hosts that have an address of the family. */
+  /** The nodes that have an address in each IP family, by node name. */
   readonly #hosts = { 4: new Map<string, ClusterHost>(), 6: new Map<string, ClusterHost>() };
   readonly #listeners = new Map<string, Listener>();
-  /** What stood in the way, by listener, as last told. */
+  /** The last error logged for each listener, used to suppress repeated warnings. */
   #problems: ReadonlyMap<string, string> = new Map();
   #networks: readonly HostNetwork[] | undefined;
   #isDirty = true;
-  /** After a failure: when to look again though nothing changed. */
+  /** Monotonic time of the next retry after a failure. */
   #retryAtMs: number | undefined;
   #nextAnnounceMs = 0;
   #timer: CancelTimer | undefined;
@@ -78,14 +76,14 @@ export class LocalReachability implements Reconciler {
     this.#host = host;
     const { config, endpoints } = host;
     if (!config.localReachability) return;
-    const note = (): void => {
+    const markDirty = (): void => {
       this.#isDirty = true;
     };
-    endpoints.onInterfaceChange.add(note);
-    migrations.onChange.add(note);
+    endpoints.onInterfaceChange.add(markDirty);
+    migrations.onChange.add(markDirty);
   }
 
-  /** Something happened to the interface, though it may seem the same: its MAC may be another. */
+  /** Invalidates the cached host networks on any host interface event, because the MAC address may have changed. */
   onInterfaceEvent(name: string): void {
     if (isWorkloadInterface(name, this.#host.config.InterfacePrefix)) return;
     this.#networks = undefined;
@@ -97,17 +95,17 @@ export class LocalReachability implements Reconciler {
     switch (message.msg) {
       case "IPAMPoolUpdate": {
         const { cidr, ipip_mode: ipip, vxlan_mode: vxlan } = message.pool;
-        this.#set(this.#pools, message.id, isOff(ipip) && isOff(vxlan) ? parseCidr(cidr) : undefined);
+        this.#set(this.#pools, message.id, isDisabled(ipip) && isDisabled(vxlan) ? parseCidr(cidr) : undefined);
         return;
       }
       case "IPAMPoolRemove":
         this.#set(this.#pools, message.id, undefined);
         return;
       case "ServiceUpdate": {
-        // Given by a controller, which writes the status. What the service's author asks for (`loadbalancer_ip`,
-        // `external_ips`) may be somebody else's address.
-        const { loadbalancer_ingress_ips: given, name, namespace, type } = message;
-        const addresses = type === "LoadBalancer" ? given.filter((text) => text !== "") : [];
+        // Trust only the Service status, which a controller writes. The author controls `loadbalancer_ip` and
+        // `external_ips` and could use them to hijack an address.
+        const { loadbalancer_ingress_ips: assigned, name, namespace, type } = message;
+        const addresses = type === "LoadBalancer" ? assigned.filter((text) => text !== "") : [];
         this.#set(this.#services, `${namespace}/${name}`, addresses.length === 0 ? undefined : addresses);
         return;
       }
@@ -147,33 +145,34 @@ export class LocalReachability implements Reconciler {
   #sync({ kernel, log, nowMs }: ApplyContext): void {
     this.#isDirty = false;
     const problems = new Map<string, string>();
-    const trouble = (what: string, error: unknown): void => {
-      const why = messageOf(error);
-      if (this.#problems.get(what) !== why) log("warn", `Answer neighbours at ${what} (needs NET_RAW): ${why}`);
-      problems.set(what, why);
+    const reportFailure = (listenerId: string, error: unknown): void => {
+      const reason = messageOf(error);
+      if (this.#problems.get(listenerId) !== reason)
+        log("warn", "Failed to start ARP/NDP responder (requires NET_RAW)", { interface: listenerId, error: reason });
+      problems.set(listenerId, reason);
     };
     try {
       this.#networks ??= this.#findNetworks(kernel.routes);
     } catch (error) {
-      trouble("the host's devices", error);
+      reportFailure("all host interfaces", error);
     }
-    const unwanted = new Set(this.#listeners.keys());
+    const unused = new Set(this.#listeners.keys());
     for (const network of this.#networks ?? []) {
       const addresses = this.#addressesIn(network);
       if (addresses.size === 0) continue;
-      const what = `${network.name}, IPv${network.family}`;
-      unwanted.delete(what);
+      const listenerId = `${network.name}, IPv${network.family}`;
+      unused.delete(listenerId);
       try {
-        this.#listener(what, network, kernel).responder.set(addresses);
+        this.#ensureListener(listenerId, network, kernel).responder.set(addresses);
       } catch (error) {
-        this.#drop(what);
-        trouble(what, error);
+        this.#closeListener(listenerId);
+        reportFailure(listenerId, error);
       }
     }
-    for (const what of unwanted) this.#drop(what);
+    for (const listenerId of unused) this.#closeListener(listenerId);
     this.#problems = problems;
     this.#retryAtMs = problems.size > 0 ? nowMs + RETRY_MS : undefined;
-    this.#listen(nowMs);
+    this.#startPolling(nowMs);
   }
 
   #set<T>(map: Map<string, T>, key: string, value: T | undefined): void {
@@ -184,13 +183,13 @@ export class LocalReachability implements Reconciler {
     }
   }
 
-  /** `text`: with a length, or without. */
+  /** Records a node's address, with or without a prefix length. An empty or invalid address removes the node. */
   #setHost(family: Family, name: string, text: string): void {
     const address = parseAddress(text.replace(/\/.*$/, ""));
     const hosts = this.#hosts[family];
-    const known = hosts.get(name);
+    const existing = hosts.get(name);
     if (address === undefined) this.#isDirty = hosts.delete(name) || this.#isDirty;
-    else if (known === undefined || formatAddress(known.address) !== formatAddress(address)) {
+    else if (existing === undefined || formatAddress(existing.address) !== formatAddress(address)) {
       hosts.set(name, { address, hash: hashOf(name) });
       this.#isDirty = true;
     }
@@ -198,12 +197,12 @@ export class LocalReachability implements Reconciler {
 
   #findNetworks(access: RouteAccess): HostNetwork[] {
     const { config, interfaces } = this.#host;
-    const own = tunnelDevices(config);
+    const tunnels = tunnelDevices(config);
     return hostNetworks(
       interfaces,
       access.links(),
       access.addresses(),
-      (name) => own.has(name) || isWorkloadInterface(name, config.InterfacePrefix),
+      (name) => tunnels.has(name) || isWorkloadInterface(name, config.InterfacePrefix),
     );
   }
 
@@ -215,19 +214,19 @@ export class LocalReachability implements Reconciler {
       for (const cidr of cidrs) if (containsAddress(cidr, address)) return true;
       return false;
     };
-    const found = (text: string): Address | undefined => {
+    const parseEligible = (text: string): Address | undefined => {
       const address = parseAddress(text);
       if (address?.family !== family || !isIn(address, subnets)) return undefined;
       return isIn(address, this.#pools.values()) ? address : undefined;
     };
     for (const net of this.#podNetworks(family)) {
       const cidr = parseCidr(net);
-      const address = cidr !== undefined && isHostCidr(cidr) ? found(formatAddress(cidr)) : undefined;
+      const address = cidr !== undefined && isHostCidr(cidr) ? parseEligible(formatAddress(cidr)) : undefined;
       if (address !== undefined) addresses.add(formatAddress(address));
     }
     const inSubnet = new Map<Cidr, readonly (readonly [string, number])[]>();
     for (const text of [...this.#services.values()].flat()) {
-      const address = found(text);
+      const address = parseEligible(text);
       const subnet = address && subnets.find((cidr) => containsAddress(cidr, address));
       if (address === undefined || subnet === undefined) continue;
       const hosts = inSubnet.get(subnet) ?? this.#hostsIn(subnet, family);
@@ -235,17 +234,18 @@ export class LocalReachability implements Reconciler {
       const canonical = formatAddress(address);
       if (ownerOf(canonical, hosts) === config.FelixHostname) addresses.add(canonical);
     }
-    // For its own the kernel answers, for another host's that one.
-    for (const { addresses: own } of interfaces.all()) for (const address of own) addresses.delete(address);
+    // Each node's kernel replies for that node's own addresses.
+    for (const { addresses: hostAddresses } of interfaces.all())
+      for (const address of hostAddresses) addresses.delete(address);
     for (const { address } of this.#hosts[family].values()) addresses.delete(formatAddress(address));
     return addresses;
   }
 
-  /** Hosts that can answer in a subnet: those with their own address there; where no host has, it is the second one of all. */
+  /** Returns the nodes whose address is in the subnet. If there are none, assumes a secondary network on all nodes. */
   #hostsIn(subnet: Cidr, family: Family): (readonly [name: string, hash: number])[] {
     const all = [...this.#hosts[family]];
-    const near = all.filter(([, { address }]) => containsAddress(subnet, address));
-    return (near.length > 0 ? near : all).map(([name, { hash }]) => [name, hash]);
+    const onSubnet = all.filter(([, { address }]) => containsAddress(subnet, address));
+    return (onSubnet.length > 0 ? onSubnet : all).map(([name, { hash }]) => [name, hash]);
   }
 
   *#podNetworks(family: Family): Generator<string> {
@@ -257,55 +257,57 @@ export class LocalReachability implements Reconciler {
     }
   }
 
-  #listener(what: string, { device, family, from, mac }: HostNetwork, kernel: Kernel): Listener {
+  #ensureListener(listenerId: string, { device, family, from, mac }: HostNetwork, kernel: Kernel): Listener {
     const key = [device, mac, from].join(" ");
-    const known = this.#listeners.get(what);
-    if (known?.key === key) return known;
-    this.#drop(what);
-    const responder = kernel.openNeighbourResponder?.({ family, device, mac, ...(family === 6 ? { from } : {}) });
-    if (responder === undefined) throw new Error("not here");
+    const existing = this.#listeners.get(listenerId);
+    if (existing?.key === key) return existing;
+    this.#closeListener(listenerId);
+    const responder = kernel.openNeighborResponder?.({ family, device, mac, ...(family === 6 ? { from } : {}) });
+    if (responder === undefined) throw new Error("ARP/NDP responders are not available with this kernel backend");
     const listener = { responder, key };
-    this.#listeners.set(what, listener);
+    this.#listeners.set(listenerId, listener);
     return listener;
   }
 
-  #drop(what: string): void {
-    this.#listeners.get(what)?.responder.close();
-    this.#listeners.delete(what);
+  #closeListener(listenerId: string): void {
+    this.#listeners.get(listenerId)?.responder.close();
+    this.#listeners.delete(listenerId);
   }
 
-  #listen(nowMs: number): void {
+  #startPolling(nowMs: number): void {
     if (this.#timer !== undefined || this.#listeners.size === 0) return;
     this.#nextAnnounceMs = nowMs + this.#host.config.localReachabilityRefreshMs;
-    this.#again();
+    this.#schedulePoll();
   }
 
-  #again(): void {
-    this.#timer = this.#host.clock.after(LISTEN_MS, () => {
+  #schedulePoll(): void {
+    this.#timer = this.#host.clock.after(POLL_MS, () => {
       this.#timer = undefined;
-      this.#answer(this.#host.clock.monotonicMs());
-      if (this.#listeners.size > 0) this.#again();
+      this.#poll(this.#host.clock.monotonicMs());
+      if (this.#listeners.size > 0) this.#schedulePoll();
     });
   }
 
-  /** What cannot speak is opened anew. */
-  #answer(nowMs: number): void {
+  /**
+   * Replies to pending ARP and NDP requests and sends due announcements. Schedules a failed responder for reopening.
+   */
+  #poll(nowMs: number): void {
     const refreshMs = this.#host.config.localReachabilityRefreshMs;
     const isDue = refreshMs > 0 && nowMs >= this.#nextAnnounceMs;
     if (isDue) this.#nextAnnounceMs = nowMs + refreshMs;
-    for (const [what, { responder }] of this.#listeners)
+    for (const [listenerId, { responder }] of this.#listeners)
       try {
-        responder.answer();
+        responder.respond();
         if (isDue) responder.announce();
       } catch {
-        this.#drop(what);
+        this.#closeListener(listenerId);
         this.#isDirty = true;
         this.#host.requestApply(REOPEN_MS);
       }
   }
 }
 
-/** How v1 pools say that they do without. */
-function isOff(mode: string): boolean {
+/** Returns true if an IP pool's IPIP or VXLAN mode means no encapsulation. */
+function isDisabled(mode: string): boolean {
   return mode === "" || mode.toLowerCase() === "never";
 }

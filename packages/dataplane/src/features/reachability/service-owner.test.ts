@@ -7,27 +7,27 @@ const ADDRESSES = Array.from({ length: 1000 }, (_, i) => `192.0.${i >> 8}.${i & 
 const hashed = (hosts: readonly string[]): [string, number][] => hosts.map((host) => [host, hashOf(host)]);
 
 describe("ownerOf()", () => {
-  it("is nobody among none, and the only one there is", () => {
+  it("returns undefined for no hosts, and the host itself for one", () => {
     assert.equal(ownerOf("192.0.2.1", []), undefined);
     assert.equal(ownerOf("192.0.2.1", hashed(["oak"])), "oak");
   });
 
-  it("is the same for every host, in whatever order it heard of the others", () => {
+  it("does not depend on the order of the hosts", () => {
     for (const address of ADDRESSES)
       assert.equal(ownerOf(address, hashed(HOSTS)), ownerOf(address, hashed(HOSTS.toReversed())));
   });
 
-  it("gives each host about its share", () => {
+  it("distributes addresses about evenly", () => {
     const shares = new Map<string, number>();
     for (const address of ADDRESSES) {
       const owner = ownerOf(address, hashed(HOSTS)) ?? "";
       shares.set(owner, (shares.get(owner) ?? 0) + 1);
     }
-    // 100 each; five standard deviations of a fair draw are 47.
+    // Each host expects 100 addresses; 47 is five standard deviations.
     for (const host of HOSTS) assert.ok(Math.abs((shares.get(host) ?? 0) - 100) < 47, `${host} ${shares.get(host)}`);
   });
 
-  it("moves the addresses of a host that goes, and no others", () => {
+  it("reassigns only the addresses of a removed host", () => {
     const rest = HOSTS.slice(1);
     for (const address of ADDRESSES) {
       const before = ownerOf(address, hashed(HOSTS));
@@ -35,7 +35,7 @@ describe("ownerOf()", () => {
     }
   });
 
-  it("is the one with the later name where two have one hash", () => {
+  it("breaks a hash tie in favor of the name that sorts last", () => {
     const same = [
       ["elm", 7],
       ["oak", 7],

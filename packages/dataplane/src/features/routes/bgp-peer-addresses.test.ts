@@ -27,7 +27,7 @@ describe("BgpPeerAddresses", () => {
     await host.send(to, ...messages);
     await host.advance(500);
   };
-  /** "5 10.0.0.9/32 link" */
+  /** Returns each address with its interface index and scope, such as "5 10.0.0.9/32 link". */
   const addresses = (): string[] =>
     host.routes
       .addresses()
@@ -41,13 +41,13 @@ describe("BgpPeerAddresses", () => {
     dataplane = host.start();
   });
 
-  it("gives the interface of a peer the peering addresses of both families, of scope link, and of nobody else", async () => {
+  it("adds link-scoped IPv4 and IPv6 peering addresses only to the interfaces of BGP peers", async () => {
     await send(dataplane, peering("10.0.0.9", "fd00::9"), peer("a"), plain("b"), IN_SYNC);
     assert.deepEqual(addresses(), ["5 10.0.0.9/32 link", "5 fd00::9/128 link"]);
     await dataplane.stop();
   });
 
-  it("takes them away when the role ends, when the workload goes, and when another peering address comes", async () => {
+  it("removes the address when the workload stops peering or is removed, or the peering address changes", async () => {
     await send(dataplane, peering("10.0.0.9"), peer("a"), peer("b"), IN_SYNC);
     assert.deepEqual(addresses(), ["5 10.0.0.9/32 link", "6 10.0.0.9/32 link"]);
     await send(dataplane, plain("a"));
@@ -62,35 +62,35 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  it("leaves the workload's routes and neighbours in place, though the kernel drops them with the last address", async () => {
-    const seen = (): readonly string[][] => [host.routes.listing(), host.routes.neighbourListing()];
+  it("preserves the workload's routes and neighbors, which the kernel drops with the last address", async () => {
+    const kernelState = (): readonly string[][] => [host.routes.listing(), host.routes.neighborListing()];
     const withMac = { ipv4_nets: ["10.65.0.7/32"], mac: "ee:00:00:00:00:01" };
     await send(dataplane, peering("10.0.0.9"), workload("a", { ...withMac, local_bgp_peer: { bgp_peer_name: "p" } }));
     await send(dataplane, IN_SYNC);
-    const before = seen();
+    const before = kernelState();
     assert.deepEqual(before.flat().length, 2);
-    // One pass of the loop each, without any time in between.
+    // Each change must complete in a single apply, without advancing the clock.
     const written = host.routes.writes.length;
     await host.send(dataplane, peering("10.0.0.8"));
-    assert.deepEqual([addresses(), seen()], [["5 10.0.0.8/32 link"], before]);
+    assert.deepEqual([addresses(), kernelState()], [["5 10.0.0.8/32 link"], before]);
     assert.deepEqual(host.routes.writes.slice(written, written + 2), [
       "replace-address 10.0.0.8/32",
       "delete-address 10.0.0.9/32",
     ]);
     await host.advance(500);
     await host.send(dataplane, workload("a", withMac));
-    assert.deepEqual([addresses(), seen()], [[], before]);
+    assert.deepEqual([addresses(), kernelState()], [[], before]);
     await dataplane.stop();
   });
 
-  it("takes the place of the same address with another scope", async () => {
+  it("replaces an existing peering address that has the wrong scope", async () => {
     host.routes.addAddress(DEVICE, "10.0.0.9/32", "universe");
     await send(dataplane, peering("10.0.0.9"), peer("a"), IN_SYNC);
     assert.deepEqual(addresses(), ["5 10.0.0.9/32 link"]);
     await dataplane.stop();
   });
 
-  it("comes with the interface, and again with the next one of its name", async () => {
+  it("adds the address when the interface is created or recreated", async () => {
     host.routes.removeLink(DEVICE);
     await send(dataplane, peering("10.0.0.9"), peer("a"), IN_SYNC);
     assert.deepEqual(addresses(), []);
@@ -104,7 +104,7 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  it("writes nothing at a start that finds all there, and removes what a role left that has ended meanwhile", async () => {
+  it("keeps correct addresses at startup and removes those of former peers", async () => {
     host.routes.addAddress(DEVICE, "10.0.0.9/32", "link");
     host.routes.addAddress(OTHER, "10.0.0.9/32", "link");
     await send(dataplane, peering("10.0.0.9"), peer("a"), plain("b"), IN_SYNC);
@@ -116,7 +116,7 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  describe("what an earlier life has left", () => {
+  describe("addresses left by a previous run", () => {
     const bothWritten = ["5 10.0.0.9/32 link", "5 fd00::9/128 link"];
 
     beforeEach(async () => {
@@ -131,13 +131,18 @@ describe("BgpPeerAddresses", () => {
       dataplane = host.start();
     });
 
-    const OTHERS = ["2 10.0.0.9/32 link", "5 169.254.1.1/32 link", "6 10.0.0.9/32 link", "6 fd00::9/128 universe"];
+    const FOREIGN_ADDRESSES = [
+      "2 10.0.0.9/32 link",
+      "5 169.254.1.1/32 link",
+      "6 10.0.0.9/32 link",
+      "6 fd00::9/128 universe",
+    ];
 
-    it("goes at the start where nobody asks for a peering address any more, and nobody else's does", async () => {
+    it("are removed at startup if no peering address is configured, while foreign addresses stay", async () => {
       await send(dataplane, peer("a"), plain("b"));
       assert.equal(addresses().length, 6, "not before the datastore is in sync");
       await send(dataplane, IN_SYNC);
-      assert.deepEqual(addresses(), OTHERS);
+      assert.deepEqual(addresses(), FOREIGN_ADDRESSES);
       assert.ok(
         host.routes.listing().some((line) => line.startsWith("10.65.0.7/32")),
         "routes stay",
@@ -146,9 +151,9 @@ describe("BgpPeerAddresses", () => {
       await dataplane.stop();
     });
 
-    it("goes with the next try, when the first listing fails", async () => {
+    it("are removed on retry when the first listing fails", async () => {
       const addressesOf = host.routes.addresses.bind(host.routes);
-      // The first is the monitor's.
+      // The first address listing is the interface monitor's and must succeed.
       const failing = [false, true, true];
       host.routes.addresses = () => {
         if (failing.shift() === true) throw new Error("EINTR");
@@ -156,11 +161,11 @@ describe("BgpPeerAddresses", () => {
       };
       await send(dataplane, peer("a"), plain("b"), IN_SYNC);
       await host.advance(1000);
-      assert.deepEqual([failing, addresses()], [[], OTHERS]);
+      assert.deepEqual([failing, addresses()], [[], FOREIGN_ADDRESSES]);
       await dataplane.stop();
     });
 
-    it("of IPv6 goes too where there is another peering address by now", async () => {
+    it("are replaced in both IP families when the peering addresses have changed", async () => {
       await send(dataplane, peering("10.0.0.8", "fd00::8"), peer("a"), IN_SYNC);
       assert.deepEqual(
         addresses().filter((text) => text.startsWith("5 ")),
@@ -170,8 +175,8 @@ describe("BgpPeerAddresses", () => {
     });
   });
 
-  it("leaves what does not say that it is ours, on a kernel that forgets it", async () => {
-    host.routes.forgetsAddressProtocols = true;
+  it("keeps leftover addresses on a kernel that does not store the address protocol", async () => {
+    host.routes.omitAddressProtocols = true;
     await send(dataplane, peering("10.0.0.9"), peer("a"), IN_SYNC);
     await dataplane.stop();
     dataplane = host.start();
@@ -180,7 +185,7 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  it("leaves other addresses alone, and all of them where no peering address was ever asked for", async () => {
+  it("removes only link-scoped /32 addresses, and only once a peering address is configured", async () => {
     host.routes.addAddress(DEVICE, "169.254.1.1/32", "link");
     host.routes.addAddress(DEVICE, "fe80::1/64", "link");
     host.routes.addAddress(DEVICE, "10.1.0.1/24", "universe");
@@ -192,11 +197,11 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  it("repairs an address that somebody else took away, and counts it as drift", async () => {
+  it("restores an address that another process removed, and counts it as drift", async () => {
     await send(dataplane, peering("10.0.0.9"), peer("a"), IN_SYNC);
     host.routes.moveAddress("10.0.0.9/32", undefined);
     assert.deepEqual(
-      (await dataplane.inspect()).differences.map(({ detail, name, what }) => `${name} ${what} ${detail}`),
+      (await dataplane.inspect()).differences.map(({ detail, name, state }) => `${name} ${state} ${detail}`),
       ["calia missing address 10.0.0.9/32"],
     );
     await host.advance(500);
@@ -205,14 +210,14 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  it("does without an address of IPv6 where that is off on an interface, says so once, and gives it when it is on", async () => {
+  it("warns once when IPv6 is disabled on an interface, and adds the address once it is enabled", async () => {
     host.routes.withoutIpv6.add(DEVICE);
     await send(dataplane, peering("10.0.0.9", "fd00::9"), peer("a"), peer("b"), IN_SYNC);
     assert.deepEqual(addresses(), ["5 10.0.0.9/32 link", "6 10.0.0.9/32 link", "6 fd00::9/128 link"]);
     assert.equal(host.status?.phase, "in-sync");
     await host.advance(200_000);
-    const told = host.logs.filter((line) => line.includes("No peering address of IPv6 on calia"));
-    assert.deepEqual([told.length, host.status?.counters.drift.device], [1, 0]);
+    const warnings = host.logs.filter((line) => line.includes("Cannot add BGP peering address: IPv6 is disabled"));
+    assert.deepEqual([warnings.length, host.status?.counters.drift.device], [1, 0]);
     host.routes.withoutIpv6.clear();
     await host.advance(100_000);
     assert.deepEqual(addresses().slice(0, 2), ["5 10.0.0.9/32 link", "5 fd00::9/128 link"]);
@@ -220,7 +225,7 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  it("R22: writes no address with RouteSyncDisabled", async () => {
+  it("writes no address when RouteSyncDisabled is set", async () => {
     await dataplane.stop();
     dataplane = host.start({ RouteSyncDisabled: "true" });
     await send(dataplane, peering("10.0.0.9"), peer("a"), IN_SYNC);
@@ -228,7 +233,7 @@ describe("BgpPeerAddresses", () => {
     await dataplane.stop();
   });
 
-  it("keeps the BGP daemon's routes on the interface of a peer, for as long as it is one", async () => {
+  it("keeps BIRD's routes on a workload interface only while the workload is a BGP peer", async () => {
     await send(dataplane, peer("a"), plain("b"), IN_SYNC);
     for (const device of [DEVICE, OTHER])
       host.routes.putRoute({ destination: `10.9.${device}.0/24`, device, via: "10.65.0.7", protocol: 12, metric: 32 });

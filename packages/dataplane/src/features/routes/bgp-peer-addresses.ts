@@ -14,21 +14,20 @@ import { OWN_PROTOCOL } from "./route-ownership.ts";
 const FULL_LENGTH = { 4: 32, 6: 128 } as const;
 
 /**
- * The addresses by which workloads that speak BGP find this host: one a family, the same on the interface of each
- * workload that a BGPPeer picks, and gone from it when none picks it any more.
+ * Assigns the host's BGP peering addresses, one per IP family, to the interface of each workload that a BGPPeer
+ * selects, and removes them from other workload interfaces.
  *
  *     GlobalBGPConfigUpdate ── peering addresses ──┐
- *     endpoints ── which of them are peers ────────┼──> wanted on an interface <──compare──> what it has
- *     interfaces ── came, went, lost an address ───┘
+ *     endpoints ── which workloads are peers ──────┼──> desired addresses <──compare──> actual addresses
+ *     interfaces ── link and address events ───────┘
  *
- * Ours on a workload interface are the addresses that say so (protocol 80; kernels older than 5.18 forget it), and, once
- * there is a peering address, those that are, or were, that address, and the single ones of scope link. An address of
- * another kind, or on another interface, is somebody else's. While nobody asks for a peering address, one look at the
- * start finds what says that it is ours: the wish for it may have ended while we were away.
+ * On a workload interface, Bulrush owns the addresses with protocol 80, which Linux stores since 5.18. Once a peering
+ * address is configured, it also owns current and former peering addresses and link-scoped /32 addresses. If none is
+ * configured, one scan at startup removes the addresses of a previous run.
  *
- * To be brought into the kernel ahead of routes: with the last IPv4 address of an interface, the kernel drops all routes
- * and neighbours of it without a word.
- * Invariant: `#known` has every peering address that there was since the start.
+ * Must run before routes are applied: the kernel silently drops an interface's routes and neighbors when its last IPv4
+ * address is removed.
+ * Invariant: `#seenAddresses` holds every peering address configured since startup.
  */
 export class BgpPeerAddresses implements Reconciler {
   /** Called for an interface that may have lost its IPv4 routes and neighbors. */
@@ -37,27 +36,27 @@ export class BgpPeerAddresses implements Reconciler {
   readonly #endpoints: WorkloadEndpoints;
   readonly #interfaces: Interfaces;
   readonly #dirty = new Set<string>();
-  readonly #known = new Set<string>();
-  /** What was there after the last round, by interface name and index. */
-  readonly #settled = new Map<string, string>();
-  /** Interfaces that were told of because IPv6 is off there. */
+  readonly #seenAddresses = new Set<string>();
+  /** Each interface's `Plan.state` at the last apply, by interface name. Used to distinguish drift from updates. */
+  readonly #lastStates = new Map<string, string>();
+  /** Interfaces for which the "IPv6 is disabled" warning has been logged. */
   readonly #withoutIpv6 = new Set<string>();
-  /** The present peering addresses, each with its full length. */
+  /** The current peering addresses, as /32 or /128 CIDRs. */
   #peering: readonly string[] = [];
-  #isDue = true;
-  /** True until the first look: an earlier life may have left something. */
-  #mayHaveLeft = true;
+  #isResyncDue = true;
+  /** True until the first successful scan for addresses left by a previous run. */
+  #mayHaveLeftovers = true;
 
   constructor({ config, endpoints, interfaces }: Host, onRoutesLost: (name: string) => void) {
     this.#onRoutesLost = onRoutesLost;
     this.#config = config;
     this.#endpoints = endpoints;
     this.#interfaces = interfaces;
-    const note = (name: string): void => {
+    const markDirty = (name: string): void => {
       if (isWorkloadInterface(name, config.InterfacePrefix)) this.#dirty.add(name);
     };
-    endpoints.onInterfaceChange.add(note);
-    interfaces.onChange.add(note);
+    endpoints.onInterfaceChange.add(markDirty);
+    interfaces.onChange.add(markDirty);
   }
 
   onUpdate(message: ToDataplane): void {
@@ -68,61 +67,64 @@ export class BgpPeerAddresses implements Reconciler {
       if (address === undefined || (address.family === 6 && !this.#config.ipv6Support)) return [];
       return [`${formatAddress(address)}/${FULL_LENGTH[address.family]}`];
     });
-    for (const address of this.#peering) this.#known.add(address);
-    this.#isDue = true;
-    this.#settled.clear();
+    for (const address of this.#peering) this.#seenAddresses.add(address);
+    this.#isResyncDue = true;
+    this.#lastStates.clear();
   }
 
   queueResync(): void {
-    this.#isDue = true;
+    this.#isResyncDue = true;
   }
 
   apply(context: ApplyContext): void {
-    if (this.#config.RouteSyncDisabled || (this.#known.size === 0 && !this.#mayHaveLeft)) {
+    if (this.#config.RouteSyncDisabled || (this.#seenAddresses.size === 0 && !this.#mayHaveLeftovers)) {
       this.#dirty.clear();
       return;
     }
-    if (!this.#isDue && this.#dirty.size === 0) return;
+    if (!this.#isResyncDue && this.#dirty.size === 0) return;
     const access = context.kernel.routes;
     try {
-      const names = this.#isDue ? this.#workloadInterfaces() : this.#dirty;
+      const names = this.#isResyncDue ? this.#workloadInterfaces() : this.#dirty;
       const plans = this.#plan(access, names);
       const operations = plans.flatMap((plan) => plan.operations);
       for (const plan of plans) {
-        if (plan.operations.length > 0 && this.#settled.get(plan.name) === plan.state) context.repaired(driftOf(plan));
-        this.#settled.set(plan.name, plan.state);
+        if (plan.operations.length > 0 && this.#lastStates.get(plan.name) === plan.state)
+          context.repaired(driftOf(plan));
+        this.#lastStates.set(plan.name, plan.state);
       }
-      this.#isDue = false;
+      this.#isResyncDue = false;
       this.#dirty.clear();
       if (operations.length > 0)
         for (const { error, operation } of access.apply(operations)) {
-          // Gone with its interface, or by somebody else's hand. The interface's end comes as an event.
+          // The interface or address has already been deleted. The interface monitor will report the change.
           if (hasErrno(error, "ENODEV", "EADDRNOTAVAIL")) continue;
-          // disable_ipv6 of that interface: it is somebody's wish, and holds nothing else up.
-          const isOff = operation.kind === "replace-address" && isIpv6(operation.address.address);
-          if (isOff && hasErrno(error, "EACCES")) this.#noteWithoutIpv6(operation.address.device, error, context.log);
+          // EACCES means that disable_ipv6 is set on the interface. That is deliberate, so it is not a failure.
+          const isIpv6Add = operation.kind === "replace-address" && isIpv6(operation.address.address);
+          if (isIpv6Add && hasErrno(error, "EACCES"))
+            this.#warnIpv6Disabled(operation.address.device, error, context.log);
           else context.fail("update a BGP peering address", error);
         }
-      for (const { name, operations: done } of plans) if (done.some(isIpv4Loss)) this.#onRoutesLost(name);
+      for (const { name, operations: applied } of plans) if (applied.some(isIpv4Deletion)) this.#onRoutesLost(name);
     } catch (error) {
       context.fail("list BGP peering addresses", error);
     }
     if (context.hasFailed) {
-      this.#isDue = true;
-      this.#settled.clear();
-    } else this.#mayHaveLeft = false;
+      this.#isResyncDue = true;
+      this.#lastStates.clear();
+    } else this.#mayHaveLeftovers = false;
   }
 
-  /** It is tried again with the next look, and is nobody's drift. */
-  #noteWithoutIpv6(device: number, error: Error, log: Log): void {
+  /** Warns once that IPv6 is disabled on an interface. The next resync retries without counting drift. */
+  #warnIpv6Disabled(device: number, error: Error, log: Log): void {
     const name = this.#interfaces.byIndex(device)?.name ?? String(device);
-    this.#settled.delete(name);
-    if (!this.#withoutIpv6.has(name)) log("warn", `No peering address of IPv6 on ${name}: ${error.message}`);
+    this.#lastStates.delete(name);
+    if (!this.#withoutIpv6.has(name))
+      log("warn", "Cannot add BGP peering address: IPv6 is disabled", { interface: name, error: error.message });
     this.#withoutIpv6.add(name);
   }
 
   inspect({ routes: access }: Kernel): readonly DriftItem[] {
-    if (this.#known.size === 0 || this.#config.RouteSyncDisabled) return [];
+    if (this.#seenAddresses.size === 0 || this.#config.RouteSyncDisabled) return [];
     return this.#plan(access, this.#workloadInterfaces()).flatMap(driftOf);
   }
 
@@ -138,55 +140,56 @@ export class BgpPeerAddresses implements Reconciler {
     for (const address of access.addresses())
       byDevice.set(address.device, [...(byDevice.get(address.device) ?? []), address]);
     return [...names].flatMap((name) => {
-      const known = this.#interfaces.get(name);
-      if (known === undefined) {
-        this.#settled.delete(name);
+      const link = this.#interfaces.get(name);
+      if (link === undefined) {
+        this.#lastStates.delete(name);
         this.#withoutIpv6.delete(name);
         return [];
       }
       const isPeer = this.#endpoints.managedOwnerOf(name)?.endpoint.local_bgp_peer !== undefined;
-      const wanted = isPeer ? this.#peering : [];
-      const operations = this.#operations(known.index, wanted, byDevice.get(known.index) ?? []);
-      // A link that goes down takes its IPv6 addresses along: that is nobody's doing.
-      return [{ name, operations, state: `${known.index} ${known.up} ${wanted.join(" ")}` }];
+      const desired = isPeer ? this.#peering : [];
+      const operations = this.#operations(link.index, desired, byDevice.get(link.index) ?? []);
+      // Include the link state: a link that goes down loses its IPv6 addresses, which is not drift.
+      return [{ name, operations, state: `${link.index} ${link.up} ${desired.join(" ")}` }];
     });
   }
 
-  #operations(device: number, wanted: readonly string[], present: readonly InterfaceAddress[]): RouteOperation[] {
-    const isRight = ({ address, scope }: InterfaceAddress): boolean =>
-      wanted.includes(address) && (isIpv6(address) || scope === "link");
-    const right = new Set(present.filter(isRight).map(({ address }) => address));
-    const stale = present.filter((known) => !isRight(known) && this.#isOurs(known));
-    // One of another scope is in the way of ours; all else goes last, so that the interface is never without any.
-    const [first, last] = [true, false].map((isInTheWay) =>
+  #operations(device: number, desired: readonly string[], actual: readonly InterfaceAddress[]): RouteOperation[] {
+    const isCorrect = ({ address, scope }: InterfaceAddress): boolean =>
+      desired.includes(address) && (isIpv6(address) || scope === "link");
+    const correct = new Set(actual.filter(isCorrect).map(({ address }) => address));
+    const stale = actual.filter((entry) => !isCorrect(entry) && this.#isOwned(entry));
+    // Delete a peering address with the wrong scope first, because it conflicts. Delete other stale addresses last, so
+    // that the interface always has an address.
+    const [first, last] = [true, false].map((conflicts) =>
       stale
-        .filter(({ address }) => wanted.includes(address) === isInTheWay)
+        .filter(({ address }) => desired.includes(address) === conflicts)
         .map((address): RouteOperation => ({ kind: "delete-address", address })),
     );
-    // Nobody else on the link has it: no need to wait for the search of duplicates. No route comes with it.
+    // The address is unique on the link, so skip duplicate address detection. It needs no prefix route.
     const fields = { device, scope: "link", noDad: true, noPrefixRoute: true, protocol: OWN_PROTOCOL } as const;
-    const missing = wanted
-      .filter((address) => !right.has(address))
+    const missing = desired
+      .filter((address) => !correct.has(address))
       .map((address): RouteOperation => ({ kind: "replace-address", address: { ...fields, address } }));
     return [...(first ?? []), ...missing, ...(last ?? [])];
   }
 
-  #isOurs({ address, protocol, scope }: InterfaceAddress): boolean {
+  #isOwned({ address, protocol, scope }: InterfaceAddress): boolean {
     if (protocol === OWN_PROTOCOL) return true;
-    if (this.#known.size === 0) return false;
-    // The kernel works the scope of an IPv6 address out of its bits: it tells nothing of who wrote it.
-    return this.#known.has(address) || (address.endsWith("/32") && !isIpv6(address) && scope === "link");
+    if (this.#seenAddresses.size === 0) return false;
+    // The kernel derives an IPv6 address's scope from its prefix, so only an IPv4 scope indicates ownership.
+    return this.#seenAddresses.has(address) || (address.endsWith("/32") && !isIpv6(address) && scope === "link");
   }
 }
 
 interface Plan {
   readonly name: string;
   readonly operations: readonly RouteOperation[];
-  /** The same text: neither the interface nor what is wanted of it has changed. */
+  /** Fingerprint of the interface's index, link state and desired addresses. */
   readonly state: string;
 }
 
-function isIpv4Loss(operation: RouteOperation): boolean {
+function isIpv4Deletion(operation: RouteOperation): boolean {
   return operation.kind === "delete-address" && !isIpv6(operation.address.address);
 }
 
@@ -197,7 +200,7 @@ function isIpv6(address: string): boolean {
 function driftOf({ name, operations }: Plan): DriftItem[] {
   return operations.flatMap((operation): DriftItem[] => {
     if (operation.kind !== "replace-address" && operation.kind !== "delete-address") return [];
-    const what = operation.kind === "replace-address" ? "missing" : "unknown";
-    return [{ kind: "device", name, what, detail: `address ${operation.address.address}` }];
+    const state = operation.kind === "replace-address" ? "missing" : "unknown";
+    return [{ kind: "device", name, state, detail: `address ${operation.address.address}` }];
   });
 }

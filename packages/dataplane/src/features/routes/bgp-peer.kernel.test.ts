@@ -10,8 +10,8 @@ const A = "10.65.0.2";
 const A6 = "fd65::2";
 const PEERING = "10.0.0.9";
 const PEERING6 = "fd00::9";
-/** RTPROT_BIRD */
-const LEARNT = "10.99.0.0/24";
+/** A CIDR that BIRD has learned from the workload. */
+const LEARNED_CIDR = "10.99.0.0/24";
 
 const CONFIG: ToDataplane = {
   msg: "GlobalBGPConfigUpdate",
@@ -32,7 +32,7 @@ kernelTests(import.meta.filename, () => {
       mac: lab.macOf("a"),
       ...(isPeer ? { local_bgp_peer: { bgp_peer_name: "p" } } : {}),
     });
-  /** "10.0.0.9/32 link" of the host side; the kernel's own link-local one left out. */
+  /** Returns the host-side veth's addresses, such as "10.0.0.9/32 link", except the IPv6 link-local address. */
   const addresses = (): string[] => {
     const [link] = JSON.parse(lab.run("ip -j addr show dev calia")) as [
       { addr_info: { local: string; prefixlen: number; scope: string; tentative?: boolean }[] },
@@ -55,46 +55,46 @@ kernelTests(import.meta.filename, () => {
     lab.close();
   });
 
-  it("the interface of a BGP peer has the peering addresses at once, and gets them back", async () => {
+  it("adds the peering addresses to a BGP peer's interface and restores them when they are lost", async () => {
     await dataplane.send(CONFIG, pod(true), IN_SYNC);
-    await waitFor("the peering addresses are there", hasBoth);
+    await waitFor("the peering addresses exist", hasBoth);
     lab.run(`ip addr del ${PEERING}/32 dev calia`);
-    await waitFor("what somebody took away is back", hasBoth);
-    assert.doesNotMatch(lab.run("ip -6 route show dev calia"), /fd00::9/, "the kernel makes no route of its own");
+    await waitFor("the deleted address is restored", hasBoth);
+    assert.doesNotMatch(lab.run("ip -6 route show dev calia"), /fd00::9/, "the address has no prefix route");
     lab.run("ip link set calia down");
-    await waitFor("IPv6 has gone with the link", () => !addresses().join().includes(PEERING6));
+    await waitFor("the IPv6 address is removed from the down link", () => !addresses().join().includes(PEERING6));
     lab.run("ip link set calia up");
-    await waitFor("and comes back with it", hasBoth);
+    await waitFor("the IPv6 address is restored", hasBoth);
   });
 
-  it("a start for which nobody asks for them any more removes them, and not what others have set", async () => {
+  it("removes peering addresses that are no longer configured at startup, and keeps foreign addresses", async () => {
     await dataplane.stop();
     lab.run("ip addr add 10.0.0.77/32 dev calia scope link");
     dataplane = startKernelDataplane();
     await dataplane.send(pod(true), IN_SYNC);
-    await waitFor("the peering addresses have gone", () => addresses().join() === "10.0.0.77/32 link");
+    await waitFor("the peering addresses are removed", () => addresses().join() === "10.0.0.77/32 link");
     await dataplane.stop();
     lab.run("ip addr del 10.0.0.77/32 dev calia");
     dataplane = startKernelDataplane();
     await dataplane.send(CONFIG, pod(true), IN_SYNC);
-    await waitFor("the peering addresses are there again", hasBoth);
+    await waitFor("the peering addresses are restored", hasBoth);
   });
 
-  it("a start that finds them writes nothing of them, and the learnt route stays until the role ends", async () => {
+  it("keeps the addresses and BIRD's route across a restart, until the workload stops peering", async () => {
     await dataplane.stop();
-    lab.run(`ip route add ${LEARNT} via ${A} dev calia onlink proto 12 metric 32`);
-    const monitor = lab.run("ip -o addr show dev calia");
+    lab.run(`ip route add ${LEARNED_CIDR} via ${A} dev calia onlink proto 12 metric 32`);
+    const addressesBefore = lab.run("ip -o addr show dev calia");
     dataplane = startKernelDataplane();
     await dataplane.send(CONFIG, pod(true), IN_SYNC);
     await waitFor("the dataplane is in sync", () => dataplane.status()?.phase === "in-sync");
-    assert.equal(lab.run("ip -o addr show dev calia"), monitor);
+    assert.equal(lab.run("ip -o addr show dev calia"), addressesBefore);
     assert.match(lab.run("ip route show dev calia"), /10\.99\.0\.0\/24/);
     await dataplane.send(pod(false));
-    await waitFor("the addresses have gone", () => addresses().length === 0);
-    await waitFor("the learnt route has gone", () => !lab.run("ip route show dev calia").includes("10.99.0.0/24"));
-    // The kernel drops all routes with the last address of an interface, and tells nobody.
+    await waitFor("the addresses are removed", () => addresses().length === 0);
+    await waitFor("the learned route is removed", () => !lab.run("ip route show dev calia").includes("10.99.0.0/24"));
+    // The kernel silently drops an interface's routes when its last address is removed.
     await waitFor(
-      "the pod has its route and neighbour",
+      "the pod has its route and neighbor",
       () =>
         /10\.65\.0\.2/.test(lab.run("ip route show dev calia")) &&
         /PERMANENT/.test(lab.run(`ip neigh show ${A} dev calia`)),

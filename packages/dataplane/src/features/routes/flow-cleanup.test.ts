@@ -8,7 +8,7 @@ import { FlowCleanup } from "./flow-cleanup.ts";
 const run = (cleanup: FlowCleanup, conntrack: FakeFlows) => runApply({ conntrack }, (context) => cleanup.run(context));
 
 describe("FlowCleanup", () => {
-  it("deletes the flows of what was added, once", () => {
+  it("deletes the flows of each added address once", () => {
     const flows = new FakeFlows(new FakeRoutes());
     const cleanup = new FlowCleanup();
     cleanup.add(["10.65.0.2", "fd65::2"]);
@@ -19,12 +19,12 @@ describe("FlowCleanup", () => {
     assert.deepEqual(flows.deleted, ["10.65.0.2", "fd65::2"]);
   });
 
-  it("tries three times more, and then gives the address free and says so", () => {
+  it("releases the address with a warning after four failed attempts", () => {
     const flows = new FakeFlows(new FakeRoutes());
     flows.failing = "10.65.0.2";
     const cleanup = new FlowCleanup();
     cleanup.add(["10.65.0.2"]);
-    for (let tries = 1; tries <= 3; tries++) {
+    for (let attempt = 1; attempt <= 3; attempt++) {
       assert.deepEqual(run(cleanup, flows).failures, [
         { operation: "delete conntrack entries of 10.65.0.2", code: undefined, cause: "EBUSY" },
       ]);
@@ -34,18 +34,18 @@ describe("FlowCleanup", () => {
     assert.equal(cleanup.isPending("10.65.0.2"), false);
   });
 
-  it("counts anew for an address that is added again", () => {
+  it("resets the attempt count when an address is added again", () => {
     const flows = new FakeFlows(new FakeRoutes());
     flows.failing = "10.65.0.2";
     const cleanup = new FlowCleanup();
     cleanup.add(["10.65.0.2"]);
-    for (let tries = 1; tries <= 3; tries++) run(cleanup, flows);
+    for (let attempt = 1; attempt <= 3; attempt++) run(cleanup, flows);
     cleanup.add(["10.65.0.2"]);
     run(cleanup, flows);
     assert.equal(cleanup.isPending("10.65.0.2"), true);
   });
 
-  it("leaves what is over 256 addresses for the next run", () => {
+  it("processes at most 256 addresses per run", () => {
     const flows = new FakeFlows(new FakeRoutes());
     const cleanup = new FlowCleanup();
     cleanup.add(Array.from({ length: 300 }, (_, i) => `10.65.${i >> 8}.${i & 255}`));

@@ -1,23 +1,23 @@
 import type { ApplyContext } from "../../core/reconciler.ts";
 
-/** Tries of one address: the first, and three more. */
-const MAX_TRIES = 4;
+/** Maximum number of attempts to delete an address's conntrack entries. */
+const MAX_ATTEMPTS = 4;
 
-/** Addresses of one call: so many that the rest of the dataplane never waits long. */
-const BATCH = 256;
+/** Maximum number of addresses per conntrack cleanup, so that it never blocks the dataplane for long. */
+const BATCH_SIZE = 256;
 
 /**
- * Addresses whose last workload has gone, and whose tracked flows have to go too before the next workload gets the
- * address: else it would inherit what its predecessor was allowed.
+ * Deletes the conntrack entries of released workload addresses, so that the next workload with the same address does
+ * not inherit established connections.
  *
  *     route deleted ──add()──> pending ──run(): flows deleted──> free for the next route
- *                                 │  ^ fails, 3 times at most
+ *                                 │  ^ up to 3 retries
  *                                 └──┘
  *
- * After the last try the address is free as well, and the log says so: a kernel that cannot list its flows must not
- * keep pods from the network for good.
+ * After the last failed attempt, the address is freed anyway and a warning is logged. A kernel that cannot list its
+ * flows must not keep pods off the network permanently.
  *
- * Invariant: `#pending` counts the failed tries of each address that waits.
+ * Invariant: `#pending` counts the failed attempts for each pending address.
  */
 export class FlowCleanup {
   readonly #pending = new Map<string, number>();
@@ -27,7 +27,7 @@ export class FlowCleanup {
     return this.#pending.size;
   }
 
-  /** True when the next run should follow at once. After a failure it should not. */
+  /** True if {@link run} should be called again immediately: addresses remain and the last run succeeded. */
   get hasMore(): boolean {
     return this.#pending.size > 0 && !this.#failedLast;
   }
@@ -36,14 +36,14 @@ export class FlowCleanup {
     for (const address of addresses) this.#pending.set(address, 0);
   }
 
-  /** True while the address must not be routed to anybody. */
+  /** Returns true while the address awaits conntrack cleanup and must not be routed. */
   isPending(address: string): boolean {
     return this.#pending.has(address);
   }
 
-  /** Cleans up one batch; the rest waits for the next call. Never throws. */
+  /** Deletes the conntrack entries of one batch of pending addresses. Never throws. */
   run(context: ApplyContext): void {
-    const batch = [...this.#pending.keys()].slice(0, BATCH);
+    const batch = [...this.#pending.keys()].slice(0, BATCH_SIZE);
     if (batch.length === 0) return;
     try {
       this.#failedLast = false;
@@ -53,7 +53,7 @@ export class FlowCleanup {
       this.#failedLast = true;
       context.fail(`delete conntrack entries of ${batch[0]}${batch.length > 1 ? " and other addresses" : ""}`, error);
       for (const address of batch) this.#pending.set(address, (this.#pending.get(address) ?? 0) + 1);
-      const addresses = batch.filter((address) => this.#pending.get(address) === MAX_TRIES);
+      const addresses = batch.filter((address) => this.#pending.get(address) === MAX_ATTEMPTS);
       for (const address of addresses) this.#pending.delete(address);
       if (addresses.length > 0)
         context.log("warn", "Gave up deleting conntrack entries; the next workload may inherit them", { addresses });

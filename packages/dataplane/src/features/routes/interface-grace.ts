@@ -2,14 +2,15 @@ import type { Route } from "@bulrush/netlink";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 
-/** Unknown routes of an interface that we have just met stay this long: its endpoint may not be known yet. */
+/** How long unexpected routes may stay on a new workload interface, whose endpoint may not have arrived yet. */
 const GRACE_MS = 10_000;
 
 /**
- * Which workload interfaces are so new that routes on them may stay, though nobody wants them: whoever makes pods writes
- * the route before the endpoint is known here. Ends early once there are routes for the interface.
+ * Tracks the grace period during which unexpected routes on a new workload interface are kept. The CNI plugin adds a
+ * pod's route before the agent receives the endpoint. The period ends early once the interface has desired routes.
  *
- * Invariant: `#firstSeenMs` has the interfaces of the last {@link note}, by index; long ago for those whose grace is over.
+ * Invariant: `#firstSeenMs` holds the interfaces of the last {@link update}, by index. The value is -Infinity if the
+ * grace period ended early.
  */
 export class InterfaceGrace {
   readonly #interfaces: Interfaces;
@@ -21,25 +22,25 @@ export class InterfaceGrace {
     this.#prefixes = prefixes;
   }
 
-  /** Looks for interfaces that came and went. `hasRoutes`: an endpoint of the interface is known. */
-  note(nowMs: number, hasRoutes: (interfaceName: string) => boolean): void {
+  /** Records added and removed interfaces. `hasRoutes` returns whether an interface has desired routes. */
+  update(nowMs: number, hasRoutes: (interfaceName: string) => boolean): void {
     const indices = new Set<number>();
     for (const { index, name } of this.#interfaces.all()) {
       indices.add(index);
-      // Once we have had routes for it, there is no grace any more.
+      // Desired routes mean that the endpoint has arrived, so the grace period ends.
       if (hasRoutes(name)) this.#firstSeenMs.set(index, -Infinity);
       else if (!this.#firstSeenMs.has(index)) this.#firstSeenMs.set(index, nowMs);
     }
     for (const index of this.#firstSeenMs.keys()) if (!indices.has(index)) this.#firstSeenMs.delete(index);
   }
 
-  /** True while the route is to stay. */
-  has(route: Route | undefined, nowMs: number): boolean {
+  /** Returns true while the route's interface is in its grace period. */
+  covers(route: Route | undefined, nowMs: number): boolean {
     const endMs = this.#endMs(route);
     return endMs !== undefined && nowMs < endMs;
   }
 
-  /** When the first of these routes has to be looked at again. */
+  /** Returns the earliest monotonic time, in milliseconds, at which the grace period of one of the routes ends. */
   firstEndMs(routes: Iterable<Route | undefined>): number | undefined {
     let first: number | undefined;
     for (const route of routes) {

@@ -1,17 +1,17 @@
 import type { Route } from "@bulrush/netlink";
 import type { Winner } from "./route-candidates.ts";
 
-/** The index of "lo" in every namespace (LOOPBACK_IFINDEX). The kernel hangs IPv6 routes without a device on it. */
+/** The index of "lo" in every namespace (LOOPBACK_IFINDEX). The kernel attaches deviceless IPv6 routes to it. */
 const LOOPBACK = 1;
 
-/** What the kernel is to have. */
+/** Converts the winning route candidate to a netlink route. */
 export function toRoute({ candidate: { target }, device }: Winner): Route {
   const { destination, metric, mtu, onlink, protocol, scope, source, type, via } = target;
   const isIpv6 = destination.includes(":");
   const route: { -readonly [K in keyof Route]: Route[K] } = { destination, type, protocol, metric };
   if (device !== 0) route.device = device;
   else if (isIpv6) route.device = LOOPBACK;
-  // IPv6 has no scopes: naming one would make every listing look different.
+  // IPv6 routes have no scope. Setting one would make the route differ from every kernel listing.
   if (!isIpv6) route.scope = scope;
   if (source !== undefined) route.source = source;
   if (via !== undefined) route.via = via;
@@ -21,8 +21,8 @@ export function toRoute({ candidate: { target }, device }: Winner): Route {
 }
 
 /**
- * What names a route to the kernel: whatever else somebody has made of it meanwhile, it goes. One without a device is told
- * by its type from others of its network.
+ * Returns only the fields that identify a route, so that a deletion succeeds even if other attributes have changed. A
+ * route without a device is identified by its type.
  */
 export function selectorOf({ destination, device, metric, tos, type }: Route): Route {
   const selector: { -readonly [K in keyof Route]: Route[K] } = { destination };
@@ -33,7 +33,7 @@ export function selectorOf({ destination, device, metric, tos, type }: Route): R
   return selector;
 }
 
-/** Compares what we set; flags and other things that only the kernel reports do not count. */
+/** Compares the route attributes that Bulrush sets. Ignores flags and attributes that only the kernel reports. */
 export function sameRoute(a: Route, b: Route): boolean {
   return (
     (a.type ?? "unicast") === (b.type ?? "unicast") &&

@@ -9,11 +9,11 @@ const DEVICE = 5;
 const NORMAL = ["10.65.0.7/32 dev calia proto 3 metric 1024"];
 const ELEVATED = ["10.65.0.7/32 dev calia proto 3 metric 512"];
 
-describe("R23: LiveMigrations", () => {
+describe("LiveMigrations", () => {
   let host: FakeHost;
   let dataplane: DataplaneHandle;
 
-  const machine = (role?: DataplaneWorkloadEndpoint["live_migration_role"]): ToDataplane =>
+  const vm = (role?: DataplaneWorkloadEndpoint["live_migration_role"]): ToDataplane =>
     workload("a", {
       ipv4_nets: ["10.65.0.7/32"],
       mac: "ee:00:00:00:00:01",
@@ -35,59 +35,59 @@ describe("R23: LiveMigrations", () => {
     dataplane = host.start();
   });
 
-  it("a machine that had come before a start keeps its elevated route over it", async () => {
-    await send(machine("target"), IN_SYNC);
+  it("keeps the elevated route of a migrated VM across a restart", async () => {
+    await send(vm("target"), IN_SYNC);
     await arrive();
     assert.deepEqual(routes(), ELEVATED);
     await dataplane.stop();
     const before = host.routes.writes.length;
     dataplane = host.start();
-    await send(machine("target"), IN_SYNC);
+    await send(vm("target"), IN_SYNC);
     await host.advance(30_000);
     assert.deepEqual(routes(), ELEVATED);
     assert.deepEqual(
       host.routes.writes.slice(before).filter((write) => write.includes("route")),
       [],
     );
-    await send(machine());
+    await send(vm());
     assert.deepEqual(routes(), ELEVATED);
     await host.advance(31_000);
     assert.deepEqual(routes(), NORMAL);
   });
 
-  it("tells once that the machine has come, with its addresses", async () => {
+  it("reports a VM's arrival once, with its addresses", async () => {
     const arrivals = (): unknown[] => host.messages.filter(({ msg }) => msg === "LiveMigrationArrival");
-    await send(machine("target"), IN_SYNC);
+    await send(vm("target"), IN_SYNC);
     assert.deepEqual(arrivals(), []);
     await arrive();
     await arrive();
     const { id } = workload("a");
     assert.deepEqual(arrivals(), [{ msg: "LiveMigrationArrival", id, addresses: ["10.65.0.7"] }]);
-    await send(machine());
-    await send(machine("target"));
+    await send(vm());
+    await send(vm("target"));
     await arrive();
     assert.equal(arrivals().length, 2);
-    host.isDeaf = true;
-    await send(workloadRemove("a"), machine("target"));
-    assert.equal(arrivals().length, 2, "nobody knows whether it has come");
+    host.failAnnouncementWatch = true;
+    await send(workloadRemove("a"), vm("target"));
+    assert.equal(arrivals().length, 2, "no arrival is reported without an announcement watch");
   });
 
-  it("the target has no route and no neighbour until the machine says that it is here, and an elevated one then", async () => {
-    await send(machine("target"), IN_SYNC);
+  it("programs no route or neighbor for a target until the VM announces itself, then an elevated route", async () => {
+    await send(vm("target"), IN_SYNC);
     await host.advance(60_000);
-    assert.deepEqual([routes(), host.routes.neighbourListing()], [[], []]);
+    assert.deepEqual([routes(), host.routes.neighborListing()], [[], []]);
     await arrive();
     assert.deepEqual(routes(), ELEVATED);
-    assert.equal(host.routes.neighbourListing().length, 1);
+    assert.equal(host.routes.neighborListing().length, 1);
     await host.advance(60_000);
     assert.deepEqual(routes(), ELEVATED);
     await dataplane.stop();
   });
 
-  it("the route is elevated for 30 s after the end, and normal then; no flow is lost", async () => {
-    await send(machine("target"), IN_SYNC);
+  it("restores the normal priority 30 s after the migration ends, without deleting flows", async () => {
+    await send(vm("target"), IN_SYNC);
     await arrive();
-    await send(machine("none"));
+    await send(vm("none"));
     await host.advance(29_000);
     assert.deepEqual(routes(), ELEVATED);
     await host.advance(2000);
@@ -96,14 +96,14 @@ describe("R23: LiveMigrations", () => {
     await dataplane.stop();
   });
 
-  it("a target that nobody can listen to has its normal route at once, until it goes", async () => {
-    host.isDeaf = true;
-    await send(machine("target"), IN_SYNC);
+  it("programs a normal route immediately when announcements cannot be watched", async () => {
+    host.failAnnouncementWatch = true;
+    await send(vm("target"), IN_SYNC);
     assert.deepEqual(routes(), NORMAL);
-    await send(machine("target"));
+    await send(vm("target"));
     await host.advance(60_000);
     assert.deepEqual(routes(), NORMAL);
-    await send(machine("none"));
+    await send(vm("none"));
     await host.advance(60_000);
     assert.deepEqual(routes(), NORMAL);
     await send(workloadRemove("a"));
@@ -111,45 +111,45 @@ describe("R23: LiveMigrations", () => {
     await dataplane.stop();
   });
 
-  it("a migration that failed leaves no route behind", async () => {
-    await send(machine("target"), IN_SYNC);
+  it("leaves no route after a failed migration", async () => {
+    await send(vm("target"), IN_SYNC);
     await send(workloadRemove("a"));
     await arrive();
     assert.deepEqual(routes(), []);
     await dataplane.stop();
   });
 
-  it("a target whose migration is over before it said a word has its normal route at once", async () => {
-    await send(machine("target"), IN_SYNC);
-    await send(machine());
+  it("programs a normal route when the migration ends before any announcement", async () => {
+    await send(vm("target"), IN_SYNC);
+    await send(vm());
     assert.deepEqual(routes(), NORMAL);
     await dataplane.stop();
   });
 
-  for (const [what, after, wanted] of [
-    ["moves away again", () => machine("source"), NORMAL],
-    ["goes", () => workloadRemove("a"), []],
+  for (const [condition, nextMessage, expected] of [
+    ["migrates away again", () => vm("source"), NORMAL],
+    ["is removed", () => workloadRemove("a"), []],
   ] as const)
-    it(`what was elevated is forgotten when the machine ${what}`, async () => {
-      await send(machine("target"), IN_SYNC);
+    it(`removes the elevated route when the VM ${condition}`, async () => {
+      await send(vm("target"), IN_SYNC);
       await arrive();
-      await send(after());
-      assert.deepEqual(routes(), wanted);
+      await send(nextMessage());
+      assert.deepEqual(routes(), expected);
       await dataplane.stop();
     });
 
-  it("the source keeps its route, and a machine that comes back is a target again", async () => {
-    await send(machine("source"), IN_SYNC);
+  it("keeps a source's route, and treats a returning VM as a new target", async () => {
+    await send(vm("source"), IN_SYNC);
     assert.deepEqual(routes(), NORMAL);
-    await send(machine("target"));
+    await send(vm("target"));
     assert.deepEqual(routes(), []);
     await arrive();
     assert.deepEqual(routes(), ELEVATED);
     await dataplane.stop();
   });
 
-  it("listens at the device that the interface has now", async () => {
-    await send(machine("target"), IN_SYNC);
+  it("watches the new device when the interface is recreated", async () => {
+    await send(vm("target"), IN_SYNC);
     host.routes.removeLink(DEVICE);
     host.routes.setLink(9, "calia");
     await host.advance(1000);
@@ -161,13 +161,13 @@ describe("R23: LiveMigrations", () => {
     await dataplane.stop();
   });
 
-  it("priorities and the time are settings", async () => {
+  it("uses the configured route priority and convergence time", async () => {
     await dataplane.stop();
     dataplane = host.start({ IPv4ElevatedRoutePriority: "7", LiveMigrationRouteConvergenceTime: "5" });
-    await send(machine("target"), IN_SYNC);
+    await send(vm("target"), IN_SYNC);
     await arrive();
     assert.deepEqual(routes(), ["10.65.0.7/32 dev calia proto 3 metric 7"]);
-    await send(machine());
+    await send(vm());
     await host.advance(6000);
     assert.deepEqual(routes(), NORMAL);
     await dataplane.stop();

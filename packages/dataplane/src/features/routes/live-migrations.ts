@@ -7,33 +7,33 @@ import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { Listeners } from "../../kernel/listeners.ts";
 
-/** How often the targets of migrations are listened to. */
-const LISTEN_MS = 100;
+/** Poll interval for the announcement that a migrating VM sends when it starts running on this node. */
+const POLL_MS = 100;
 
-/** What is known of the machine behind an interface. */
+/** The live migration state of the VM on a workload interface. */
 type Migration =
-  /** It is to come here. */
+  /** The VM is migrating to this node and has not announced itself yet. */
   | { readonly kind: "target"; watch?: AnnouncementWatch; device?: number }
-  /** It is to come here, and cannot be heard: its routes are as those of any other, for nobody would say when to make them. */
-  | { readonly kind: "unheard" }
-  /** It has said that it is here; others may not know yet. */
+  /** The VM is migrating to this node, but announcements cannot be watched, so it gets normal routes immediately. */
+  | { readonly kind: "unwatched" }
+  /** The VM has announced itself on this node. Other nodes may not know yet. */
   | { readonly kind: "live" }
-  /** The migration is over, and others may still believe in the old place. */
+  /** The migration has ended, but other nodes may still route to the source node. */
   | { readonly kind: "time-wait"; untilMs: number | undefined };
 
 /**
- * Virtual machines that move here while they run: their routes must not come before they do, and must win over those of
- * their old host from then on until that one has heard of it.
+ * Controls the route priority of VMs that live-migrate to this node. A VM gets no routes until it arrives. Its routes
+ * then outrank the source node's routes until routing has converged.
  *
- *     role "target" ──> target: no routes ──machine announces itself──> live: elevated ──role goes──> time-wait: elevated
- *                         │ role goes (nobody had to wait)                  │ role "source", or the endpoint goes  │ 30 s
- *                         └────────────────────────> normal <───────────────┴──────────────────────────────────────┘
+ *     role "target" ──> target: no routes ──VM announces──> live: elevated ──role cleared──> time-wait: elevated
+ *                         │ role cleared                      │ role "source" or endpoint removed    │ 30 s
+ *                         └──────────────> normal <───────────┴──────────────────────────────────────┘
  *
- * A start finds by its elevated route that a machine has come already; what is left of time-wait it cuts short.
- * Invariant: a watch is open for targets only, on the interface's present device.
+ * After a restart, an existing elevated route shows that the VM has arrived. A restart ends time-wait early.
+ * Invariant: announcement watches are open only for targets, on the interface's current index.
  */
 export class LiveMigrations implements Reconciler {
-  /** An interface whose routes have another priority now. */
+  /** Notified with the name of an interface whose route priority has changed. */
   readonly onChange: Listeners<string> = new Listeners();
   readonly #convergenceMs: number;
   readonly #elevated: DataplaneConfig["elevatedRoutePriority"];
@@ -46,25 +46,25 @@ export class LiveMigrations implements Reconciler {
     this.#elevated = config.elevatedRoutePriority;
     this.#endpoints = endpoints;
     this.#interfaces = interfaces;
-    endpoints.onInterfaceChange.add((name) => this.#noteRole(name));
+    endpoints.onInterfaceChange.add((name) => this.#onRoleChange(name));
   }
 
-  /** Which routes the addresses of an interface get. */
+  /** Returns the priority of an interface's workload routes. "none" means that no routes are programmed. */
   priorityOf(name: string): "none" | "elevated" | "normal" {
     const kind = this.#migrations.get(name)?.kind;
-    return kind === undefined || kind === "unheard" ? "normal" : kind === "target" ? "none" : "elevated";
+    return kind === undefined || kind === "unwatched" ? "normal" : kind === "target" ? "none" : "elevated";
   }
 
   apply(context: ApplyContext): void {
     const { nowMs } = context;
     for (const [name, migration] of this.#migrations)
       if (migration.kind === "target") {
-        context.requeueAt(nowMs + LISTEN_MS);
-        const heard = this.#listen(name, migration, context);
-        if (heard === "nothing") continue;
+        context.requeueAt(nowMs + POLL_MS);
+        const result = this.#pollTarget(name, migration, context);
+        if (result === "pending") continue;
         migration.watch?.close();
-        this.#migrations.set(name, { kind: heard === "the machine" ? "live" : "unheard" });
-        if (heard === "the machine") this.#noteArrival(name, context);
+        this.#migrations.set(name, { kind: result === "arrived" ? "live" : "unwatched" });
+        if (result === "arrived") this.#reportArrival(name, context);
         this.onChange.notify(name);
         context.requeueAt(nowMs);
       } else if (migration.kind === "time-wait") {
@@ -76,13 +76,13 @@ export class LiveMigrations implements Reconciler {
       }
   }
 
-  /** Closes what is open. */
+  /** Closes all announcement watches. */
   stop(): void {
     for (const migration of this.#migrations.values()) if (migration.kind === "target") migration.watch?.close();
     this.#migrations.clear();
   }
 
-  /** An earlier process has heard the machine: it wrote routes that only one that has come gets. */
+  /** Returns true if the VM has an elevated route, which shows that a previous run saw it arrive. */
   #hasElevatedRoute(name: string, device: number, context: ApplyContext): boolean {
     const nets = new Set(this.#addressesOf(name).map(formatCidr));
     try {
@@ -93,7 +93,10 @@ export class LiveMigrations implements Reconciler {
             nets.has(destination) && metric === this.#elevated[destination.includes(":") ? 6 : 4],
         );
     } catch (error) {
-      context.log("warn", `List routes of ${name}, to which a machine moves: ${messageOf(error)}`);
+      context.log("warn", "Failed to list routes of live migration target", {
+        interface: name,
+        error: messageOf(error),
+      });
       return false;
     }
   }
@@ -106,43 +109,43 @@ export class LiveMigrations implements Reconciler {
     });
   }
 
-  #noteArrival(name: string, { messages }: ApplyContext): void {
+  #reportArrival(name: string, { messages }: ApplyContext): void {
     const workload = this.#endpoints.ownerOf(name);
     if (workload === undefined) return;
     const addresses = this.#addressesOf(name).map((cidr) => formatAddress(cidr));
     messages.push({ msg: "LiveMigrationArrival", id: workload.id, addresses });
   }
 
-  #noteRole(name: string): void {
+  #onRoleChange(name: string): void {
     const role = this.#endpoints.ownerOf(name)?.endpoint.live_migration_role;
-    const isThere = this.#endpoints.ownerOf(name) !== undefined;
-    const known = this.#migrations.get(name);
+    const hasEndpoint = this.#endpoints.ownerOf(name) !== undefined;
+    const migration = this.#migrations.get(name);
     if (role === "target") {
-      if (known === undefined || known.kind === "time-wait") this.#migrations.set(name, { kind: "target" });
+      if (migration === undefined || migration.kind === "time-wait") this.#migrations.set(name, { kind: "target" });
       return;
     }
-    if (known === undefined) return;
-    if (known.kind === "target") known.watch?.close();
-    if (known.kind !== "target" && known.kind !== "unheard" && isThere && role !== "source") {
-      if (known.kind === "live") this.#migrations.set(name, { kind: "time-wait", untilMs: undefined });
+    if (migration === undefined) return;
+    if (migration.kind === "target") migration.watch?.close();
+    if (migration.kind !== "target" && migration.kind !== "unwatched" && hasEndpoint && role !== "source") {
+      if (migration.kind === "live") this.#migrations.set(name, { kind: "time-wait", untilMs: undefined });
       return;
     }
     this.#migrations.delete(name);
   }
 
-  /** Whether the machine has announced itself, or never will be heard. */
-  #listen(
+  /** Checks whether a migration target has announced itself, opening the announcement watch if necessary. */
+  #pollTarget(
     name: string,
     target: Extract<Migration, { kind: "target" }>,
     context: ApplyContext,
-  ): "nothing" | "the machine" | "cannot" {
+  ): "pending" | "arrived" | "watch-failed" {
     const device = this.#interfaces.get(name)?.index;
     if (device !== target.device) {
       target.watch?.close();
       delete target.watch;
       delete target.device;
     }
-    if (device === undefined) return "nothing";
+    if (device === undefined) return "pending";
     if (target.device === undefined) {
       target.device = device;
       try {
@@ -150,12 +153,13 @@ export class LiveMigrations implements Reconciler {
       } catch (error) {
         context.log(
           "warn",
-          `Listen for the machine that moves to ${name} (needs NET_RAW), its routes are made at once: ${messageOf(error)}`,
+          "Failed to watch for live migration announcements (requires NET_RAW); programming routes immediately",
+          { interface: name, error: messageOf(error) },
         );
-        return "cannot";
+        return "watch-failed";
       }
-      if (this.#hasElevatedRoute(name, device, context)) return "the machine";
+      if (this.#hasElevatedRoute(name, device, context)) return "arrived";
     }
-    return target.watch?.heard() === true ? "the machine" : "nothing";
+    return target.watch?.poll() === true ? "arrived" : "pending";
   }
 }

@@ -14,8 +14,8 @@ const EXT6 = "fd07::2";
 const P = policyId("np/default/p");
 
 /**
- * A pod has flows with a machine outside, is removed, and another pod gets its address under a stricter policy: nothing
- * of the old flows may reach it, although conntrack knows them as established.
+ * A pod with established external flows is removed, and a pod with a stricter policy reuses its address. No packet of
+ * the old flows may reach the new pod.
  */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
@@ -29,7 +29,7 @@ kernelTests(import.meta.filename, () => {
       profile_ids: ["open"],
       ...fields,
     });
-  /** Addresses that conntrack has flows of. */
+  /** Returns the conntrack entries of the pod's addresses, each as "source>destination". */
   const tracked = (): string[] => {
     const conntrack = openConntrack();
     const flows = conntrack.flows().map(({ original }) => `${original.source}>${original.destination}`);
@@ -37,17 +37,17 @@ kernelTests(import.meta.filename, () => {
     return flows.filter((flow) => flow.includes(ADDRESS) || flow.includes(ADDRESS6)).sort();
   };
 
-  /** The host's route of one address; "" for none, where `ip route get` would fail. */
+  /** Returns the host route for an address, or "" if there is none. `ip route get` would fail in that case. */
   const routeTo = (address: string): string =>
     lab.run(`ip ${address.includes(":") ? "-6" : "-4"} route show ${address}`);
 
-  /** Packets of a family ahead of our rules at the forward hook and behind them. */
+  /** Returns an IP family's packet counts before and after Bulrush's forward rules. */
   const counts = (family: "ip" | "ip6"): { ahead: bigint; behind: bigint } => {
     const chains = dataplane.kernel.nft.readTable(family, "probe")?.chains;
     const packets = (chain: string): bigint => chains?.get(chain)?.rules[0]?.counter?.packets ?? 0n;
     return { ahead: packets("ahead"), behind: packets("behind") };
   };
-  const count = (): void => {
+  const resetCounters = (): void => {
     for (const family of ["ip", "ip6"])
       lab.nft(`add table ${family} probe; delete table ${family} probe;
         table ${family} probe {
@@ -56,19 +56,19 @@ kernelTests(import.meta.filename, () => {
         }`);
   };
 
-  /** Sends until a datagram has come: the first ones may be lost while neighbours are looked for. */
-  const arrives = async (
+  /** Sends datagrams until one arrives. The first may be lost during neighbor resolution. */
+  const sendUntilReceived = async (
     from: DatagramSocket | undefined,
     address: string,
     port: number,
     to: DatagramSocket | undefined,
   ): Promise<void> => {
     for (let tries = 0; tries < 10; tries++) {
-      const word = to?.receive();
+      const received = to?.receive();
       from?.send(address, port, "x");
-      if ((await word) !== "") return;
+      if ((await received) !== "") return;
     }
-    assert.fail(`nothing comes to ${address}`);
+    assert.fail(`no datagram arrived at ${address}`);
   };
 
   before(async () => {
@@ -84,22 +84,22 @@ kernelTests(import.meta.filename, () => {
     lab.close();
   });
 
-  it("R14, R15: the next pod of an address inherits no flow of the one before, TCP and UDP, IPv4 and IPv6", async () => {
-    const outside = [await lab.openDatagrams("ext", EXT, 5000), await lab.openDatagrams("ext", EXT6, 5000)];
-    const inside = [await lab.openDatagrams("a", ADDRESS, 4000), await lab.openDatagrams("a", ADDRESS6, 4000)];
+  it("a pod that reuses an address inherits no TCP or UDP flows, in IPv4 or IPv6", async () => {
+    const outside = [await lab.openUdpSocket("ext", EXT, 5000), await lab.openUdpSocket("ext", EXT6, 5000)];
+    const inside = [await lab.openUdpSocket("a", ADDRESS, 4000), await lab.openUdpSocket("a", ADDRESS6, 4000)];
     const addresses = [
       [ADDRESS, EXT],
       [ADDRESS6, EXT6],
     ] as const;
     const tcp = await lab.openConnection("ext", ADDRESS, 80);
     assert.equal(await tcp("one"), "one");
-    for (const [i, [own, other]] of addresses.entries()) {
-      await arrives(inside[i], other, 5000, outside[i]);
-      await arrives(outside[i], own, 4000, inside[i]);
+    for (const [i, [podAddress, externalAddress]] of addresses.entries()) {
+      await sendUntilReceived(inside[i], externalAddress, 5000, outside[i]);
+      await sendUntilReceived(outside[i], podAddress, 4000, inside[i]);
     }
     assert.deepEqual(tracked(), [`${ADDRESS}>${EXT}`, `${EXT}>${ADDRESS}`, `${ADDRESS6}>${EXT6}`].sort());
 
-    // The next pod comes with the route that a CNI plugin sets ahead of the endpoint, and is closed both ways.
+    // The new pod's route exists before its endpoint, as with a CNI plugin. Its policy denies both directions.
     lab.removePod("a");
     lab.addPod("b", ADDRESS, ADDRESS6);
     await dataplane.send(workloadRemove("a"), pod("b", { tiers: [tier("default", [P], [P])] }));
@@ -108,17 +108,17 @@ kernelTests(import.meta.filename, () => {
     );
     assert.deepEqual(tracked(), []);
 
-    // The very packets of the old flows, from both sides.
-    count();
+    // Send packets that match the old flows, in both directions.
+    resetCounters();
     assert.equal(await tcp("three"), "");
-    const successors = [await lab.openDatagrams("b", ADDRESS, 4000), await lab.openDatagrams("b", ADDRESS6, 4000)];
-    for (const [i, [own, other]] of addresses.entries()) {
-      const family = own.includes(":") ? "ip6" : "ip";
-      const least = counts(family).ahead + 4n;
-      await waitFor(`packets of both sides have come by, ${family}`, () => {
-        successors[i]?.send(other, 5000, "x");
-        outside[i]?.send(own, 4000, "x");
-        return counts(family).ahead >= least;
+    const successors = [await lab.openUdpSocket("b", ADDRESS, 4000), await lab.openUdpSocket("b", ADDRESS6, 4000)];
+    for (const [i, [podAddress, externalAddress]] of addresses.entries()) {
+      const family = podAddress.includes(":") ? "ip6" : "ip";
+      const minPackets = counts(family).ahead + 4n;
+      await waitFor(`${family} packets have arrived in both directions`, () => {
+        successors[i]?.send(externalAddress, 5000, "x");
+        outside[i]?.send(podAddress, 4000, "x");
+        return counts(family).ahead >= minPackets;
       });
       assert.equal(counts(family).behind, 0n, family);
     }

@@ -17,7 +17,7 @@ const route = (fields: Partial<RouteTarget> = {}): RouteTarget => ({
   ...fields,
 });
 
-/** When the flows of an address have to go: it had a workload on this host, and has it no more. */
+/** An address is freed, and its conntrack entries must be deleted, when its local workload no longer owns it. */
 describe("RouteTable.release()", () => {
   let kernel: FakeRoutes;
   let interfaces: Interfaces;
@@ -34,8 +34,8 @@ describe("RouteTable.release()", () => {
     interfaces.put(name, undefined);
     table.touchInterface(name);
   };
-  /** The addresses that are free now; routes are written after it. */
-  const round = (): readonly string[] => {
+  /** Runs release() and apply(), and returns the freed addresses. */
+  const reconcile = (): readonly string[] => {
     const freed = table.release(context());
     table.apply(context(), () => false);
     return freed;
@@ -53,10 +53,10 @@ describe("RouteTable.release()", () => {
     link(6, "cali2");
     link(7, "vxlan.calico");
     table.setRoutes("local-workload", "cali1", [route()]);
-    round();
+    reconcile();
   });
 
-  it("R15: frees an address that moves to another interface, and has deleted its route before it says so", () => {
+  it("deletes the old route and frees an address that moves to another interface", () => {
     table.setRoutes("local-workload", "cali1", []);
     table.setRoutes("local-workload", "cali2", [route()]);
     assert.deepEqual(table.release(context()), [ADDRESS]);
@@ -65,116 +65,116 @@ describe("RouteTable.release()", () => {
     assert.deepEqual(kernel.listing(), [`${ADDRESS}/32 dev cali2 proto 3 metric 1024`]);
   });
 
-  it("tells of a freed address with the next round, when the write that freed it has lost its answer", () => {
+  it("returns a freed address on the next call when the route deletion's response was lost", () => {
     table.setRoutes("local-workload", "cali1", []);
-    kernel.loseAnswers = true;
+    kernel.dropAcks = true;
     assert.throws(() => table.release(context()));
-    kernel.loseAnswers = false;
-    assert.deepEqual(round(), [ADDRESS]);
-    assert.deepEqual(round(), []);
+    kernel.dropAcks = false;
+    assert.deepEqual(reconcile(), [ADDRESS]);
+    assert.deepEqual(reconcile(), []);
   });
 
-  it("R15: frees an address whose route is no more wanted", () => {
+  it("frees an address whose route is no longer desired", () => {
     table.setRoutes("local-workload", "cali1", []);
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
     assert.deepEqual(kernel.listing(), []);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
   });
 
   it("frees an address that moves to another host", () => {
     table.setRoutes("local-workload", "cali1", []);
     table.setRoutes("vxlan-tunnel", "vxlan.calico", [route({ via: "10.66.0.0", protocol: 80 })]);
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
     assert.deepEqual(kernel.listing(), [`${ADDRESS}/32 dev vxlan.calico proto 80 metric 1024 via 10.66.0.0`]);
   });
 
-  it("frees an address that another host had and a local workload gets", () => {
+  it("frees an address that moves from another host to a local workload", () => {
     table.setRoutes("local-workload", "cali1", []);
     table.setRoutes("vxlan-tunnel", "vxlan.calico", [route({ via: "10.66.0.0", protocol: 80 })]);
-    round();
+    reconcile();
     table.setRoutes("local-workload", "cali2", [route()]);
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
   });
 
-  it("R15: frees nothing when an address moves from one other host to the next", () => {
+  it("frees nothing when an address moves between remote hosts", () => {
     const remote = route({ destination: "10.65.0.9/32", via: "10.66.0.0", protocol: 80 });
     table.setRoutes("vxlan-tunnel", "vxlan.calico", [remote]);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     table.setRoutes("vxlan-tunnel", "vxlan.calico", [{ ...remote, via: "10.67.0.0" }]);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     table.setRoutes("vxlan-tunnel", "vxlan.calico", []);
     table.setRoutes("no-encap", "eth0", [{ ...remote, via: "192.168.0.2" }]);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
   });
 
-  it("R15: frees nothing when the metric alone changes", () => {
+  it("frees nothing when only the metric changes", () => {
     table.setRoutes("local-workload", "cali1", [route({ metric: 512 })]);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     assert.deepEqual(kernel.listing(), [`${ADDRESS}/32 dev cali1 proto 3 metric 512`]);
   });
 
-  it("R15: frees nothing with a stale route, of an interface that does not have the address", () => {
+  it("frees nothing when deleting a stale route on an interface that does not own the address", () => {
     kernel.putRoute({ destination: `${ADDRESS}/32`, device: 6, protocol: 3, metric: 7 });
     table.queueResync();
     nowMs += 60_000;
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     assert.deepEqual(kernel.listing(), [`${ADDRESS}/32 dev cali1 proto 3 metric 1024`]);
   });
 
-  it("frees nothing with networks of more than one address", () => {
+  it("frees nothing when a subnet route is removed", () => {
     table.setRoutes("local-workload", "cali1", [route(), route({ destination: "10.65.9.0/24" })]);
-    round();
+    reconcile();
     table.setRoutes("local-workload", "cali1", [route()]);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
   });
 
-  it("frees nothing while the interface is down or gone, but when it comes back as another", () => {
+  it("frees an address when its interface is recreated, but not while it is down or missing", () => {
     link(5, "cali1", false);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     link(5, "cali1");
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     unlink(5, "cali1");
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     link(9, "cali1");
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
     assert.deepEqual(kernel.listing(), [`${ADDRESS}/32 dev cali1 proto 3 metric 1024`]);
   });
 
-  it("frees an address whose interface went before its endpoint", () => {
+  it("frees an address whose interface was deleted before its endpoint", () => {
     unlink(5, "cali1");
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     table.setRoutes("local-workload", "cali1", []);
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
   });
 
-  it("knows from the routes at the start who had an address", () => {
+  it("infers an address's previous owner from the routes at startup", () => {
     table = new RouteTable(4, interfaces, OWNERSHIP);
     table.setRoutes("local-workload", "cali2", [route()]);
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
     assert.deepEqual(kernel.listing(), [`${ADDRESS}/32 dev cali2 proto 3 metric 1024`]);
   });
 
-  it("knows from the routes at the start who had an address, and gives the interface its grace", () => {
+  it("frees an address found at startup only after the interface's grace period", () => {
     table = new RouteTable(4, interfaces, OWNERSHIP);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     nowMs += 9999;
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     nowMs += 1;
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
     assert.deepEqual(kernel.listing(), []);
   });
 
-  it("R14: does not route an address that is held, routes others, and makes up for it later", () => {
+  it("defers only the route of an address that awaits conntrack cleanup", () => {
     table.setRoutes("local-workload", "cali1", []);
     table.setRoutes("local-workload", "cali2", [route(), route({ destination: "10.65.0.3/32" })]);
     table.release(context());
     table.apply(context(), (address) => address === ADDRESS);
     assert.deepEqual(kernel.listing(), ["10.65.0.3/32 dev cali2 proto 3 metric 1024"]);
-    assert.deepEqual(round(), []);
+    assert.deepEqual(reconcile(), []);
     assert.equal(kernel.listing().length, 2);
   });
 
-  it("does not route an address to an interface that came between release and apply", () => {
+  it("does not route an address to an interface that appeared between release and apply", () => {
     table.setRoutes("local-workload", "cali2", [route()]);
     unlink(5, "cali1");
     unlink(6, "cali2");
@@ -182,7 +182,7 @@ describe("RouteTable.release()", () => {
     link(8, "cali2");
     table.apply(context(), () => false);
     assert.deepEqual(kernel.listing(), []);
-    assert.deepEqual(round(), [ADDRESS]);
+    assert.deepEqual(reconcile(), [ADDRESS]);
     assert.equal(kernel.listing().length, 1);
   });
 });

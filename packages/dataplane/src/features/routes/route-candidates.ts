@@ -1,104 +1,105 @@
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { NO_INTERFACE, ROUTE_CLASSES, type RouteClass, type RouteTarget } from "./route-class.ts";
 
-/** The kernel tells routes of one family and table apart by network, metric and type of service; ours have none. */
+/** Identifies a route within a table as the kernel does: by destination, metric and TOS. Desired routes have no TOS. */
 export type RouteKey = string;
 
 export function routeKey(destination: string, metric: number, tos = 0): RouteKey {
   return tos === 0 ? `${destination} ${metric}` : `${destination} ${metric} tos ${tos}`;
 }
 
-/** `routeKey(destination, metric)`, where `known` is a key of the network: most networks have one metric only. */
+/** Returns `routeKey(destination, metric)`. Reuses `known`, a key of the same destination, if its metric matches. */
 export function siblingKey(known: RouteKey, destination: string, metric: number): RouteKey {
-  const at = destination.length + 1;
-  return Number(known.slice(at)) === metric ? known : routeKey(destination, metric);
+  const offset = destination.length + 1;
+  return Number(known.slice(offset)) === metric ? known : routeKey(destination, metric);
 }
 
-/** The network of a key. */
+/** Returns the destination CIDR of a route key. */
 export function destinationOf(key: RouteKey): string {
   return key.slice(0, key.indexOf(" "));
 }
 
-/** One class's wish for one route. */
+/** A route that one route class requests on one interface. */
 export interface Candidate {
   readonly routeClass: RouteClass;
   readonly interfaceName: string;
   readonly target: RouteTarget;
 }
 
-/** A candidate with the index of its interface; 0 for none. */
+/** The selected route candidate and its interface index, which is 0 for a route without an interface. */
 export interface Winner {
   readonly candidate: Candidate;
   readonly device: number;
 }
 
 /**
- * All routes that anybody wants, by class and interface.
+ * Stores all requested routes, by route class and interface, and resolves conflicts between them.
  *
- * Invariant: `#byKey` and `#bySource` hold the same candidates, and nothing empty; `#metrics` has the metric of each.
+ * Invariants: `#byKey` and `#bySource` hold the same candidates and no empty entries. `#metrics` includes the metric of
+ * every candidate.
  */
 export class RouteCandidates {
   readonly #bySource = new Map<string, Map<RouteKey, Candidate>>();
-  /** Hardly ever more than one for a key. */
+  /** The competing candidates for each route key. There is rarely more than one. */
   readonly #byKey = new Map<RouteKey, Candidate[]>();
   readonly #metrics = new Set<number>();
 
-  /** Replaces what a class wants on an interface. Gives the keys whose answer may have changed. */
+  /** Replaces a route class's candidates on an interface. Returns the keys whose winner may have changed. */
   replace(routeClass: RouteClass, interfaceName: string, targets: readonly RouteTarget[]): Set<RouteKey> {
     const changed = new Set<RouteKey>();
     for (const key of this.#bySource.get(sourceOf(routeClass, interfaceName))?.keys() ?? []) {
       changed.add(key);
-      // The live map may lose the key at hand.
+      // Deleting the current key while iterating over a Map is safe.
       this.drop(routeClass, interfaceName, key);
     }
     for (const target of targets) changed.add(this.put(routeClass, interfaceName, target));
     return changed;
   }
 
-  /** One wish more, or another in its place. Gives its key. */
+  /** Adds or replaces a route candidate and returns its key. */
   put(routeClass: RouteClass, interfaceName: string, target: RouteTarget): RouteKey {
     const source = sourceOf(routeClass, interfaceName);
     const key = routeKey(target.destination, target.metric);
     this.#metrics.add(target.metric);
     const candidate: Candidate = { routeClass, interfaceName, target };
-    let wanted = this.#bySource.get(source);
-    if (wanted === undefined) this.#bySource.set(source, (wanted = new Map()));
-    wanted.set(key, candidate);
+    let candidates = this.#bySource.get(source);
+    if (candidates === undefined) this.#bySource.set(source, (candidates = new Map()));
+    candidates.set(key, candidate);
     const others = this.#byKey.get(key);
     if (others === undefined) this.#byKey.set(key, [candidate]);
     else {
-      const at = others.findIndex((other) => isOf(other, routeClass, interfaceName));
-      if (at < 0) others.push(candidate);
-      else others[at] = candidate;
+      const index = others.findIndex((other) => hasSource(other, routeClass, interfaceName));
+      if (index < 0) others.push(candidate);
+      else others[index] = candidate;
     }
     return key;
   }
 
-  /** One wish less. */
+  /** Removes a route candidate if it exists. */
   drop(routeClass: RouteClass, interfaceName: string, key: RouteKey): void {
     const source = sourceOf(routeClass, interfaceName);
-    const wanted = this.#bySource.get(source);
-    if (wanted?.delete(key) !== true) return;
-    if (wanted.size === 0) this.#bySource.delete(source);
-    const left = this.#byKey.get(key)?.filter((other) => !isOf(other, routeClass, interfaceName)) ?? [];
-    if (left.length === 0) this.#byKey.delete(key);
-    else this.#byKey.set(key, left);
+    const candidates = this.#bySource.get(source);
+    if (candidates?.delete(key) !== true) return;
+    if (candidates.size === 0) this.#bySource.delete(source);
+    const remaining = this.#byKey.get(key)?.filter((other) => !hasSource(other, routeClass, interfaceName)) ?? [];
+    if (remaining.length === 0) this.#byKey.delete(key);
+    else this.#byKey.set(key, remaining);
   }
 
-  /** Every key that somebody wants. */
+  /** Returns every route key that has a candidate. */
   keys(): Iterable<RouteKey> {
     return this.#byKey.keys();
   }
 
-  /** Keys that somebody wants on this interface. */
+  /** Yields the route keys that have a candidate on the interface. */
   *keysOf(interfaceName: string): Generator<RouteKey> {
     for (const routeClass of ROUTE_CLASSES)
       yield* this.#bySource.get(sourceOf(routeClass, interfaceName))?.keys() ?? [];
   }
 
   /**
-   * The device of the local workload that has this network. `waiting`: one claims it, but its interface is not up.
-   * `undefined`: none claims it.
+   * Returns the interface index of the local workload that owns the destination, "waiting" if that workload's interface
+   * is not up, or `undefined` if no local workload claims the destination.
    */
   localDevice(destination: string, known: RouteKey, interfaces: Interfaces): number | "waiting" | undefined {
     let waiting = false;
@@ -113,7 +114,7 @@ export class RouteCandidates {
     return waiting ? "waiting" : undefined;
   }
 
-  /** Who gets the route: the best class on an interface that is up, and of one class the newest interface. */
+  /** Returns the candidate with the highest-priority class on an up interface. Ties go to the newest interface. */
   winner(key: RouteKey, interfaces: Interfaces): Winner | undefined {
     let best: Winner | undefined;
     for (const candidate of this.#byKey.get(key) ?? []) {
@@ -126,7 +127,7 @@ export class RouteCandidates {
   }
 }
 
-function isOf(candidate: Candidate, routeClass: RouteClass, interfaceName: string): boolean {
+function hasSource(candidate: Candidate, routeClass: RouteClass, interfaceName: string): boolean {
   return candidate.interfaceName === interfaceName && candidate.routeClass === routeClass;
 }
 
@@ -134,11 +135,11 @@ function sourceOf(routeClass: RouteClass, interfaceName: string): string {
   return `${routeClass} ${interfaceName}`;
 }
 
-/** The index of an interface that is up; 0 for no interface. */
+/** Returns the interface's index if it is up, 0 for NO_INTERFACE, and otherwise `undefined`. */
 function deviceOf(interfaceName: string, interfaces: Interfaces): number | undefined {
   if (interfaceName === NO_INTERFACE) return 0;
-  const known = interfaces.get(interfaceName);
-  return known?.up === true ? known.index : undefined;
+  const link = interfaces.get(interfaceName);
+  return link?.up === true ? link.index : undefined;
 }
 
 function beats(a: Winner, b: Winner): boolean {

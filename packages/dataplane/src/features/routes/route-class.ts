@@ -1,7 +1,4 @@
-/**
- * Why we want a route. Where several classes want the same network, the first of this list has it; the next one follows
- * when it gives way.
- */
+/** The sources of routes, highest priority first. If several classes request the same route, the first one wins. */
 export const ROUTE_CLASSES = [
   "local-workload",
   "wireguard",
@@ -17,9 +14,9 @@ export const ROUTE_CLASSES = [
 
 export type RouteClass = (typeof ROUTE_CLASSES)[number];
 
-/** A route as wanted, without its interface. */
+/** A desired route, without its output interface. */
 export interface RouteTarget {
-  /** Canonical CIDR. */
+  /** The destination, as a canonical CIDR. */
   readonly destination: string;
   readonly protocol: number;
   readonly metric: number;
@@ -28,9 +25,9 @@ export interface RouteTarget {
   readonly source?: string;
   readonly via?: string;
   readonly onlink?: boolean;
-  /** Of the tunnel that it goes by, in bytes. */
+  /** The route MTU in bytes. Set for routes through a tunnel. */
   readonly mtu?: number;
 }
 
-/** Stands for the interface of routes that have none. */
+/** Placeholder interface name for routes without an output interface, such as blackholes. */
 export const NO_INTERFACE = "";

@@ -2,33 +2,33 @@ import type { Route } from "@bulrush/netlink";
 import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 
-/** Marks routes, routing rules and addresses as ours (rtm_protocol, FRA_PROTOCOL, IFA_PROTO). */
+/** Protocol number that marks Bulrush's routes, routing rules and addresses (rtm_protocol, FRA_PROTOCOL, IFA_PROTO). */
 export const OWN_PROTOCOL = 80;
 
-/** RTPROT_KERNEL: routes that come with an address. */
+/** RTPROT_KERNEL: routes that the kernel creates when an address is added. */
 const KERNEL_PROTOCOL = 2;
 
-/** RTPROT_BIRD: the BGP daemon's. What it has left by IP in IP is ours when those routes become ours. */
+/** RTPROT_BIRD: the BGP daemon's routes. Bulrush removes BIRD's IPIP routes when it takes over IPIP routing. */
 const BIRD_PROTOCOL = 12;
 
-/** On our own tunnel devices, all routes are ours. */
+/** The VXLAN devices. Bulrush owns all routes on them, except those that the kernel creates. */
 const TUNNEL_DEVICES: ReadonlySet<string> = new Set(Object.values(VXLAN_DEVICE));
 
 /**
- * RTPROT_ numbers that others on a host have for their own routes: redirect, kernel, boot, static, router advertisement,
- * BIRD, DHCP. Where one of them is set for ours, it does not tell whose a route is.
+ * RTPROT_* numbers that other programs use: redirect, kernel, boot, static, router advertisement, BIRD and DHCP. If
+ * DeviceRouteProtocol is one of these, the protocol does not identify a route's owner.
  */
 const SHARED_PROTOCOLS: ReadonlySet<number> = new Set([1, KERNEL_PROTOCOL, 3, 4, 9, BIRD_PROTOCOL, 16]);
 
-/** By what a listed route is known to be ours to judge. */
+/** The settings that determine which kernel routes Bulrush owns. */
 export interface RouteOwnership {
   readonly InterfacePrefix: readonly string[];
-  /** On workload interfaces every route is ours; else only those with our protocols. */
+  /** If true, Bulrush owns every route on a workload interface; otherwise only routes with its protocols. */
   readonly RemoveExternalRoutes: boolean;
   readonly DeviceRouteProtocol: number;
-  /** Which routes to other hosts are ours. Default: none by IP in IP. */
+  /** Whether Bulrush programs the IPIP routes to other nodes. If omitted, it does not. */
   readonly clusterRoutes?: { readonly ipip: boolean };
-  /** The workload on this interface tells the host's BGP daemon of its own networks: that one's routes stay. */
+  /** Returns true if the interface's workload peers with the host's BGP daemon. BIRD's routes on it are then kept. */
   readonly isBgpPeer?: (interfaceName: string) => boolean;
 }
 
@@ -37,9 +37,7 @@ export function hasOwnProtocol({ protocol }: Route, { DeviceRouteProtocol }: Rou
   return protocol === OWN_PROTOCOL || (protocol === DeviceRouteProtocol && !SHARED_PROTOCOLS.has(DeviceRouteProtocol));
 }
 
-/**
- * True when a route that nobody wants is ours to remove. Link-local and multicast networks belong to the kernel.
- */
+/** Returns true if Bulrush owns the route and may remove it. Link-local and multicast routes belong to the kernel. */
 export function isOwnRoute(route: Route, interfaces: Interfaces, ownership: RouteOwnership): boolean {
   const { DeviceRouteProtocol } = ownership;
   if (hasOwnProtocol(route, ownership)) return true;

@@ -19,22 +19,22 @@ import {
 import type { RouteClass, RouteTarget } from "./route-class.ts";
 import { isOwnRoute, type RouteOwnership } from "./route-ownership.ts";
 
-/** RT_TABLE_MAIN. */
+/** ID of the main routing table (RT_TABLE_MAIN). */
 const MAIN_TABLE = 254;
 
-/** The kernel's metric for IPv6 routes that name none (IP6_RT_PRIO_USER). */
+/** The kernel's default metric for IPv6 routes (IP6_RT_PRIO_USER). */
 const IPV6_DEFAULT_METRIC = 1024;
 
-/** Errors of a write that only mean that the interface is down or gone by now. */
-const INTERFACE_WENT = ["ENETDOWN", "ENODEV", "ENXIO", "ENETUNREACH"] as const;
+/** Route write errors that only mean that the interface has gone down or been deleted. */
+const INTERFACE_DOWN_ERRNOS = ["ENETDOWN", "ENODEV", "ENXIO", "ENETUNREACH"] as const;
 
 /**
- * The routes of one family in the main table: what is wanted, and what the kernel has of ours. Other people's routes are
- * left alone (route-ownership.ts says which are ours). One round is `release`, then, once the flows of the freed
- * addresses are deleted, `apply`.
+ * Reconciles one IP family's routes in the main routing table. Routes of other programs are not touched (see
+ * route-ownership.ts). On each apply, call `release`, delete the conntrack entries of the freed addresses, then call
+ * `apply`.
  *
- * Invariant: `#kernel` is our routes as last listed, with all writes since; every key whose wish or whose kernel state
- * may be out of step is in `#dirty`.
+ * Invariants: `#kernel` holds the owned routes from the last listing, updated by all later writes. `#dirty` holds every
+ * key whose desired and actual route may differ.
  */
 export class RouteTable {
   readonly #family: Family;
@@ -44,21 +44,21 @@ export class RouteTable {
   readonly #candidates = new RouteCandidates();
   readonly #kernel = new Map<RouteKey, Route>();
   readonly #dirty = new Set<RouteKey>();
-  /** Of every key in sight: few. */
+  /** The distinct metrics of all desired and listed routes. There are only a few. */
   readonly #metrics = new Set<number>();
   readonly #rescan = new Set<string>();
   readonly #grace: InterfaceGrace;
-  /** Keys that are dirty because the kernel refused the last write of them. */
-  readonly #refused = new Set<RouteKey>();
-  /** Freed addresses that nobody has been told of yet: the write that freed them has lost its answer. */
+  /** Route keys that are dirty because the kernel rejected their last write. */
+  readonly #rejected = new Set<RouteKey>();
+  /** Freed addresses that `release` has not returned yet, because the route deletion's response was lost. */
   readonly #freed: string[] = [];
-  /** Interfaces that were told of because IPv6 is off there. */
+  /** Interfaces for which the "IPv6 is disabled" warning has been logged. */
   readonly #withoutIpv6 = new Set<string>();
   #resyncNeeded = true;
   #listedOnce = false;
-  /** Routes found gone by a notice, since the last round, by the interface that they led to. */
-  #noticed: { readonly item: DriftItem; readonly interfaceName: string | undefined }[] = [];
-  /** Keys that are dirty only because a notice says that somebody else has changed them. */
+  /** Route deletions that the kernel has reported since the last apply, each with the route's interface. */
+  #reportedDeletions: { readonly item: DriftItem; readonly interfaceName: string | undefined }[] = [];
+  /** Route keys that are dirty only because a kernel event suggests that another process changed the route. */
   readonly #suspects = new Set<RouteKey>();
 
   constructor(family: Family, interfaces: Interfaces, ownership: RouteOwnership) {
@@ -68,59 +68,59 @@ export class RouteTable {
     this.#grace = new InterfaceGrace(interfaces, ownership.InterfacePrefix);
   }
 
-  /** The number of our routes in the kernel. */
+  /** The number of Bulrush-owned routes in the kernel. */
   get size(): number {
     return this.#kernel.size;
   }
 
-  /** Replaces what a class wants on an interface; written at the next {@link apply}. */
+  /** Replaces a route class's desired routes on an interface. They are written by the next {@link apply}. */
   setRoutes(routeClass: RouteClass, interfaceName: string, targets: readonly RouteTarget[]): void {
     for (const key of this.#candidates.replace(routeClass, interfaceName, targets)) this.#dirty.add(key);
     for (const { metric } of targets) this.#metrics.add(metric);
   }
 
-  /** One route more that a class wants on an interface, or another in its place. */
+  /** Adds or replaces one desired route of a route class on an interface. */
   putRoute(routeClass: RouteClass, interfaceName: string, target: RouteTarget): void {
     this.#dirty.add(this.#candidates.put(routeClass, interfaceName, target));
     this.#metrics.add(target.metric);
   }
 
-  /** One route less, by its network and metric. */
+  /** Removes one desired route, identified by its destination and metric. */
   dropRoute(routeClass: RouteClass, interfaceName: string, { destination, metric }: RouteTarget): void {
     const key = routeKey(destination, metric);
     this.#candidates.drop(routeClass, interfaceName, key);
     this.#dirty.add(key);
   }
 
-  /** Something happened to the interface: its routes are listed and judged again. */
+  /** Schedules a resync of an interface's routes after an interface event. */
   touchInterface(name: string): void {
     this.#rescan.add(name);
     if (this.#interfaces.get(name) === undefined) this.#withoutIpv6.delete(name);
-    // It goes, or has gone down, or lost its addresses: the kernel tells of routes first.
-    this.#noticed = this.#noticed.filter(({ interfaceName }) => interfaceName !== name);
+    // The kernel reports route deletions before the interface event that caused them, so they are not drift.
+    this.#reportedDeletions = this.#reportedDeletions.filter(({ interfaceName }) => interfaceName !== name);
     for (const key of this.#candidates.keysOf(name)) this.#dirty.add(key);
   }
 
   /**
-   * The kernel tells that a route came, changed or went. True when it is one of ours and not as we left it; the next
-   * round repairs it. What we wrote ourselves comes back this way too, and is as we left it. (A route that we deleted and
-   * wrote again at once may be taken for lost: it is written once more then.)
+   * Handles a kernel route event. Returns true if an owned route was changed or deleted; the next apply repairs it.
+   * Events for Bulrush's own writes match the cache and are ignored. A route that Bulrush deleted and immediately
+   * re-added may look lost, which only causes a redundant write.
    */
-  notice(route: Route, gone: boolean): boolean {
+  onRouteEvent(route: Route, isRemoved: boolean): boolean {
     if ((route.table ?? MAIN_TABLE) !== MAIN_TABLE) return false;
     const key = this.#keyOf(route);
-    const known = this.#kernel.get(key);
-    if (known === undefined || sameRoute(known, route) !== gone) return false;
-    if (gone) {
+    const cached = this.#kernel.get(key);
+    if (cached === undefined || sameRoute(cached, route) !== isRemoved) return false;
+    if (isRemoved) {
       this.#kernel.delete(key);
-      // Routes of an interface that is not up go without anybody's doing.
+      // The kernel itself removes the routes of a down interface, which is not drift.
       if (route.device === undefined || this.#interfaces.byIndex(route.device)?.up === true)
-        this.#noticed.push({
+        this.#reportedDeletions.push({
           item: this.#drift("missing", route),
           interfaceName: this.#interfaces.byIndex(route.device ?? 0)?.name,
         });
     } else {
-      // It may be an older write of ours: the listing decides.
+      // The event may be for an earlier Bulrush write, so confirm the change with a route listing.
       if (!this.#dirty.has(key)) this.#suspects.add(key);
       this.#resyncNeeded = true;
     }
@@ -128,40 +128,40 @@ export class RouteTable {
     return true;
   }
 
-  /** True when each route that is wanted on the interface is in the kernel, or was refused when it was written last. */
-  isTried(interfaceName: string): boolean {
+  /** Returns true if every desired route on the interface has been programmed or rejected by the kernel. */
+  hasAttemptedRoutes(interfaceName: string): boolean {
     for (const key of this.#candidates.keysOf(interfaceName))
-      if (this.#dirty.has(key) && !this.#refused.has(key)) return false;
+      if (this.#dirty.has(key) && !this.#rejected.has(key)) return false;
     return true;
   }
 
-  /** List everything at the next {@link apply}. */
+  /** Schedules a full route listing for the next {@link release}. */
   queueResync(): void {
     this.#resyncNeeded = true;
   }
 
   /**
-   * Lists what has to be listed, and deletes the routes of addresses that their workloads have no more. Throws when a
-   * listing fails, or when it is not known which writes were done; the next call then lists everything.
+   * Refreshes the cached kernel routes and deletes the routes of addresses that their workloads no longer own. Throws
+   * if a listing fails or the outcome of the writes is unknown; the next call then lists the routes again.
    *
    * @returns The released addresses, whose conntrack entries must be deleted before they are routed again.
    */
   release(context: ApplyContext): readonly string[] {
     const { kernel, nowMs } = context;
-    this.#grace.note(nowMs, (name) => this.#candidates.keysOf(name).next().done !== true);
-    context.repaired([...this.#refresh(kernel.routes), ...this.#noticed.map(({ item }) => item)]);
-    this.#noticed = [];
+    this.#grace.update(nowMs, (name) => this.#candidates.keysOf(name).next().done !== true);
+    context.repaired([...this.#refresh(kernel.routes), ...this.#reportedDeletions.map(({ item }) => item)]);
+    this.#reportedDeletions = [];
     const deletes = new Writes();
     for (const key of this.#dirty) {
       const destination = destinationOf(key);
       const address = singleAddress(destination);
       if (address === undefined) continue;
-      const others = this.#takeFromOwner(destination, key, nowMs);
-      if (others === undefined) continue;
+      const staleKeys = this.#updateOwner(destination, key, nowMs);
+      if (staleKeys === undefined) continue;
       this.#freed.push(address);
-      for (const other of others) {
-        const route = this.#kernel.get(other);
-        if (route !== undefined) deletes.add(other, { kind: "delete-route", route: selectorOf(route) });
+      for (const staleKey of staleKeys) {
+        const route = this.#kernel.get(staleKey);
+        if (route !== undefined) deletes.add(staleKey, { kind: "delete-route", route: selectorOf(route) });
       }
     }
     this.#write(context, deletes);
@@ -169,57 +169,58 @@ export class RouteTable {
   }
 
   /**
-   * Settles who has the address. Gives the keys whose kernel routes lead to whoever had it before, or `undefined` when
-   * nobody had.
+   * Updates the recorded owner of an address. Returns the keys of the kernel routes to the previous owner, or
+   * `undefined` if the address was not released.
    */
-  #takeFromOwner(destination: string, known: RouteKey, nowMs: number): RouteKey[] | undefined {
-    const change = this.#owners.change(destination, known, this.#candidates, this.#interfaces);
+  #updateOwner(destination: string, known: RouteKey, nowMs: number): RouteKey[] | undefined {
+    const change = this.#owners.detectChange(destination, known, this.#candidates, this.#interfaces);
     if (change.kind === "same") return undefined;
     const { device } = change;
-    const others: RouteKey[] = [];
+    const staleKeys: RouteKey[] = [];
     for (const metric of this.#metrics) {
       const key = siblingKey(known, destination, metric);
       const route = this.#kernel.get(key);
       if (route === undefined || route.device === device) continue;
-      if (change.kind === "claimed" || route.device === change.from) others.push(key);
+      if (change.kind === "claimed" || route.device === change.from) staleKeys.push(key);
     }
-    // The interface of an address that we know from its route alone may get its endpoint yet.
-    const graced = device === undefined && others.some((key) => this.#grace.has(this.#kernel.get(key), nowMs));
-    if (graced) return undefined;
-    this.#owners.settle(destination, device);
-    return change.kind === "freed" || others.length > 0 ? others : undefined;
+    // During the grace period, an endpoint may still arrive for an address that is known only from its route.
+    const inGracePeriod =
+      device === undefined && staleKeys.some((key) => this.#grace.covers(this.#kernel.get(key), nowMs));
+    if (inGracePeriod) return undefined;
+    this.#owners.setOwner(destination, device);
+    return change.kind === "freed" || staleKeys.length > 0 ? staleKeys : undefined;
   }
 
   /**
-   * Makes the kernel's routes what is wanted, but for addresses that are held. Throws when it is not known which writes
-   * were done; the next {@link release} then lists everything, and what was to be written is tried again.
+   * Programs the desired routes, except for addresses that await conntrack cleanup. Throws if the outcome of the writes
+   * is unknown; the next {@link release} then lists all routes, and the writes are retried.
    */
-  apply(context: ApplyContext, isHeld: (address: string) => boolean): void {
-    const kept = new Set<RouteKey>();
-    const graced = new Set<RouteKey>();
+  apply(context: ApplyContext, isCleanupPending: (address: string) => boolean): void {
+    const deferred = new Set<RouteKey>();
+    const inGracePeriod = new Set<RouteKey>();
     const deletes = new Writes();
     const writes = new Writes();
     for (const key of this.#dirty) {
       const winner = this.#candidates.winner(key, this.#interfaces);
-      const wanted = winner === undefined ? undefined : toRoute(winner);
-      const present = this.#kernel.get(key);
-      if (wanted === undefined && present !== undefined) {
-        if (this.#grace.has(present, context.nowMs)) graced.add(key);
-        else deletes.add(key, { kind: "delete-route", route: selectorOf(present) });
-      } else if (winner !== undefined && this.#mustWait(winner, isHeld)) kept.add(key);
-      else if (wanted !== undefined && (present === undefined || !sameRoute(wanted, present))) {
-        // An IPv6 route to another device is one more route, not a replacement.
-        if (this.#family === 6 && present !== undefined && present.device !== wanted.device)
-          deletes.add(key, { kind: "delete-route", route: selectorOf(present) });
-        writes.add(key, { kind: "replace-route", route: wanted });
+      const desired = winner === undefined ? undefined : toRoute(winner);
+      const actual = this.#kernel.get(key);
+      if (desired === undefined && actual !== undefined) {
+        if (this.#grace.covers(actual, context.nowMs)) inGracePeriod.add(key);
+        else deletes.add(key, { kind: "delete-route", route: selectorOf(actual) });
+      } else if (winner !== undefined && this.#mustWait(winner, isCleanupPending)) deferred.add(key);
+      else if (desired !== undefined && (actual === undefined || !sameRoute(desired, actual))) {
+        // In IPv6, writing a route with a different device adds a second route, so delete the old route first.
+        if (this.#family === 6 && actual !== undefined && actual.device !== desired.device)
+          deletes.add(key, { kind: "delete-route", route: selectorOf(actual) });
+        writes.add(key, { kind: "replace-route", route: desired });
       }
     }
     this.#dirty.clear();
-    this.#refused.clear();
-    for (const key of [...graced, ...kept]) this.#dirty.add(key);
+    this.#rejected.clear();
+    for (const key of [...inGracePeriod, ...deferred]) this.#dirty.add(key);
     deletes.append(writes);
     this.#write(context, deletes);
-    context.requeueAt(this.#grace.firstEndMs([...graced].map((key) => this.#kernel.get(key))));
+    context.requeueAt(this.#grace.firstEndMs([...inGracePeriod].map((key) => this.#kernel.get(key))));
   }
 
   #write(context: ApplyContext, { keys, operations }: Writes): void {
@@ -236,18 +237,23 @@ export class RouteTable {
     for (const [index, operation] of operations.entries()) {
       const key = keys[index] ?? "";
       const error = failed.get(index);
-      if (error === undefined || (operation.kind === "delete-route" && isNotFound(error))) this.#book(key, operation);
+      if (error === undefined || (operation.kind === "delete-route" && isNotFound(error)))
+        this.#recordWrite(key, operation);
       else {
         this.#dirty.add(key);
-        this.#refused.add(key);
+        this.#rejected.add(key);
         const { destination, device } = operation.route;
         const name = this.#interfaces.byIndex(device ?? 0)?.name;
-        if (hasErrno(error, ...INTERFACE_WENT)) {
-          // The monitor will tell; until then there is nothing to be done about it.
+        if (hasErrno(error, ...INTERFACE_DOWN_ERRNOS)) {
+          // Not a failure: the interface monitor will report that the interface is down or deleted.
           if (name !== undefined) this.#rescan.add(name);
-        } else if (this.#isIpv6Off(operation, error) && name !== undefined) {
+        } else if (this.#isIpv6Disabled(operation, error) && name !== undefined) {
           if (!this.#withoutIpv6.has(name))
-            context.log("warn", `No route to ${destination} by ${name}: ${error.message}`);
+            context.log("warn", "Cannot add route: IPv6 is disabled", {
+              destination,
+              interface: name,
+              error: error.message,
+            });
           this.#withoutIpv6.add(name);
         } else {
           context.fail(`update route ${destination}`, error);
@@ -257,18 +263,18 @@ export class RouteTable {
     }
   }
 
-  /** disable_ipv6 of the interface: somebody's wish. It is tried again with each round. */
-  #isIpv6Off({ kind }: RouteWrite, error: NetlinkError): boolean {
+  /** Returns true if a route write failed because the interface has disable_ipv6 set. Each apply retries the write. */
+  #isIpv6Disabled({ kind }: RouteWrite, error: NetlinkError): boolean {
     return this.#family === 6 && kind === "replace-route" && hasErrno(error, "EACCES");
   }
 
-  /** The kernel has done it. */
-  #book(key: RouteKey, { kind, route }: RouteWrite): void {
+  /** Updates the cached kernel routes after a successful write. */
+  #recordWrite(key: RouteKey, { kind, route }: RouteWrite): void {
     if (kind === "delete-route") this.#kernel.delete(key);
     else this.#kernel.set(key, route);
   }
 
-  /** Lists what has to be listed, and marks what came out other than expected. */
+  /** Lists the routes that need a resync, marks differences as dirty, and returns the drift. */
   #refresh(access: RouteAccess): DriftItem[] {
     if (this.#resyncNeeded) {
       const listed = this.#list(access.routes({ family: this.#family }));
@@ -279,7 +285,7 @@ export class RouteTable {
       this.#listedOnce = true;
       return drift;
     }
-    if (this.#rescan.size > 0) this.#forgetGone();
+    if (this.#rescan.size > 0) this.#pruneDeletedInterfaces();
     const drift: DriftItem[] = [];
     for (const name of this.#rescan) {
       const device = this.#interfaces.get(name)?.index;
@@ -295,8 +301,8 @@ export class RouteTable {
     return drift;
   }
 
-  /** Routes leave with their interface. */
-  #forgetGone(): void {
+  /** Removes cached routes whose interface has been deleted, as the kernel has. */
+  #pruneDeletedInterfaces(): void {
     for (const [key, { device }] of this.#kernel)
       if (device !== undefined && this.#interfaces.byIndex(device) === undefined) {
         this.#kernel.delete(key);
@@ -305,24 +311,25 @@ export class RouteTable {
   }
 
   #list(routes: readonly Route[]): Map<RouteKey, Route> {
-    const own = new Map<RouteKey, Route>();
+    const owned = new Map<RouteKey, Route>();
     const others: Route[] = [];
     for (const route of routes)
-      if (isOwnRoute(route, this.#interfaces, this.#ownership)) own.set(this.#keyOf(route), route);
+      if (isOwnRoute(route, this.#interfaces, this.#ownership)) owned.set(this.#keyOf(route), route);
       else others.push(route);
-    // With a configured protocol nothing but what it says tells that a route is ours. A foreign one may share its key.
+    // With a shared route protocol, only matching attributes identify an owned route. A foreign route may have the same
+    // key.
     for (const route of others) {
       const key = this.#keyOf(route);
-      if (!own.has(key) && this.#isAsOurs(key, route)) own.set(key, route);
+      if (!owned.has(key) && this.#matchesOwnRoute(key, route)) owned.set(key, route);
     }
-    for (const route of own.values()) this.#metrics.add(this.#metric(route));
-    return own;
+    for (const route of owned.values()) this.#metrics.add(this.#metric(route));
+    return owned;
   }
 
-  /** True for a route as we have written it, or would. */
-  #isAsOurs(key: RouteKey, route: Route): boolean {
-    const known = this.#kernel.get(key);
-    if (known !== undefined && sameRoute(known, route)) return true;
+  /** Returns true if a listed route equals the cached or the desired route for its key. */
+  #matchesOwnRoute(key: RouteKey, route: Route): boolean {
+    const cached = this.#kernel.get(key);
+    if (cached !== undefined && sameRoute(cached, route)) return true;
     const winner = this.#candidates.winner(key, this.#interfaces);
     return winner !== undefined && sameRoute(toRoute(winner), route);
   }
@@ -336,35 +343,35 @@ export class RouteTable {
     for (const [key, route] of this.#kernel)
       if (covers(route) && !listed.has(key)) {
         this.#kernel.delete(key);
-        if (this.#isForeign(key)) drift.push(this.#drift("missing", route));
+        if (this.#isExternalChange(key)) drift.push(this.#drift("missing", route));
         this.#dirty.add(key);
       }
     for (const [key, route] of listed) {
-      const known = this.#kernel.get(key);
+      const cached = this.#kernel.get(key);
       this.#kernel.set(key, route);
-      if (!this.#listedOnce) this.#noteOwner(route);
-      if (known !== undefined && sameRoute(known, route)) continue;
-      if (this.#listedOnce && this.#isForeign(key))
-        drift.push(this.#drift(known === undefined ? "unknown" : "changed", route));
+      if (!this.#listedOnce) this.#adoptOwner(route);
+      if (cached !== undefined && sameRoute(cached, route)) continue;
+      if (this.#listedOnce && this.#isExternalChange(key))
+        drift.push(this.#drift(cached === undefined ? "unknown" : "changed", route));
       this.#dirty.add(key);
     }
     return drift;
   }
 
-  /** True when what is other than expected there is not our own doing. */
-  #isForeign(key: RouteKey): boolean {
+  /** Returns true if a difference at this route key was caused by another process, not by a pending update. */
+  #isExternalChange(key: RouteKey): boolean {
     return !this.#dirty.has(key) || this.#suspects.has(key);
   }
 
-  #drift(what: DriftItem["what"], { destination, device, via }: Route): DriftItem {
+  #drift(state: DriftItem["state"], { destination, device, via }: Route): DriftItem {
     const name = device === undefined ? undefined : this.#interfaces.byIndex(device)?.name;
-    const words = [via === undefined ? "" : `via ${via}`, name === undefined ? "" : `dev ${name}`];
-    return { kind: "route", name: destination, what, detail: words.filter((word) => word !== "").join(" ") };
+    const parts = [via === undefined ? "" : `via ${via}`, name === undefined ? "" : `dev ${name}`];
+    return { kind: "route", name: destination, state, detail: parts.filter((part) => part !== "").join(" ") };
   }
 
   /**
-   * What the kernel has other than wanted, without any consequence. Routes in their grace are none. Throws when the
-   * listing fails.
+   * Returns the differences between desired and actual routes, ignoring unknown routes in their grace period. Writes
+   * nothing to the kernel. Throws if the listing fails.
    */
   inspect(access: RouteAccess, nowMs: number): DriftItem[] {
     const listed = this.#list(access.routes({ family: this.#family }));
@@ -372,7 +379,7 @@ export class RouteTable {
     for (const [key, route] of listed) {
       const winner = this.#candidates.winner(key, this.#interfaces);
       if (winner === undefined) {
-        if (!this.#grace.has(route, nowMs)) items.push(this.#drift("unknown", route));
+        if (!this.#grace.covers(route, nowMs)) items.push(this.#drift("unknown", route));
       } else if (!sameRoute(toRoute(winner), route)) items.push(this.#drift("changed", route));
     }
     for (const key of this.#candidates.keys()) {
@@ -382,11 +389,19 @@ export class RouteTable {
     return items;
   }
 
-  /** True while flows of an address are to be deleted, and when its workload is not the one that `release` knew. */
-  #mustWait({ candidate: { routeClass, target }, device }: Winner, isHeld: (address: string) => boolean): boolean {
+  /**
+   * Returns true if a route must be deferred: conntrack cleanup is pending, or `release` has not seen its new owner.
+   */
+  #mustWait(
+    { candidate: { routeClass, target }, device }: Winner,
+    isCleanupPending: (address: string) => boolean,
+  ): boolean {
     const address = singleAddress(target.destination);
     if (address === undefined) return false;
-    return isHeld(address) || (routeClass === "local-workload" && this.#owners.deviceOf(target.destination) !== device);
+    return (
+      isCleanupPending(address) ||
+      (routeClass === "local-workload" && this.#owners.deviceOf(target.destination) !== device)
+    );
   }
 
   #metric(route: Route): number {
@@ -394,12 +409,12 @@ export class RouteTable {
     return this.#family === 6 && metric === 0 ? IPV6_DEFAULT_METRIC : metric;
   }
 
-  /** At the start, routes tell which workloads the agent before us had let in. */
-  #noteOwner({ destination, device }: Route): void {
+  /** Infers an address's owner from a workload route that the previous run left in the kernel. */
+  #adoptOwner({ destination, device }: Route): void {
     if (device === undefined || singleAddress(destination) === undefined) return;
     const name = this.#interfaces.byIndex(device)?.name;
     if (name !== undefined && isWorkloadInterface(name, this.#ownership.InterfacePrefix))
-      this.#owners.note(destination, device);
+      this.#owners.adopt(destination, device);
   }
 }
 
@@ -408,7 +423,7 @@ interface RouteWrite {
   readonly route: Route;
 }
 
-/** Operations, each with the key that it is about. */
+/** A batch of route operations, with the route key of each operation. */
 class Writes {
   readonly keys: RouteKey[] = [];
   readonly operations: RouteWrite[] = [];

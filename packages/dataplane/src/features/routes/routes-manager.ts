@@ -11,7 +11,7 @@ import { FlowCleanup } from "./flow-cleanup.ts";
 import type { LiveMigrations } from "./live-migrations.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
-import { StaticNeighbours } from "./static-neighbors.ts";
+import { StaticNeighbors } from "./static-neighbors.ts";
 
 /**
  * Programs the main routing table. Each address of an active local workload gets a route and, if its MAC address is
@@ -23,12 +23,12 @@ export class RoutesManager implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #endpoints: WorkloadEndpoints;
   readonly #migrations: LiveMigrations;
-  readonly #neighbours: StaticNeighbours;
+  readonly #neighbors: StaticNeighbors;
   readonly #cleanup = new FlowCleanup();
   readonly #dirty = new Set<string>();
-  /** Families of which it is not known, in this round, what the kernel has. */
+  /** IP families whose routes could not be listed in the current apply. */
   readonly #unlisted = new Set<Family>();
-  /** Interfaces whose workloads were BGP peers of this host when their routes were worked out last. */
+  /** Interfaces whose workloads were BGP peers of this host when their routes were last computed. */
   readonly #bgpPeers = new Set<string>();
 
   constructor({ config, endpoints, interfaces }: Host, migrations: LiveMigrations) {
@@ -40,31 +40,31 @@ export class RoutesManager implements Reconciler {
     this.tables = new Map(
       enabledFamilies(config).map((family) => [family, new RouteTable(family, interfaces, ownership)]),
     );
-    this.#neighbours = new StaticNeighbours(interfaces);
+    this.#neighbors = new StaticNeighbors(interfaces);
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
   }
 
-  /** True when each route of the interface is in the kernel, or was refused when it was written last. */
-  isTried(interfaceName: string): boolean {
+  /** Returns true if every desired route on the interface has been programmed or rejected by the kernel. */
+  hasAttemptedRoutes(interfaceName: string): boolean {
     if (this.#config.RouteSyncDisabled) return true;
-    return [...this.tables.values()].every((table) => table.isTried(interfaceName));
+    return [...this.tables.values()].every((table) => table.hasAttemptedRoutes(interfaceName));
   }
 
   #updateDesired(): void {
     for (const name of this.#dirty) {
       const owner = this.#endpoints.managedOwnerOf(name);
-      this.#noteBgpPeer(name, owner?.endpoint.local_bgp_peer !== undefined);
+      this.#setBgpPeer(name, owner?.endpoint.local_bgp_peer !== undefined);
       const workload = owner?.endpoint.state === "active" ? owner : undefined;
       for (const [family, table] of this.tables)
         table.setRoutes("local-workload", name, workload === undefined ? [] : this.#targets(workload, family));
       const hasRoutes = workload !== undefined && this.#migrations.priorityOf(name) !== "none";
-      this.#neighbours.set(name, hasRoutes ? neighboursOf(workload) : new Map());
+      this.#neighbors.set(name, hasRoutes ? neighborsOf(workload) : new Map());
     }
     this.#dirty.clear();
   }
 
-  /** Whose routes there are on the interface is another matter from now on. */
-  #noteBgpPeer(name: string, isPeer: boolean): void {
+  /** Records whether a workload is a BGP peer. A change affects route ownership, so it triggers an interface resync. */
+  #setBgpPeer(name: string, isPeer: boolean): void {
     if (isPeer === this.#bgpPeers.has(name)) return;
     if (isPeer) this.#bgpPeers.add(name);
     else this.#bgpPeers.delete(name);
@@ -73,14 +73,14 @@ export class RoutesManager implements Reconciler {
 
   onInterfaceEvent(name: string): void {
     for (const table of this.tables.values()) table.touchInterface(name);
-    this.#neighbours.touchInterface(name);
+    this.#neighbors.touchInterface(name);
   }
 
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
     if (this.#config.RouteSyncDisabled) return false;
-    if (event.kind !== "address-gone") {
+    if (event.kind !== "address-removed") {
       const table = this.tables.get(event.route.destination.includes(":") ? 6 : 4);
-      return table?.notice(event.route, event.kind === "route-gone") ?? false;
+      return table?.onRouteEvent(event.route, event.kind === "route-removed") ?? false;
     }
     // Removing an address also removes or changes the routes that use it as their source, often without an event.
     const [address = ""] = event.address.address.split("/");
@@ -92,7 +92,7 @@ export class RoutesManager implements Reconciler {
 
   queueResync(): void {
     for (const table of this.tables.values()) table.queueResync();
-    this.#neighbours.queueResync();
+    this.#neighbors.queueResync();
   }
 
   /**
@@ -114,12 +114,12 @@ export class RoutesManager implements Reconciler {
     this.#cleanup.run(context);
   }
 
-  /** What the kernel's routes and neighbours are other than wanted, without any consequence. Throws when a listing fails. */
+  /** Returns the drift of routes and static neighbors. Writes nothing to the kernel. Throws if a listing fails. */
   inspect({ routes: access }: Kernel, nowMs: number): DriftItem[] {
     if (this.#config.RouteSyncDisabled) return [];
     return [
       ...[...this.tables.values()].flatMap((table) => table.inspect(access, nowMs)),
-      ...this.#neighbours.inspect(access),
+      ...this.#neighbors.inspect(access),
     ];
   }
 
@@ -132,9 +132,9 @@ export class RoutesManager implements Reconciler {
         context.fail(`write IPv${family} routes`, error);
       }
     try {
-      this.#neighbours.apply(context);
+      this.#neighbors.apply(context);
     } catch (error) {
-      this.#neighbours.queueResync();
+      this.#neighbors.queueResync();
       context.fail("update workload neighbors", error);
     }
     if (this.#cleanup.hasMore) context.requeueAt(context.nowMs);
@@ -162,7 +162,7 @@ export class RoutesManager implements Reconciler {
   }
 }
 
-function neighboursOf({ endpoint }: LocalWorkload): Map<string, string> {
+function neighborsOf({ endpoint }: LocalWorkload): Map<string, string> {
   const macs = new Map<string, string>();
   if (endpoint.mac === "") return macs;
   for (const net of endpoint.ipv4_nets) {

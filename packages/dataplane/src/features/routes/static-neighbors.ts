@@ -1,10 +1,10 @@
-import { hasErrno, isNotFound, type Neighbour, type RouteOperation } from "@bulrush/netlink";
+import { hasErrno, isNotFound, type Neighbor, type RouteOperation } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext } from "../../core/reconciler.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 
-/** NUD_PERMANENT (linux/neighbour.h). */
+/** State flag of a permanent neighbor entry (NUD_PERMANENT in linux/neighbour.h). */
 export const PERMANENT = 0x80;
 
 interface Entry {
@@ -14,15 +14,16 @@ interface Entry {
 }
 
 /**
- * Permanent IPv4 neighbours of workloads whose MAC address is known, so that nobody has to answer for them. Entries that
- * we did not write ourselves are never removed.
+ * Maintains permanent ARP entries for workloads whose MAC address is known, so that the host needs no ARP replies from
+ * them. Entries of other programs are never removed.
  *
- * Invariant: `#written` holds what the kernel took from us, by interface name and address, with the index it was for.
+ * Invariant: `#written` holds the entries that the kernel accepted, by interface name and address, with the interface
+ * index at the time.
  */
-export class StaticNeighbours {
+export class StaticNeighbors {
   readonly #interfaces: Interfaces;
-  readonly #wanted = new Map<string, Entry>();
-  readonly #keysOf = new Map<string, ReadonlySet<string>>();
+  readonly #desired = new Map<string, Entry>();
+  readonly #keysByInterface = new Map<string, ReadonlySet<string>>();
   readonly #written = new Map<string, { readonly entry: Entry; readonly device: number }>();
   #stale = true;
   #resyncNeeded = true;
@@ -31,23 +32,23 @@ export class StaticNeighbours {
     this.#interfaces = interfaces;
   }
 
-  /** Replaces the neighbours of an interface: address to MAC. */
+  /** Replaces an interface's desired neighbor entries. `macs` maps IP addresses to MAC addresses. */
   set(interfaceName: string, macs: ReadonlyMap<string, string>): void {
-    for (const key of this.#keysOf.get(interfaceName) ?? []) this.#wanted.delete(key);
+    for (const key of this.#keysByInterface.get(interfaceName) ?? []) this.#desired.delete(key);
     const keys = new Set<string>();
     for (const [address, mac] of macs) {
       const key = `${interfaceName} ${address}`;
       keys.add(key);
-      this.#wanted.set(key, { interfaceName, address, mac: mac.toLowerCase() });
+      this.#desired.set(key, { interfaceName, address, mac: mac.toLowerCase() });
     }
-    if (keys.size === 0) this.#keysOf.delete(interfaceName);
-    else this.#keysOf.set(interfaceName, keys);
+    if (keys.size === 0) this.#keysByInterface.delete(interfaceName);
+    else this.#keysByInterface.set(interfaceName, keys);
     this.#stale = true;
   }
 
-  /** The interface may have lost its entries. */
+  /** Schedules a rewrite of an interface's neighbor entries, which an interface event may have removed. */
   touchInterface(name: string): void {
-    for (const key of this.#keysOf.get(name) ?? []) this.#written.delete(key);
+    for (const key of this.#keysByInterface.get(name) ?? []) this.#written.delete(key);
     this.#stale = true;
   }
 
@@ -57,8 +58,8 @@ export class StaticNeighbours {
   }
 
   /**
-   * Writes what is missing or different, and removes what we wrote and nobody wants. Throws when a listing fails, or when
-   * it is not known which writes were done; what was to be done is tried again at the next call.
+   * Writes missing or incorrect neighbor entries and removes those that are no longer desired. Throws if a listing
+   * fails or the outcome of the writes is unknown; the next call retries the writes.
    */
   apply(context: ApplyContext): void {
     if (!this.#stale) return;
@@ -66,20 +67,20 @@ export class StaticNeighbours {
     const operations: RouteOperation[] = [];
     const keys: string[] = [];
     for (const [key, { entry, device }] of this.#written)
-      if (!this.#wanted.has(key) || this.#interfaces.get(entry.interfaceName)?.index !== device) {
-        // An interface that is gone has taken its entries along.
+      if (!this.#desired.has(key) || this.#interfaces.get(entry.interfaceName)?.index !== device) {
+        // The kernel has already removed the neighbor entries of a deleted interface.
         if (this.#interfaces.byIndex(device) === undefined) this.#written.delete(key);
         else {
-          operations.push({ kind: "delete-neighbour", neighbour: { device, address: entry.address } });
+          operations.push({ kind: "delete-neighbor", neighbor: { device, address: entry.address } });
           keys.push(key);
         }
       }
-    for (const [key, entry] of this.#wanted) {
-      const known = this.#interfaces.get(entry.interfaceName);
+    for (const [key, entry] of this.#desired) {
+      const link = this.#interfaces.get(entry.interfaceName);
       const written = this.#written.get(key);
-      if (known?.up !== true || (written?.entry.mac === entry.mac && written.device === known.index)) continue;
-      const neighbour: Neighbour = { device: known.index, address: entry.address, mac: entry.mac, state: PERMANENT };
-      operations.push({ kind: "replace-neighbour", neighbour });
+      if (link?.up !== true || (written?.entry.mac === entry.mac && written.device === link.index)) continue;
+      const neighbor: Neighbor = { device: link.index, address: entry.address, mac: entry.mac, state: PERMANENT };
+      operations.push({ kind: "replace-neighbor", neighbor });
       keys.push(key);
     }
     this.#stale = operations.length > 0 && !this.#write(context, operations, keys);
@@ -93,18 +94,18 @@ export class StaticNeighbours {
     for (const [i, operation] of operations.entries()) {
       const error = errors.get(i);
       const key = keys[i] ?? "";
-      const entry = this.#wanted.get(key);
+      const entry = this.#desired.get(key);
       const done = error === undefined || isNotFound(error);
-      if (operation.kind === "delete-neighbour" && done) this.#written.delete(key);
-      else if (operation.kind === "replace-neighbour" && error === undefined && entry !== undefined)
-        this.#written.set(key, { entry, device: operation.neighbour.device });
+      if (operation.kind === "delete-neighbor" && done) this.#written.delete(key);
+      else if (operation.kind === "replace-neighbor" && error === undefined && entry !== undefined)
+        this.#written.set(key, { entry, device: operation.neighbor.device });
       else if (error !== undefined && !done && !hasErrno(error, "ENETDOWN"))
         context.fail(`update neighbor ${key}`, error);
     }
     return context.failures.length === earlierFailures;
   }
 
-  /** Takes over what is there as wanted already, and forgets what is gone. */
+  /** Refreshes the cached neighbor entries from the kernel, adopts correct entries, and returns the drift. */
   #resync(access: RouteAccess): DriftItem[] {
     this.#resyncNeeded = false;
     const listed = this.#list(access);
@@ -114,17 +115,17 @@ export class StaticNeighbours {
         this.#written.delete(key);
         drift.push(driftOf(entry, listed.get(key)));
       }
-    for (const [key, entry] of this.#wanted) {
+    for (const [key, entry] of this.#desired) {
       const device = this.#interfaces.get(entry.interfaceName)?.index;
       if (device !== undefined && listed.get(key) === entry.mac) this.#written.set(key, { entry, device });
     }
     return drift;
   }
 
-  /** The permanent entries by interface name and address. */
+  /** Returns the MAC address of each permanent IPv4 neighbor entry, keyed by "interface address". */
   #list(access: RouteAccess): Map<string, string> {
     const listed = new Map<string, string>();
-    for (const { address, device, mac, state } of access.neighbours({ family: 4 })) {
+    for (const { address, device, mac, state } of access.neighbors({ family: 4 })) {
       const name = this.#interfaces.byIndex(device)?.name;
       if (name !== undefined && address !== undefined && mac !== undefined && ((state ?? 0) & PERMANENT) !== 0)
         listed.set(`${name} ${address}`, mac.toLowerCase());
@@ -132,10 +133,10 @@ export class StaticNeighbours {
     return listed;
   }
 
-  /** What is not as wanted on interfaces that are up, without any consequence. Throws when the listing fails. */
+  /** Returns the drift of neighbor entries on interfaces that are up. Read-only. Throws if the listing fails. */
   inspect(access: RouteAccess): DriftItem[] {
     const listed = this.#list(access);
-    return [...this.#wanted].flatMap(([key, entry]) =>
+    return [...this.#desired].flatMap(([key, entry]) =>
       this.#interfaces.get(entry.interfaceName)?.up === true && listed.get(key) !== entry.mac
         ? [driftOf(entry, listed.get(key))]
         : [],
@@ -143,7 +144,7 @@ export class StaticNeighbours {
   }
 }
 
-function driftOf({ address, interfaceName, mac }: Entry, present: string | undefined): DriftItem {
-  const what = present === undefined ? "missing" : "changed";
-  return { kind: "neighbour", name: `${address} on ${interfaceName}`, what, detail: `lladdr ${mac}` };
+function driftOf({ address, interfaceName, mac }: Entry, actualMac: string | undefined): DriftItem {
+  const state = actualMac === undefined ? "missing" : "changed";
+  return { kind: "neighbor", name: `${address} on ${interfaceName}`, state, detail: `lladdr ${mac}` };
 }

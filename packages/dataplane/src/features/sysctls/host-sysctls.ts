@@ -5,33 +5,33 @@ import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { Kernel, Sysctls } from "../../kernel/kernel.ts";
 import { sysctlDrift } from "./sysctl-drift.ts";
 
-/** Settings of the whole host without which it forwards nothing, or counts nothing. */
+/** The sysctls that enable IP forwarding, by IP family. */
 const FORWARDING = { 4: "net/ipv4/ip_forward", 6: "net/ipv6/conf/all/forwarding" } as const;
 const ACCOUNTING = "net/netfilter/nf_conntrack_acct";
-/** RTPROT_RA: routes that a router has announced. */
-const ANNOUNCED_PROTOCOL = 9;
+/** RTPROT_RA: routes learned from a router advertisement. */
+const RA_PROTOCOL = 9;
 
 /**
- * Settings by which parts of the kernel show that they are there. No program is started to load what is missing: the
- * rules ask the kernel to, and what it cannot have by then is named.
+ * Sysctls whose absence shows that the kernel lacks a feature, each with the warning text. Bulrush does not run
+ * modprobe: the nftables rules autoload the modules, and any feature that is still missing is logged.
  */
-const SIGNS: readonly (readonly [path: string, consequence: string])[] = [
-  [ACCOUNTING, "no connection tracking (nf_conntrack): answers count as new packets"],
+const FEATURE_SYSCTLS: readonly (readonly [path: string, consequence: string])[] = [
+  [ACCOUNTING, "no connection tracking (nf_conntrack): replies are treated as new connections"],
   [
     "net/netfilter/nf_conntrack_sctp_timeout_established",
-    "no connection tracking of SCTP (CONFIG_NF_CT_PROTO_SCTP): its ports are not translated, and its ends not seen",
+    "no SCTP connection tracking (CONFIG_NF_CT_PROTO_SCTP): SCTP ports are not translated and shutdowns are not tracked",
   ],
 ];
 
-/** Makes a router of this host, and keeps it one. */
+/** Keeps IP forwarding and conntrack accounting enabled on the host. */
 export class HostSysctls implements Reconciler {
   readonly #settings: readonly { readonly path: string; readonly value: string }[];
   readonly #ipv6Support: boolean;
   readonly #warned = new Set<string>();
-  /** Why a setting could not be set, by path. */
-  readonly #refused = new Map<string, string>();
-  #isDue = true;
-  #isFirst = true;
+  /** The last error for each sysctl that could not be set, by path. */
+  readonly #writeErrors = new Map<string, string>();
+  #isResyncDue = true;
+  #isFirstApply = true;
 
   constructor({ ipForwarding, ipv6Support }: { readonly ipForwarding: boolean; readonly ipv6Support: boolean }) {
     this.#ipv6Support = ipv6Support;
@@ -41,56 +41,58 @@ export class HostSysctls implements Reconciler {
     this.#settings = paths.map((path) => ({ path, value: "1" }));
   }
 
-  /** Looks at everything again at the next call. */
+  /** Schedules a check of all host sysctls for the next apply. */
   queueResync(): void {
-    this.#isDue = true;
+    this.#isResyncDue = true;
   }
 
   /**
-   * Must precede forwarding. Where an interface is told to forward IPv6, the kernel takes the default routes
-   * away that a router has announced to this host, and hears of no others: but on interfaces whose accept_ra is 2. Those
-   * that have such a route get that.
+   * Sets accept_ra=2 on interfaces that have a default route from a router advertisement. Must run before IPv6
+   * forwarding is enabled, because the kernel then removes such routes and ignores advertisements unless accept_ra is
+   * 2.
    */
-  #keepAnnouncedRoutes({ routes, sysctls }: Kernel, log: Log): void {
+  #preserveAdvertisedRoutes({ routes, sysctls }: Kernel, log: Log): void {
     try {
-      const announced = routes
-        .routes({ family: 6, protocol: ANNOUNCED_PROTOCOL })
+      const advertised = routes
+        .routes({ family: 6, protocol: RA_PROTOCOL })
         .filter(({ destination }) => destination === "::/0");
-      if (announced.length === 0) return;
-      const devices = new Set(announced.flatMap(({ device, hops = [] }) => [device, ...hops.map((hop) => hop.device)]));
+      if (advertised.length === 0) return;
+      const devices = new Set(
+        advertised.flatMap(({ device, hops = [] }) => [device, ...hops.map((hop) => hop.device)]),
+      );
       for (const { index, name } of routes.links()) {
         const path = `net/ipv6/conf/${name}/accept_ra`;
         if (!devices.has(index) || sysctls.read(path) !== "1") continue;
         sysctls.write(path, "2");
-        this.#warnOnce(log, `Set ${path} to 2: this host would lose its default route of IPv6 as it forwards packets`);
+        this.#warnOnce(log, `Changed ${path} to 2 to keep the advertised IPv6 default route while forwarding`);
       }
     } catch (error) {
-      this.#warnOnce(log, `Keep announced default routes of IPv6: ${messageOf(error)}`);
+      this.#warnOnce(log, `Failed to preserve advertised IPv6 default routes: ${messageOf(error)}`);
     }
   }
 
-  /** What cannot be set is told once and is no failure: the host may be set up otherwise. */
+  /** Sets the host sysctls. A failed write only logs a warning, once, because the host may be configured externally. */
   apply(context: ApplyContext): void {
-    if (!this.#isDue) return;
+    if (!this.#isResyncDue) return;
     const { kernel, log } = context;
     const { sysctls } = kernel;
-    if (this.#ipv6Support) this.#keepAnnouncedRoutes(kernel, log);
-    if (this.#isFirst) this.#nameMissing(sysctls, log);
+    if (this.#ipv6Support) this.#preserveAdvertisedRoutes(kernel, log);
+    if (this.#isFirstApply) this.#warnMissingFeatures(sysctls, log);
     for (const setting of this.#settings) {
       try {
         const items = sysctlDrift(sysctls, [setting]);
-        this.#refused.delete(setting.path);
+        this.#writeErrors.delete(setting.path);
         if (items.length === 0) continue;
         sysctls.write(setting.path, setting.value);
-        if (!this.#isFirst) context.repaired(items);
+        if (!this.#isFirstApply) context.repaired(items);
       } catch (error) {
-        const why = messageOf(error);
-        this.#refused.set(setting.path, why);
-        this.#warnOnce(log, `Failed to set ${setting.path} to ${setting.value}: ${why}`);
+        const reason = messageOf(error);
+        this.#writeErrors.set(setting.path, reason);
+        this.#warnOnce(log, `Failed to set ${setting.path} to ${setting.value}: ${reason}`);
       }
     }
-    this.#isFirst = false;
-    this.#isDue = false;
+    this.#isFirstApply = false;
+    this.#isResyncDue = false;
   }
 
   #warnOnce(log: Log, message: string): void {
@@ -98,22 +100,22 @@ export class HostSysctls implements Reconciler {
     this.#warned.add(message);
   }
 
-  /** After the first rules, which ask for connection tracking. */
-  #nameMissing(sysctls: Sysctls, log: Log): void {
-    for (const [path, consequence] of SIGNS)
+  /** Warns about missing conntrack features. Must run after the first rules have autoloaded the conntrack modules. */
+  #warnMissingFeatures(sysctls: Sysctls, log: Log): void {
+    for (const [path, consequence] of FEATURE_SYSCTLS)
       try {
         if (sysctls.read(path) === undefined) log("warn", `This kernel has ${consequence}`);
       } catch (error) {
-        log("warn", `Read ${path}: ${messageOf(error)}`);
+        log("warn", "Failed to read sysctl", { path, error: messageOf(error) });
       }
   }
 
-  /** What is other than meant at the moment, with the reason where it stays so. Throws when it cannot be read. */
+  /** Returns the drift of the host sysctls, including any write error. Throws if a sysctl cannot be read. */
   inspect({ sysctls }: Kernel): DriftItem[] {
-    if (this.#isFirst) return [];
+    if (this.#isFirstApply) return [];
     return sysctlDrift(sysctls, this.#settings).map((item) => {
-      const why = this.#refused.get(item.name);
-      return why === undefined ? item : { ...item, detail: `${item.detail}, and cannot be set: ${why}` };
+      const reason = this.#writeErrors.get(item.name);
+      return reason === undefined ? item : { ...item, detail: `${item.detail}, and cannot be set: ${reason}` };
     });
   }
 }

@@ -7,19 +7,19 @@ import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { Kernel, Sysctls } from "../../kernel/kernel.ts";
 import { sysctlDrift } from "./sysctl-drift.ts";
 
-/** A kernel setting of one interface. */
+/** A per-interface sysctl and its desired value. */
 interface Setting {
   readonly path: string;
   readonly value: string;
-  /** The endpoint is of use without it. */
+  /** If true, a failed write logs a warning and does not keep the endpoint down. */
   readonly optional?: boolean;
 }
 
 /**
- * Kernel settings of workload interfaces that are up: the host answers ARP and NDP for the gateway, forwards, and takes
- * no router advertisements from workloads.
+ * Configures the sysctls of workload interfaces that are up: enables proxy ARP, proxy NDP and forwarding, and disables
+ * accepting router advertisements from workloads.
  *
- * Invariant: `#configured` has the index under which an interface was configured without an error.
+ * Invariant: `#configured` maps each successfully configured interface's name to its index at the time.
  */
 export class InterfaceSysctls implements Reconciler {
   readonly #config: DataplaneConfig;
@@ -40,18 +40,18 @@ export class InterfaceSysctls implements Reconciler {
     interfaces.onChange.add((name) => this.#dirty.add(name));
   }
 
-  /** True when the settings of the interface are in place. */
+  /** Returns true if the interface's required sysctls have been set. */
   isConfigured(name: string): boolean {
     const index = this.#configured.get(name);
     return index !== undefined && index === this.#interfaces.get(name)?.index;
   }
 
-  /** Reads everything back at the next call. */
+  /** Schedules a check of all workload interface sysctls for the next apply. */
   queueResync(): void {
     this.#isResync = true;
   }
 
-  /** What is other than meant at the moment, of interfaces that were configured. Throws when it cannot be read. */
+  /** Returns the sysctl drift of the configured interfaces. Throws if a sysctl cannot be read. */
   inspect({ sysctls }: Kernel): DriftItem[] {
     return [...this.#configured.keys()].flatMap((name) => this.#differences(name, sysctls));
   }
@@ -77,7 +77,7 @@ export class InterfaceSysctls implements Reconciler {
     return drift;
   }
 
-  /** Configures what is new, or was changed. */
+  /** Sets the sysctls of new and changed workload interfaces. */
   apply(context: ApplyContext): void {
     if (this.#isResync)
       try {
@@ -87,14 +87,14 @@ export class InterfaceSysctls implements Reconciler {
         context.fail("read interface sysctls", error);
       }
     for (const name of this.#dirty) {
-      const known = this.#interfaces.get(name);
+      const link = this.#interfaces.get(name);
       const workload = this.#endpoints.ownerOf(name);
-      if (known?.up !== true || workload === undefined) {
+      if (link?.up !== true || workload === undefined) {
         this.#configured.delete(name);
         this.#dirty.delete(name);
-      } else if (this.#configured.get(name) === known.index) this.#dirty.delete(name);
+      } else if (this.#configured.get(name) === link.index) this.#dirty.delete(name);
       else if (this.#configure(name, workload, context)) {
-        this.#configured.set(name, known.index);
+        this.#configured.set(name, link.index);
         this.#dirty.delete(name);
       }
     }
@@ -112,10 +112,10 @@ export class InterfaceSysctls implements Reconciler {
     for (const { optional, path, value } of settings) {
       try {
         const current = sysctls.read(path);
-        // No such setting: the interface is gone again, or the family is off. Its end comes as an event.
+        // Skip a missing sysctl: the interface has been deleted or the IP family is disabled.
         if (current !== undefined && current !== value) sysctls.write(path, value);
       } catch (error) {
-        // It went between the two. Its end comes as an event; until then the endpoint is down.
+        // The interface was deleted between the read and the write. Its endpoint stays down.
         if (hasCode(error, "ENOENT")) return false;
         if (optional === true)
           context.log("warn", "Failed to set an optional sysctl", { path, value, error: messageOf(error) });
@@ -132,9 +132,9 @@ export class InterfaceSysctls implements Reconciler {
     if (attachment !== undefined) return [];
     const v4 = `net/ipv4/conf/${name}`;
     const v6 = `net/ipv6/conf/${name}`;
-    const spoofs = this.#config.allowSpoofedSources && endpoint.allow_spoofed_source_prefixes.length > 0;
-    // Our own check (raw-PREROUTING) stands for the kernel's, which stays at what the system has by default.
-    const rpFilter = spoofs ? "0" : sysctls.read("net/ipv4/conf/default/rp_filter");
+    const allowsSpoofing = this.#config.allowSpoofedSources && endpoint.allow_spoofed_source_prefixes.length > 0;
+    // Bulrush does its own reverse path check in raw-PREROUTING, so rp_filter can stay at the system default.
+    const rpFilter = allowsSpoofing ? "0" : sysctls.read("net/ipv4/conf/default/rp_filter");
     const settings: Setting[] = [{ path: `${v6}/accept_ra`, value: "0" }];
     if (endpoint.ipv4_nets.length > 0) {
       settings.push(

@@ -12,7 +12,7 @@ import type {
 import { OWN_PROTOCOL } from "../routes/route-ownership.ts";
 import type { WireguardHost, WireguardPlan } from "./wireguard-hosts.ts";
 
-/** RT_TABLE_UNSPEC, RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
+/** The kernel's reserved routing tables: RT_TABLE_UNSPEC, RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
 const KERNEL_TABLES: ReadonlySet<number> = new Set([0, 253, 254, 255]);
 const NO_KEY = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
@@ -20,31 +20,31 @@ export function hasPrivateKey(device: WireguardDevice): boolean {
   return device.privateKey !== undefined && device.privateKey !== NO_KEY;
 }
 
-/** MTU and whether it is up. */
+/** Plans the operation that sets the link's MTU and brings it up, if needed. */
 export function planLink(link: Link, mtu: number): RouteOperation[] {
   if (link.mtu === mtu && link.up) return [];
   return [{ kind: "change-link", link: link.index, change: { mtu, up: true } }];
 }
 
-/** The one address of the family on the device, or none. */
+/** Plans the operations that make `desired` the device's only address in the IP family. "" means no address. */
 export function planAddresses(
   device: number,
-  wanted: string,
-  known: readonly InterfaceAddress[],
+  desired: string,
+  actual: readonly InterfaceAddress[],
   family: Family,
 ): RouteOperation[] {
-  const full = wanted === "" ? undefined : `${wanted}/${family === 4 ? 32 : 128}`;
+  const hostCidr = desired === "" ? undefined : `${desired}/${family === 4 ? 32 : 128}`;
   const stale: RouteOperation[] = [];
-  let isThere = full === undefined;
-  for (const address of known) {
+  let exists = hostCidr === undefined;
+  for (const address of actual) {
     if (address.device !== device || parseCidr(address.address)?.family !== family) continue;
-    if (address.address === full) isThere = true;
-    // The kernel's own, which IPv6 needs.
+    if (address.address === hostCidr) exists = true;
+    // Keep the kernel's link-local address, which IPv6 needs.
     else if (!address.address.startsWith("fe80:")) stale.push({ kind: "delete-address", address });
   }
-  if (isThere || full === undefined) return stale;
-  // Last what goes: with the last IPv4 address of a device, the kernel drops all of its routes.
-  return [{ kind: "replace-address", address: { device, address: full, noDad: true } }, ...stale];
+  if (exists || hostCidr === undefined) return stale;
+  // Delete stale addresses last: the kernel drops a device's routes when its last IPv4 address is removed.
+  return [{ kind: "replace-address", address: { device, address: hostCidr, noDad: true } }, ...stale];
 }
 
 export interface WireguardSettings {
@@ -54,8 +54,10 @@ export interface WireguardSettings {
 }
 
 /**
- * What has to change of the device's settings and peers; `undefined` for nothing. `written`: the endpoint that was last
- * written of each peer. What the kernel has learned since from where packets come is left alone.
+ * Returns the changes to the WireGuard device's settings and peers, or `undefined` if it is in sync.
+ *
+ * @param written The endpoint last written for each peer, by public key. An endpoint that the kernel has since learned
+ * through roaming is kept.
  */
 export function planDevice(
   device: WireguardDevice,
@@ -64,10 +66,10 @@ export function planDevice(
   written: ReadonlyMap<string, string>,
 ): WireguardChange | undefined {
   const peers: WireguardPeerChange[] = [];
-  const wanted = new Map(hosts.map((host) => [host.publicKey, host]));
+  const desired = new Map(hosts.map((host) => [host.publicKey, host]));
   const present = new Map(device.peers.map((peer) => [peer.publicKey, peer]));
-  // Ahead of the others: a network moves from one that goes to one that comes.
-  for (const publicKey of present.keys()) if (!wanted.has(publicKey)) peers.push({ publicKey, remove: true });
+  // Remove peers first, because an allowed IP may move from a removed peer to a new peer.
+  for (const publicKey of present.keys()) if (!desired.has(publicKey)) peers.push({ publicKey, remove: true });
   const { keepaliveSeconds } = settings;
   for (const { endpoint, networks, publicKey } of hosts) {
     const peer = present.get(publicKey);
@@ -89,60 +91,63 @@ export function planDevice(
   return Object.keys(change).length === 0 ? undefined : { name: device.name, ...change };
 }
 
-/** Routes of WireGuard's own table: to encrypted hosts by the device, to all others back to the main table. */
+/** Plans the WireGuard routing table: device routes for encrypted destinations and throw routes for the rest. */
 export function planRoutes(
   table: number,
   device: number,
-  { hosts, isTold, plain }: WireguardPlan,
-  known: readonly Route[],
+  { hosts, isKeyPublished, unencrypted }: WireguardPlan,
+  actual: readonly Route[],
   family: Family,
 ): RouteOperation[] {
-  // What the kernel makes of no metric.
+  // These are the kernel's default route metrics for IPv4 and IPv6.
   const shared = { table, protocol: OWN_PROTOCOL, metric: family === 4 ? 0 : 1024 } as const;
-  const wanted = new Map<string, Route>();
-  for (const destination of plain)
-    wanted.set(destination, { ...shared, destination, type: "throw", scope: "universe" });
-  if (isTold)
+  const desired = new Map<string, Route>();
+  for (const destination of unencrypted)
+    desired.set(destination, { ...shared, destination, type: "throw", scope: "universe" });
+  if (isKeyPublished)
     for (const { networks } of hosts)
       for (const destination of networks)
-        wanted.set(destination, { ...shared, destination, device, scope: family === 4 ? "link" : "universe" });
+        desired.set(destination, { ...shared, destination, device, scope: family === 4 ? "link" : "universe" });
   const deletes: RouteOperation[] = [];
   const writes: RouteOperation[] = [];
-  for (const route of known) {
-    const wish = wanted.get(route.destination);
-    if (wish !== undefined && isSameRoute(route, wish)) wanted.delete(route.destination);
-    else if (wish === undefined || family === 6 || (route.metric ?? 0) !== wish.metric)
+  for (const route of actual) {
+    const desiredRoute = desired.get(route.destination);
+    if (desiredRoute !== undefined && isSameRoute(route, desiredRoute)) desired.delete(route.destination);
+    else if (desiredRoute === undefined || family === 6 || (route.metric ?? 0) !== desiredRoute.metric)
       deletes.push({ kind: "delete-route", route });
   }
-  for (const route of wanted.values()) writes.push({ kind: "replace-route", route });
+  for (const route of desired.values()) writes.push({ kind: "replace-route", route });
   return [...deletes, ...writes];
 }
 
-function isSameRoute(known: Route, wish: Route): boolean {
-  const type = known.type ?? "unicast";
+function isSameRoute(actual: Route, desiredRoute: Route): boolean {
+  const type = actual.type ?? "unicast";
   return (
-    type === (wish.type ?? "unicast") &&
-    known.protocol === wish.protocol &&
-    (known.metric ?? 0) === wish.metric &&
-    known.via === undefined &&
-    // The kernel hangs IPv6 routes that lead nowhere on the loopback device.
-    (type === "throw" || known.device === wish.device)
+    type === (desiredRoute.type ?? "unicast") &&
+    actual.protocol === desiredRoute.protocol &&
+    (actual.metric ?? 0) === desiredRoute.metric &&
+    actual.via === undefined &&
+    // Ignore a throw route's device: in IPv6 the kernel reports the loopback device.
+    (type === "throw" || actual.device === desiredRoute.device)
   );
 }
 
-/** The one rule that asks the table: for packets that are not WireGuard's own. */
-export function ownRule(family: Family, priority: number, table: number, mark: number): RoutingRule {
+/** Returns the routing rule that sends packets without WireGuard's firewall mark to the WireGuard routing table. */
+export function wireguardRule(family: Family, priority: number, table: number, mark: number): RoutingRule {
   return { family, priority, table, mark: { value: mark, mask: mark }, invert: true, protocol: OWN_PROTOCOL };
 }
 
 /**
- * Whether the rule is one that we wrote, with these settings or others: our priority, packets without one bit of the mark,
- * no other condition, and our protocol.
+ * Returns true if Bulrush wrote the routing rule, possibly with another table or mark: it has Bulrush's priority and
+ * protocol, and matches only on the absence of a single mark bit.
  */
-function hasOwnForm({ family, invert, mark, priority, protocol, source }: RoutingRule, own: RoutingRule): boolean {
+function hasOwnForm(
+  { family, invert, mark, priority, protocol, source }: RoutingRule,
+  currentRule: RoutingRule,
+): boolean {
   return (
-    family === own.family &&
-    priority === own.priority &&
+    family === currentRule.family &&
+    priority === currentRule.priority &&
     invert === true &&
     mark !== undefined &&
     mark.value === mark.mask &&
@@ -155,20 +160,22 @@ function hasOwnForm({ family, invert, mark, priority, protocol, source }: Routin
 
 interface WireguardLeftovers {
   readonly rules: readonly RoutingRule[];
-  /** Routes are ours by their protocol in the tables that these rules ask. */
+  /** The routing tables that the leftover rules refer to. Their routes with Bulrush's protocol are leftovers too. */
   readonly tables: readonly number[];
-  /** Routes of ours in this one, if any, may lead to a device that had another name. */
+  /** The current WireGuard table, if a Bulrush rule refers to it. Its routes may use a device with an old name. */
   readonly ownTable: number | undefined;
 }
 
-/** What settings of an earlier time left: rules of our form that ask other tables than `own` does, but for the kernel's. */
-export function planLeftovers(own: RoutingRule, known: readonly RoutingRule[]): WireguardLeftovers {
-  const ours = known.filter((rule) => hasOwnForm(rule, own));
-  const rules = ours.filter(({ table }) => table !== own.table && !KERNEL_TABLES.has(table));
+/**
+ * Finds Bulrush routing rules from a previous configuration: rules for a table that is neither current nor reserved.
+ */
+export function planLeftovers(currentRule: RoutingRule, actual: readonly RoutingRule[]): WireguardLeftovers {
+  const ownedRules = actual.filter((rule) => hasOwnForm(rule, currentRule));
+  const rules = ownedRules.filter(({ table }) => table !== currentRule.table && !KERNEL_TABLES.has(table));
   return {
     rules,
     tables: [...new Set(rules.map(({ table }) => table))],
-    ownTable: ours.some(({ table }) => table === own.table) ? own.table : undefined,
+    ownTable: ownedRules.some(({ table }) => table === currentRule.table) ? currentRule.table : undefined,
   };
 }
 
@@ -176,24 +183,26 @@ export function isOwnRoute({ protocol }: Route): boolean {
   return protocol === OWN_PROTOCOL;
 }
 
-/** Other rules that ask the table are unknown and go; the own one comes last. */
+/**
+ * Plans the deletion of unexpected routing rules for `table`, then the addition of the desired rule if it is missing.
+ */
 export function planRules(
-  wanted: RoutingRule | undefined,
+  desired: RoutingRule | undefined,
   table: number,
-  known: readonly RoutingRule[],
+  actual: readonly RoutingRule[],
 ): RouteOperation[] {
   const operations: RouteOperation[] = [];
-  let isThere = wanted === undefined;
-  for (const rule of known) {
+  let exists = desired === undefined;
+  for (const rule of actual) {
     if (rule.table !== table) continue;
-    if (wanted !== undefined && !isThere && isSameRule(rule, wanted)) isThere = true;
+    if (desired !== undefined && !exists && isSameRule(rule, desired)) exists = true;
     else operations.push({ kind: "delete-rule", rule });
   }
-  if (!isThere && wanted !== undefined) operations.push({ kind: "add-rule", rule: wanted });
+  if (!exists && desired !== undefined) operations.push({ kind: "add-rule", rule: desired });
   return operations;
 }
 
-/** But for who made it. */
+/** Compares two routing rules, ignoring their protocol. */
 export function isSameRule(a: RoutingRule, b: RoutingRule): boolean {
   return (
     a.family === b.family &&

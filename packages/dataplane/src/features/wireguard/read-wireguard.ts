@@ -1,6 +1,8 @@
 import { openWireguard, type WireguardDevice } from "@bulrush/netlink";
 
-/** What the kernel says of these devices, without their private keys; those that are not there are left out. Throws. */
+/**
+ * Returns the named WireGuard devices without their private keys, omitting missing devices. Throws on netlink errors.
+ */
 export function readWireguardDevices(names: readonly string[]): readonly Omit<WireguardDevice, "privateKey">[] {
   const wireguard = openWireguard();
   if (wireguard === undefined) return [];
@@ -8,8 +10,8 @@ export function readWireguardDevices(names: readonly string[]): readonly Omit<Wi
     return names.flatMap((name) => {
       const device = wireguard.device(name);
       if (device === undefined) return [];
-      const { privateKey: _secret, ...open } = device;
-      return [open];
+      const { privateKey: _secret, ...publicFields } = device;
+      return [publicFields];
     });
   } finally {
     wireguard.close();

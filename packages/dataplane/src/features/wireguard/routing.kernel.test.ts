@@ -4,15 +4,15 @@ import { test } from "node:test";
 import type { Family } from "@bulrush/ip";
 import { openRouteConnection, type Route, type RouteConnection } from "@bulrush/netlink";
 import { kernelTests } from "@bulrush/testkit";
-import { ownRule, planLeftovers, planRoutes, planRules } from "./plan-wireguard.ts";
+import { wireguardRule, planLeftovers, planRoutes, planRules } from "./plan-wireguard.ts";
 
 const MARK = 0x200000;
 const NETWORKS = {
-  4: { far: "10.65.2.0/26", address: "10.65.3.1/32", near: "10.65.1.0/26", other: "172.16.0.0/12" },
-  6: { far: "fd00:65:2::/122", address: "fd00:65:3::1/128", near: "fd00:65:1::/122", other: "fd00:66::/64" },
+  4: { remote: "10.65.2.0/26", address: "10.65.3.1/32", local: "10.65.1.0/26", other: "172.16.0.0/12" },
+  6: { remote: "fd00:65:2::/122", address: "fd00:65:3::1/128", local: "fd00:65:1::/122", other: "fd00:66::/64" },
 } as const;
 
-/** A veth stands in for the device: the kernel's routing does not look at its kind. */
+/** Returns the index of a veth that stands in for the WireGuard device. Routing does not depend on the link type. */
 function deviceOf(routes: RouteConnection): number {
   if (routes.link("wg0") === undefined)
     routes.write({ kind: "add-veth", veth: { name: "wg0", up: true, peer: { name: "wg0peer" } } });
@@ -21,38 +21,44 @@ function deviceOf(routes: RouteConnection): number {
 
 kernelTests(import.meta.filename, () => {
   for (const family of [4, 6] as const satisfies Family[]) {
-    const { address, far, near, other } = NETWORKS[family];
+    const { address, remote, local, other } = NETWORKS[family];
     const table = family === 4 ? 1 : 2;
 
-    test(`routes of IPv${family}: what is written reads back as it is, and differences are put right`, () => {
+    test(`planRoutes() converges for IPv${family} and repairs external changes`, () => {
       const routes = openRouteConnection();
       const device = deviceOf(routes);
-      const hosts = [{ publicKey: "k", endpoint: "", networks: [far, address] }];
-      const plan = (isTold: boolean) => {
-        const plain = isTold ? [near] : [near, far, address];
-        return planRoutes(table, device, { hosts, isTold, plain }, routes.routes({ family, table }), family);
+      const hosts = [{ publicKey: "k", endpoint: "", networks: [remote, address] }];
+      const plan = (isKeyPublished: boolean) => {
+        const unencrypted = isKeyPublished ? [local] : [local, remote, address];
+        return planRoutes(
+          table,
+          device,
+          { hosts, isKeyPublished, unencrypted },
+          routes.routes({ family, table }),
+          family,
+        );
       };
-      const bring = (isTold: boolean): void => {
-        assert.deepEqual(routes.apply(plan(isTold)), []);
-        assert.deepEqual(plan(isTold), [], "nothing is left to do");
+      const reconcile = (isKeyPublished: boolean): void => {
+        assert.deepEqual(routes.apply(plan(isKeyPublished)), []);
+        assert.deepEqual(plan(isKeyPublished), [], "nothing is left to do");
       };
       const kinds = (): string[] =>
         routes
           .routes({ family, table })
           .map(({ destination, type = "unicast" }: Route) => `${destination} ${type}`)
           .sort();
-      bring(false);
-      assert.deepEqual(kinds(), [`${near} throw`, `${far} throw`, `${address} throw`].sort());
-      bring(true);
-      const told = [`${near} throw`, `${far} unicast`, `${address} unicast`].sort();
-      assert.deepEqual(kinds(), told);
-      // What somebody else does to it.
+      reconcile(false);
+      assert.deepEqual(kinds(), [`${local} throw`, `${remote} throw`, `${address} throw`].sort());
+      reconcile(true);
+      const expected = [`${local} throw`, `${remote} unicast`, `${address} unicast`].sort();
+      assert.deepEqual(kinds(), expected);
+      // Simulate route changes by another process.
       routes.write({ kind: "replace-route", route: { destination: other, table, device } });
-      routes.write({ kind: "delete-route", route: { destination: far, table, device } });
-      routes.write({ kind: "add-route", route: { destination: near, table, device, metric: 7 } });
-      bring(true);
-      assert.deepEqual(kinds(), told);
-      bring(false);
+      routes.write({ kind: "delete-route", route: { destination: remote, table, device } });
+      routes.write({ kind: "add-route", route: { destination: local, table, device, metric: 7 } });
+      reconcile(true);
+      assert.deepEqual(kinds(), expected);
+      reconcile(false);
       assert.deepEqual(
         routes.apply(routes.routes({ family, table }).map((route) => ({ kind: "delete-route", route }))),
         [],
@@ -61,27 +67,27 @@ kernelTests(import.meta.filename, () => {
       routes.close();
     });
 
-    test(`the rule of IPv${family} of earlier settings is told from one that somebody else wrote`, () => {
+    test(`planLeftovers() distinguishes a leftover IPv${family} rule from a foreign rule`, () => {
       const routes = openRouteConnection();
-      const own = ownRule(family, 99, table, MARK);
+      const own = wireguardRule(family, 99, table, MARK);
       const stale = { ...own, table: 9 };
       routes.write({ kind: "add-rule", rule: own });
       routes.write({ kind: "add-rule", rule: stale });
-      const words = `-${family} rule add not fwmark ${MARK}/${MARK} lookup 8 priority 99`;
-      execFileSync("ip", words.split(" "));
+      const command = `-${family} rule add not fwmark ${MARK}/${MARK} lookup 8 priority 99`;
+      execFileSync("ip", command.split(" "));
       const plan = () => planLeftovers(own, routes.rules(family));
       assert.deepEqual(plan(), { rules: [stale], tables: [9], ownTable: table });
       assert.deepEqual(routes.apply(plan().rules.map((rule) => ({ kind: "delete-rule", rule }))), []);
       assert.deepEqual(plan(), { rules: [], tables: [], ownTable: table });
-      const left = routes.rules(family).filter(({ priority }) => priority === 99);
-      assert.deepEqual(new Set(left.map((rule) => rule.table)), new Set([table, 8]));
-      assert.deepEqual(routes.apply(left.map((rule) => ({ kind: "delete-rule", rule }))), []);
+      const remaining = routes.rules(family).filter(({ priority }) => priority === 99);
+      assert.deepEqual(new Set(remaining.map((rule) => rule.table)), new Set([table, 8]));
+      assert.deepEqual(routes.apply(remaining.map((rule) => ({ kind: "delete-rule", rule }))), []);
       routes.close();
     });
 
-    test(`the rule of IPv${family}: what is written reads back as it is, and others that ask the table go`, () => {
+    test(`planRules() converges for IPv${family} and removes other rules for the WireGuard table`, () => {
       const routes = openRouteConnection();
-      const own = ownRule(family, 99, table, MARK);
+      const own = wireguardRule(family, 99, table, MARK);
       const foreign = { family, priority: 77, table: 7, mark: { value: 1, mask: 1 } } as const;
       routes.write({ kind: "add-rule", rule: foreign });
       routes.write({ kind: "add-rule", rule: { ...own, priority: 50 } });

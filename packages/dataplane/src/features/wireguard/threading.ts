@@ -1,34 +1,37 @@
 import { messageOf } from "@bulrush/base";
 import type { Sysctls } from "../../kernel/kernel.ts";
 
-/** What is to be done about the threads of a device. */
+/** The action needed to bring a device's threaded NAPI setting to its desired value. */
 export type ThreadingPlan =
-  | { readonly kind: "as-wanted" }
+  | { readonly kind: "in-sync" }
   | { readonly kind: "write"; readonly path: string; readonly value: "0" | "1" }
-  | { readonly kind: "cannot"; readonly why: string };
+  | { readonly kind: "unavailable"; readonly reason: string };
 
-const AS_WANTED: ThreadingPlan = { kind: "as-wanted" };
+const IN_SYNC: ThreadingPlan = { kind: "in-sync" };
 
 /**
- * Threaded NAPI: the kernel handles packets of the device in threads of their own, on all cores, not where they come in
- * (Documentation/networking/napi.rst of Linux). A device without peers has nothing to make threads for, and refuses to
- * (EOPNOTSUPP); peers that come later follow the device. `settings`: of interfaces; absent where there are none.
+ * Plans a change to threaded NAPI, which processes a device's packets in dedicated kernel threads (Linux
+ * Documentation/networking/napi.rst). A WireGuard device without peers rejects the setting with EOPNOTSUPP. Peers that
+ * are added later inherit it.
+ *
+ * @param settings The sysfs attributes of virtual network devices, if available.
  */
 export function planThreading(
   device: string,
-  isWanted: boolean,
+  isEnabled: boolean,
   hasPeers: boolean,
   settings: Sysctls | undefined,
 ): ThreadingPlan {
-  if (!hasPeers) return AS_WANTED;
+  if (!hasPeers) return IN_SYNC;
   const path = `${device}/threaded`;
-  const value = isWanted ? "1" : "0";
+  const value = isEnabled ? "1" : "0";
   let current: string | undefined;
   try {
     current = settings?.read(path);
   } catch (error) {
-    return { kind: "cannot", why: messageOf(error) };
+    return { kind: "unavailable", reason: messageOf(error) };
   }
-  if (current === undefined) return isWanted ? { kind: "cannot", why: "this kernel has none (Linux 5.12)" } : AS_WANTED;
-  return current === value ? AS_WANTED : { kind: "write", path, value };
+  if (current === undefined)
+    return isEnabled ? { kind: "unavailable", reason: "threaded NAPI requires Linux 5.12 or later" } : IN_SYNC;
+  return current === value ? IN_SYNC : { kind: "write", path, value };
 }

@@ -21,7 +21,7 @@ import {
   hasPrivateKey,
   isOwnRoute,
   isSameRule,
-  ownRule,
+  wireguardRule,
   planAddresses,
   planDevice,
   planLeftovers,
@@ -34,54 +34,54 @@ import { planThreading, type ThreadingPlan } from "./threading.ts";
 import { wireguardDrift } from "./wireguard-drift.ts";
 import { WireguardHosts } from "./wireguard-hosts.ts";
 
-/** The device is looked at this often, and so soon after a failure. */
-const CHECK_MS = 10_000;
+/** Interval between resyncs of the WireGuard device. */
+const RESYNC_INTERVAL_MS = 10_000;
 const RETRY_MS = 1000;
 
-/** The kernel has no such device. */
-const NOT_THERE = ["EOPNOTSUPP", "ENOENT"] as const;
+/** Errors from link creation that mean the kernel does not support WireGuard. */
+const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "ENOENT"] as const;
 
-/** The check of a packet's source looks at its mark too. */
+/** The sysctl that makes the reverse path filter take the packet mark into account. */
 const SRC_VALID_MARK = "net/ipv4/conf/all/src_valid_mark";
 
 /**
- * The WireGuard device of one family, its peers, routing table and rule.
+ * Reconciles the WireGuard device of one IP family, with its peers, routing table and routing rule.
  *
- *     off ──> a device of ours that is there goes: rule, table, device; the datastore is told that there is no key
- *     on  ──> device made, MTU, up ──> key made where it has none, port, mark, peers ──> its one address
- *               ──> with a first peer: threads of its own, or none
- *               ──> table: encrypted hosts by the device, all others thrown back to the main table
- *               ──> rule, last: packets that are not WireGuard's own ask the table
+ *     disabled ──> delete the rule, routes and device; withdraw the public key from the datastore
+ *     enabled  ──> create the device ──> generate a key if missing; set port, mark and peers
+ *                    ──> set threaded NAPI once there is a peer ──> set the address
+ *                    ──> routes: device routes for encrypted destinations, throw routes for the rest
+ *                    ──> rule, last: packets without WireGuard's mark use the WireGuard table
  *
- * The private key lives in the kernel's device and nowhere else: a device that is made anew has a new one. Packets go
- * encrypted once the datastore has told our key to the others. It is looked at every 10 s; off, until nothing of it was
- * found. At the start goes what earlier settings left: a table of another number, a device of another name.
+ * The private key is stored only in the kernel, so a recreated device gets a new key. Traffic is encrypted once the
+ * public key is in the datastore. An enabled device is resynced every 10 s; when disabled, checks stop once nothing is
+ * left to delete. At startup, tables and devices from a previous configuration are removed.
  */
 export class WireguardDeviceManager implements Reconciler {
   readonly #family: Family;
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
   readonly #hosts: WireguardHosts;
-  /** The endpoint last written, by public key. */
+  /** The endpoint last written for each peer, by public key. */
   readonly #endpoints = new Map<string, string>();
   #connection: WireguardConnection | undefined;
   #isDirty = true;
-  /** To be looked at, though nothing else is wanted: what is found then is somebody else's doing. */
-  #isDue = false;
+  /** A resync is pending. If the desired state is unchanged, any difference that the resync finds is drift. */
+  #isResyncDue = false;
   #nextCheckMs = 0;
-  #isMissing = false;
+  #isUnsupported = false;
   /** Why the device or its routing rule could not be set up. A failed route to one peer does not count. */
   #error: string | undefined;
-  /** Why it has no threads of its own, as last told; "" for no reason. */
-  #unthreaded = "";
-  /** What earlier settings left is gone. */
-  #isCleared = false;
-  /** Off, and nothing of ours was found: nobody but us makes it. */
+  /** The last threaded NAPI error that was logged, or "" if there is none. */
+  #threadingError = "";
+  /** True once the rules, routes and devices of a previous configuration have been removed. */
+  #leftoversRemoved = false;
+  /** True if WireGuard is disabled and fully removed, so no further resyncs are needed. */
   #isClean = false;
-  /** This host's public key; "" for none. Undefined: not known yet. */
+  /** This host's public key: "" if it has none, undefined if not yet known. */
   #publicKey: string | undefined;
-  /** What was last told, and what the datastore had then. */
-  #told = "";
+  /** The device's key and the datastore's key at the last status update. Used to suppress duplicate updates. */
+  #reportedKeys = "";
 
   constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces) {
     this.#family = family;
@@ -94,7 +94,7 @@ export class WireguardDeviceManager implements Reconciler {
       encryptsHosts: config.WireguardHostEncryptionEnabled,
     });
     interfaces.onChange.add((name) => {
-      if (name === this.#name) this.#isDue = true;
+      if (name === this.#name) this.#isResyncDue = true;
       else if (config.MTUIfacePattern.test(name)) this.#isDirty = true;
     });
   }
@@ -103,30 +103,30 @@ export class WireguardDeviceManager implements Reconciler {
     return this.#config.wireguardDevice[this.#family];
   }
 
-  get #isOn(): boolean {
+  get #isEnabled(): boolean {
     return this.#config.wireguard[this.#family] && this.#config.FelixHostname !== "";
   }
 
   onUpdate(message: ToDataplane): void {
-    // Off, nothing counts but what the datastore has of our own key.
-    if (this.#isOn || ("hostname" in message && message.hostname === this.#config.FelixHostname))
+    // When WireGuard is disabled, only this host's published key matters, because it must be withdrawn.
+    if (this.#isEnabled || ("hostname" in message && message.hostname === this.#config.FelixHostname))
       this.#hosts.onUpdate(message);
   }
 
   state(): TunnelState | undefined {
-    return this.#isOn
+    return this.#isEnabled
       ? { type: "WireGuard", device: this.#name, family: this.#family, fault: this.#fault() }
       : undefined;
   }
 
   #fault(): TunnelFault | undefined {
-    if (this.#isMissing) return { cause: "no-kernel-support" };
+    if (this.#isUnsupported) return { cause: "no-kernel-support" };
     if (this.#error !== undefined) return { cause: "failed", error: this.#error };
     return this.#hosts.publishedKey === this.#publicKey ? undefined : { cause: "key-not-published" };
   }
 
   queueResync(): void {
-    this.#isDue = true;
+    this.#isResyncDue = true;
   }
 
   stop(): void {
@@ -137,49 +137,52 @@ export class WireguardDeviceManager implements Reconciler {
   apply(context: ApplyContext): void {
     if (this.#config.RouteSyncDisabled) return;
     if (this.#hosts.takeStale()) this.#isDirty = true;
-    const isDue = this.#isDirty || this.#isDue || (this.#isOn && context.nowMs >= this.#nextCheckMs);
+    const isDue = this.#isDirty || this.#isResyncDue || (this.#isEnabled && context.nowMs >= this.#nextCheckMs);
     if (isDue && !this.#isClean) this.#sync(context);
     this.#publishKey(context);
-    if (this.#isOn) context.requeueAt(this.#nextCheckMs);
+    if (this.#isEnabled) context.requeueAt(this.#nextCheckMs);
   }
 
   #sync(context: ApplyContext): void {
-    const round: Round = {
+    const sync: SyncState = {
       context,
       access: context.kernel.routes,
       operations: [],
       changes: [],
       isThreadingChanged: false,
-      isMissing: false,
+      isUnsupported: false,
       isRouted: false,
     };
     try {
-      this.#clearLeftovers(round);
-      if (this.#isOn) this.#bringUp(round);
-      else this.#takeDown(round);
+      this.#clearLeftovers(sync);
+      if (this.#isEnabled) this.#bringUp(sync);
+      else this.#tearDown(sync);
     } catch (error) {
       context.fail(`configure ${this.#name}`, error);
     }
-    if (!this.#isDirty && !round.isMissing && !this.#isMissing) context.repaired(wireguardDrift(this.#name, round));
-    this.#isDue = false;
+    if (!this.#isDirty && !sync.isUnsupported && !this.#isUnsupported)
+      context.repaired(wireguardDrift(this.#name, sync));
+    this.#isResyncDue = false;
     this.#isDirty = context.hasFailed;
-    this.#isClean = !this.#isOn && !context.hasFailed && round.operations.length === 0;
-    this.#isMissing = round.isMissing;
-    this.#error = round.isRouted ? undefined : context.failures[0]?.cause;
-    this.#nextCheckMs = context.nowMs + (context.hasFailed ? RETRY_MS : CHECK_MS);
+    this.#isClean = !this.#isEnabled && !context.hasFailed && sync.operations.length === 0;
+    this.#isUnsupported = sync.isUnsupported;
+    this.#error = sync.isRouted ? undefined : context.failures[0]?.cause;
+    this.#nextCheckMs = context.nowMs + (context.hasFailed ? RETRY_MS : RESYNC_INTERVAL_MS);
   }
 
   inspect({ routes: access, virtualDevices, wireguard }: Kernel): readonly DriftItem[] {
-    const isThere = this.#isOn && !this.#config.RouteSyncDisabled && !this.#isMissing && this.#publicKey !== undefined;
-    if (!isThere) return [];
+    const isActive =
+      this.#isEnabled && !this.#config.RouteSyncDisabled && !this.#isUnsupported && this.#publicKey !== undefined;
+    if (!isActive) return [];
     const name = this.#name;
     const link = this.#find(access);
-    if (link === undefined) return [{ kind: "device", name, what: "missing", detail: "" }];
+    if (link === undefined) return [{ kind: "device", name, state: "missing", detail: "" }];
     const device = this.#open(wireguard)?.device(name);
-    if (device === undefined) return [{ kind: "device", name, what: "changed", detail: "of another make" }];
+    if (device === undefined)
+      return [{ kind: "device", name, state: "changed", detail: "wrong device type or parameters" }];
     const family = this.#family;
-    const own = this.#ownRule();
-    const { table } = own;
+    const desiredRule = this.#desiredRule();
+    const { table } = desiredRule;
     const hasKey = hasPrivateKey(device);
     const plan = this.#hosts.plan(hasKey ? (device.publicKey ?? "") : "");
     const difference = planDevice(device, this.#settings, plan.hosts, this.#endpoints);
@@ -187,30 +190,30 @@ export class WireguardDeviceManager implements Reconciler {
       ...planLink(link, this.#mtu),
       ...planAddresses(link.index, this.#hosts.ownAddress, access.addresses(), family),
       ...planRoutes(table, link.index, plan, access.routes({ family, table }), family),
-      ...planRules(own, table, rulesOf(access, family)),
+      ...planRules(desiredRule, table, rulesOf(access, family)),
     ];
     const changes = [...(hasKey ? [] : [{ name, privateKey: "" }]), ...(difference === undefined ? [] : [difference])];
     const isThreadingChanged = this.#planThreading(plan.hosts.length > 0, virtualDevices).kind === "write";
     return wireguardDrift(name, { operations, changes, isThreadingChanged });
   }
 
-  #bringUp(round: Round): void {
+  #bringUp(sync: SyncState): void {
     const mtu = this.#mtu;
-    const link = this.#find(round.access) ?? this.#make(round, mtu);
-    const connection = link === undefined ? undefined : this.#open(round.context.kernel.wireguard);
+    const link = this.#find(sync.access) ?? this.#createDevice(sync, mtu);
+    const connection = link === undefined ? undefined : this.#open(sync.context.kernel.wireguard);
     if (link === undefined || connection === undefined) {
-      round.isMissing = !round.context.hasFailed;
+      sync.isUnsupported = !sync.context.hasFailed;
       this.#publicKey = "";
-      // Whoever thinks that packets come to us encrypted would lose them.
-      this.#clearRouting(round);
+      // Without a device, withdraw the key and the routes. Traffic that peers encrypt would otherwise be lost.
+      this.#clearRouting(sync);
       return;
     }
-    if (link.kind !== "wireguard") throw new Error("There is a device of this name and of another kind");
-    write(round, planLink(link, mtu));
-    this.#setDevice(round, connection);
-    write(round, planAddresses(link.index, this.#hosts.ownAddress, round.access.addresses(), this.#family));
-    if (this.#family === 4 && this.#config.WireguardHostEncryptionEnabled) setSourceCheck(round);
-    this.#setRouting(round, link.index);
+    if (link.kind !== "wireguard") throw new Error(`Interface ${this.#name} exists but is not a WireGuard device`);
+    write(sync, planLink(link, mtu));
+    this.#setDevice(sync, connection);
+    write(sync, planAddresses(link.index, this.#hosts.ownAddress, sync.access.addresses(), this.#family));
+    if (this.#family === 4 && this.#config.WireguardHostEncryptionEnabled) enableSrcValidMark(sync);
+    this.#setRouting(sync, link.index);
   }
 
   get #mtu(): number {
@@ -230,17 +233,17 @@ export class WireguardDeviceManager implements Reconciler {
     return access.links().find(({ name }) => name === this.#name);
   }
 
-  /** A new device has none of what was written to the one before. */
-  #make(round: Round, mtu: number): Link | undefined {
+  /** Creates the WireGuard device and clears the cached peer endpoints. Returns undefined without kernel support. */
+  #createDevice(sync: SyncState, mtu: number): Link | undefined {
     this.#endpoints.clear();
     const operation: RouteOperation = {
       kind: "add-link",
       plain: { name: this.#name, kind: "wireguard", mtu, up: true },
     };
-    const [failure] = round.access.apply([operation]);
-    round.operations.push(operation);
-    if (failure !== undefined && !hasErrno(failure.error, ...NOT_THERE)) throw failure.error;
-    return this.#find(round.access);
+    const [failure] = sync.access.apply([operation]);
+    sync.operations.push(operation);
+    if (failure !== undefined && !hasErrno(failure.error, ...UNSUPPORTED_ERRNOS)) throw failure.error;
+    return this.#find(sync.access);
   }
 
   #open(wireguard: WireguardAccess | undefined): WireguardConnection | undefined {
@@ -248,152 +251,158 @@ export class WireguardDeviceManager implements Reconciler {
     return this.#connection;
   }
 
-  #setDevice(round: Round, connection: WireguardConnection): void {
+  #setDevice(sync: SyncState, connection: WireguardConnection): void {
     let device = connection.device(this.#name);
-    if (device === undefined) throw new Error("The device has gone");
+    if (device === undefined) throw new Error("WireGuard device was deleted while it was being configured");
     if (!hasPrivateKey(device)) {
-      const privateKey = round.context.kernel.wireguard?.newKey();
-      if (privateKey === undefined) throw new Error("There is no key to be had");
-      change(round, connection, { name: this.#name, privateKey });
+      const privateKey = sync.context.kernel.wireguard?.newKey();
+      if (privateKey === undefined) throw new Error("Cannot generate a WireGuard private key");
+      applyChange(sync, connection, { name: this.#name, privateKey });
       device = connection.device(this.#name) ?? device;
     }
     this.#publicKey = device.publicKey ?? "";
     const { hosts } = this.#hosts.plan(this.#publicKey);
     const difference = planDevice(device, this.#settings, hosts, this.#endpoints);
-    if (difference !== undefined) change(round, connection, difference);
+    if (difference !== undefined) applyChange(sync, connection, difference);
     this.#endpoints.clear();
     for (const { endpoint, publicKey } of hosts) this.#endpoints.set(publicKey, endpoint);
-    this.#setThreading(round, hosts.length > 0);
+    this.#setThreading(sync, hosts.length > 0);
   }
 
   #planThreading(hasPeers: boolean, settings: Kernel["virtualDevices"]): ThreadingPlan {
     return planThreading(this.#name, this.#config.WireguardThreadingEnabled, hasPeers, settings);
   }
 
-  /** Packets go without it, too: what stands in its way is told once. */
-  #setThreading(round: Round, hasPeers: boolean): void {
-    const { virtualDevices } = round.context.kernel;
+  /** Applies the threaded NAPI setting. A failure only logs a warning, once, because WireGuard works without it. */
+  #setThreading(sync: SyncState, hasPeers: boolean): void {
+    const { virtualDevices } = sync.context.kernel;
     const plan = this.#planThreading(hasPeers, virtualDevices);
-    let why = plan.kind === "cannot" ? plan.why : "";
+    let reason = plan.kind === "unavailable" ? plan.reason : "";
     if (plan.kind === "write")
       try {
         virtualDevices?.write(plan.path, plan.value);
-        round.isThreadingChanged = true;
+        sync.isThreadingChanged = true;
       } catch (error) {
-        why = messageOf(error);
+        reason = messageOf(error);
       }
-    if (why !== "" && why !== this.#unthreaded)
-      round.context.log("warn", `Threads of ${this.#name} stay as they are (WireguardThreadingEnabled): ${why}`);
-    this.#unthreaded = why;
+    if (reason !== "" && reason !== this.#threadingError)
+      sync.context.log("warn", "Failed to apply WireguardThreadingEnabled", { device: this.#name, error: reason });
+    this.#threadingError = reason;
   }
 
-  /** Routes, then the rule that leads to them. */
-  #setRouting(round: Round, device: number): void {
-    const { access } = round;
+  /** Programs the WireGuard routing table, then the routing rule that refers to it. */
+  #setRouting(sync: SyncState, device: number): void {
+    const { access } = sync;
     const family = this.#family;
     const table = this.#config.wireguardTables[family];
     const plan = this.#hosts.plan(this.#publicKey ?? "");
-    const isReady = !round.context.hasFailed;
-    write(round, planRoutes(table, device, plan, access.routes({ family, table }), family));
-    // A route that fails is one host's; without the rule nobody's packets are encrypted.
+    const isReady = !sync.context.hasFailed;
+    write(sync, planRoutes(table, device, plan, access.routes({ family, table }), family));
+    // Add the rule even if a route failed: a route affects one peer, but without the rule nothing is encrypted.
     if (!isReady) return;
-    const routeFailures = round.context.failures.length;
-    write(round, planRules(this.#ownRule(), table, rulesOf(access, family)));
-    round.isRouted = round.context.failures.length === routeFailures;
+    const routeFailures = sync.context.failures.length;
+    write(sync, planRules(this.#desiredRule(), table, rulesOf(access, family)));
+    sync.isRouted = sync.context.failures.length === routeFailures;
   }
 
-  #ownRule(): ReturnType<typeof ownRule> {
+  #desiredRule(): ReturnType<typeof wireguardRule> {
     const { wireguardMark, WireguardRoutingRulePriority, wireguardTables } = this.#config;
-    return ownRule(this.#family, WireguardRoutingRulePriority, wireguardTables[this.#family], wireguardMark);
+    return wireguardRule(this.#family, WireguardRoutingRulePriority, wireguardTables[this.#family], wireguardMark);
   }
 
-  #takeDown(round: Round): void {
+  #tearDown(sync: SyncState): void {
     this.#publicKey = "";
-    const link = this.#find(round.access);
-    this.#clearRouting(round, link?.kind === "wireguard");
-    if (link?.kind === "wireguard") write(round, [{ kind: "delete-link", link: link.index }]);
+    const link = this.#find(sync.access);
+    this.#clearRouting(sync, link?.kind === "wireguard");
+    if (link?.kind === "wireguard") write(sync, [{ kind: "delete-link", link: link.index }]);
     this.stop();
   }
 
-  /** Before the device is set up: one of another name has its port. */
-  #clearLeftovers(round: Round): void {
-    if (this.#isCleared) return;
-    const { access } = round;
+  /** Removes a previous configuration's rules, routes and devices. Runs first, because an old device holds the port. */
+  #clearLeftovers(sync: SyncState): void {
+    if (this.#leftoversRemoved) return;
+    const { access } = sync;
     const family = this.#family;
-    const { ownTable, rules, tables } = planLeftovers(this.#ownRule(), rulesOf(access, family));
+    const { ownTable, rules, tables } = planLeftovers(this.#desiredRule(), rulesOf(access, family));
     const routesOf = (table: number): Route[] => access.routes({ family, table }).filter(isOwnRoute);
     const routes = tables.flatMap(routesOf);
-    const leadTo = new Set(
+    const routedDevices = new Set(
       [...routes, ...(ownTable === undefined ? [] : routesOf(ownTable))].map(({ device }) => device),
     );
     const names: readonly string[] = Object.values(this.#config.wireguardDevice);
     const devices =
-      leadTo.size === 0
+      routedDevices.size === 0
         ? []
         : access
             .links()
-            .filter(({ index, kind, name }) => kind === "wireguard" && leadTo.has(index) && !names.includes(name));
-    write(round, [
+            .filter(
+              ({ index, kind, name }) => kind === "wireguard" && routedDevices.has(index) && !names.includes(name),
+            );
+    write(sync, [
       ...rules.map((rule) => ({ kind: "delete-rule", rule }) as const),
       ...routes.map((route) => ({ kind: "delete-route", route }) as const),
       ...devices.map(({ index }) => ({ kind: "delete-link", link: index }) as const),
     ]);
-    this.#isCleared = !round.context.hasFailed;
+    this.#leftoversRemoved = !sync.context.hasFailed;
   }
 
-  /** Only where our own rule, or our device, says that the table is ours: other programs have tables too. */
-  #clearRouting(round: Round, isOurTable = false): void {
-    const { access } = round;
+  /**
+   * Removes the routing rule and flushes its table, but only if the rule or device shows that Bulrush owns the table.
+   */
+  #clearRouting(sync: SyncState, ownsTable = false): void {
+    const { access } = sync;
     const family = this.#family;
-    const own = this.#ownRule();
-    const rules = rulesOf(access, family).filter((rule) => isOurs(rule, own));
-    if (rules.length === 0 && !isOurTable) return;
+    const desiredRule = this.#desiredRule();
+    const rules = rulesOf(access, family).filter((rule) => isOwnedRule(rule, desiredRule));
+    if (rules.length === 0 && !ownsTable) return;
     write(
-      round,
+      sync,
       rules.map((rule) => ({ kind: "delete-rule", rule })),
     );
-    const { table } = own;
+    const { table } = desiredRule;
     write(
-      round,
+      sync,
       access.routes({ family, table }).map((route) => ({ kind: "delete-route", route })),
     );
   }
 
-  /** The datastore is told again only when it, or our key, is another than when it was told last. */
+  /** Reports the public key if it differs from the datastore's key. Reports again only when either key changes. */
   #publishKey({ messages }: ApplyContext): void {
     if (this.#publicKey === undefined) return;
     const { publishedKey } = this.#hosts;
     if (publishedKey === this.#publicKey) {
-      this.#told = "";
+      this.#reportedKeys = "";
       return;
     }
-    const now = `${this.#publicKey} ${publishedKey}`;
-    if (now === this.#told) return;
-    this.#told = now;
+    const keys = `${this.#publicKey} ${publishedKey}`;
+    if (keys === this.#reportedKeys) return;
+    this.#reportedKeys = keys;
     messages.push({ msg: "WireguardStatusUpdate", ip_version: this.#family, public_key: this.#publicKey });
   }
 }
 
-interface Round {
+interface SyncState {
   readonly access: RouteAccess;
   readonly context: ApplyContext;
-  /** What was written to put things right. */
+  /** The netlink operations written during this sync. */
   readonly operations: RouteOperation[];
   readonly changes: WireguardChange[];
-  /** It had threads of its own, or none, and should not. */
+  /** True if this sync changed the threaded NAPI setting. */
   isThreadingChanged: boolean;
-  isMissing: boolean;
+  isUnsupported: boolean;
   /** The device and its routing rule are in place. */
   isRouted: boolean;
 }
 
-/** With WireGuard off, the bit of the mark is not known: every rule of this form that asks our table is ours. */
-function isOurs(rule: ReturnType<typeof ownRule>, own: ReturnType<typeof ownRule>): boolean {
-  const mark = own.mark?.value === 0 ? rule.mark : own.mark;
-  return mark !== undefined && mark.value === mark.mask && isSameRule(rule, { ...own, mark });
+/**
+ * Returns true if `rule` is Bulrush's routing rule. Any mark matches when WireGuard is disabled and has no mark bit.
+ */
+function isOwnedRule(rule: ReturnType<typeof wireguardRule>, desiredRule: ReturnType<typeof wireguardRule>): boolean {
+  const mark = desiredRule.mark?.value === 0 ? rule.mark : desiredRule.mark;
+  return mark !== undefined && mark.value === mark.mask && isSameRule(rule, { ...desiredRule, mark });
 }
 
-/** A kernel without IPv6 has no rules of it. */
+/** Lists an IP family's routing rules. Returns an empty list if the kernel does not support the family. */
 function rulesOf(access: RouteAccess, family: Family): ReturnType<RouteAccess["rules"]> {
   try {
     return access.rules(family);
@@ -403,19 +412,19 @@ function rulesOf(access: RouteAccess, family: Family): ReturnType<RouteAccess["r
   }
 }
 
-function write(round: Round, operations: readonly RouteOperation[]): void {
+function write(sync: SyncState, operations: readonly RouteOperation[]): void {
   if (operations.length === 0) return;
-  round.operations.push(...operations);
-  for (const { error, operation } of round.access.apply(operations))
-    if (!(operation.kind.startsWith("delete-") && isNotFound(error))) round.context.fail("configure WireGuard", error);
+  sync.operations.push(...operations);
+  for (const { error, operation } of sync.access.apply(operations))
+    if (!(operation.kind.startsWith("delete-") && isNotFound(error))) sync.context.fail("configure WireGuard", error);
 }
 
-function change(round: Round, connection: WireguardConnection, wanted: WireguardChange): void {
-  connection.change(wanted);
-  round.changes.push(wanted);
+function applyChange(sync: SyncState, connection: WireguardConnection, update: WireguardChange): void {
+  connection.change(update);
+  sync.changes.push(update);
 }
 
-function setSourceCheck({ context }: Round): void {
+function enableSrcValidMark({ context }: SyncState): void {
   const { sysctls } = context.kernel;
   if (sysctls.read(SRC_VALID_MARK) === "1") return;
   try {

@@ -1,51 +1,48 @@
 import { canonicalCidr, type Family } from "@bulrush/ip";
 import type { RouteType, RouteUpdate, ToDataplane } from "@bulrush/proto";
 
-/** A key of all zeros: the sender has none. */
+/** The all-zero key, which means that a node has no public key. */
 const NO_KEY = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 
-const NETWORKS: ReadonlySet<RouteType> = new Set([
+const POD_ROUTE_TYPES: ReadonlySet<RouteType> = new Set([
   "LOCAL_WORKLOAD",
   "REMOTE_WORKLOAD",
   "LOCAL_TUNNEL",
   "REMOTE_TUNNEL",
 ]);
-const HOSTS: ReadonlySet<RouteType> = new Set(["LOCAL_HOST", "REMOTE_HOST"]);
+const HOST_ROUTE_TYPES: ReadonlySet<RouteType> = new Set(["LOCAL_HOST", "REMOTE_HOST"]);
 
-/** Another host that packets go to encrypted. */
+/** A remote node that is configured as a WireGuard peer. */
 export interface WireguardHost {
   readonly publicKey: string;
-  /** "192.0.2.1:51820" */
+  /** The peer's UDP address and port, such as "192.0.2.1:51820". */
   readonly endpoint: string;
-  /** Canonical CIDRs. */
+  /** The peer's allowed IPs, as canonical CIDRs. */
   readonly networks: readonly string[];
 }
 
-/** What is wanted of WireGuard in one family, once this host's own key is known. */
+/** The desired WireGuard peers and routing of one IP family. */
 export interface WireguardPlan {
   readonly hosts: readonly WireguardHost[];
-  /** The datastore has told our key to the others: from now on packets go encrypted. */
-  readonly isTold: boolean;
-  /** Networks of everybody else, this host included: packets to them take the way that they took without WireGuard. */
-  readonly plain: readonly string[];
+  /** True if the datastore has this node's current public key and no other node claims it. Encryption requires this. */
+  readonly isKeyPublished: boolean;
+  /** The local and remote CIDRs that are routed without WireGuard. */
+  readonly unencrypted: readonly string[];
 }
 
 export interface WireguardHostsOptions {
   readonly family: Family;
   readonly hostname: string;
   readonly port: number;
-  /** What hosts send themselves is encrypted too. */
+  /** Whether traffic to node addresses is encrypted too (WireguardHostEncryptionEnabled). */
   readonly encryptsHosts: boolean;
 }
 
 /**
- * What the graph tells of hosts, their keys and their networks, in one family.
+ * Tracks the nodes' public keys, addresses and CIDRs in one IP family, from calculation graph updates.
  *
- *     network of another host ──> its key is known, nobody else's, and not ours, and its address is known,
- *                                 and the datastore has told our own key to the others: encrypted
- *                             └─> anything else: plain
- *
- * Two hosts with one key: both plain, as nobody knows whom a packet would reach.
+ * Traffic to a remote node's CIDRs is encrypted if that node has a known address and a unique public key, and this
+ * node's key is published. Nodes that share a key get unencrypted traffic, because WireGuard identifies peers by key.
  */
 export class WireguardHosts {
   readonly #options: WireguardHostsOptions;
@@ -59,17 +56,17 @@ export class WireguardHosts {
     this.#options = options;
   }
 
-  /** The key of this host that the datastore has; "" for none. */
+  /** This node's public key according to the datastore, or "" if there is none. */
   get publishedKey(): string {
     return this.#keys.get(this.#options.hostname) ?? "";
   }
 
-  /** This host's address on the device; "" for none. */
+  /** This node's WireGuard tunnel address, or "" if there is none. */
   get ownAddress(): string {
     return this.#ownAddress;
   }
 
-  /** True since something changed, until it is asked. */
+  /** Returns whether any key, address or route has changed since the previous call. */
   takeStale(): boolean {
     const isStale = this.#isStale;
     this.#isStale = false;
@@ -107,27 +104,27 @@ export class WireguardHosts {
     }
   }
 
-  /** `ownKey`: the public key of this host's device; "" for none. */
+  /** Computes the desired peers and routing. `ownKey` is the local device's public key, or "" if it has none. */
   plan(ownKey: string): WireguardPlan {
     const { hostname } = this.#options;
     const claims = new Map<string, number>();
     for (const key of this.#keys.values()) claims.set(key, (claims.get(key) ?? 0) + 1);
-    const isTold = ownKey !== "" && this.publishedKey === ownKey && claims.get(ownKey) === 1;
+    const isKeyPublished = ownKey !== "" && this.publishedKey === ownKey && claims.get(ownKey) === 1;
     const networks = new Map<string, string[]>();
     for (const [network, host] of this.#routes) {
-      const known = networks.get(host);
-      if (known === undefined) networks.set(host, [network]);
-      else known.push(network);
+      const existing = networks.get(host);
+      if (existing === undefined) networks.set(host, [network]);
+      else existing.push(network);
     }
-    // Peers are known before our own key is told: they may know it earlier than we know that.
+    // Configure peers even before the local key is seen in the datastore, because they may see it first.
     const hosts: WireguardHost[] = [];
     for (const [host, publicKey] of this.#keys) {
       const endpoint = this.#endpoint(host);
       if (host === hostname || publicKey === ownKey || claims.get(publicKey) !== 1 || endpoint === undefined) continue;
       hosts.push({ publicKey, endpoint, networks: (networks.get(host) ?? []).sort() });
-      if (isTold) networks.delete(host);
+      if (isKeyPublished) networks.delete(host);
     }
-    return { hosts, isTold, plain: [...networks.values()].flat().sort() };
+    return { hosts, isKeyPublished, unencrypted: [...networks.values()].flat().sort() };
   }
 
   #endpoint(host: string): string | undefined {
@@ -146,8 +143,10 @@ export class WireguardHosts {
   #setRoute({ dst, dst_node_name: host, types }: RouteUpdate): void {
     const network = canonicalCidr(dst);
     if (network === undefined || network.includes(":") !== (this.#options.family === 6)) return;
-    const isOf = types.some((type) => NETWORKS.has(type) || (this.#options.encryptsHosts && HOSTS.has(type)));
-    this.#set(this.#routes, dst, isOf ? host : "");
+    const isEligible = types.some(
+      (type) => POD_ROUTE_TYPES.has(type) || (this.#options.encryptsHosts && HOST_ROUTE_TYPES.has(type)),
+    );
+    this.#set(this.#routes, dst, isEligible ? host : "");
   }
 
   #set(map: Map<string, string>, name: string, value: string): void {

@@ -12,13 +12,13 @@ import { KernelLab } from "../../testing/kernel-lab.ts";
 import { clusterRoute, IN_SYNC, profile, rule, workload } from "../../testing/messages.ts";
 
 const DEVICE = "wireguard.cali";
-/** A pod of this host, and one of the other host, which is the lab's outside machine. */
+/** Address of the local pod. The `ext` network namespace acts as the remote node. */
 const POD = "10.65.1.2";
-const FAR_POD = "10.65.2.2";
-const FAR_HOST = "192.168.7.2";
-const FAR_NAMESPACE = "/run/netns/ext";
+const REMOTE_POD = "10.65.2.2";
+const REMOTE_HOST = "192.168.7.2";
+const REMOTE_NAMESPACE = "/run/netns/ext";
 
-/** Whether this kernel has such devices (CONFIG_WIREGUARD), by the word of ip(8). */
+/** Probes with ip(8) whether the kernel supports WireGuard (CONFIG_WIREGUARD). */
 function kernelHasWireguard(): boolean {
   try {
     execFileSync("ip", ["link", "add", "probe", "type", "wireguard"], { encoding: "utf8", stdio: "pipe" });
@@ -34,8 +34,8 @@ kernelTests(import.meta.filename, () => {
   const hasWireguard = kernelHasWireguard();
   let lab: KernelLab;
   let dataplane: KernelDataplane;
-  const farKey = newWireguardKey();
-  const far = wireguardPublicKey(farKey);
+  const remotePrivateKey = newWireguardKey();
+  const remotePublicKey = wireguardPublicKey(remotePrivateKey);
 
   const key = (hostname: string, publicKey: string): ToDataplane => ({
     msg: "WireguardEndpointUpdate",
@@ -57,7 +57,7 @@ kernelTests(import.meta.filename, () => {
     wireguard?.close();
     return publicKey;
   };
-  /** Packets of TCP that came in by eth0 as they are. */
+  /** Returns the number of unencrypted TCP packets received on eth0. */
   const plainPackets = (): number =>
     Number(dataplane.kernel.nft.readTable("ip", "probe")?.chains.get("in")?.rules[0]?.counter?.packets ?? 0n);
 
@@ -73,10 +73,10 @@ kernelTests(import.meta.filename, () => {
       profile("open", [rule("allow")], [rule("allow")]),
       workload("a", { ipv4_nets: [`${POD}/32`], mac: lab.macOf("a"), profile_ids: ["open"] }),
       metadata("oak", "192.168.7.1"),
-      metadata("elm", FAR_HOST),
+      metadata("elm", REMOTE_HOST),
       clusterRoute("10.65.1.0/26", { dst_node_name: "oak", types: ["LOCAL_WORKLOAD"], ip_pool_type: "NO_ENCAP" }),
       clusterRoute("10.65.2.0/26", { dst_node_name: "elm", ip_pool_type: "NO_ENCAP" }),
-      key("elm", far),
+      key("elm", remotePublicKey),
       IN_SYNC,
     );
     await waitFor("the pod has its route", () => lab.run("ip route").includes(`${POD} dev calia`));
@@ -92,7 +92,7 @@ kernelTests(import.meta.filename, () => {
   it("sends packets unencrypted on a kernel without WireGuard", {
     skip: hasWireguard && "this kernel has WireGuard",
   }, async () => {
-    await waitFor("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
+    await waitFor("the dataplane is in sync", () => dataplane.status()?.phase === "in-sync");
     assert.deepEqual(
       dataplane.kernel.routes.rules(4).filter(({ table }) => table === 1),
       [],
@@ -105,18 +105,18 @@ kernelTests(import.meta.filename, () => {
     skip: !hasWireguard && "this kernel has no WireGuard",
   }, async () => {
     await waitFor("the device has a key", () => ownKey() !== "");
-    // The other host, by hand.
-    const routes = withNetworkNamespace(FAR_NAMESPACE, openRouteConnection);
+    // Configure the remote node's WireGuard device manually.
+    const routes = withNetworkNamespace(REMOTE_NAMESPACE, openRouteConnection);
     routes.write({ kind: "add-link", plain: { name: "wg0", kind: "wireguard", up: true } });
     routes.close();
-    const wireguard = withNetworkNamespace(FAR_NAMESPACE, openWireguard) ?? assert.fail("no WireGuard");
+    const wireguard = withNetworkNamespace(REMOTE_NAMESPACE, openWireguard) ?? assert.fail("no WireGuard");
     const peer = { publicKey: ownKey(), endpoint: "192.168.7.1:51820", allowedIps: ["10.65.1.0/26"] };
-    wireguard.change({ name: "wg0", privateKey: farKey, port: 51820, peers: [peer] });
-    lab.run(`ip -n ext addr add ${FAR_POD}/32 dev wg0`);
-    lab.run("ip -n ext route add 10.65.1.0/26 dev wg0 src " + FAR_POD);
+    wireguard.change({ name: "wg0", privateKey: remotePrivateKey, port: 51820, peers: [peer] });
+    lab.run(`ip -n ext addr add ${REMOTE_POD}/32 dev wg0`);
+    lab.run("ip -n ext route add 10.65.1.0/26 dev wg0 src " + REMOTE_POD);
 
     await dataplane.send(key("oak", ownKey()));
-    await waitFor("the rule is there", () =>
+    await waitFor("the routing rule exists", () =>
       lab.run("ip rule").includes("not from all fwmark 0x200000/0x200000 lookup 1"),
     );
     assert.deepEqual(
@@ -129,14 +129,14 @@ kernelTests(import.meta.filename, () => {
       [`10.65.2.0/26 dev ${DEVICE} proto 80 scope link`, "throw 10.65.1.0/26 proto 80"],
     );
     await connects();
-    assert.equal(plainPackets(), 0, "nothing of it is seen on the wire");
-    const [seen] = wireguard.device("wg0")?.peers ?? [];
-    assert.ok((seen?.receivedBytes ?? 0n) > 0n && (seen?.lastHandshakeSeconds ?? 0) > 0);
+    assert.equal(plainPackets(), 0, "no unencrypted TCP packets arrived");
+    const [peerStats] = wireguard.device("wg0")?.peers ?? [];
+    assert.ok((peerStats?.receivedBytes ?? 0n) > 0n && (peerStats?.lastHandshakeSeconds ?? 0) > 0);
 
     lab.run("ip rule del priority 99");
     lab.run(`ip route del 10.65.2.0/26 dev ${DEVICE} table 1`);
     await waitFor(
-      "rule and route are back",
+      "the rule and route are restored",
       () => lab.run("ip rule").includes("lookup 1") && lab.run("ip route show table 1").includes("10.65.2.0/26"),
     );
     const writes = dataplane.status()?.counters.routeWrites;

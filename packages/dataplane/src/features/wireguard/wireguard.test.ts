@@ -14,12 +14,12 @@ import {
   ELM,
   ELM_KEY,
   MARK,
-  OWN,
+  LOCAL_PUBLIC_KEY,
   RULE,
   TABLE,
   block,
   host,
-  keyOf,
+  wireguardEndpoint,
   privateKey,
 } from "../../testing/wireguard-cluster.ts";
 
@@ -38,7 +38,7 @@ describe("WireguardDeviceManager", () => {
     device()
       ?.peers.map(({ allowedIps, endpoint, publicKey: key }) => [key, endpoint, allowedIps] as const)
       .sort(([a], [b]) => compareStrings(a, b));
-  const told = (): string[] =>
+  const reportedKeys = (): string[] =>
     kernel.messages.flatMap((message) =>
       message.msg === "WireguardStatusUpdate" ? [`${message.ip_version} ${message.public_key}`] : [],
     );
@@ -50,35 +50,44 @@ describe("WireguardDeviceManager", () => {
     kernel.routes.setLink(2, "eth0");
   });
 
-  it("is not there by default, and nothing is told or looked at, whatever comes of other hosts", async () => {
+  it("is disabled by default and ignores updates about other nodes", async () => {
     await start({}, ...CLUSTER, ELM_KEY);
-    let looks = 0;
+    let listings = 0;
     const read = kernel.routes.rules.bind(kernel.routes);
     kernel.routes.rules = (family) => {
-      looks++;
+      listings++;
       return read(family);
     };
-    await kernel.send(dataplane, block("10.65.9.0/26", "ash"), keyOf("ash", ASH), host("fir", "192.168.0.9"));
+    await kernel.send(
+      dataplane,
+      block("10.65.9.0/26", "ash"),
+      wireguardEndpoint("ash", ASH),
+      host("fir", "192.168.0.9"),
+    );
     await kernel.advance(60_000);
-    assert.equal(looks, 0);
-    assert.deepEqual([kernel.routes.link(DEVICE), rules(), table(), told()], [undefined, [], [], []]);
+    assert.equal(listings, 0);
+    assert.deepEqual([kernel.routes.link(DEVICE), rules(), table(), reportedKeys()], [undefined, [], [], []]);
     await dataplane.stop();
   });
 
-  it("V9: makes device and key, tells the key, and sends nothing encrypted before the datastore has it", async () => {
+  it("creates the device, reports its key, and encrypts only once the datastore has the key", async () => {
     await start(ON, ...CLUSTER, ELM_KEY);
     const link = kernel.routes.link(DEVICE);
     assert.deepEqual([link?.kind, link?.mtu, link?.up], ["wireguard", 1440, true]);
-    assert.deepEqual([device()?.publicKey, device()?.port, device()?.mark], [OWN, 51820, MARK]);
-    assert.deepEqual(told(), [`4 ${OWN}`]);
-    assert.deepEqual(peers(), [[ELM, "192.168.0.2:51820", ["10.65.2.0/26"]]], "it can be understood already");
+    assert.deepEqual([device()?.publicKey, device()?.port, device()?.mark], [LOCAL_PUBLIC_KEY, 51820, MARK]);
+    assert.deepEqual(reportedKeys(), [`4 ${LOCAL_PUBLIC_KEY}`]);
+    assert.deepEqual(
+      peers(),
+      [[ELM, "192.168.0.2:51820", ["10.65.2.0/26"]]],
+      "the peer's traffic can already be decrypted",
+    );
     assert.deepEqual(table(), [
       "10.65.1.0/26 dev - proto 80 metric 0 throw",
       "10.65.2.0/26 dev - proto 80 metric 0 throw",
       "10.65.3.0/26 dev - proto 80 metric 0 throw",
     ]);
 
-    await kernel.send(dataplane, keyOf("oak", OWN, "10.65.1.1"));
+    await kernel.send(dataplane, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY, "10.65.1.1"));
     await kernel.advance(1000);
     assert.deepEqual(
       table(),
@@ -94,13 +103,13 @@ describe("WireguardDeviceManager", () => {
       kernel.routes.addresses().map(({ address }) => address),
       ["10.65.1.1/32"],
     );
-    assert.deepEqual(told(), [`4 ${OWN}`]);
+    assert.deepEqual(reportedKeys(), [`4 ${LOCAL_PUBLIC_KEY}`]);
     assert.equal(kernel.status?.phase, "in-sync");
     await dataplane.stop();
   });
 
-  it("adds the rule last of all", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("adds the routing rule last", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     const { writes } = kernel.routes;
     assert.equal(
       writes.findLastIndex((write) => write.startsWith("add-rule")),
@@ -110,20 +119,25 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("tells its key at once on a host that has come up anew, and sends nothing encrypted before the datastore has it", async () => {
-    const lost = ASH;
-    await start({ ...ON, WireguardHostEncryptionEnabled: "true" }, ...CLUSTER, ELM_KEY, keyOf("oak", lost));
-    assert.deepEqual(told(), [`4 ${OWN}`]);
+  it("reports a new key after a reboot, and encrypts only once the datastore has it", async () => {
+    const oldKey = ASH;
+    await start(
+      { ...ON, WireguardHostEncryptionEnabled: "true" },
+      ...CLUSTER,
+      ELM_KEY,
+      wireguardEndpoint("oak", oldKey),
+    );
+    assert.deepEqual(reportedKeys(), [`4 ${LOCAL_PUBLIC_KEY}`]);
     assert.equal(table().filter((route) => route.includes(DEVICE)).length, 0);
-    await kernel.send(dataplane, keyOf("oak", OWN));
+    await kernel.send(dataplane, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await kernel.advance(1000);
     assert.ok(table().includes(`10.65.2.0/26 dev ${DEVICE} proto 80 metric 0`));
     await dataplane.stop();
   });
 
-  it("encrypts for all others, where the route of one host is refused", async () => {
+  it("encrypts traffic to other nodes when one node's route is rejected", async () => {
     kernel.routes.failWritesOf = "10.65.3.0/26";
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     assert.deepEqual(rules(), [RULE]);
     assert.ok(table().includes(`10.65.2.0/26 dev ${DEVICE} proto 80 metric 0`));
     assert.equal(kernel.status?.phase, "retrying");
@@ -133,10 +147,16 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("does not encrypt what goes to two hosts with one key, nor to one with our own key or none", async () => {
-    await start(ON, ...CLUSTER, keyOf("oak", OWN), keyOf("elm", ELM), keyOf("ash", ELM));
+  it("does not encrypt traffic to nodes with a duplicate or missing key", async () => {
+    await start(
+      ON,
+      ...CLUSTER,
+      wireguardEndpoint("oak", LOCAL_PUBLIC_KEY),
+      wireguardEndpoint("elm", ELM),
+      wireguardEndpoint("ash", ELM),
+    );
     assert.deepEqual([peers(), table().filter((route) => !route.endsWith("throw"))], [[], []]);
-    await kernel.send(dataplane, keyOf("ash", ASH));
+    await kernel.send(dataplane, wireguardEndpoint("ash", ASH));
     await kernel.advance(1000);
     assert.deepEqual(
       peers(),
@@ -146,9 +166,9 @@ describe("WireguardDeviceManager", () => {
       ].sort(([a], [b]) => compareStrings(String(a), String(b))),
     );
     assert.equal(table().filter((route) => route.includes(DEVICE)).length, 2);
-    await kernel.send(dataplane, keyOf("ash", OWN));
+    await kernel.send(dataplane, wireguardEndpoint("ash", LOCAL_PUBLIC_KEY));
     await kernel.advance(1000);
-    assert.equal(table().filter((route) => route.includes(DEVICE)).length, 0, "nobody knows who oak is now");
+    assert.equal(table().filter((route) => route.includes(DEVICE)).length, 0, "the local key is no longer unique");
     await kernel.send(dataplane, { msg: "WireguardEndpointRemove", hostname: "ash" });
     await kernel.advance(1000);
     assert.deepEqual(
@@ -158,13 +178,13 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("treats a key of zeros as none, and a host without an address as one without a key", async () => {
+  it("does not peer with a node that has an all-zero key or no address", async () => {
     await start(
       ON,
       ...CLUSTER,
-      keyOf("oak", OWN),
-      keyOf("elm", privateKey(0)),
-      keyOf("fir", ASH),
+      wireguardEndpoint("oak", LOCAL_PUBLIC_KEY),
+      wireguardEndpoint("elm", privateKey(0)),
+      wireguardEndpoint("fir", ASH),
       block("10.65.4.0/26", "fir"),
     );
     assert.deepEqual(peers(), []);
@@ -175,12 +195,12 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("follows networks, hosts and keys that come and go", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("follows changes to CIDRs, node addresses and keys", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await kernel.send(dataplane, block("10.65.2.64/26", "elm"), host("elm", "192.168.0.12"));
     await kernel.advance(1000);
     assert.deepEqual(peers(), [[ELM, "192.168.0.12:51820", ["10.65.2.0/26", "10.65.2.64/26"]]]);
-    await kernel.send(dataplane, { msg: "RouteRemove", dst: "10.65.2.0/26" }, keyOf("elm", ASH));
+    await kernel.send(dataplane, { msg: "RouteRemove", dst: "10.65.2.0/26" }, wireguardEndpoint("elm", ASH));
     await kernel.advance(1000);
     assert.deepEqual(peers(), [[ASH, "192.168.0.12:51820", ["10.65.2.64/26"]]]);
     assert.deepEqual(
@@ -193,18 +213,18 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("keeps its key over a restart that changes nothing, and writes nothing then", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("keeps its key and writes nothing on an unchanged restart", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await dataplane.stop();
     const before = [kernel.routes.writes.length, kernel.wireguard.changes.length];
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     assert.deepEqual([kernel.routes.writes.length, kernel.wireguard.changes.length], before);
-    assert.deepEqual([device()?.publicKey, told()], [OWN, []], "the datastore has it");
+    assert.deepEqual([device()?.publicKey, reportedKeys()], [LOCAL_PUBLIC_KEY, []], "the key is already published");
     await dataplane.stop();
   });
 
-  it("V9: puts right within 10 s what others did to the device, and tells the new key where it lost its own", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("repairs external changes on resync, and reports a new key when the old key is lost", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     kernel.wireguard.change({ name: DEVICE, port: 1, mark: 0, replacePeers: true });
     kernel.routes.apply([{ kind: "delete-rule", rule: RULE }]);
     await kernel.advance(11_000);
@@ -215,31 +235,31 @@ describe("WireguardDeviceManager", () => {
     kernel.wireguard.change({ name: DEVICE, privateKey: privateKey(0) });
     await kernel.advance(11_000);
     const next = device()?.publicKey ?? "";
-    assert.notEqual(next, OWN);
-    assert.deepEqual(told(), [`4 ${next}`]);
-    assert.equal(table().filter((route) => route.includes(DEVICE)).length, 0, "others do not know the key yet");
-    await kernel.send(dataplane, keyOf("oak", next));
+    assert.notEqual(next, LOCAL_PUBLIC_KEY);
+    assert.deepEqual(reportedKeys(), [`4 ${next}`]);
+    assert.equal(table().filter((route) => route.includes(DEVICE)).length, 0, "the new key is not published yet");
+    await kernel.send(dataplane, wireguardEndpoint("oak", next));
     await kernel.advance(1000);
     assert.equal(table().filter((route) => route.includes(DEVICE)).length, 1);
     await dataplane.stop();
   });
 
-  it("names what others did to the device, before it is put right and after", async () => {
-    const items = (some: readonly DriftItem[]): string[] =>
-      some.map(({ detail, kind, name, what }) => `${kind} ${name} ${what}: ${detail}`);
+  it("reports external changes as drift, then as repairs", async () => {
+    const items = (drift: readonly DriftItem[]): string[] =>
+      drift.map(({ detail, kind, name, state }) => `${kind} ${name} ${state}: ${detail}`);
     const inspect = async (): Promise<{ now: string[]; repairs: string[][] }> => {
       const report = dataplane.inspect();
       await kernel.settle();
       const { differences, repairs } = await report;
       return { now: items(differences), repairs: repairs.map((repair) => items(repair.items)) };
     };
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await kernel.advance(200_000);
     assert.deepEqual(await inspect(), { now: [], repairs: [] });
     kernel.wireguard.change({ name: DEVICE, port: 1, mark: 0, replacePeers: true });
     kernel.routes.apply([{ kind: "delete-rule", rule: RULE }]);
     kernel.routes.putRoute({ destination: "172.16.0.0/12", table: TABLE, device: 2 });
-    const first = `device ${DEVICE} changed: port, mark, 1 of its hosts, 1 of its routes, rule missing`;
+    const first = `device ${DEVICE} changed: port, mark, 1 of its peers, 1 of its routes, rule missing`;
     assert.deepEqual(await inspect(), { now: [first], repairs: [] });
     await kernel.advance(11_000);
     assert.deepEqual(await inspect(), { now: [], repairs: [[first]] });
@@ -254,19 +274,19 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("makes the device again when it was deleted", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("recreates a deleted device", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     kernel.routes.removeLink(kernel.routes.link(DEVICE)?.index ?? 0);
     await kernel.advance(1000);
     assert.deepEqual(peers(), [[ELM, "192.168.0.2:51820", ["10.65.2.0/26"]]]);
-    assert.deepEqual(told(), [`4 ${device()?.publicKey}`], "it has another key");
+    assert.deepEqual(reportedKeys(), [`4 ${device()?.publicKey}`], "the new device has a new key");
     await dataplane.stop();
   });
 
-  it("has another address before the one it had goes, as the kernel drops the routes of a device with its last", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN, "10.65.1.1"));
+  it("adds a new address before deleting the old one, so that the kernel keeps the routes", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY, "10.65.1.1"));
     kernel.routes.writes.length = 0;
-    await kernel.send(dataplane, keyOf("oak", OWN, "10.65.1.9"));
+    await kernel.send(dataplane, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY, "10.65.1.9"));
     await kernel.advance(1000);
     assert.deepEqual(
       kernel.routes.writes.filter((write) => write.includes("address")),
@@ -276,8 +296,8 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("leaves alone the endpoint that the kernel has learned", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("keeps a peer endpoint that the kernel learned through roaming", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     kernel.wireguard.change({ name: DEVICE, peers: [{ publicKey: ELM, endpoint: "198.51.100.7:1024" }] });
     await kernel.advance(25_000);
     assert.deepEqual(peers(), [[ELM, "198.51.100.7:1024", ["10.65.2.0/26"]]]);
@@ -287,7 +307,7 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("R24: removes unknown rules and routes of its own table alone", async () => {
+  it("removes unknown rules and routes only for its own table", async () => {
     const foreign = { family: 4, priority: 50, table: 7, mark: { value: 1, mask: 1 } } as const;
     const unknown = { family: 4, priority: 50, table: TABLE, source: "10.0.0.0/8" } as const;
     kernel.routes.apply([
@@ -296,37 +316,37 @@ describe("WireguardDeviceManager", () => {
     ]);
     kernel.routes.putRoute({ destination: "172.16.0.0/12", table: TABLE, device: 2 });
     kernel.routes.putRoute({ destination: "172.16.0.0/12", table: 7, device: 2 });
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     assert.deepEqual(rules(), [foreign, RULE]);
     assert.ok(!table().some((route) => route.startsWith("172.16")));
     assert.equal(table(7).length, 1);
     await dataplane.stop();
   });
 
-  it("V9: takes everything away when it is switched off, and tells the datastore that there is no key", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("removes the device, rule and routes and withdraws the key when disabled", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await dataplane.stop();
-    await start({}, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start({}, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     assert.deepEqual([kernel.routes.link(DEVICE), rules(), table()], [undefined, [], []]);
-    assert.deepEqual(told(), ["4 "]);
+    assert.deepEqual(reportedKeys(), ["4 "]);
     await dataplane.stop();
   });
 
-  for (const [what, settings] of [
+  for (const [state, settings] of [
     ["on", ON],
     ["off", {}],
   ] as const)
-    it(`V9: takes away the rule, routes and device of earlier settings, and nobody else's, ${what}`, async () => {
-      await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    it(`removes only a previous configuration's rule, routes and device when WireGuard is ${state}`, async () => {
+      await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
       await dataplane.stop();
-      const others = [
+      const foreignRules = [
         { ...RULE, table: 7, protocol: 3 },
         { ...RULE, table: 7, mark: { value: 0x300000, mask: 0x300000 } },
         { ...RULE, table: 7, priority: 98 },
         { ...RULE, table: 7, source: "10.0.0.0/8" },
         { ...RULE, table: 254 },
       ] as const;
-      kernel.routes.apply(others.map((rule) => ({ kind: "add-rule", rule })));
+      kernel.routes.apply(foreignRules.map((rule) => ({ kind: "add-rule", rule })));
       kernel.routes.apply([{ kind: "add-link", plain: { name: "wg0", kind: "wireguard", up: true } }]);
       kernel.routes.putRoute({
         destination: "172.16.0.0/12",
@@ -339,39 +359,44 @@ describe("WireguardDeviceManager", () => {
         [kernel.routes.link(DEVICE), table(), table(7).length],
         [undefined, ["172.16.0.0/12 dev wg0 proto 3 metric 0"], 1],
       );
-      assert.deepEqual(rules(), what === "on" ? [...others, { ...RULE, table: 10 }] : others);
-      assert.equal(kernel.routes.link("wg9")?.kind, what === "on" ? "wireguard" : undefined);
+      assert.deepEqual(rules(), state === "on" ? [...foreignRules, { ...RULE, table: 10 }] : foreignRules);
+      assert.equal(kernel.routes.link("wg9")?.kind, state === "on" ? "wireguard" : undefined);
       assert.equal(kernel.status?.phase, "in-sync");
       await dataplane.stop();
     });
 
-  it("V9: takes away a device of an earlier name", async () => {
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+  it("removes the old device when WireguardInterfaceName changes", async () => {
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await dataplane.stop();
-    await start({ ...ON, WireguardInterfaceName: "wg9" }, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start(
+      { ...ON, WireguardInterfaceName: "wg9" },
+      ...CLUSTER,
+      ELM_KEY,
+      wireguardEndpoint("oak", LOCAL_PUBLIC_KEY),
+    );
     assert.deepEqual([kernel.routes.link(DEVICE), kernel.wireguard.device("wg9")?.port], [undefined, 51820]);
     assert.deepEqual(rules(), [RULE]);
     await dataplane.stop();
   });
 
-  it("is not looked for again when it is off and nothing was found, and a key of ours is still told away", async () => {
+  it("stops resyncing when disabled and clean, but still withdraws a published key", async () => {
     await start({}, ...CLUSTER);
-    let looks = 0;
+    let listings = 0;
     const read = kernel.routes.rules.bind(kernel.routes);
     kernel.routes.rules = (family) => {
-      looks++;
+      listings++;
       return read(family);
     };
     kernel.routes.setLink(3, "eth1");
     await kernel.advance(1_000_000);
-    assert.deepEqual([looks, told()], [0, []]);
-    await kernel.send(dataplane, keyOf("oak", OWN));
+    assert.deepEqual([listings, reportedKeys()], [0, []]);
+    await kernel.send(dataplane, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await kernel.advance(1000);
-    assert.deepEqual([looks, told()], [0, ["4 "]]);
+    assert.deepEqual([listings, reportedKeys()], [0, ["4 "]]);
     await dataplane.stop();
   });
 
-  it("holds nothing up on a host whose kernel has no IPv6", async () => {
+  it("reaches in-sync on a kernel without IPv6", async () => {
     kernel.routes.rules = (family) => {
       if (family === 4) return [];
       const code = "NETLINK_REFUSED";
@@ -382,7 +407,7 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("leaves the tables of others alone when it is off", async () => {
+  it("leaves other programs' routing tables unchanged when disabled", async () => {
     const foreign = { family: 4, priority: 99, table: TABLE, mark: { value: 3, mask: 0xff } } as const;
     kernel.routes.apply([{ kind: "add-rule", rule: foreign }]);
     kernel.routes.putRoute({ destination: "172.16.0.0/12", table: TABLE, device: 2 });
@@ -391,30 +416,30 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("reports a kernel without WireGuard, has no key then, and holds nothing up", async () => {
+  it("reports a kernel without WireGuard, withdraws the key, and reaches in-sync", async () => {
     kernel.routes.missingKinds.add("wireguard");
-    await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start(ON, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     await kernel.advance(60_000);
-    assert.deepEqual([kernel.status?.phase, rules(), table(), told()], ["in-sync", [], [], ["4 "]]);
+    assert.deepEqual([kernel.status?.phase, rules(), table(), reportedKeys()], ["in-sync", [], [], ["4 "]]);
     assert.match(kernel.status?.protection.problems[0]?.remedy ?? "", /modprobe wireguard/);
     kernel.routes.missingKinds.clear();
     await kernel.advance(11_000);
-    assert.deepEqual(device()?.publicKey, OWN, "it is there as soon as the kernel can");
+    assert.deepEqual(device()?.publicKey, LOCAL_PUBLIC_KEY, "the device is created once the kernel supports it");
     assert.deepEqual(kernel.status?.protection.problems, []);
     await dataplane.stop();
   });
 
-  it("tries again in a second what failed, and says so", async () => {
-    kernel.wireguard.failure = new Error("out of luck");
+  it("logs a failure and retries", async () => {
+    kernel.wireguard.failure = new Error("injected failure");
     await start(ON, ...CLUSTER, ELM_KEY);
     assert.ok(kernel.logs.some((line) => line.includes("Failed to apply")));
     await kernel.advance(3000);
-    assert.deepEqual([device()?.publicKey, kernel.status?.phase], [OWN, "in-sync"]);
+    assert.deepEqual([device()?.publicKey, kernel.status?.phase], [LOCAL_PUBLIC_KEY, "in-sync"]);
     assert.match(kernel.status?.protection.problems[0]?.message ?? "", /does not have the device's public key/);
     await dataplane.stop();
   });
 
-  it("has the settings that it is given", async () => {
+  it("applies the configured name, port, MTU, keepalive, priority, table and mark", async () => {
     const settings = {
       WireguardInterfaceName: "wg9",
       WireguardListeningPort: "51900",
@@ -424,7 +449,7 @@ describe("WireguardDeviceManager", () => {
       RouteTableRanges: "253-256,300-400",
       NftablesMarkMask: "0x3f",
     };
-    await start({ ...ON, ...settings }, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
+    await start({ ...ON, ...settings }, ...CLUSTER, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     const wireguard = kernel.wireguard.device("wg9");
     assert.deepEqual([wireguard?.port, wireguard?.mark, kernel.routes.link("wg9")?.mtu], [51900, 0x20, 1380]);
     assert.deepEqual(
@@ -436,23 +461,23 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("stays off where the mask has no bit for it", async () => {
+  it("stays disabled when NftablesMarkMask has no free bit", async () => {
     await start({ ...ON, NftablesMarkMask: "0x1f" }, ...CLUSTER, ELM_KEY);
     assert.equal(kernel.routes.link(DEVICE), undefined);
     await dataplane.stop();
   });
 
-  it("encrypts what hosts send themselves where that is asked for, and has no address then", async () => {
+  it("encrypts node traffic when WireguardHostEncryptionEnabled is set", async () => {
     const hosts = [
       clusterRoute("192.168.0.1/32", { dst_node_name: "oak", types: ["LOCAL_HOST"], ip_pool_type: "NONE" }),
       clusterRoute("192.168.0.2/32", { dst_node_name: "elm", types: ["REMOTE_HOST"], ip_pool_type: "NONE" }),
     ];
-    await start(ON, ...CLUSTER, ...hosts, ELM_KEY, keyOf("oak", OWN));
+    await start(ON, ...CLUSTER, ...hosts, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     assert.ok(!table().some((route) => route.startsWith("192.168")), "not by default");
     assert.ok(!kernel.sysctls.writes.some((line) => line.includes("src_valid_mark")));
     await dataplane.stop();
     const encrypted = { ...ON, WireguardHostEncryptionEnabled: "true" };
-    await start(encrypted, ...CLUSTER, ...hosts, ELM_KEY, keyOf("oak", OWN));
+    await start(encrypted, ...CLUSTER, ...hosts, ELM_KEY, wireguardEndpoint("oak", LOCAL_PUBLIC_KEY));
     assert.deepEqual(
       table().filter((route) => route.startsWith("192.168")),
       ["192.168.0.1/32 dev - proto 80 metric 0 throw", `192.168.0.2/32 dev ${DEVICE} proto 80 metric 0`],
@@ -462,7 +487,7 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("has a device, table and rule of its own for IPv6", async () => {
+  it("uses a separate device, table and rule for IPv6", async () => {
     const key6 = (hostname: string, key: string, address = ""): ToDataplane => ({
       msg: "WireguardEndpointV6Update",
       hostname,
@@ -477,7 +502,7 @@ describe("WireguardDeviceManager", () => {
       block("fd00:65:2::/122", "elm"),
       block("10.65.2.0/26", "elm"),
       key6("elm", ELM),
-      key6("oak", OWN, "fd00:65:1::1"),
+      key6("oak", LOCAL_PUBLIC_KEY, "fd00:65:1::1"),
     );
     assert.equal(kernel.routes.link(DEVICE), undefined);
     const wireguard = kernel.wireguard.device("wg-v6.cali");
@@ -491,13 +516,13 @@ describe("WireguardDeviceManager", () => {
       "fd00:65:2::/122 dev wg-v6.cali proto 80 metric 1024",
     ]);
     assert.deepEqual(kernel.routes.rules(6), [{ ...RULE, family: 6, table: 2 }]);
-    assert.deepEqual([kernel.routes.rules(4), told()], [[], []]);
+    assert.deepEqual([kernel.routes.rules(4), reportedKeys()], [[], []]);
     await dataplane.stop();
   });
 
-  it("R22: is not touched where routes are not ours", async () => {
+  it("does nothing when RouteSyncDisabled is set", async () => {
     await start({ ...ON, RouteSyncDisabled: "true" }, ...CLUSTER, ELM_KEY);
-    assert.deepEqual([kernel.routes.link(DEVICE), told()], [undefined, []]);
+    assert.deepEqual([kernel.routes.link(DEVICE), reportedKeys()], [undefined, []]);
     await dataplane.stop();
   });
 });

@@ -2,17 +2,17 @@ import { assert } from "@bulrush/base";
 import type { KeyField, SetState } from "@bulrush/nftables";
 
 /**
- * A set as wanted, and how far the kernel is behind.
+ * The desired elements of an nftables set, and the changes that have not been written to the kernel yet.
  *
- * Invariant: `#behind` is empty while the set is not applied (then everything is to be written), and never holds an
- * element both ways: true for one to be added, false for one to be deleted.
+ * Invariant: `#pending` maps an element to true (add) or false (delete). It is empty until the set is applied, because
+ * the first write includes every element.
  */
 export class DesiredSet {
   readonly name: string;
   readonly key: readonly KeyField[];
   readonly interval: boolean;
   readonly #elements = new Set<string>();
-  readonly #behind = new Map<string, boolean>();
+  readonly #pending = new Map<string, boolean>();
   #applied = false;
 
   constructor(name: string, key: readonly KeyField[], interval: boolean) {
@@ -29,7 +29,7 @@ export class DesiredSet {
     return this.#applied;
   }
 
-  /** The live elements; they may be deleted while they are walked. */
+  /** A live view of the set's elements. Deleting elements during iteration is safe. */
   get elements(): Iterable<string> {
     return this.#elements;
   }
@@ -38,45 +38,45 @@ export class DesiredSet {
     return this.#elements.has(element);
   }
 
-  /** True when the element was not there. */
+  /** Adds an element. Returns false if it was already present. */
   add(element: string): boolean {
     const before = this.#elements.size;
     if (this.#elements.add(element).size === before) return false;
-    if (this.#applied && !this.#behind.delete(element)) this.#behind.set(element, true);
+    if (this.#applied && !this.#pending.delete(element)) this.#pending.set(element, true);
     return true;
   }
 
-  /** True when the element was there. */
+  /** Deletes an element. Returns false if it was not present. */
   delete(element: string): boolean {
     if (!this.#elements.delete(element)) return false;
-    if (this.#applied && !this.#behind.delete(element)) this.#behind.set(element, false);
+    if (this.#applied && !this.#pending.delete(element)) this.#pending.set(element, false);
     return true;
   }
 
-  /** Makes the elements exactly these. */
+  /** Replaces all elements of the set. */
   replace(elements: Iterable<string>): void {
-    const wanted = new Set(elements);
-    for (const element of this.#elements) if (!wanted.has(element)) this.delete(element);
-    for (const element of wanted) this.add(element);
+    const desired = new Set(elements);
+    for (const element of this.#elements) if (!desired.has(element)) this.delete(element);
+    for (const element of desired) this.add(element);
   }
 
-  /** The whole set. `elements` is the live set: read it before the next change. */
+  /** Returns the full desired set. `elements` is a live view, so read it before the next change. */
   state(): SetState {
     return { name: this.name, key: this.key, interval: this.interval, elements: this.#elements };
   }
 
-  /** Two states whose difference is what the kernel lacks: small, however large the set is. */
+  /** Returns the pending additions as `desired` and the pending deletions as `current`. The set must be applied. */
   difference(): { readonly desired: SetState; readonly current: SetState } {
     assert(this.#applied, () => `Set ${this.name} is not in the kernel`);
     const added = new Set<string>();
     const removed = new Set<string>();
-    for (const [element, isNew] of this.#behind) (isNew ? added : removed).add(element);
+    for (const [element, isNew] of this.#pending) (isNew ? added : removed).add(element);
     return { desired: { ...this.state(), elements: added }, current: { ...this.state(), elements: removed } };
   }
 
-  /** The kernel has it as it is now; or it has nothing of it. */
+  /** Records that the kernel's copy of the set is up to date (true) or does not exist (false). */
   markApplied(applied: boolean): void {
     this.#applied = applied;
-    this.#behind.clear();
+    this.#pending.clear();
   }
 }

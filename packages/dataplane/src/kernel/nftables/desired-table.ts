@@ -24,28 +24,29 @@ type Rendered =
   | { readonly kind: "map"; readonly state: VerdictMapState; readonly references: ReadonlySet<ObjectKey> };
 
 /**
- * One table as wanted. Managers offer chains and maps as functions, and sets as they are; what no base chain leads to
- * is neither rendered nor programmed, and comes into the kernel in the same batch as the first reference to it.
+ * The desired state of one nftables table. Managers register chains, maps and sets. An object is rendered and
+ * programmed only while it is live, meaning reachable from a base chain.
  *
- *     offered ──(reachable from a base chain)──> live ──settle()──> rendered ──acknowledge()──> applied
+ *     registered ──(reachable from a base chain)──> live ──renderPending()──> rendered ──markApplied()──> applied
  *
- * Invariants: an object is live exactly when it is a root or a rendered object refers to it (references make no
- * circles); `#stale` holds live chains and maps whose offer changed since they were rendered; `#touched` holds every
- * object that may differ from what is applied.
+ * Invariants:
+ * - An object is live exactly when it is a base chain or a rendered object references it. References have no cycles.
+ * - `#stale` contains the live chains and maps that need rendering.
+ * - `#dirty` contains every object that may differ from the applied state.
  */
 export class DesiredTable {
   readonly family: TableFamily;
   readonly name: string;
-  /** The table exists in the kernel only while it has a base chain. */
+  /** If true, the table exists in the kernel only while it has a base chain. */
   readonly onDemand: boolean;
-  readonly #offers = new Map<ObjectKey, () => Rendered>();
+  readonly #renderers = new Map<ObjectKey, () => Rendered>();
   readonly #sets = new Map<ObjectKey, DesiredSet>();
   readonly #flowtables = new Map<ObjectKey, FlowtableState>();
   readonly #roots = new Set<ObjectKey>();
   readonly #referenceCounts = new Map<ObjectKey, number>();
   readonly #rendered = new Map<ObjectKey, Rendered>();
   readonly #stale = new Set<ObjectKey>();
-  readonly #touched = new Set<ObjectKey>();
+  readonly #dirty = new Set<ObjectKey>();
   readonly #appliedChains = new Map<string, ChainState>();
   readonly #appliedMaps = new Map<string, VerdictMapState>();
   readonly #appliedSets = new Map<string, DesiredSet>();
@@ -58,87 +59,87 @@ export class DesiredTable {
   }
 
   /** Whether the table should exist in the kernel. */
-  get isWanted(): boolean {
+  get shouldExist(): boolean {
     return !this.onDemand || this.#roots.size > 0;
   }
 
-  /** Offers a base chain: it is always live. Offering again replaces it. */
-  offerBase(state: ChainState): void {
+  /** Adds or replaces a base chain. Base chains are always programmed. */
+  registerBaseChain(state: ChainState): void {
     const key = chainKey(state.name);
     if (!this.#roots.has(key)) {
       this.#roots.add(key);
       this.#retain(key);
     }
-    this.offerChain(state.name, () => state);
+    this.registerChain(state.name, () => state);
   }
 
-  withdrawBase(name: string): void {
+  unregisterBaseChain(name: string): void {
     const key = chainKey(name);
-    this.withdrawChain(name);
+    this.unregisterChain(name);
     if (this.#roots.delete(key)) this.#release(key);
   }
 
-  /** Offers a chain; `render` is called at a later {@link settle}, and only while something leads to the chain. */
-  offerChain(name: string, render: () => ChainState): void {
-    this.#offer(chainKey(name), () => {
+  /** Adds or replaces a regular chain. {@link renderPending} calls `render`, but only if the chain is reachable. */
+  registerChain(name: string, render: () => ChainState): void {
+    this.#register(chainKey(name), () => {
       const state = render();
       return { kind: "chain", state, references: chainReferences(state) };
     });
   }
 
-  withdrawChain(name: string): void {
-    this.#offers.delete(chainKey(name));
+  unregisterChain(name: string): void {
+    this.#renderers.delete(chainKey(name));
   }
 
-  offerMap(state: VerdictMapState): void {
-    this.#offer(mapKey(state.name), () => ({ kind: "map", state, references: mapReferences(state) }));
+  registerMap(state: VerdictMapState): void {
+    this.#register(mapKey(state.name), () => ({ kind: "map", state, references: mapReferences(state) }));
   }
 
-  offerFlowtable(state: FlowtableState): void {
+  registerFlowtable(state: FlowtableState): void {
     this.#flowtables.set(flowtableKey(state.name), state);
   }
 
-  /** The set of this name, made when it is not there. Its members may be changed at any time: see {@link touchSet}. */
+  /** Returns the named set, creating it if necessary. Call {@link markSetDirty} after changing its elements. */
   set(name: string, key: readonly KeyField[], interval: boolean): DesiredSet {
     let set = this.#sets.get(setKey(name));
     if (set === undefined) {
-      // A set that comes back before the kernel has lost it is the same set, with other members.
+      // Reuse a removed set that is still in the kernel, so that only its element changes are written.
       set = this.#appliedSets.get(name) ?? new DesiredSet(name, key, interval);
-      assert(set.interval === interval, () => `Set ${name} changes its type`);
+      assert(set.interval === interval, () => `Cannot change the interval flag of set ${name}`);
       this.#sets.set(setKey(name), set);
-      this.#touched.add(setKey(name));
+      this.#dirty.add(setKey(name));
     }
     return set;
   }
 
-  /** To be called after each change of a set's members. */
-  touchSet(name: string): void {
-    this.#touched.add(setKey(name));
+  /** Includes a set in the next difference. Call it after each change to the set's elements. */
+  markSetDirty(name: string): void {
+    this.#dirty.add(setKey(name));
   }
 
   removeSet(name: string): void {
     this.#sets.get(setKey(name))?.replace([]);
     this.#sets.delete(setKey(name));
-    this.#touched.add(setKey(name));
+    this.#dirty.add(setKey(name));
   }
 
-  /** Renders what is live and stale, and finds out what is live by it. Called before the states are read. */
-  settle(): void {
+  /** Renders changed, reachable objects and updates reference counts. Call it before `state()` or `difference()`. */
+  renderPending(): void {
     for (const key of this.#stale) {
       this.#stale.delete(key);
       if (!this.#isLive(key)) continue;
-      const rendered = must(this.#offers.get(key), `${key}, which a live chain refers to,`)();
+      const rendered = must(this.#renderers.get(key), `${key}, which a live chain refers to,`)();
       const before = this.#rendered.get(key);
       this.#rendered.set(key, rendered);
-      this.#touched.add(key);
+      this.#dirty.add(key);
       for (const target of rendered.references) this.#retain(target);
       for (const target of before?.references ?? []) this.#release(target);
     }
   }
 
   /**
-   * The whole table as wanted: base chains first, all else by name, whatever came in which order. Sets are live views:
-   * use it before the next change.
+   * Returns the full desired table in a deterministic order: base chains first, then by name. Sets are live views, so
+   * use the result before the next change.
    */
   state(): TableState {
     const chains = new Map<string, ChainState>();
@@ -160,14 +161,14 @@ export class DesiredTable {
   }
 
   /**
-   * Two tables whose difference is what the kernel lacks, made of the touched objects alone: the cost of a plan is
-   * that of the change, not of the ruleset. `undefined` when nothing was touched.
+   * Returns the desired and the last applied state of only the dirty objects, so that planning cost depends on the size
+   * of the change and not of the ruleset. Returns `undefined` if nothing is dirty.
    */
   difference(): { readonly desired: TableState; readonly current: TableState } | undefined {
-    if (this.#touched.size === 0) return undefined;
+    if (this.#dirty.size === 0) return undefined;
     const desired = emptyTable(this.family, this.name);
     const current = emptyTable(this.family, this.name);
-    for (const key of this.#touched) {
+    for (const key of this.#dirty) {
       const rendered = this.#rendered.get(key);
       if (rendered?.kind === "chain") desired.chains.set(rendered.state.name, rendered.state);
       else if (rendered?.kind === "map") desired.maps.set(rendered.state.name, rendered.state);
@@ -186,15 +187,15 @@ export class DesiredTable {
     for (const [key, flowtable] of this.#flowtables) if (this.#isLive(key)) yield flowtable;
   }
 
-  /** A flow table that may have to be made anew takes along the chains that refer to it. */
+  /** Adds dirty flowtables to the difference, with the chains that reference them in case they must be recreated. */
   #flowtableDifference(desired: MutableTable, current: MutableTable): void {
     for (const [name, applied] of this.#appliedFlowtables)
-      if (this.#touched.has(flowtableKey(name))) current.flowtables.set(name, applied);
+      if (this.#dirty.has(flowtableKey(name))) current.flowtables.set(name, applied);
     for (const flowtable of this.#liveFlowtables()) {
       const { except, name } = flowtable;
       const key = flowtableKey(name);
-      const isTouched = this.#touched.has(key) || (except !== undefined && this.#touched.has(setKey(except)));
-      if (!isTouched) continue;
+      const isDirty = this.#dirty.has(key) || (except !== undefined && this.#dirty.has(setKey(except)));
+      if (!isDirty) continue;
       desired.flowtables.set(name, flowtable);
       const applied = this.#appliedFlowtables.get(name);
       if (applied === undefined) continue;
@@ -219,9 +220,9 @@ export class DesiredTable {
     else if (applied !== undefined) current.set(name, { ...applied.state(), elements: new Set() });
   }
 
-  /** The kernel has all of {@link state} now. */
-  acknowledge(): void {
-    for (const key of this.#touched) {
+  /** Records that the kernel now matches {@link state}. */
+  markApplied(): void {
+    for (const key of this.#dirty) {
       const name = key.slice(key.indexOf(" ") + 1);
       const rendered = this.#rendered.get(key);
       if (key.startsWith("chain ")) setOrDelete(this.#appliedChains, name, rendered?.state as ChainState | undefined);
@@ -236,10 +237,10 @@ export class DesiredTable {
         setOrDelete(this.#appliedSets, name, set);
       }
     }
-    this.#touched.clear();
+    this.#dirty.clear();
   }
 
-  /** Sizes of what is live. */
+  /** Counts the chains, rules and sets that are reachable from a base chain. */
   counts(): { readonly chains: number; readonly rules: number; readonly sets: number } {
     let chains = 0;
     let rules = 0;
@@ -253,8 +254,8 @@ export class DesiredTable {
     return { chains, rules, sets };
   }
 
-  #offer(key: ObjectKey, render: () => Rendered): void {
-    this.#offers.set(key, render);
+  #register(key: ObjectKey, render: () => Rendered): void {
+    this.#renderers.set(key, render);
     if (this.#isLive(key)) this.#stale.add(key);
   }
 
@@ -266,7 +267,7 @@ export class DesiredTable {
     const count = this.#referenceCounts.get(key) ?? 0;
     this.#referenceCounts.set(key, count + 1);
     if (count > 0) return;
-    if (key.startsWith("set ") || key.startsWith("flowtable ")) this.#touched.add(key);
+    if (key.startsWith("set ") || key.startsWith("flowtable ")) this.#dirty.add(key);
     else this.#stale.add(key);
   }
 
@@ -277,7 +278,7 @@ export class DesiredTable {
       return;
     }
     this.#referenceCounts.delete(key);
-    this.#touched.add(key);
+    this.#dirty.add(key);
     const rendered = this.#rendered.get(key);
     this.#rendered.delete(key);
     for (const target of rendered?.references ?? []) this.#release(target);
@@ -300,7 +301,7 @@ function setOrDelete<V>(map: Map<string, V>, name: string, value: V | undefined)
   else map.set(name, value);
 }
 
-/** By the prefix that is given, then by name. */
+/** Returns a copy of the map, sorted by the `prefix` of each value and then by key. */
 function sorted<V>(map: ReadonlyMap<string, V>, prefix: (value: V) => string = () => ""): Map<string, V> {
   return new Map([...map].sort(([a, x], [b, y]) => compareStrings(prefix(x), prefix(y)) || compareStrings(a, b)));
 }

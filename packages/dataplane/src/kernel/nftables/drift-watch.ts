@@ -8,27 +8,27 @@ import { ReadBackPacer } from "../read-back-pacer.ts";
 export interface DriftWatchOptions {
   readonly kernel: Pick<Kernel, "openNftWatch">;
   readonly clock: Clock;
-  /** Ours: "ip calico". What happens to others is no concern of ours. */
+  /** The tables to watch, as "family name" (for example "ip calico"). Changes to other tables are ignored. */
   readonly tables: ReadonlySet<string>;
-  /** Somebody has changed our tables: read them back now. */
+  /** Called when the tables should be read back because another process may have changed them. */
   readonly onDue: () => void;
   readonly log: Log;
 }
 
 /**
- * Follows what others do to our tables, and keeps the books of what was put right.
+ * Watches for changes that other processes make to our nftables tables, and records the repairs.
  *
- *     kernel ──change of ours──> due at once, or when the pacer allows it ──> onDue ──> read back, repaired() ──> takeRepair()
+ *     external change ──> rate limit ──> onDue ──> read back and repair ──> recordRepair() ──> takeRepair()
  *
- * A kernel that does not let us listen leaves the refresh timers.
- * Invariant: at most one timer is pending; `#items` is what the apply at hand has put right so far.
+ * If the subscription fails, only the periodic refresh detects drift.
+ * Invariant: at most one timer is pending, and `#items` lists the repairs of the current apply.
  */
 export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
   readonly #options: DriftWatchOptions;
   readonly #pacer = new ReadBackPacer();
   #watch: NftWatch | undefined;
   #timer: CancelTimer | undefined;
-  #by = "";
+  #changedBy = "";
   readonly #items: DriftItem[] = [];
 
   constructor(options: DriftWatchOptions) {
@@ -37,22 +37,22 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
 
   start(): void {
     const { kernel, log, tables } = this.#options;
-    const cannot = (error: unknown): void => {
+    const onWatchError = (error: unknown): void => {
       this.#watch = undefined;
-      log("warn", "Listen to changes of nf_tables: they are found at the next refresh only", {
+      log("warn", "Failed to watch nftables changes; only the periodic refresh will detect drift", {
         error: messageOf(error),
       });
     };
     try {
       this.#watch = kernel.openNftWatch({
         onChange: (change) => {
-          if (touches(change, tables)) this.noteForeignChange(change.by);
+          if (touches(change, tables)) this.onExternalChange(change.by);
         },
-        onLost: () => this.noteForeignChange(""),
-        onError: cannot,
+        onLost: () => this.onExternalChange(""),
+        onError: onWatchError,
       });
     } catch (error) {
-      cannot(error);
+      onWatchError(error);
     }
   }
 
@@ -64,9 +64,11 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     this.#watch?.resume();
   }
 
-  /** Somebody has changed, or may have changed, our tables. */
-  noteForeignChange(by: string): void {
-    this.#by = by;
+  /**
+   * Schedules a read-back after a possible external change to our tables. `by` names the process, or is "" if unknown.
+   */
+  onExternalChange(by: string): void {
+    this.#changedBy = by;
     if (this.#timer !== undefined) return;
     const { clock, onDue } = this.#options;
     const waitMs = this.#pacer.waitMs(clock.monotonicMs());
@@ -80,20 +82,20 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     });
   }
 
-  /** The tables were read back. Monotonic ms. */
-  noteReadBack(startMs: number, endMs: number): void {
-    this.#pacer.done(startMs, endMs);
+  /** Records a completed read-back for rate limiting. Times are monotonic milliseconds. */
+  recordReadBack(startMs: number, endMs: number): void {
+    this.#pacer.record(startMs, endMs);
   }
 
-  repaired(items: readonly DriftItem[]): void {
+  recordRepair(items: readonly DriftItem[]): void {
     this.#items.push(...items);
   }
 
   /** Returns the objects repaired since the last call, and the process that had changed them. */
   takeRepair(): { items: DriftItem[]; by: string } {
     if (this.#items.length === 0) return { items: [], by: "" };
-    const by = this.#by;
-    this.#by = "";
+    const by = this.#changedBy;
+    this.#changedBy = "";
     return { items: this.#items.splice(0), by };
   }
 
@@ -104,7 +106,7 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
   }
 }
 
-function touches({ tables }: NftChange, ours: ReadonlySet<string>): boolean {
-  for (const table of tables) if (ours.has(table)) return true;
+function touches({ tables }: NftChange, watched: ReadonlySet<string>): boolean {
+  for (const table of tables) if (watched.has(table)) return true;
   return false;
 }

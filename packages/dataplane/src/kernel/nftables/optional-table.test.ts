@@ -5,13 +5,14 @@ import { describeOperation, type NftFailure } from "@bulrush/nftables/testing";
 import type { DataplaneHandle } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { ipSetDelta } from "../../testing/messages.ts";
-import { WORLD } from "../../testing/small-world.ts";
+import { INITIAL_MESSAGES } from "../../testing/single-pod-fixture.ts";
 
-const WARNING = "warn Leave out a table that the kernel refuses";
-const FAILED = "warn Program nf_tables";
+const WARNING = "warn Skipping nftables table that the kernel does not support";
+const FAILED = "warn Failed to apply nftables transaction";
 
-// projectcalico/calico#13987: the ARP table was refused for good; here the rules of all families are one batch.
-describe("a table that the kernel refuses", () => {
+// In projectcalico/calico#13987 the kernel always rejected the ARP table. That must not block the other tables, which
+// share its transaction.
+describe("a table that the kernel rejects", () => {
   let host: FakeHost;
   let dataplane: DataplaneHandle;
 
@@ -22,18 +23,18 @@ describe("a table that the kernel refuses", () => {
     dataplane = host.start();
   });
 
-  /** `times` transactions with tables of ours in these families are refused, for each of their operations. */
-  const refuse = (families: readonly TableFamily[], times: number, errnoName = "EOPNOTSUPP"): void => {
+  /** Fails the next `times` transactions that touch our tables in these families, with one error per operation. */
+  const reject = (families: readonly TableFamily[], times: number, errnoName = "EOPNOTSUPP"): void => {
     const run = host.nft.run.bind(host.nft);
-    let left = times;
+    let remaining = times;
     host.nft.run = (transaction: Transaction, options): void => {
       const failures = transaction.operations.flatMap((operation, index): NftFailure[] =>
-        left > 0 && families.includes(operation.table.family) && operation.table.name !== "calico-ended"
+        remaining > 0 && families.includes(operation.table.family) && operation.table.name !== "calico-blocklist"
           ? [{ index, operation: describeOperation(operation), errno: 1, errnoName }]
           : [],
       );
       if (failures.length === 0) return run(transaction, options);
-      left--;
+      remaining--;
       throw new NftError("Transaction refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction", failures });
     };
   };
@@ -42,15 +43,15 @@ describe("a table that the kernel refuses", () => {
   const hasElement = (element: string): boolean =>
     [...(host.table()?.sets.values() ?? [])].some(({ elements }) => new Set(elements).has(element));
 
-  it("is left out after three tries, where it guards nothing: what guards the host is in force", async () => {
-    refuse(["arp"], Number.POSITIVE_INFINITY);
-    await host.send(dataplane, ...WORLD);
+  it("is skipped after three attempts if it enforces no policy, and the other tables are programmed", async () => {
+    reject(["arp"], Number.POSITIVE_INFINITY);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
     assert.equal(host.table("arp"), undefined);
     assert.match(
-      host.missing(WORLD),
+      host.rulesetDiff(INITIAL_MESSAGES),
       /^add-table( add-(chain|rule|map|map-elements))+$/,
-      "that of ARP alone is missing",
+      "only the ARP table is missing",
     );
     assert.notEqual(host.table("ip6"), undefined);
     assert.deepEqual([host.status?.ready, host.fatal, count(WARNING), count(FAILED)], [true, [], 1, 3]);
@@ -58,51 +59,51 @@ describe("a table that the kernel refuses", () => {
     await host.send(dataplane, ipSetDelta("s:web", ["10.65.0.8/32"]));
     await host.advance(1000);
     assert.equal(hasElement("10.65.0.8"), true);
-    assert.deepEqual([count(WARNING), count(FAILED)], [1, 3], "nobody tries it again");
+    assert.deepEqual([count(WARNING), count(FAILED)], [1, 3], "the skipped table is not retried");
   });
 
-  it("is not left out when it is refused for a reason that passes", async () => {
-    refuse(["arp"], 5, "EBUSY");
-    await host.send(dataplane, ...WORLD);
+  it("is not skipped after a transient error", async () => {
+    reject(["arp"], 5, "EBUSY");
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.deepEqual([host.status?.ready, count(WARNING), count(FAILED)], [true, 0, 5]);
   });
 
-  it("is not left out when others are refused with it", async () => {
-    refuse(["ip", "arp"], 5);
-    await host.send(dataplane, ...WORLD);
+  it("is not skipped when a policy table is rejected too", async () => {
+    reject(["ip", "arp"], 5);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.deepEqual([host.status?.ready, count(WARNING), count(FAILED)], [true, 0, 5]);
   });
 
-  // projectcalico/felix#2360, projectcalico/felix#1411: what a rule of IPv6 needs was missing.
-  for (const [refused, other] of [
+  // In projectcalico/felix#2360 and projectcalico/felix#1411, the kernel lacked a feature that an IPv6 rule needed.
+  for (const [rejected, other] of [
     ["ip6", "ip"],
     ["ip", "ip6"],
   ] as const)
-    it(`ends the dataplane when it denies, with the rules of ${other} in force where ${refused} is refused`, async () => {
-      refuse([refused], Number.POSITIVE_INFINITY);
-      await host.send(dataplane, ...WORLD);
+    it(`is fatal if it is the ${rejected} policy table, but the ${other} table is still programmed`, async () => {
+      reject([rejected], Number.POSITIVE_INFINITY);
+      await host.send(dataplane, ...INITIAL_MESSAGES);
       await host.advance(2000);
       assert.deepEqual([host.status?.ready, host.fatal.length, count(FAILED)], [false, 1, 10]);
-      assert.equal(host.table(refused), undefined);
+      assert.equal(host.table(rejected), undefined);
       assert.equal(host.table(other)?.chains.has("filter-cali-FORWARD"), true);
       assert.equal(host.nft.readTable(other, "calico-standby"), undefined);
       dataplane = host.start();
-      await host.send(dataplane, ...WORLD, ipSetDelta("s:web", ["10.65.0.8/32"]));
+      await host.send(dataplane, ...INITIAL_MESSAGES, ipSetDelta("s:web", ["10.65.0.8/32"]));
       await host.advance(2000);
       assert.equal(host.fatal.length, 2);
       assert.equal(host.table(other)?.chains.has("filter-cali-FORWARD"), true);
-      assert.equal(hasElement("10.65.0.8"), other === "ip", "the next one brings it up to date");
+      assert.equal(hasElement("10.65.0.8"), other === "ip", "a restart updates the accepted table");
     });
 
-  it("is not left out when it denies", async () => {
-    refuse(["ip6"], 5);
-    await host.send(dataplane, ...WORLD);
+  it("is not skipped if it enforces policy", async () => {
+    reject(["ip6"], 5);
+    await host.send(dataplane, ...INITIAL_MESSAGES);
     await host.advance(1000);
-    assert.equal(host.missing(WORLD), "");
+    assert.equal(host.rulesetDiff(INITIAL_MESSAGES), "");
     assert.deepEqual([host.status?.ready, count(WARNING), count(FAILED)], [true, 0, 5]);
   });
 });

@@ -1,32 +1,32 @@
 import { unreachable } from "@bulrush/base";
 import type { ChainState, Statement, VerdictMapState } from "@bulrush/nftables";
 
-/** An object of a table by kind and name: "chain filter-cali-INPUT", "set cali40s-...", "map ...", "flowtable ...". */
+/** Identifies an object in a table by kind and name, such as "chain filter-cali-INPUT" or "set cali40s-...". */
 export type ObjectKey = string;
 
-/** Keys that are remembered of each kind; beyond it they are made anew. */
-const MAX_KNOWN = 16_384;
+/** Capacity of the key cache for each object kind. A full cache is cleared. */
+const MAX_CACHED_KEYS = 16_384;
 
-/** The same text for the same name, so that it is put together and hashed once. */
-function keysOf(kind: "chain" | "set" | "map" | "flowtable"): (name: string) => ObjectKey {
-  const known = new Map<string, ObjectKey>();
+/** Returns a memoized key builder, so that each key string is concatenated and hashed only once. */
+function createKeyBuilder(kind: "chain" | "set" | "map" | "flowtable"): (name: string) => ObjectKey {
+  const cache = new Map<string, ObjectKey>();
   return (name) => {
-    let key = known.get(name);
+    let key = cache.get(name);
     if (key === undefined) {
       key = `${kind} ${name}`;
-      if (known.size >= MAX_KNOWN) known.clear();
-      known.set(name, key);
+      if (cache.size >= MAX_CACHED_KEYS) cache.clear();
+      cache.set(name, key);
     }
     return key;
   };
 }
 
-export const chainKey: (name: string) => ObjectKey = keysOf("chain");
-export const setKey: (name: string) => ObjectKey = keysOf("set");
-export const mapKey: (name: string) => ObjectKey = keysOf("map");
-export const flowtableKey: (name: string) => ObjectKey = keysOf("flowtable");
+export const chainKey: (name: string) => ObjectKey = createKeyBuilder("chain");
+export const setKey: (name: string) => ObjectKey = createKeyBuilder("set");
+export const mapKey: (name: string) => ObjectKey = createKeyBuilder("map");
+export const flowtableKey: (name: string) => ObjectKey = createKeyBuilder("flowtable");
 
-/** What the chain needs to be there before it can be loaded. */
+/** Returns the keys of the chains, sets, maps and flowtables that a chain's rules reference. */
 export function chainReferences(chain: ChainState): Set<ObjectKey> {
   const keys = new Set<ObjectKey>();
   for (const { statements } of chain.rules) for (const statement of statements) addReference(statement, keys);

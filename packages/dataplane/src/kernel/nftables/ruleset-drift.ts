@@ -3,66 +3,74 @@ import type { DriftItem } from "../../api/drift-report.ts";
 
 export type RulesetDriftKind = "chain" | "set" | "map";
 
-/** An object of a table that a repair touches. */
-export interface TouchedObject {
+/** A chain, set or map that a repair modifies. */
+export interface DriftedObject {
   readonly kind: RulesetDriftKind;
-  /** "ip filter-cali-FORWARD" */
+  /** The table family and object name, such as "ip filter-cali-FORWARD". */
   readonly name: string;
 }
 
 interface Tally {
-  readonly object: TouchedObject;
+  readonly object: DriftedObject;
   created: boolean;
   deleted: boolean;
-  rulesOut: number;
-  rulesIn: number;
-  elementsOut: number;
-  elementsIn: number;
+  rulesDeleted: number;
+  rulesAdded: number;
+  elementsDeleted: number;
+  elementsAdded: number;
 }
 
 export interface RulesetDrift {
-  /** Every object that is not as meant. */
-  readonly objects: readonly TouchedObject[];
-  /** The same for people; of a table that is gone as a whole, one item. */
+  /** Every object that differs from its desired state. */
+  readonly objects: readonly DriftedObject[];
+  /** The drift as reported to operators. A missing table is a single item. */
   readonly items: readonly DriftItem[];
 }
 
 /**
- * What a plan that was made from a read-back says about the difference between what is there and what is meant. Objects
- * in `own` (by "kind name") are left out: the difference is ours.
+ * Describes ruleset drift, based on the transaction that would repair it. Objects in `pendingKeys` ("kind name") are
+ * omitted, because they differ as a result of our own pending changes.
  */
-export function rulesetDrift(plan: Transaction, own: ReadonlySet<string> = new Set()): RulesetDrift {
+export function rulesetDrift(plan: Transaction, pendingKeys: ReadonlySet<string> = new Set()): RulesetDrift {
   const tallies = new Map<string, Tally>();
   const missingTables = new Set<string>();
-  const sleeping: TouchedObject[] = [];
+  const dormant: DriftedObject[] = [];
   for (const operation of plan.operations) {
     const { family, name } = operation.table;
-    if (operation.kind === "add-table" && operation.asleep === undefined) missingTables.add(`${family} ${name}`);
-    // Counted with the chains, since it is those that no packet came to.
-    else if (operation.kind === "add-table") sleeping.push({ kind: "chain", name: `${family} ${name}` });
+    if (operation.kind === "add-table" && operation.dormant === undefined) missingTables.add(`${family} ${name}`);
+    // A dormant table is counted as chain drift, because its chains received no packets.
+    else if (operation.kind === "add-table") dormant.push({ kind: "chain", name: `${family} ${name}` });
     const object = objectOf(operation);
-    if (object === undefined || own.has(objectKey(object))) continue;
+    if (object === undefined || pendingKeys.has(objectKey(object))) continue;
     const key = objectKey(object);
     let tally = tallies.get(key);
     if (tally === undefined)
       tallies.set(
         key,
-        (tally = { object, created: false, deleted: false, rulesOut: 0, rulesIn: 0, elementsOut: 0, elementsIn: 0 }),
+        (tally = {
+          object,
+          created: false,
+          deleted: false,
+          rulesDeleted: 0,
+          rulesAdded: 0,
+          elementsDeleted: 0,
+          elementsAdded: 0,
+        }),
       );
     count(operation, tally);
   }
-  const found = [...tallies.values()];
+  const drifted = [...tallies.values()];
   return {
-    objects: [...sleeping, ...found.map(({ object }) => object)],
+    objects: [...dormant, ...drifted.map(({ object }) => object)],
     items: [
-      ...sleeping.map(({ name }): DriftItem => ({ kind: "table", name, what: "changed", detail: "asleep (dormant)" })),
-      ...tablesOf(missingTables, found),
-      ...itemsOf(missingTables, found),
+      ...dormant.map(({ name }): DriftItem => ({ kind: "table", name, state: "changed", detail: "dormant" })),
+      ...missingTableItems(missingTables, drifted),
+      ...objectItems(missingTables, drifted),
     ],
   };
 }
 
-export function objectKey({ kind, name }: TouchedObject): string {
+export function objectKey({ kind, name }: DriftedObject): string {
   return `${kind} ${name}`;
 }
 
@@ -70,42 +78,43 @@ function familyOf({ object }: Tally): string {
   return object.name.slice(0, object.name.indexOf(" "));
 }
 
-function tablesOf(missing: ReadonlySet<string>, found: readonly Tally[]): DriftItem[] {
+function missingTableItems(missing: ReadonlySet<string>, drifted: readonly Tally[]): DriftItem[] {
   return [...missing].map((name) => {
-    const inside = found.filter((tally) => name.startsWith(`${familyOf(tally)} `));
+    const contents = drifted.filter((tally) => name.startsWith(`${familyOf(tally)} `));
     const counts = (["chain", "set", "map"] as const)
-      .map((kind) => [inside.filter(({ object }) => object.kind === kind).length, kind] as const)
+      .map((kind) => [contents.filter(({ object }) => object.kind === kind).length, kind] as const)
       .filter(([number]) => number > 0)
       .map(([number, kind]) => plural(number, kind));
-    return { kind: "table", name, what: "missing", detail: counts.join(", ") };
+    return { kind: "table", name, state: "missing", detail: counts.join(", ") };
   });
 }
 
-function itemsOf(missing: ReadonlySet<string>, found: readonly Tally[]): DriftItem[] {
-  const gone = new Set([...missing].map((name) => name.slice(0, name.indexOf(" "))));
-  return found
-    .filter((tally) => !gone.has(familyOf(tally)))
+function objectItems(missing: ReadonlySet<string>, drifted: readonly Tally[]): DriftItem[] {
+  const missingFamilies = new Set([...missing].map((name) => name.slice(0, name.indexOf(" "))));
+  return drifted
+    .filter((tally) => !missingFamilies.has(familyOf(tally)))
     .map((tally) => ({
       ...tally.object,
-      what: tally.created && !tally.deleted ? "missing" : tally.deleted && !tally.created ? "unknown" : "changed",
-      detail: tally.created && tally.deleted ? "of another type" : detailOf(tally),
+      state: tally.created && !tally.deleted ? "missing" : tally.deleted && !tally.created ? "unknown" : "changed",
+      detail: tally.created && tally.deleted ? "wrong type" : detailOf(tally),
     }));
 }
 
-function detailOf({ elementsIn, elementsOut, object, rulesIn, rulesOut }: Tally): string {
-  if (object.kind === "chain") return rulesOut + rulesIn === 0 ? "" : differs(rulesIn, rulesOut, "rule");
-  return elementsOut + elementsIn === 0 ? "" : differs(elementsIn, elementsOut, "element");
+function detailOf({ elementsAdded, elementsDeleted, object, rulesAdded, rulesDeleted }: Tally): string {
+  if (object.kind === "chain")
+    return rulesDeleted + rulesAdded === 0 ? "" : formatCounts(rulesAdded, rulesDeleted, "rule");
+  return elementsDeleted + elementsAdded === 0 ? "" : formatCounts(elementsAdded, elementsDeleted, "element");
 }
 
-function differs(missing: number, unknown: number, what: string): string {
+function formatCounts(missing: number, unknown: number, noun: string): string {
   const parts: string[] = [];
-  if (missing > 0) parts.push(`${plural(missing, what)} missing`);
-  if (unknown > 0) parts.push(`${plural(unknown, what)} unknown`);
+  if (missing > 0) parts.push(`${plural(missing, noun)} missing`);
+  if (unknown > 0) parts.push(`${plural(unknown, noun)} unknown`);
   return parts.join(", ");
 }
 
-function plural(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? "" : "s"}`;
+function plural(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? "" : "s"}`;
 }
 
 function count(operation: NftOperation, tally: Tally): void {
@@ -121,23 +130,23 @@ function count(operation: NftOperation, tally: Tally): void {
       tally.deleted = true;
       return;
     case "add-rule":
-      tally.rulesIn++;
+      tally.rulesAdded++;
       return;
     case "delete-rule":
     case "flush-chain":
-      tally.rulesOut++;
+      tally.rulesDeleted++;
       return;
     case "add-elements":
-      tally.elementsIn += operation.elements.length;
+      tally.elementsAdded += operation.elements.length;
       return;
     case "delete-elements":
-      tally.elementsOut += operation.elements.length;
+      tally.elementsDeleted += operation.elements.length;
       return;
     case "add-map-elements":
-      tally.elementsIn += operation.elements.length;
+      tally.elementsAdded += operation.elements.length;
       return;
     case "delete-map-elements":
-      tally.elementsOut += operation.keys.length;
+      tally.elementsDeleted += operation.keys.length;
       return;
     case "add-table":
     case "delete-table":
@@ -149,7 +158,7 @@ function count(operation: NftOperation, tally: Tally): void {
   }
 }
 
-function objectOf(operation: NftOperation): TouchedObject | undefined {
+function objectOf(operation: NftOperation): DriftedObject | undefined {
   const { family } = operation.table;
   switch (operation.kind) {
     case "add-table":
@@ -181,19 +190,21 @@ function objectOf(operation: NftOperation): TouchedObject | undefined {
 }
 
 /**
- * Packets have passed a table of ours unseen: it is not there or asleep, or a base chain is not (but for nat, which denies
- * nothing), or there is no rule in a base chain or in a chain that it leads to, where there should be.
+ * Returns true if packets may be bypassing the table: it is missing or dormant, or a non-NAT base chain or one of its
+ * direct jump targets is missing or unexpectedly empty.
  */
-export function isUnfiltered(wanted: TableState, present: TableReadback | undefined): boolean {
-  if (present === undefined || present.asleep) return true;
-  for (const { base, name, rules } of wanted.chains.values()) {
+export function isUnfiltered(desired: TableState, actual: TableReadback | undefined): boolean {
+  if (actual === undefined || actual.dormant) return true;
+  for (const { base, name, rules } of desired.chains.values()) {
     if (base === undefined || base.type === "nat") continue;
     const targets = rules.flatMap(({ statements }) =>
-      statements.flatMap((one) => (one.kind === "verdict" && "chain" in one.verdict ? [one.verdict.chain] : [])),
+      statements.flatMap((statement) =>
+        statement.kind === "verdict" && "chain" in statement.verdict ? [statement.verdict.chain] : [],
+      ),
     );
-    const isOpen = (chain: string): boolean =>
-      wanted.chains.get(chain)?.rules.length !== 0 && (present.chains.get(chain)?.rules ?? []).length === 0;
-    if ([name, ...targets].some(isOpen)) return true;
+    const lacksRules = (chain: string): boolean =>
+      desired.chains.get(chain)?.rules.length !== 0 && (actual.chains.get(chain)?.rules ?? []).length === 0;
+    if ([name, ...targets].some(lacksRules)) return true;
   }
   return false;
 }

@@ -18,26 +18,27 @@ import type { DesiredTable } from "./desired-table.ts";
 import type { DriftWatch } from "./drift-watch.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
-import { setsAhead, wakingAhead } from "./stage-transaction.ts";
+import { stageIntervalSets, stageTableActivation } from "./stage-transaction.ts";
 import {
   isLive,
-  planQuietly,
+  planWithoutHooks,
   planTakeover,
-  remakesIntervalSet,
+  recreatesIntervalSet,
   removeTable,
   standbyName,
   standbyOf,
 } from "./table-swap.ts";
 
-/** Tries of one apply, and the try from which on the table is made anew. */
-const MAX_TRIES = 10;
-const RECREATE_FROM_TRY = 7;
-/** The try from which on tables that guard nothing are left out, when they alone are refused. */
-const LEAVE_OUT_FROM_TRY = 3;
-const FIRST_PAUSE_MS = 1;
-/** What a kernel says of a family, of chains of a kind or of statements that it does not know. */
-const UNKNOWN = ["EOPNOTSUPP", "EAFNOSUPPORT", "ENOENT"] as const;
-/** net.core.wmem_default of most kernels. */
+/** The maximum number of attempts per apply. */
+const MAX_ATTEMPTS = 10;
+/** The first attempt that rebuilds the tables from scratch. */
+const REBUILD_FROM_ATTEMPT = 7;
+/** The number of failed attempts after which unsupported tables are skipped, if they enforce no policy. */
+const SKIP_FROM_ATTEMPT = 3;
+const INITIAL_BACKOFF_MS = 1;
+/** The errors that the kernel returns for an unsupported family, chain type or statement. */
+const UNSUPPORTED_ERRNOS = ["EOPNOTSUPP", "EAFNOSUPPORT", "ENOENT"] as const;
+/** The fallback socket buffer size: net.core.wmem_default on most kernels. */
 const SMALLEST_BUFFER_BYTES = 212_992;
 
 export interface ProgrammerOptions {
@@ -45,52 +46,55 @@ export interface ProgrammerOptions {
   readonly clock: Clock;
   readonly tables: readonly DesiredTable[];
   readonly counters: DataplaneCounters;
-  /** Ends the pauses between tries: `apply` then throws the signal's reason. */
+  /** Aborts the backoff between attempts. `apply()` then throws the signal's reason. */
   readonly signal: AbortSignal;
-  /** Paused during our own writes, which a listener would slow down. */
+  /** The watch for external changes. It is paused during our own writes, because a subscriber slows them down. */
   readonly watch?: DriftWatch;
-  /** Ahead of a write that is to put right what others have changed: true when packets may have passed unseen. */
-  readonly leavesHoles?: (items: readonly DriftItem[]) => boolean;
-  /** Packets may have passed unseen until the write at hand: what belongs into that write. */
-  readonly onHoles?: () => readonly NftOperation[];
+  /** Called before drift is repaired. Returns true if the drift may have let packets bypass policy. */
+  readonly causesGap?: (items: readonly DriftItem[]) => boolean;
   /**
-   * True for tables that deny. Those that are not there at the first write have left a hole; no other may keep them out.
-   * Default: all are.
+   * Called when packets may have bypassed policy. Returns operations to include in the write that restores the rules.
    */
-  readonly isFilter?: (table: DesiredTable) => boolean;
+  readonly onGap?: () => readonly NftOperation[];
+  /**
+   * Returns true for tables that enforce policy. If such a table is missing at startup, packets may have bypassed
+   * policy. Other tables may be skipped if the kernel does not support them. Without this callback, no table is skipped
+   * or checked at startup.
+   */
+  readonly enforcesPolicy?: (table: DesiredTable) => boolean;
   readonly log: Log;
 }
 
 /**
- * Brings the wanted tables into the kernel: rules and verdicts of all tables in one batch.
+ * Writes the desired nftables tables to the kernel. The rules of all tables change in one atomic transaction.
  *
- *     known ──change──> batch of the difference ──ok──> known
- *       ^                        │ refused
- *       │                        v
- *       └──ok── read back, batch of what differs (again: pauses 1 ms, doubling) ──7th try──> the table is made anew
+ *     in sync ──change──> write the difference ──ok──> in sync
+ *        ^                        │ rejected
+ *        │                        v
+ *        └──ok── read back and write the difference (backoff from 1 ms, doubling) ──7th attempt──> rebuild
  *
- * Made anew: the whole table under another name and without hooks; the hooks move over at one stroke; then the same way
- * back (table-swap.ts). There is no moment without rules, or with a set that is still empty.
+ * A rebuild writes a standby copy of each table without hooks, moves the hooks to the copy atomically, and then moves
+ * them back the same way (table-swap.ts). Packets never see missing rules or a partly filled set.
  *
- * Where the kernel does not know what tables that deny nothing are made of, those are left out from the third try on, for
- * good. When all tries have failed, what is not refused is written once more without the rest.
+ * After three failed attempts, unsupported tables that enforce no policy are skipped until restart. After the last
+ * attempt, the tables that the kernel did not reject are written on their own.
  *
- * A batch that fails changes nothing in the kernel. Interval sets that are new go ahead in a batch of their own
- * (stage-transaction.ts), and a batch that is too large is cut (split-transaction.ts); both are safe to stop in between.
- * Invariant: while `#known` is false, nothing is written but by a plan
- * that was made from a read-back (or that replaces the table).
+ * A failed transaction changes nothing. New interval sets are written first (stage-transaction.ts), and an oversized
+ * transaction is split (split-transaction.ts). Both sequences are safe to interrupt.
+ *
+ * Invariant: while `#inSync` is false, every write is planned from a read-back or rebuilds the tables.
  */
 export class RulesetProgrammer {
   readonly #options: ProgrammerOptions;
   #tables: readonly DesiredTable[];
-  #known = false;
-  #adopted = false;
+  #inSync = false;
+  #hasApplied = false;
   #refreshDue = false;
-  /** Packets may have passed unseen, and the write that ends it is not done. */
-  #hasHoles = false;
-  /** Bytes of one part of a transaction that has to be cut; set once the first one was. */
+  /** True if packets may be bypassing policy and the write that restores the rules has not succeeded yet. */
+  #hasGap = false;
+  /** The maximum size of each part of a split transaction. Set when the first transaction is split. */
   #budgetBytes: number | undefined;
-  /** False while it is known that there is no table that stands in for one of ours. */
+  /** False once it is certain that no standby table from an interrupted rebuild exists. */
   #mayHaveStandby = true;
 
   constructor(options: ProgrammerOptions) {
@@ -103,17 +107,19 @@ export class RulesetProgrammer {
     return this.#tables.includes(table);
   }
 
-  /** Reads back and compares at the next {@link apply}, beside its own work. */
+  /** Makes the next {@link apply} also read the tables back from the kernel and repair any drift. */
   queueRefresh(): void {
     this.#refreshDue = true;
   }
 
   /**
-   * The kernel is as the tables want it when this resolves. Throws a {@link DataplaneError} when it cannot be brought
-   * there. A refresh whose listing fails is skipped: a failed listing is never taken for an empty ruleset.
+   * Updates the kernel to match the desired tables. If the read-back for a refresh fails, the refresh is skipped: a
+   * failed read is never treated as an empty ruleset.
+   *
+   * @throws DataplaneError DATAPLANE_PROGRAM if every attempt fails.
    */
   async apply(): Promise<void> {
-    if (this.#known) {
+    if (this.#inSync) {
       await this.#program();
       if (this.#refreshDue) await this.#refresh();
     } else await this.#program();
@@ -121,66 +127,78 @@ export class RulesetProgrammer {
   }
 
   async #program(): Promise<void> {
-    let pauseMs = FIRST_PAUSE_MS;
+    let backoffMs = INITIAL_BACKOFF_MS;
     for (let attempt = 1; ; attempt++) {
       try {
-        // Made anew, nothing has to be read: that may be what fails.
-        const isAnew = attempt >= RECREATE_FROM_TRY;
-        const recovery = this.#known || isAnew ? undefined : this.#planRecovery();
-        if (recovery !== undefined) this.#noteHoles(recovery.plan, recovery.own);
-        if (isAnew) this.#runAnew();
+        // A rebuild skips reading the tables back, because the read may be the step that keeps failing.
+        const shouldRebuild = attempt >= REBUILD_FROM_ATTEMPT;
+        const recovery = this.#inSync || shouldRebuild ? undefined : this.#planRecovery();
+        if (recovery !== undefined) this.#detectDriftGap(recovery.plan, recovery.pendingKeys);
+        if (shouldRebuild) this.#rebuild();
         else this.#run(recovery?.plan ?? this.#planChanges());
-        if (recovery !== undefined) this.#countDrift(recovery.plan, recovery.own);
-        for (const table of this.#tables) table.acknowledge();
-        this.#known = true;
-        this.#hasHoles = false;
-        this.#adopted = true;
+        if (recovery !== undefined) this.#countDrift(recovery.plan, recovery.pendingKeys);
+        for (const table of this.#tables) table.markApplied();
+        this.#inSync = true;
+        this.#hasGap = false;
+        this.#hasApplied = true;
         this.#mayHaveStandby = false;
         return;
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
-        this.#known = false;
+        this.#inSync = false;
         this.#options.counters.applyFailures++;
-        this.#options.log("warn", "Program nf_tables", { attempt, error: error.message, ...error.data });
-        if (attempt >= LEAVE_OUT_FROM_TRY) this.#leaveOut(error);
-        if (attempt === MAX_TRIES) this.#programOthers(error);
-        if (attempt === MAX_TRIES)
-          throw new DataplaneError(`Program nf_tables: ${MAX_TRIES} tries failed, the last with: ${error.message}`, {
-            code: "DATAPLANE_PROGRAM",
-            op: "Program nf_tables",
-            cause: error,
-          });
+        this.#options.log("warn", "Failed to apply nftables transaction", {
+          attempt,
+          error: error.message,
+          ...error.data,
+        });
+        if (attempt >= SKIP_FROM_ATTEMPT) this.#skipUnsupported(error);
+        if (attempt === MAX_ATTEMPTS) this.#programRemaining(error);
+        if (attempt === MAX_ATTEMPTS)
+          throw new DataplaneError(
+            `Failed to apply nftables transaction after ${MAX_ATTEMPTS} attempts: ${error.message}`,
+            {
+              code: "DATAPLANE_PROGRAM",
+              op: "Apply nftables transaction",
+              cause: error,
+            },
+          );
       }
-      await sleep(this.#options.clock, pauseMs, this.#options.signal);
-      pauseMs *= 2;
+      await sleep(this.#options.clock, backoffMs, this.#options.signal);
+      backoffMs *= 2;
     }
   }
 
-  /** What guards the host must not wait for a table that does not, and that the kernel refuses. */
-  #leaveOut(error: CodedError): void {
-    if (!UNKNOWN.some((errnoName) => failedWith(error, errnoName))) return;
-    const refused = familiesOf(error);
-    const { isFilter } = this.#options;
-    const isAside = (table: DesiredTable): boolean => refused.has(table.family) && isFilter?.(table) === false;
-    const aside = this.#tables.filter(isAside);
-    if (aside.length === 0 || aside.length < refused.size) return;
-    this.#tables = this.#tables.filter((table) => !isAside(table));
-    for (const { family, name } of aside)
-      this.#options.log("warn", "Leave out a table that the kernel refuses", { table: `${family} ${name}` });
+  /** Stops programming unsupported tables that enforce no policy, so that they do not block the policy tables. */
+  #skipUnsupported(error: CodedError): void {
+    if (!UNSUPPORTED_ERRNOS.some((errnoName) => failedWith(error, errnoName))) return;
+    const rejected = rejectedFamilies(error);
+    const { enforcesPolicy } = this.#options;
+    const isSkippable = (table: DesiredTable): boolean =>
+      rejected.has(table.family) && enforcesPolicy?.(table) === false;
+    const skipped = this.#tables.filter(isSkippable);
+    if (skipped.length === 0 || skipped.length < rejected.size) return;
+    this.#tables = this.#tables.filter((table) => !isSkippable(table));
+    for (const { family, name } of skipped)
+      this.#options.log("warn", "Skipping nftables table that the kernel does not support", {
+        table: `${family} ${name}`,
+      });
   }
 
-  /** The last try is over: where one family alone is refused, the packets of the other are guarded all the same. */
-  #programOthers(error: CodedError): void {
-    const refused = familiesOf(error);
+  /** Writes the tables that were not rejected in the last attempt, so that their IP family is still protected. */
+  #programRemaining(error: CodedError): void {
+    const rejected = rejectedFamilies(error);
     const all = this.#tables;
-    const others = all.filter(({ family }) => !refused.has(family));
-    if (refused.size === 0 || others.length + refused.size !== all.length) return;
+    const others = all.filter(({ family }) => !rejected.has(family));
+    if (rejected.size === 0 || others.length + rejected.size !== all.length) return;
     this.#tables = others;
     try {
-      this.#run(this.#planRead());
+      this.#run(this.#planFromKernel());
     } catch (failure) {
       if (!(failure instanceof CodedError)) throw failure;
-      this.#options.log("warn", "Program nf_tables but for what is refused", { error: failure.message });
+      this.#options.log("warn", "Failed to apply the nftables tables that the kernel had not rejected", {
+        error: failure.message,
+      });
     } finally {
       this.#tables = all;
     }
@@ -189,30 +207,30 @@ export class RulesetProgrammer {
   async #refresh(): Promise<void> {
     let plan: Transaction;
     try {
-      plan = this.#planRead();
+      plan = this.#planFromKernel();
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      this.#options.log("warn", "Read nf_tables back", { error: messageOf(error) });
+      this.#options.log("warn", "Failed to read nftables ruleset; skipping refresh", { error: messageOf(error) });
       return;
     }
     if (plan.isEmpty) return;
     try {
-      this.#noteHoles(plan, new Set());
+      this.#detectDriftGap(plan, new Set());
       this.#run(plan);
       this.#countDrift(plan, new Set());
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      this.#known = false;
+      this.#inSync = false;
       await this.#program();
     }
   }
 
   /**
-   * What the kernel has other than the tables want it, without writing anything. What was changed in the tables since the
-   * last {@link apply} is not in the kernel yet and counts too. Throws when a listing fails.
+   * Returns the differences between the kernel and the desired tables, including changes that are not applied yet.
+   * Writes nothing. Throws if a table cannot be read.
    */
   inspect(): readonly DriftItem[] {
-    return rulesetDrift(this.#planRead()).items;
+    return rulesetDrift(this.#planFromKernel()).items;
   }
 
   #planChanges(): Transaction {
@@ -220,7 +238,7 @@ export class RulesetProgrammer {
     for (const table of this.#tables) {
       const difference = table.difference();
       if (difference === undefined) continue;
-      if (!table.isWanted) removeTable(transaction, table);
+      if (!table.shouldExist) removeTable(transaction, table);
       else {
         if (table.onDemand) transaction.addTable({ family: table.family, name: table.name });
         planTable(difference.desired, difference.current, transaction);
@@ -229,61 +247,64 @@ export class RulesetProgrammer {
     return transaction;
   }
 
-  /** From a read-back, after a write that failed. What we had not meant to change then is drift that made it fail. */
-  #planRecovery(): { readonly plan: Transaction; readonly own: ReadonlySet<string> } {
-    const plan = this.#planRead();
-    const own = new Set<string>();
+  /**
+   * Plans a write from a read-back, at startup or after a failed write. `pendingKeys` lists the objects that we changed
+   * ourselves; any other difference is drift.
+   */
+  #planRecovery(): { readonly plan: Transaction; readonly pendingKeys: ReadonlySet<string> } {
+    const plan = this.#planFromKernel();
+    const pendingKeys = new Set<string>();
     for (const table of this.#tables) {
       const difference = table.difference();
       for (const state of [difference?.desired, difference?.current])
         for (const kind of ["chain", "set", "map"] as const)
           for (const name of state?.[`${kind}s`].keys() ?? [])
-            own.add(objectKey({ kind, name: `${table.family} ${name}` }));
+            pendingKeys.add(objectKey({ kind, name: `${table.family} ${name}` }));
     }
-    return { plan, own };
+    return { plan, pendingKeys };
   }
 
-  #planRead(): Transaction {
+  #planFromKernel(): Transaction {
     const { clock, nft, watch } = this.#options;
     const startMs = clock.monotonicMs();
     const transaction = new Transaction();
     for (const table of this.#tables) {
-      const present: TableReadback | undefined = nft.readTable(table.family, table.name);
-      if (!table.isWanted) {
-        if (present !== undefined) removeTable(transaction, table);
+      const actual: TableReadback | undefined = nft.readTable(table.family, table.name);
+      if (!table.shouldExist) {
+        if (actual !== undefined) removeTable(transaction, table);
         continue;
       }
       this.#options.counters.nftReads++;
-      const wanted = table.state();
-      if (!this.#adopted && this.#options.isFilter?.(table) === true && isUnfiltered(wanted, present))
-        this.#noteUnfiltered(table);
-      planTable(wanted, present, transaction);
+      const desired = table.state();
+      if (!this.#hasApplied && this.#options.enforcesPolicy?.(table) === true && isUnfiltered(desired, actual))
+        this.#detectStartupGap(table);
+      planTable(desired, actual, transaction);
     }
-    this.#planEndOfStandby(transaction);
-    watch?.noteReadBack(startMs, clock.monotonicMs());
+    this.#planStandbyCleanup(transaction);
+    watch?.recordReadBack(startMs, clock.monotonicMs());
     return transaction;
   }
 
   /**
-   * From whatever there is to the whole table as wanted, written anew. Each step leaves one full set of rules in force,
-   * and may be the last one: the next try goes on from what it finds.
+   * Rebuilds the tables from scratch through standby copies. Every step leaves one complete ruleset active, so the next
+   * attempt can continue after an interruption.
    */
-  #runAnew(): void {
+  #rebuild(): void {
     const { nft } = this.#options;
-    const marks = this.#marks();
-    if (!marks.isEmpty) this.#runOne(marks);
-    const unwanted = this.#tables.filter((table) => !table.isWanted && table.difference() !== undefined);
-    const wanted = this.#tables.filter((table) => table.isWanted).map((table) => table.state());
-    const standby = wanted.map(standbyOf);
-    const present = standby.map(({ family, name }) => nft.readTable(family, name));
-    if (!present.some((table) => table !== undefined && isLive(table))) {
-      this.#remove(standby.filter((_, i) => present[i] !== undefined));
+    const gapOperations = this.#gapOperations();
+    if (!gapOperations.isEmpty) this.#runOne(gapOperations);
+    const obsolete = this.#tables.filter((table) => !table.shouldExist && table.difference() !== undefined);
+    const desired = this.#tables.filter((table) => table.shouldExist).map((table) => table.state());
+    const standby = desired.map(standbyOf);
+    const actual = standby.map(({ family, name }) => nft.readTable(family, name));
+    if (!actual.some((table) => table !== undefined && isLive(table))) {
+      this.#remove(standby.filter((_, i) => actual[i] !== undefined));
       this.#mayHaveStandby = true;
-      this.#runCut(planQuietly(standby));
-      this.#runOne(planTakeover(standby, wanted));
-    } else this.#remove(wanted);
-    this.#runCut(planQuietly(wanted));
-    this.#runOne(planTakeover(wanted, [...standby, ...unwanted.map((table) => table.state())]));
+      this.#runOrSplit(planWithoutHooks(standby));
+      this.#runOne(planTakeover(standby, desired));
+    } else this.#remove(desired);
+    this.#runOrSplit(planWithoutHooks(desired));
+    this.#runOne(planTakeover(desired, [...standby, ...obsolete.map((table) => table.state())]));
   }
 
   #remove(tables: readonly TableState[]): void {
@@ -292,13 +313,13 @@ export class RulesetProgrammer {
     if (!transaction.isEmpty) this.#runOne(transaction);
   }
 
-  #noteUnfiltered(table: DesiredTable): void {
+  #detectStartupGap(table: DesiredTable): void {
     const standby = this.#options.nft.readTable(table.family, standbyName(table.name));
-    if (standby === undefined || !isLive(standby)) this.#hasHoles = true;
+    if (standby === undefined || !isLive(standby)) this.#hasGap = true;
   }
 
-  /** Plans the end of a stand-in that was left, with the batch that puts the tables themselves in force. */
-  #planEndOfStandby(transaction: Transaction): void {
+  /** Adds the deletion of leftover standby tables to the transaction that activates the primary tables. */
+  #planStandbyCleanup(transaction: Transaction): void {
     if (!this.#mayHaveStandby) return;
     const { nft } = this.#options;
     for (const { family, name } of this.#tables) {
@@ -308,21 +329,24 @@ export class RulesetProgrammer {
   }
 
   #run(transaction: Transaction): void {
-    if (remakesIntervalSet(transaction)) this.#runAnew();
+    if (recreatesIntervalSet(transaction)) this.#rebuild();
     else {
-      const [first = new Transaction(), ...others] = wakingAhead(transaction);
-      for (const part of [this.#marks().append(first), ...others].flatMap(setsAhead)) this.#runCut(part);
+      const [first = new Transaction(), ...others] = stageTableActivation(transaction);
+      for (const part of [this.#gapOperations().append(first), ...others].flatMap(stageIntervalSets))
+        this.#runOrSplit(part);
     }
-    this.#hasHoles = false;
+    this.#hasGap = false;
   }
 
-  /** What goes with, or ahead of, the write that ends a hole. */
-  #marks(): Transaction {
-    return new Transaction().push(...(this.#hasHoles ? (this.#options.onHoles?.() ?? []) : []));
+  /**
+   * Returns the extra operations to write when closing an enforcement gap, or an empty transaction if there is no gap.
+   */
+  #gapOperations(): Transaction {
+    return new Transaction().push(...(this.#hasGap ? (this.#options.onGap?.() ?? []) : []));
   }
 
-  /** In parts, where it is too large for one. */
-  #runCut(transaction: Transaction): void {
+  /** Runs a transaction, splitting it if it exceeds the socket buffer. */
+  #runOrSplit(transaction: Transaction): void {
     if (transaction.isEmpty) return;
     try {
       this.#runOne(transaction);
@@ -340,14 +364,17 @@ export class RulesetProgrammer {
     try {
       for (const part of parts) this.#runOne(part);
     } catch (error) {
-      // The parts before are in the kernel: the next try reads back, and cuts smaller.
+      // Earlier parts are already committed. The next attempt reads the tables back and uses smaller parts.
       if (isTooLarge(error)) this.#budgetBytes /= 2;
       throw error;
     }
   }
 
-  /** Writes something beside the tables' contents (devices of flow tables), as nobody else's change. */
-  runAside(transaction: Transaction): void {
+  /**
+   * Runs a transaction outside the desired state, such as a flowtable device update, without triggering drift
+   * detection.
+   */
+  runOutOfBand(transaction: Transaction): void {
     this.#runOne(transaction);
   }
 
@@ -358,7 +385,7 @@ export class RulesetProgrammer {
     this.#options.counters.nftTransactions++;
   }
 
-  /** The generation tells whether anybody else was at it meanwhile. */
+  /** Runs a transaction with the drift watch paused. The ruleset generation reveals concurrent external changes. */
   #runUnwatched(transaction: Transaction, watch: DriftWatch): void {
     const { nft } = this.#options;
     const before = nft.generation();
@@ -368,25 +395,25 @@ export class RulesetProgrammer {
     } finally {
       watch.resume();
     }
-    if (nft.generation() - before > 1) watch.noteForeignChange("");
+    if (nft.generation() - before > 1) watch.onExternalChange("");
   }
 
-  #noteHoles(repair: Transaction, own: ReadonlySet<string>): void {
-    if (!this.#adopted || repair.isEmpty) return;
-    const { items } = rulesetDrift(repair, own);
-    this.#hasHoles ||= items.length > 0 && this.#options.leavesHoles?.(items) === true;
+  #detectDriftGap(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
+    if (!this.#hasApplied || repair.isEmpty) return;
+    const { items } = rulesetDrift(repair, pendingKeys);
+    this.#hasGap ||= items.length > 0 && this.#options.causesGap?.(items) === true;
   }
 
-  /** Every object that a repair touches, but for our own, was changed by somebody else. */
-  #countDrift(repair: Transaction, own: ReadonlySet<string>): void {
-    // Before the first write of ours there is nothing that others could have changed.
-    if (!this.#adopted) return;
-    const { items, objects } = rulesetDrift(repair, own);
+  /** Counts and logs the objects that a repair modified, excluding our own pending changes. */
+  #countDrift(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
+    // Differences found before our first write are not drift.
+    if (!this.#hasApplied) return;
+    const { items, objects } = rulesetDrift(repair, pendingKeys);
     for (const { kind } of objects) this.#options.counters.drift[kind]++;
     if (items.length === 0) return;
-    this.#options.watch?.repaired(items);
-    const names = items.slice(0, 20).map(({ kind, name, what }) => `${kind} ${name} ${what}`);
-    this.#options.log("warn", "Repair nf_tables that somebody else changed", { objects: names });
+    this.#options.watch?.recordRepair(items);
+    const names = items.slice(0, 20).map(({ kind, name, state }) => `${kind} ${name} ${state}`);
+    this.#options.log("warn", "Repaired nftables objects that another process changed", { objects: names });
   }
 }
 
@@ -394,7 +421,7 @@ function isTooLarge(error: unknown): error is NftError {
   return error instanceof NftError && error.code === NFT_ERROR_CODES.tooLarge;
 }
 
-/** What the kernel has refused: "arp" of "add-chain arp calico-arp cali-OUTPUT". */
-function familiesOf(error: CodedError): ReadonlySet<string> {
+/** Returns the table families of the rejected operations, such as "arp" for "add-chain arp calico-arp cali-OUTPUT". */
+function rejectedFamilies(error: CodedError): ReadonlySet<string> {
   return new Set(error instanceof NftError ? error.failures.map(({ operation }) => operation.split(" ")[1] ?? "") : []);
 }

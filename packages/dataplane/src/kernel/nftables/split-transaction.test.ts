@@ -8,13 +8,13 @@ import { splitTransaction } from "./split-transaction.ts";
 const TABLE = { family: "ip", name: "calico" } as const;
 const SET: SetShape = { name: "s", key: ["ipv4_addr"], interval: false };
 
-/** 1,000 elements, or 66 rules. */
+/** A size limit, in bytes, that fits 1,000 set elements or 66 rules. */
 const BUDGET = 100_200;
 
 const addresses = (count: number): string[] =>
   Array.from({ length: count }, (_, i) => `10.${i >>> 16}.${(i >>> 8) & 255}.${i & 255}`);
 
-/** "add-set, add-elements 1000" for each part. */
+/** Splits the transaction and summarizes each part, for example as "add-set, add-elements 1000". */
 const parts = (transaction: Transaction): string[] =>
   splitTransaction(transaction, BUDGET).map((part) =>
     part.operations
@@ -23,7 +23,7 @@ const parts = (transaction: Transaction): string[] =>
   );
 
 describe("splitTransaction()", () => {
-  it("puts what sets hold first, in pieces; then new chains, the changes as one, the sets that go", () => {
+  it("orders the parts as set elements, new chains, the atomic change, and set deletions", () => {
     const transaction = new Transaction()
       .addTable(TABLE)
       .addChain(TABLE, "new")
@@ -46,7 +46,7 @@ describe("splitTransaction()", () => {
     ]);
   });
 
-  it("cuts the rules of new chains into pieces, behind all new chains", () => {
+  it("splits the rules of new chains after creating all the chains", () => {
     const transaction = new Transaction();
     for (const name of ["a", "b"]) transaction.addChain(TABLE, name);
     for (const name of ["a", "b"]) for (let i = 0; i < 60; i++) transaction.addRule(TABLE, name, { statements: [] });
@@ -56,14 +56,14 @@ describe("splitTransaction()", () => {
     assert.equal([...first.matchAll(/add-rule/g)].length + [...second.matchAll(/add-rule/g)].length, 120);
   });
 
-  it("keeps deletes ahead of adds in each set", () => {
+  it("keeps element deletions before additions in each set", () => {
     const transaction = new Transaction()
       .deleteElements(TABLE, SET, ["10.0.0.1"])
       .addElements(TABLE, SET, ["10.0.0.2"]);
     assert.deepEqual(parts(transaction), ["delete-elements 1, add-elements 1"]);
   });
 
-  it("does not cut what is deleted and made anew", () => {
+  it("does not split a transaction that recreates a table or set", () => {
     const table = new Transaction().addTable(TABLE).deleteTable(TABLE).addTable(TABLE).addChain(TABLE, "c");
     assert.equal(splitTransaction(table, BUDGET).length, 1);
     const set = new Transaction().deleteSet(TABLE, "s").addSet(TABLE, SET).addElements(TABLE, SET, addresses(5000));
@@ -71,7 +71,7 @@ describe("splitTransaction()", () => {
   });
 });
 
-it("createDataplane() writes in parts what is too large for the socket's buffer", async () => {
+it("createDataplane() splits a transaction that exceeds the socket buffer", async () => {
   const host = new FakeHost({ maxTransactionBytes: 60_000 });
   const policies = Array.from({ length: 200 }, (_, i) => policyId(`gnp/p${i}`));
   const messages = [
@@ -89,6 +89,6 @@ it("createDataplane() writes in parts what is too large for the socket's buffer"
   await host.send(dataplane, ...messages);
   assert.deepEqual(host.fatal, []);
   assert.ok(host.nft.transactions.length > 10);
-  assert.equal(host.missing(messages), "");
+  assert.equal(host.rulesetDiff(messages), "");
   await dataplane.stop();
 });

@@ -1,42 +1,41 @@
 import { type NftOperation, Transaction } from "@bulrush/nftables";
 
-/** Generous guesses of an operation's bytes on the wire, by which parts are filled. */
+/** Upper estimates of encoded operation sizes, used to fill the parts of a split transaction. */
 const ELEMENT_BYTES = 100;
 const RULE_BYTES = 1500;
 const OTHER_BYTES = 200;
 
 /**
- * Cuts a transaction that is too large for the socket into parts of about `budgetBytes` that are safe one after the
- * other:
+ * Splits a transaction that exceeds the socket buffer into parts of about `budgetBytes` that are safe to run in order:
  *
- *     1  what sets hold, in the plan's order           sets are ahead of the rules for a moment
- *     2  new chains and their rules                    nothing leads to them yet
- *     3  changed chains, base chains, maps: as one     the change, all or nothing
- *     4  sets that go                                  nothing looks them up any more
+ *     1  set elements, in plan order            sets are briefly newer than the rules
+ *     2  new chains and their rules             not reachable yet
+ *     3  changed chains, base chains and maps   one atomic part
+ *     4  set deletions                          no longer referenced
  *
- * No part leaves a hook without its rules. One part: it cannot be cut, because something is deleted and made anew.
+ * No part leaves a hook without its rules. A transaction that deletes a table or recreates an object is returned whole.
  */
 export function splitTransaction(transaction: Transaction, budgetBytes: number): Transaction[] {
   const { operations } = transaction;
-  if (operations.some(({ kind }) => kind === "delete-table") || hasRemade(operations)) return [transaction];
+  if (operations.some(({ kind }) => kind === "delete-table") || recreatesObject(operations)) return [transaction];
   const newChains = new Set<string>();
   for (const operation of operations)
     if (operation.kind === "add-chain" && operation.base === undefined) newChains.add(chainKey(operation));
   const stages: readonly NftOperation[][] = [[], [], [], []];
   for (const operation of operations) stages[stageOf(operation, newChains)]?.push(operation);
-  const [sets = [], chains = [], changes = [], last = []] = stages;
-  // Chains first: rules jump from one to another.
+  const [sets = [], chains = [], changes = [], setDeletions = []] = stages;
+  // Create all chains before their rules, because rules jump between the chains.
   const ordered = chains.toSorted((a, b) => Number(b.kind === "add-chain") - Number(a.kind === "add-chain"));
   const change = new Transaction();
   for (const operation of changes) change.push(operation);
   return [
-    ...fill(
-      sets.flatMap((operation) => pieces(operation, budgetBytes)),
+    ...pack(
+      sets.flatMap((operation) => chunkElements(operation, budgetBytes)),
       budgetBytes,
     ),
-    ...fill(ordered, budgetBytes),
+    ...pack(ordered, budgetBytes),
     change,
-    ...fill(last, budgetBytes),
+    ...pack(setDeletions, budgetBytes),
   ].filter((part) => !part.isEmpty);
 }
 
@@ -64,8 +63,8 @@ function chainKey(operation: Extract<NftOperation, { readonly chain: string }>):
   return `${operation.table.family} ${operation.chain}`;
 }
 
-/** True when a chain, set or map is deleted and added in one transaction. */
-function hasRemade(operations: readonly NftOperation[]): boolean {
+/** Returns true if the operations delete and then recreate a chain, set or map. */
+function recreatesObject(operations: readonly NftOperation[]): boolean {
   const deleted = new Set<string>();
   for (const operation of operations) {
     const { family } = operation.table;
@@ -82,12 +81,12 @@ function hasRemade(operations: readonly NftOperation[]): boolean {
   return false;
 }
 
-function fill(operations: readonly NftOperation[], budgetBytes: number): Transaction[] {
+function pack(operations: readonly NftOperation[], budgetBytes: number): Transaction[] {
   const parts: Transaction[] = [];
   let part = new Transaction();
   let bytes = 0;
   for (const operation of operations) {
-    const size = bytesOf(operation);
+    const size = estimateBytes(operation);
     if (bytes > 0 && bytes + size > budgetBytes) {
       parts.push(part);
       part = new Transaction();
@@ -100,7 +99,7 @@ function fill(operations: readonly NftOperation[], budgetBytes: number): Transac
   return parts;
 }
 
-function bytesOf(operation: NftOperation): number {
+function estimateBytes(operation: NftOperation): number {
   switch (operation.kind) {
     case "add-elements":
     case "delete-elements":
@@ -112,11 +111,11 @@ function bytesOf(operation: NftOperation): number {
   }
 }
 
-function pieces(operation: NftOperation, budgetBytes: number): NftOperation[] {
+function chunkElements(operation: NftOperation, budgetBytes: number): NftOperation[] {
   if (operation.kind !== "add-elements" && operation.kind !== "delete-elements") return [operation];
   const size = Math.max(1, Math.floor((budgetBytes - OTHER_BYTES) / ELEMENT_BYTES));
-  const list: NftOperation[] = [];
-  for (let from = 0; from < operation.elements.length; from += size)
-    list.push({ ...operation, elements: operation.elements.slice(from, from + size) });
-  return list;
+  const chunks: NftOperation[] = [];
+  for (let offset = 0; offset < operation.elements.length; offset += size)
+    chunks.push({ ...operation, elements: operation.elements.slice(offset, offset + size) });
+  return chunks;
 }

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type NftOperation, type SetShape, Transaction } from "@bulrush/nftables";
-import { setsAhead, wakingAhead } from "./stage-transaction.ts";
+import { stageIntervalSets, stageTableActivation } from "./stage-transaction.ts";
 
 const TABLE = { family: "ip", name: "calico" } as const;
 const HASH: SetShape = { name: "hash", key: ["ipv4_addr"], interval: false };
 const NETS: SetShape = { name: "nets", key: ["ipv4_addr"], interval: true };
 const OLD: SetShape = { ...NETS, name: "old" };
 
-/** "add-set nets, ..." for each part. */
+/** Stages the transaction and summarizes each part, for example as "add-set nets, add-elements nets". */
 const parts = (transaction: Transaction): string[] =>
-  setsAhead(transaction).map((part) =>
+  stageIntervalSets(transaction).map((part) =>
     part.operations
       .map((operation) => {
         const set = "set" in operation ? operation.set : "";
@@ -19,8 +19,8 @@ const parts = (transaction: Transaction): string[] =>
       .join(", "),
   );
 
-describe("setsAhead()", () => {
-  it("puts new interval sets ahead, with their elements, and nothing else", () => {
+describe("stageIntervalSets()", () => {
+  it("moves only new interval sets and their elements to the first transaction", () => {
     const transaction = new Transaction()
       .flushChain(TABLE, "c")
       .deleteSet(TABLE, "gone")
@@ -36,31 +36,28 @@ describe("setsAhead()", () => {
     ]);
   });
 
-  it("has room for the rules of a large host", () => {
+  it("handles 300,000 rules", () => {
     const transaction = new Transaction().addSet(TABLE, NETS);
     for (let i = 0; i < 300_000; i++) transaction.addRule(TABLE, "c", { statements: [] });
     assert.deepEqual(
-      setsAhead(transaction).map(({ operations }) => operations.length),
+      stageIntervalSets(transaction).map(({ operations }) => operations.length),
       [1, 300_000],
     );
   });
 
-  const whole: readonly (readonly [what: string, transaction: Transaction])[] = [
+  const unsplitCases: readonly (readonly [title: string, transaction: Transaction])[] = [
     ["no new interval set", new Transaction().addSet(TABLE, HASH).addElements(TABLE, OLD, ["11.0.0.0/8"])],
-    ["a table that is made without such a set", new Transaction().addTable(TABLE).addSet(TABLE, HASH)],
-    [
-      "a table that is made anew",
-      new Transaction().addTable(TABLE).deleteTable(TABLE).addTable(TABLE).addSet(TABLE, NETS),
-    ],
-    ["a set that takes the place of another", new Transaction().deleteSet(TABLE, "nets").addSet(TABLE, NETS)],
-    ["nothing", new Transaction()],
+    ["a new table that has no interval set", new Transaction().addTable(TABLE).addSet(TABLE, HASH)],
+    ["a recreated table", new Transaction().addTable(TABLE).deleteTable(TABLE).addTable(TABLE).addSet(TABLE, NETS)],
+    ["a recreated set", new Transaction().deleteSet(TABLE, "nets").addSet(TABLE, NETS)],
+    ["no operations", new Transaction()],
   ];
-  for (const [what, transaction] of whole)
-    it(`leaves a transaction whole with ${what}`, () => {
-      assert.equal(setsAhead(transaction).length, 1);
+  for (const [title, transaction] of unsplitCases)
+    it(`does not split a transaction with ${title}`, () => {
+      assert.equal(stageIntervalSets(transaction).length, 1);
     });
 
-  it("puts a table that is made ahead, with its interval sets", () => {
+  it("creates a new table in the first transaction, with its interval sets", () => {
     const transaction = new Transaction()
       .addTable(TABLE)
       .addChain(TABLE, "c")
@@ -70,7 +67,7 @@ describe("setsAhead()", () => {
     assert.deepEqual(parts(transaction), ["add-table, add-set nets, add-elements nets", "add-chain, delete-table"]);
   });
 
-  it("tells sets of one name in two families apart", () => {
+  it("distinguishes sets with the same name in different families", () => {
     const ip6 = { family: "ip6", name: "calico" } as const;
     const transaction = new Transaction().deleteSet(ip6, "nets").addSet(ip6, NETS).addSet(TABLE, NETS);
     assert.deepEqual(parts(transaction), ["add-set nets", "delete-set nets, add-set nets"]);
@@ -81,12 +78,12 @@ const DORMANT = { family: "ip", name: "calico" } as const;
 const DORMANT6 = { family: "ip6", name: "calico" } as const;
 
 const familyParts = (transaction: Transaction): string[][] =>
-  wakingAhead(transaction).map(({ operations }) =>
-    operations.map((one: NftOperation) => `${one.kind} ${one.table.family}`),
+  stageTableActivation(transaction).map(({ operations }) =>
+    operations.map((operation: NftOperation) => `${operation.kind} ${operation.table.family}`),
   );
 
-describe("wakingAhead()", () => {
-  it("puts ahead what wakes tables, of all families", () =>
+describe("stageTableActivation()", () => {
+  it("activates the dormant tables of all families in the first transaction", () =>
     assert.deepEqual(
       familyParts(
         new Transaction()
@@ -101,16 +98,16 @@ describe("wakingAhead()", () => {
       ],
     ));
 
-  it("has room for the rules of a large host", () => {
+  it("handles 300,000 rules", () => {
     const transaction = new Transaction().addTable(DORMANT, false);
     for (let i = 0; i < 300_000; i++) transaction.addRule(DORMANT, "c", { statements: [] });
     assert.deepEqual(
-      wakingAhead(transaction).map(({ operations }) => operations.length),
+      stageTableActivation(transaction).map(({ operations }) => operations.length),
       [1, 300_000],
     );
   });
 
-  it("cuts nothing where no table is woken", () =>
+  it("does not split a transaction that activates no dormant table", () =>
     assert.deepEqual(familyParts(new Transaction().addTable(DORMANT).addChain(DORMANT, "a")), [
       ["add-table ip", "add-chain ip"],
     ]));

@@ -1,36 +1,36 @@
 import type { NftOperation, Transaction } from "@bulrush/nftables";
 
 /**
- * Cuts a transaction in two where it makes interval sets: those first, with their elements, and then all else.
+ * Splits a transaction so that new interval sets, their elements and new tables are committed before everything else.
  *
- * Why: the kernel switches to new rules at one stroke, and shows what a batch put into an interval set a moment later
- * (some microseconds, more for large sets). For that moment new rules would find a new set empty. A set that nothing
- * looks up yet changes nothing by being there.
+ * The kernel switches rules atomically, but interval set elements become visible some microseconds later (longer for
+ * large sets). In that window, new rules would see an empty set. Creating an unreferenced set early is harmless.
  *
- * A table that is made goes ahead with its sets. One part where it cannot be cut: where a table is deleted, and for a set
- * that takes the place of one of its name (table-swap.ts is the way for those).
+ * Recreated tables and sets cannot be staged this way; table-swap.ts handles them.
  */
-export function setsAhead(transaction: Transaction): Transaction[] {
+export function stageIntervalSets(transaction: Transaction): Transaction[] {
   const { operations } = transaction;
-  if (isMadeAnew(operations)) return [transaction];
+  if (recreatesTable(operations)) return [transaction];
   const deleted = new Set<string>();
-  const fresh = new Set<string>();
+  const created = new Set<string>();
   for (const operation of operations) {
     if (operation.kind === "delete-set") deleted.add(setKey(operation, operation.set));
-    else if (operation.kind === "add-set" && operation.set.interval) fresh.add(setKey(operation, operation.set.name));
+    else if (operation.kind === "add-set" && operation.set.interval) created.add(setKey(operation, operation.set.name));
   }
-  const isAhead = (operation: NftOperation): boolean => {
+  const isFirstStage = (operation: NftOperation): boolean => {
     if (operation.kind === "add-table") return true;
     if (operation.kind !== "add-set" && operation.kind !== "add-elements") return false;
     const key = setKey(operation, operation.set.name);
-    return fresh.has(key) && !deleted.has(key);
+    return created.has(key) && !deleted.has(key);
   };
-  const [ahead, rest] = transaction.partition(isAhead);
-  return ahead.operations.every(({ kind }) => kind === "add-table") ? [transaction] : [ahead, rest];
+  const [firstStage, rest] = transaction.partition(isFirstStage);
+  return firstStage.operations.every(({ kind }) => kind === "add-table") ? [transaction] : [firstStage, rest];
 }
 
-/** True when a table is made that is deleted as well. One that merely goes may go with the second part. */
-function isMadeAnew(operations: readonly NftOperation[]): boolean {
+/**
+ * Returns true if the operations both delete and write to the same table. A plain deletion does not prevent staging.
+ */
+function recreatesTable(operations: readonly NftOperation[]): boolean {
   const deleted = new Set<string>();
   for (const { kind, table } of operations) if (kind === "delete-table") deleted.add(`${table.family} ${table.name}`);
   if (deleted.size === 0) return false;
@@ -42,12 +42,12 @@ function setKey({ table }: NftOperation, name: string): string {
 }
 
 /**
- * Cuts a plan in two where it wakes tables that somebody has put to sleep: that first, since the kernel adds no base chain
- * with it. What is in them is in force then, and what differs follows.
+ * Splits a transaction so that dormant tables are activated first. The kernel cannot clear a table's dormant flag and
+ * add a base chain in the same transaction.
  */
-export function wakingAhead(transaction: Transaction): Transaction[] {
-  const [ahead, rest] = transaction.partition(
-    (operation) => operation.kind === "add-table" && operation.asleep === false,
+export function stageTableActivation(transaction: Transaction): Transaction[] {
+  const [firstStage, rest] = transaction.partition(
+    (operation) => operation.kind === "add-table" && operation.dormant === false,
   );
-  return ahead.isEmpty ? [transaction] : [ahead, rest];
+  return firstStage.isEmpty ? [transaction] : [firstStage, rest];
 }

@@ -8,7 +8,7 @@ import { IN_SYNC, ipSet, policy, policyId, profile, rule, tier, workload } from 
 
 const P = policyId("np/default/p");
 const CALICO = { family: "ip", name: "calico" } as const;
-const WORLD: readonly ToDataplane[] = [
+const FIXTURE: readonly ToDataplane[] = [
   ipSet("s:web", "NET", "10.65.0.2/32", "10.66.0.0/16"),
   policy(P, [rule("allow", { src_ip_set_ids: ["s:web"] })]),
   profile("kns.default", [rule("allow")], [rule("allow")]),
@@ -16,32 +16,32 @@ const WORLD: readonly ToDataplane[] = [
   IN_SYNC,
 ];
 const FAMILIES = ["ip", "ip6"] as const;
-const refusal = (): NftError =>
+const rejection = (): NftError =>
   new NftError("Transaction refused", { code: NFT_ERROR_CODES.refused, op: "Run transaction" });
 
-describe("a table that is made anew", () => {
+describe("a table rebuild", () => {
   let host: FakeHost;
   let dataplane: DataplaneHandle;
-  /** What is in force, by table, after each transaction. */
+  /** The active tables of each family after each transaction. */
   let history: string[];
 
-  const inForce = (): string =>
+  const activeTables = (): string =>
     FAMILIES.map((family) => {
       const live = ["calico", "calico-standby"].filter((name) =>
         [...(host.nft.readTable(family, name)?.chains.values() ?? [])].some(({ base }) => base !== undefined),
       );
       return `${family} ${live.join("+")}`;
     }).join(", ");
-  /** The wrong type of an interval set: it has to take the place of one of its name. */
-  const spoil = (): void =>
+  /** Replaces an interval set with a set of the wrong type, so that the repair requires a table rebuild. */
+  const corruptSet = (): void =>
     host.nft.edit((transaction) =>
       transaction
         .flushChain(CALICO, "filter-cali-pi-np/default/p")
         .deleteSet(CALICO, "cali40s-web-net")
         .addSet(CALICO, { name: "cali40s-web-net", key: ["inet_service"], interval: false }),
     );
-  const isWhole = (): void => {
-    assert.equal(host.missing(WORLD), "");
+  const assertRebuilt = (): void => {
+    assert.equal(host.rulesetDiff(FIXTURE), "");
     for (const family of FAMILIES) assert.equal(host.nft.readTable(family, "calico-standby"), undefined);
   };
 
@@ -49,19 +49,19 @@ describe("a table that is made anew", () => {
     host = new FakeHost();
     host.routes.setLink(5, "calia");
     dataplane = host.start();
-    await host.send(dataplane, ...WORLD);
+    await host.send(dataplane, ...FIXTURE);
     await host.advance(1000);
     history = [];
     const run = host.nft.run.bind(host.nft);
     host.nft.run = (transaction, options) => {
       run(transaction, options);
-      // Which flows are to be judged after it stands in a table of its own, without rules.
-      if (transaction.operations.some(({ table }) => table.name !== "calico-ended")) history.push(inForce());
+      // Ignore writes to the flow recheck's bookkeeping table, which contains no policy rules.
+      if (transaction.operations.some(({ table }) => table.name !== "calico-blocklist")) history.push(activeTables());
     };
   });
 
-  it("has one full set of rules in force after each step, and no stand-in at the end", async () => {
-    spoil();
+  it("keeps one complete ruleset active after each step and removes the standby table", async () => {
+    corruptSet();
     await host.advance(90_000);
     assert.deepEqual(history, [
       "ip calico, ip6 calico",
@@ -69,41 +69,41 @@ describe("a table that is made anew", () => {
       "ip calico-standby, ip6 calico-standby",
       "ip calico, ip6 calico",
     ]);
-    isWhole();
+    assertRebuilt();
     assert.equal(host.status?.counters.drift.set, 1);
   });
 
   for (const steps of [1, 2, 3])
-    it(`is brought to its end when step ${steps + 1} fails`, async () => {
-      spoil();
+    it(`completes when step ${steps + 1} fails once`, async () => {
+      corruptSet();
       const run = host.nft.run.bind(host.nft);
-      let done = 0;
+      let runCount = 0;
       host.nft.run = (transaction, options) => {
-        if (done++ === steps) throw refusal();
+        if (runCount++ === steps) throw rejection();
         run(transaction, options);
       };
       await host.advance(91_000);
-      isWhole();
+      assertRebuilt();
       for (const state of history) assert.match(state, /^ip (calico|calico-standby), ip6 (calico|calico-standby)$/);
     });
 
   for (const steps of [1, 2, 3])
-    it(`is brought to its end by the next one when the process dies after step ${steps}`, async () => {
-      spoil();
+    it(`completes after a restart when the process dies after step ${steps}`, async () => {
+      corruptSet();
       const run = host.nft.run.bind(host.nft);
-      let done = 0;
+      let runCount = 0;
       host.nft.run = (transaction, options) => {
-        if (done++ >= steps) throw refusal();
+        if (runCount++ >= steps) throw rejection();
         run(transaction, options);
       };
-      // Stopped in the pauses between its tries.
+      // Stop the dataplane during its retry backoff.
       await host.advance(90_000);
       await dataplane.stop();
       host.nft.run = run;
       dataplane = host.start();
-      await host.send(dataplane, ...WORLD);
+      await host.send(dataplane, ...FIXTURE);
       await host.advance(1000);
-      isWhole();
+      assertRebuilt();
       for (const state of history) assert.match(state, /^ip (calico|calico-standby), ip6 (calico|calico-standby)$/);
     });
 });

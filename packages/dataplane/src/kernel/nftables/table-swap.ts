@@ -1,9 +1,9 @@
 import { type NftOperation, planTable, type TableReadback, type TableState, Transaction } from "@bulrush/nftables";
 
-/** Behind the name of a table: the one that stands in for it while it is made anew. */
+/** The name suffix of the standby table, which enforces policy while the primary table is rebuilt. */
 const STANDBY_SUFFIX = "-standby";
 
-/** Beside a table, under a name of its own: the same contents. */
+/** Returns a copy of the table under its standby name. */
 export function standbyOf(state: TableState): TableState {
   return { ...state, name: standbyName(state.name) };
 }
@@ -12,26 +12,28 @@ export function standbyName(name: string): string {
   return `${name}${STANDBY_SUFFIX}`;
 }
 
-/** All of a table but its base chains: no packet comes to it. */
+/** Returns the table without its base chains, so that it receives no packets. */
 function withoutHooks(state: TableState): TableState {
   return { ...state, chains: new Map([...state.chains].filter(([, { base }]) => base === undefined)) };
 }
 
-/** True when packets come to the table. */
-export function isLive(table: Pick<TableReadback, "asleep" | "chains">): boolean {
-  return !table.asleep && [...table.chains.values()].some(({ base }) => base !== undefined);
+/** Returns true if the table receives packets: it has a base chain and is not dormant. */
+export function isLive(table: Pick<TableReadback, "dormant" | "chains">): boolean {
+  return !table.dormant && [...table.chains.values()].some(({ base }) => base !== undefined);
 }
 
-/** Writes tables that no packet comes to yet. They must not exist. May be cut into parts. */
-export function planQuietly(states: readonly TableState[]): Transaction {
+/**
+ * Plans the creation of tables without their base chains. The tables must not exist. The transaction is safe to split.
+ */
+export function planWithoutHooks(states: readonly TableState[]): Transaction {
   const transaction = new Transaction();
   for (const state of states) planTable(withoutHooks(state), undefined, transaction);
   return transaction;
 }
 
 /**
- * Lets the packets of `from` go to `to` instead, at one stroke: `to` was written by {@link planQuietly}; tables of `from`
- * are removed, whether they exist or not.
+ * Plans an atomic switch between tables: adds the base chains of `to`, which {@link planWithoutHooks} created, and
+ * deletes the `from` tables if they exist.
  */
 export function planTakeover(to: readonly TableState[], from: readonly TableState[]): Transaction {
   const transaction = new Transaction();
@@ -42,15 +44,15 @@ export function planTakeover(to: readonly TableState[], from: readonly TableStat
 
 /** Removes a table, whether it exists or not. */
 export function removeTable(transaction: Transaction, { family, name }: Pick<TableState, "family" | "name">): void {
-  // Adding it first makes the delete work where there is none.
+  // Adding the table first makes the deletion succeed even if the table does not exist.
   transaction.addTable({ family, name }).deleteTable({ family, name });
 }
 
 /**
- * True when a plan makes an interval set in the place of one of the same name. What a batch puts into a new interval set
- * shows a moment after its rules do (stage-transaction.ts), and this one cannot go ahead.
+ * Returns true if the transaction recreates an interval set under the same name. Such a set cannot be filled in advance
+ * (stage-transaction.ts), so rules would briefly see it empty.
  */
-export function remakesIntervalSet({ operations }: Transaction): boolean {
+export function recreatesIntervalSet({ operations }: Transaction): boolean {
   const deleted = new Set<string>();
   return operations.some((operation) => {
     if (operation.kind === "delete-set") deleted.add(setKey(operation, operation.set));

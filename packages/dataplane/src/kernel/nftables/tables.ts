@@ -1,10 +1,10 @@
 import type { Family } from "@bulrush/ip";
 import { DesiredTable } from "./desired-table.ts";
 
-/** The tables of one dataplane by family; `ip6` is missing where IPv6 is off. */
+/** The dataplane's desired tables by IP family. There is no IPv6 table if IPv6 is disabled. */
 export type DesiredTables = ReadonlyMap<Family, DesiredTable>;
 
-/** The table that is ours in each family. Foreign tables are never touched. */
+/** The name of the dataplane's main table in each IP family. */
 export const TABLE_NAME = "calico";
 
 /** True for the names of the dataplane's tables: `calico` and `calico-...`. */

@@ -1,7 +1,7 @@
 import { DEFAULT_ALLOW_PROFILE } from "@bulrush/convert";
 import type { Item } from "../../api/driver.ts";
 
-/** The profile that every datastore has. Not of the server, so that its revision never changes. */
+/** The built-in allow-all profile. Drivers synthesize it, so its revision is constant. */
 export const ALLOW_PROFILE: Item = {
   kind: "Profile",
   namespace: "",

@@ -8,56 +8,56 @@ function failure(code: DatastoreErrorCode, data: Record<string, unknown> = {}): 
   return new DatastoreError(code, { code, data });
 }
 
-/** How long `wait` takes, in steps of 50 ms. */
-async function waitOf(pacer: Pacer, clock: ManualClock): Promise<number> {
+/** Returns the duration of `pacer.wait` in milliseconds, at a resolution of 50 ms. */
+async function measureWait(pacer: Pacer, clock: ManualClock): Promise<number> {
   const startMs = clock.monotonicMs();
-  let isOver = false;
+  let isDone = false;
   const waiting = pacer.wait(new AbortController().signal).then(() => {
-    isOver = true;
+    isDone = true;
   });
   await clock.advance(0);
-  while (!isOver) await clock.advance(50);
+  while (!isDone) await clock.advance(50);
   await waiting;
   return clock.monotonicMs() - startMs;
 }
 
-test("Pacer waits longer after each failure, up to a bound, and not at all after a success", async () => {
+test("Pacer backs off exponentially up to a limit and resets after a success", async () => {
   const clock = new ManualClock();
   const pacer = new Pacer(clock, () => 0);
-  assert.equal(await waitOf(pacer, clock), 0);
+  assert.equal(await measureWait(pacer, clock), 0);
   const waits: number[] = [];
   for (let i = 0; i < 6; i++) {
     pacer.failed(failure("DATASTORE_CONNECTION_REFUSED"));
-    waits.push(await waitOf(pacer, clock));
+    waits.push(await measureWait(pacer, clock));
   }
   assert.deepEqual(waits, [1000, 2000, 4000, 8000, 10_000, 10_000]);
   pacer.succeeded();
-  assert.equal(await waitOf(pacer, clock), 0);
+  assert.equal(await measureWait(pacer, clock), 0);
   pacer.failed(failure("DATASTORE_FAILED"));
-  assert.equal(await waitOf(pacer, clock), 1000);
+  assert.equal(await measureWait(pacer, clock), 1000);
 });
 
-test("Pacer waits a random part of it, so that not all come back at once", async () => {
+test("Pacer applies jitter to the delay", async () => {
   const clock = new ManualClock();
   const pacer = new Pacer(clock, () => 0.75);
   pacer.failed(failure("DATASTORE_CONNECTION_REFUSED"));
-  assert.equal(await waitOf(pacer, clock), 250);
+  assert.equal(await measureWait(pacer, clock), 250);
 });
 
-test("Pacer waits as long as the server asks for, within reason", async () => {
+test("Pacer honors Retry-After for up to one minute", async () => {
   const clock = new ManualClock();
   const pacer = new Pacer(clock, () => 1);
   pacer.failed(failure("DATASTORE_TOO_MANY_REQUESTS", { retryAfterMs: 5000 }));
-  assert.equal(await waitOf(pacer, clock), 5000);
+  assert.equal(await measureWait(pacer, clock), 5000);
   pacer.failed(failure("DATASTORE_TOO_MANY_REQUESTS", { retryAfterMs: 3_600_000 }));
-  assert.equal(await waitOf(pacer, clock), 60_000);
+  assert.equal(await measureWait(pacer, clock), 60_000);
 });
 
-test("Pacer does not wait after an answer about the data", async () => {
+test("Pacer does not back off after an expired or not-found error", async () => {
   const clock = new ManualClock();
   const pacer = new Pacer(clock, () => 0);
   for (const code of ["DATASTORE_EXPIRED", "DATASTORE_NOT_FOUND"] as const) {
     pacer.failed(failure(code));
-    assert.equal(await waitOf(pacer, clock), 0);
+    assert.equal(await measureWait(pacer, clock), 0);
   }
 });

@@ -2,16 +2,15 @@ import { Backoff, type Clock, sleep } from "@bulrush/base";
 import { datastoreCodeOf, DatastoreError } from "../../api/errors.ts";
 
 /**
- * The pause before the next try of one kind, beside the fixed ones of whoever reads: it grows with each failure, is
- * partly random, so that the readers of a server that comes back do not all come at once, and is as long as the server
- * asks for.
+ * Delays list and watch retries for one kind, using exponential backoff plus the server's Retry-After. Jitter keeps
+ * clients from all reconnecting at once when a server recovers.
  */
 export class Pacer {
   readonly #clock: Clock;
   readonly #backoff: Backoff;
   #notBeforeMs = 0;
 
-  /** @param random Numbers in [0, 1). */
+  /** @param random Returns a random number in [0, 1) for jitter. */
   constructor(clock: Clock, random: () => number) {
     this.#clock = clock;
     this.#backoff = new Backoff({ initialMs: 1000, maxMs: 10_000, jitter: 1 }, random);
@@ -27,7 +26,10 @@ export class Pacer {
     this.#notBeforeMs = 0;
   }
 
-  /** Answers that say something about the data are no failures. */
+  /**
+   * Records a failed request. Not-found and expired errors reset the backoff, because they show that the server is
+   * healthy.
+   */
   failed(error: unknown): void {
     switch (datastoreCodeOf(error)) {
       case "DATASTORE_NOT_FOUND":
@@ -36,12 +38,12 @@ export class Pacer {
         return;
       default: {
         const retryAfterMs = error instanceof DatastoreError ? Number(error.data["retryAfterMs"] ?? 0) : 0;
-        const pauseMs = Math.min(retryAfterMs, MAX_PAUSE_MS) + this.#backoff.nextMs();
-        this.#notBeforeMs = this.#clock.monotonicMs() + pauseMs;
+        const delayMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS) + this.#backoff.nextMs();
+        this.#notBeforeMs = this.#clock.monotonicMs() + delayMs;
       }
     }
   }
 }
 
-/** No server is obeyed for longer. */
-const MAX_PAUSE_MS = 60_000;
+/** The longest Retry-After delay that is honored. */
+const MAX_RETRY_AFTER_MS = 60_000;

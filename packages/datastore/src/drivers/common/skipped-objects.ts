@@ -1,9 +1,9 @@
 import { boundedProblems, type Problem } from "@bulrush/convert";
 
-/** Problems kept of each source. */
+/** Maximum number of problems retained per resource collection. */
 const MAX_PROBLEMS = 20;
 
-/** Objects of the API server that could not even be named, until their list is read anew. Bounded. */
+/** A bounded record of objects that were skipped because they have no usable name. A relist clears the record. */
 export class SkippedObjects {
   readonly #bySource = new Map<string, Problem[]>();
   readonly #onChange: () => void;
@@ -12,16 +12,16 @@ export class SkippedObjects {
     this.#onChange = onChange;
   }
 
-  /** A list of the source begins. */
+  /** Clears the problems recorded for a collection when a new list of it starts. */
   startList(source: string): void {
     if (this.#bySource.delete(source)) this.#onChange();
   }
 
   add(source: string, kind: string, message: string): void {
-    const known = this.#bySource.get(source) ?? [];
-    if (known.length > MAX_PROBLEMS) return;
-    known.push({ severity: "error", message, kind, effect: "ignored" });
-    this.#bySource.set(source, known);
+    const problems = this.#bySource.get(source) ?? [];
+    if (problems.length > MAX_PROBLEMS) return;
+    problems.push({ severity: "error", message, kind, effect: "ignored" });
+    this.#bySource.set(source, problems);
     this.#onChange();
   }
 

@@ -1,38 +1,38 @@
 import { DatastoreError } from "../../api/errors.ts";
-import { readEndpoint } from "./client/endpoint.ts";
+import { parseEndpoint } from "./client/endpoint.ts";
 
-/** How etcd is reached. {@link checkedEtcdConfig} says what does not go together. */
+/** Connection settings for etcd. {@link validateEtcdConfig} rejects invalid combinations. */
 export interface EtcdDatastoreConfig {
   readonly type: "etcdv3";
-  /** `http://HOST:PORT`, `https://HOST:PORT`; without a scheme it is https where there are certificates. */
+  /** Endpoints as `http[s]://HOST:PORT`. The scheme defaults to https if certificates are configured. */
   readonly endpoints?: readonly string[];
-  /** A domain whose `_etcd-client-ssl._tcp` and `_etcd-client._tcp` records name the endpoints. */
+  /** A domain whose `_etcd-client-ssl._tcp` and `_etcd-client._tcp` SRV records list the endpoints. */
   readonly discoverySrv?: string;
-  /** A user logs in only if both are there. */
+  /** The client authenticates only if both `username` and `password` are set. */
   readonly username?: string;
   readonly password?: string;
-  /** PEM files. They are read again for each new connection. */
+  /** Paths of the PEM files, which are reloaded for each new connection. */
   readonly keyFile?: string;
   readonly certFile?: string;
   readonly caFile?: string;
-  /** PEM texts, in place of the files. */
+  /** Inline PEM data, as an alternative to the PEM files. */
   readonly keyPem?: string;
   readonly certPem?: string;
   readonly caPem?: string;
-  /** Tunnel addresses and IPAM blocks come from the pod CIDRs of nodes. Default false. */
+  /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Silence after which a watch is asked for a sign of life. Default 30,000. */
+  /** Idle time before a watch sends a progress request. Defaults to 30,000 ms. */
   readonly watchIdleMs?: number;
-  /** How long that answer may take before the watch is given up, and its connection. Default 10,000. */
-  readonly watchAnswerTimeoutMs?: number;
-  /** Items of one answer to a list. Default 500. */
+  /** Time to wait for a watch's create or progress response before reconnecting. Defaults to 10,000 ms. */
+  readonly watchResponseTimeoutMs?: number;
+  /** Maximum items per list page. Defaults to 500. */
   readonly pageItems?: number;
 }
 
 type Env = Readonly<Record<string, string | undefined>>;
 
 /**
- * Reads ETCD_*, each also with the prefix `CALICO_`, which wins.
+ * Reads the etcd configuration from the ETCD_* variables. A variable with the `CALICO_` prefix takes precedence.
  *
  * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variables.
  */
@@ -51,7 +51,7 @@ export function etcdConfigFromEnvironment(env: Env): EtcdDatastoreConfig {
     certFile: read("ETCD_CERT_FILE"),
     caFile: read("ETCD_CA_CERT_FILE"),
   };
-  return checkedEtcdConfig({
+  return validateEtcdConfig({
     type: "etcdv3",
     usePodCIDR: /^(?:1|true|yes|y|t)$/i.test(read("USE_POD_CIDR") ?? ""),
     ...(Object.fromEntries(
@@ -61,27 +61,29 @@ export function etcdConfigFromEnvironment(env: Env): EtcdDatastoreConfig {
 }
 
 /**
- * The same config, if its settings go together.
+ * Validates the etcd configuration and returns it unchanged.
  *
- * @throws DatastoreError DATASTORE_BAD_CONFIG.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG if settings are missing, invalid or conflicting.
  */
-export function checkedEtcdConfig(config: EtcdDatastoreConfig): EtcdDatastoreConfig {
+export function validateEtcdConfig(config: EtcdDatastoreConfig): EtcdDatastoreConfig {
   const { endpoints = [], discoverySrv, keyFile, certFile, caFile, keyPem, certPem, caPem } = config;
   if (endpoints.length > 0 && discoverySrv !== undefined)
-    throw badConfig("ETCD_ENDPOINTS and ETCD_DISCOVERY_SRV are both set; one of them says where etcd is");
+    throw badConfig("ETCD_ENDPOINTS and ETCD_DISCOVERY_SRV are both set; set only one of them");
   if (endpoints.length === 0 && discoverySrv === undefined)
-    throw badConfig("Neither ETCD_ENDPOINTS nor ETCD_DISCOVERY_SRV says where etcd is");
+    throw badConfig("Neither ETCD_ENDPOINTS nor ETCD_DISCOVERY_SRV is set");
   const hasFiles = keyFile !== undefined || certFile !== undefined || caFile !== undefined;
-  const hasTexts = keyPem !== undefined || certPem !== undefined || caPem !== undefined;
-  if (hasFiles && hasTexts)
-    throw badConfig("Certificates for etcd are given both as text (etcdKey, etcdCert, etcdCACert) and as files");
-  if (hasTexts && (keyPem === undefined || certPem === undefined))
-    throw badConfig("etcdKey and etcdCert are needed both where one of etcdKey, etcdCert and etcdCACert is given");
+  const hasInlinePem = keyPem !== undefined || certPem !== undefined || caPem !== undefined;
+  if (hasFiles && hasInlinePem)
+    throw badConfig(
+      "etcd certificates are set both inline (etcdKey, etcdCert, etcdCACert) and as files; use only one form",
+    );
+  if (hasInlinePem && (keyPem === undefined || certPem === undefined))
+    throw badConfig("etcdKey and etcdCert are both required when any of etcdKey, etcdCert or etcdCACert is set");
   if ((keyFile === undefined) !== (certFile === undefined))
-    throw badConfig("ETCD_KEY_FILE and ETCD_CERT_FILE are needed both where one of them is set");
+    throw badConfig("ETCD_KEY_FILE and ETCD_CERT_FILE must be set together");
   for (const text of endpoints) {
-    if (readEndpoint(text, hasFiles || hasTexts) === undefined)
-      throw badConfig(`ETCD_ENDPOINTS has "${text}", expected http://HOST:PORT or https://HOST:PORT`);
+    if (parseEndpoint(text, hasFiles || hasInlinePem) === undefined)
+      throw badConfig(`ETCD_ENDPOINTS contains "${text}", expected http://HOST:PORT or https://HOST:PORT`);
   }
   return config;
 }

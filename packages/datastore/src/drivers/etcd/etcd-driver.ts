@@ -13,29 +13,27 @@ import type {
 import { DatastoreError } from "../../api/errors.ts";
 import { Pacer } from "../common/pacer.ts";
 import { SkippedObjects } from "../common/skipped-objects.ts";
-import { Slots } from "../common/slots.ts";
+import { Semaphore } from "../common/semaphore.ts";
 import { ALLOW_PROFILE } from "../common/allow-profile.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
 import { type Event, EVENT_DELETE, type KeyValue, type ResponseHeader } from "./client/messages.ts";
 import { RANGE } from "./client/rpc.ts";
-import { checkedEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
+import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { EtcdWatch } from "./etcd-watch.ts";
-import { type KeyRange, placeOf, rangeOf } from "./key-layout.ts";
+import { type KeyRange, parseResourceKey, rangeOf } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";
 import { readItem } from "./read-item.ts";
-import { formatRevision, parseRevision, type Place } from "./revision.ts";
+import { formatRevision, parseRevision, type ClusterRevision } from "./revision.ts";
 
 const DEFAULT_WATCH_IDLE_MS = 30_000;
-const DEFAULT_WATCH_ANSWER_TIMEOUT_MS = 10_000;
+const DEFAULT_WATCH_RESPONSE_TIMEOUT_MS = 10_000;
 
 /**
- * Calico's keys in etcd as a datastore.
+ * Lists and watches Calico's resources in etcd, without caching.
  *
- *     list:  pages of one revision, the newest there is ─> entries ─> items
- *     watch: one stream a kind, from the revision after the list's ─> events, and bookmarks while nothing happens
- *
- * Nothing is cached: an item is the reader's.
+ * A list reads all pages at one revision, the latest when the list starts. A watch uses one stream per kind, starts
+ * after the list's revision and emits bookmarks while idle.
  */
 export class EtcdDriver implements DatastoreDriver {
   readonly type = "etcdv3";
@@ -45,13 +43,13 @@ export class EtcdDriver implements DatastoreDriver {
   readonly #clock: Clock;
   readonly #random: () => number;
   readonly #pacers = new Map<DatastoreKind, Pacer>();
-  /** Full lists run one at a time, so that a start does not ask for everything at once. */
-  readonly #slots = new Slots(1);
+  /** Serializes full lists to limit the load on etcd at startup. */
+  readonly #listSemaphore = new Semaphore(1);
   readonly #skipped: SkippedObjects;
 
-  /** @throws DatastoreError DATASTORE_BAD_CONFIG. Nothing is asked for yet. */
+  /** Validates the configuration without connecting. Throws DATASTORE_BAD_CONFIG if it is invalid. */
   constructor(config: EtcdDatastoreConfig, context: DatastoreContext) {
-    this.#config = checkedEtcdConfig(config);
+    this.#config = validateEtcdConfig(config);
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#clock = context.clock;
     this.#random = context.random ?? Math.random;
@@ -66,7 +64,7 @@ export class EtcdDriver implements DatastoreDriver {
     const range = this.#rangeOf(request);
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
-    const release = name === undefined ? await this.#slots.acquire(signal) : undefined;
+    const release = name === undefined ? await this.#listSemaphore.acquire(signal) : undefined;
     this.#skipped.startList(kind);
     try {
       let revision = "";
@@ -76,7 +74,7 @@ export class EtcdDriver implements DatastoreDriver {
         const items: Item[] = [];
         for (const entry of entries) {
           const item = this.#itemOf(kind, entry);
-          if (item !== undefined && isWanted(item, request)) items.push(item);
+          if (item !== undefined && matchesRequest(item, request)) items.push(item);
         }
         yield { items, revision };
       }
@@ -96,16 +94,16 @@ export class EtcdDriver implements DatastoreDriver {
     const range = this.#rangeOf(request);
     const pacer = this.#pacerOf(kind);
     await pacer.wait(signal);
-    const first: (readonly Item[])[] = [];
+    const initialPages: (readonly Item[])[] = [];
     let { revision } = request;
     if (parseRevision(revision).revision === 0) {
       for await (const page of this.list(request)) {
-        if (page.items.length > 0) first.push(page.items);
+        if (page.items.length > 0) initialPages.push(page.items);
         revision = page.revision;
       }
     }
     const { watchIdleMs: idleMs = DEFAULT_WATCH_IDLE_MS } = this.#config;
-    const { watchAnswerTimeoutMs: answerTimeoutMs = DEFAULT_WATCH_ANSWER_TIMEOUT_MS } = this.#config;
+    const { watchResponseTimeoutMs: responseTimeoutMs = DEFAULT_WATCH_RESPONSE_TIMEOUT_MS } = this.#config;
     const from = parseRevision(revision);
     try {
       const watch = await EtcdWatch.open({
@@ -114,10 +112,10 @@ export class EtcdDriver implements DatastoreDriver {
         range,
         request: { ...request, revision },
         idleMs,
-        answerTimeoutMs,
+        responseTimeoutMs,
         from,
-        read: (event, place) => this.#eventOf(event, place, request),
-        first,
+        read: (event, eventRevision) => this.#eventOf(event, eventRevision, request),
+        initialPages,
       });
       await this.#checkWatch(watch, from, range, signal);
       pacer.succeeded();
@@ -128,10 +126,10 @@ export class EtcdDriver implements DatastoreDriver {
     }
   }
 
-  /** Reads at most one key, by way of the cluster's leader. */
+  /** Checks that the cluster is available with a linearizable read of at most one key. */
   async probe(kind: DatastoreKind, signal: AbortSignal): Promise<void> {
     const range = rangeOf(kind);
-    if (range !== undefined) await this.#headerNow(range, signal);
+    if (range !== undefined) await this.#fetchHeader(range, signal);
   }
 
   problems(): readonly Problem[] {
@@ -144,20 +142,20 @@ export class EtcdDriver implements DatastoreDriver {
   }
 
   /**
-   * A watch from a revision that is still to come is silent until then. A member may lag behind, but where all of the
-   * cluster has not come so far, the revision is of another history: it was restored from an older state.
+   * Rejects a watch from a future revision, which etcd would accept but leave idle. One member may lag, but if the
+   * whole cluster is behind the revision, it was restored from an older backup.
    */
-  async #checkWatch(watch: EtcdWatch, from: Place, range: KeyRange, signal: AbortSignal): Promise<void> {
+  async #checkWatch(watch: EtcdWatch, from: ClusterRevision, range: KeyRange, signal: AbortSignal): Promise<void> {
     if (watch.serverRevision >= from.revision) return;
     try {
-      checkReached(from, await this.#headerNow(range, signal));
+      checkReached(from, await this.#fetchHeader(range, signal));
     } catch (error) {
       watch.close();
       throw error;
     }
   }
 
-  async #headerNow({ key, end }: KeyRange, signal: AbortSignal): Promise<ResponseHeader | undefined> {
+  async #fetchHeader({ key, end }: KeyRange, signal: AbortSignal): Promise<ResponseHeader | undefined> {
     const range_end = end === undefined ? undefined : Buffer.from(end);
     const request = { key: Buffer.from(key), range_end, limit: 1, keys_only: true };
     return (await this.#client.call(RANGE, request, signal)).header;
@@ -166,13 +164,16 @@ export class EtcdDriver implements DatastoreDriver {
   #rangeOf({ kind, namespace, name }: Pick<ListRequest, "kind" | "namespace" | "name">): KeyRange {
     const range = rangeOf(kind, { ...(namespace !== undefined && { namespace }), ...(name !== undefined && { name }) });
     if (range !== undefined) return range;
-    throw new DatastoreError(`etcd has no ${kind}`, { code: "DATASTORE_NOT_FOUND", data: { kind } });
+    throw new DatastoreError(`The etcd datastore does not support ${kind}`, {
+      code: "DATASTORE_NOT_FOUND",
+      data: { kind },
+    });
   }
 
   #itemOf(kind: DatastoreKind, entry: KeyValue): Item | undefined {
     const item = readItem(kind, entry);
     if (item === undefined)
-      this.#skipped.add(kind, kind, `Not a key of the kind: ${entry.key.toString("utf8").slice(0, 300)}`);
+      this.#skipped.add(kind, kind, `Invalid etcd key for this kind: ${entry.key.toString("utf8").slice(0, 300)}`);
     return item;
   }
 
@@ -180,12 +181,12 @@ export class EtcdDriver implements DatastoreDriver {
     if (kv === undefined) return undefined;
     const { kind } = request;
     if (type === EVENT_DELETE) {
-      const place = placeOf(kind, kv.key.toString("utf8"));
-      if (place === undefined || !isWanted(place, request)) return undefined;
-      return { type: "deleted", item: { kind, ...place }, revision };
+      const id = parseResourceKey(kind, kv.key.toString("utf8"));
+      if (id === undefined || !matchesRequest(id, request)) return undefined;
+      return { type: "deleted", item: { kind, ...id }, revision };
     }
     const item = this.#itemOf(kind, kv);
-    if (item === undefined || !isWanted(item, request)) return undefined;
+    if (item === undefined || !matchesRequest(item, request)) return undefined;
     return { type: kv.create_revision === kv.mod_revision ? "added" : "modified", item, revision };
   }
 
@@ -196,18 +197,21 @@ export class EtcdDriver implements DatastoreDriver {
   }
 }
 
-/** @throws DatastoreError DATASTORE_REVISION_TOO_LARGE if the cluster of `place` has not come so far. */
-function checkReached({ revision, clusterId }: Place, header: ResponseHeader | undefined): void {
-  const now = header?.revision ?? 0;
-  if (now >= revision || (clusterId !== undefined && clusterId !== header?.cluster_id)) return;
-  throw new DatastoreError(`etcd is at revision ${now} and has not reached ${revision}`, {
+/**
+ * Throws DATASTORE_REVISION_TOO_LARGE if the cluster has not reached the revision. Ignores revisions from other
+ * clusters.
+ */
+function checkReached({ revision, clusterId }: ClusterRevision, header: ResponseHeader | undefined): void {
+  const current = header?.revision ?? 0;
+  if (current >= revision || (clusterId !== undefined && clusterId !== header?.cluster_id)) return;
+  throw new DatastoreError(`etcd is at revision ${current} and has not reached ${revision}`, {
     code: "DATASTORE_REVISION_TOO_LARGE",
   });
 }
 
-function isWanted(
-  place: Pick<Item, "namespace" | "name">,
+function matchesRequest(
+  id: Pick<Item, "namespace" | "name">,
   { name, namespace }: Pick<ListRequest, "name" | "namespace">,
 ): boolean {
-  return (name === undefined || place.name === name) && (namespace === undefined || place.namespace === namespace);
+  return (name === undefined || id.name === name) && (namespace === undefined || id.namespace === namespace);
 }

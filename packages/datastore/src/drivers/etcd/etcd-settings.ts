@@ -1,19 +1,19 @@
 type Env = Readonly<Record<string, string | undefined>>;
 
-/** What a process's own settings (FELIX_ETCDADDR and the like, in a file too) say about etcd. "" is not set. */
+/** The etcd settings in Felix's or Typha's configuration, such as FELIX_ETCDADDR. An empty string means unset. */
 export interface EtcdSettings {
   readonly DatastoreType: string | undefined;
   readonly EtcdEndpoints: readonly string[];
-  /** HOST:PORT, and its scheme: where etcd is asked for and nothing else says where it is. */
+  /** The fallback etcd address as HOST:PORT, used with `EtcdScheme` if no endpoints or SRV domain are configured. */
   readonly EtcdAddr: string;
   readonly EtcdScheme: string;
-  /** PEM files. */
+  /** Paths of the PEM files for TLS. */
   readonly EtcdKeyFile: string;
   readonly EtcdCertFile: string;
   readonly EtcdCaFile: string;
 }
 
-/** The environment with these settings under the names that {@link etcdConfigFromEnvironment} prefers. */
+/** Returns a copy of `env` with the settings as CALICO_ETCD_* variables, which override the ETCD_* variables. */
 export function withEtcdSettings(env: Env, settings: EtcdSettings): Env {
   const read = (name: string): string => env[`CALICO_${name}`] || env[name] || "";
   const endpoints = [...settings.EtcdEndpoints];

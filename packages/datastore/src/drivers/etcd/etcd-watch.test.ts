@@ -11,35 +11,35 @@ import { CLUSTER_ID, header, ScriptedEtcd, type ScriptedWatch, type Script } fro
 
 const NEVER = new AbortController().signal;
 const IDLE_MS = 30_000;
-const ANSWER_TIMEOUT_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 
-interface World {
+interface Fixture {
   readonly etcd: ScriptedEtcd;
   readonly driver: EtcdDriver;
   readonly clock: ManualClock;
 }
 
-const worlds: World[] = [];
+const fixtures: Fixture[] = [];
 
-async function makeWorld(script: Script = {}): Promise<World> {
+async function createFixture(script: Script = {}): Promise<Fixture> {
   const etcd = await ScriptedEtcd.start({ onRange: () => ({ header: header(100) }), ...script });
   const clock = new ManualClock();
   const driver = new EtcdDriver({ type: "etcdv3", endpoints: [etcd.endpoint] }, { clock, random: () => 0 });
-  const world = { etcd, driver, clock };
-  worlds.push(world);
-  return world;
+  const fixture = { etcd, driver, clock };
+  fixtures.push(fixture);
+  return fixture;
 }
 
 after(async () => {
-  for (const { etcd, driver } of worlds) {
+  for (const { etcd, driver } of fixtures) {
     await driver.close();
     etcd.stop();
   }
 });
 
-/** A watch that stands at revision 100, and its server's end. */
+/** Opens a watch on a server at revision 100 and returns the client and server ends of the stream. */
 async function openWatch(
-  { etcd, driver }: World,
+  { etcd, driver }: Fixture,
   revision = "100",
 ): Promise<{ readonly stream: Awaited<ReturnType<EtcdDriver["watch"]>>; readonly server: ScriptedWatch }> {
   const index = etcd.watches.length;
@@ -55,24 +55,26 @@ function put(name: string, mod_revision: number, create_revision: number = mod_r
   return { type: 0, kv: { key, value: Buffer.from(value), mod_revision, create_revision } };
 }
 
-function gone(name: string, mod_revision: number): Event {
+function deletion(name: string, mod_revision: number): Event {
   const key = Buffer.from(`/calico/resources/v3/projectcalico.org/tiers/${name}`);
   return { type: EVENT_DELETE, kv: { key, value: Buffer.alloc(0), mod_revision, create_revision: 0 } };
 }
 
-function shown(events: readonly WatchEvent[] | undefined): string {
+function formatEvents(events: readonly WatchEvent[] | undefined): string {
   return (events ?? [])
     .map((event) => {
       if (event.type === "error") return `error ${datastoreCodeOf(event.error)}`;
-      const at = parseRevision(event.revision ?? "");
-      assert.equal(at.clusterId, CLUSTER_ID);
-      return event.type === "bookmark" ? `bookmark ${at.revision}` : `${event.type} ${event.item?.name}@${at.revision}`;
+      const parsed = parseRevision(event.revision ?? "");
+      assert.equal(parsed.clusterId, CLUSTER_ID);
+      return event.type === "bookmark"
+        ? `bookmark ${parsed.revision}`
+        : `${event.type} ${event.item?.name}@${parsed.revision}`;
     })
     .join(", ");
 }
 
-test("watch() asks for what comes after its revision, in pieces and with progress", async () => {
-  const { server, stream } = await openWatch(await makeWorld());
+test("watch() starts after its revision and enables fragments and progress notifications", async () => {
+  const { server, stream } = await openWatch(await createFixture());
   const { create_request } = server.requests[0] ?? {};
   assert.equal(create_request?.start_revision, 101);
   assert.equal(create_request?.progress_notify, true);
@@ -81,50 +83,50 @@ test("watch() asks for what comes after its revision, in pieces and with progres
   stream.close();
 });
 
-test("next() tells what was added, modified and deleted, in order", async () => {
-  const { server, stream } = await openWatch(await makeWorld());
-  server.send({ header: header(104), events: [put("a", 101), put("b", 102, 50), gone("a", 104)] });
-  assert.equal(shown(await stream.next()), "added a@101, modified b@102, deleted a@104");
+test("next() returns added, modified and deleted events in order", async () => {
+  const { server, stream } = await openWatch(await createFixture());
+  server.send({ header: header(104), events: [put("a", 101), put("b", 102, 50), deletion("a", 104)] });
+  assert.equal(formatEvents(await stream.next()), "added a@101, modified b@102, deleted a@104");
   stream.close();
   assert.equal(await stream.next(), undefined);
 });
 
-test("next() never gives a part of a revision, however an answer is cut", async () => {
-  const { server, stream } = await openWatch(await makeWorld());
-  const at = header(103);
-  server.send({ header: at, fragment: true, events: [put("a", 101), put("b", 102)] });
-  server.send({ header: at, fragment: true, events: [put("c", 102)] });
-  server.send({ header: at, fragment: true, events: [put("d", 102), put("e", 103)] });
-  server.send({ header: at, events: [put("f", 103)] });
-  assert.equal(shown(await stream.next()), "added a@101");
-  assert.equal(shown(await stream.next()), "added b@102, added c@102, added d@102");
-  assert.equal(shown(await stream.next()), "added e@103, added f@103");
+test("next() returns all events of a revision together when the response is fragmented", async () => {
+  const { server, stream } = await openWatch(await createFixture());
+  const responseHeader = header(103);
+  server.send({ header: responseHeader, fragment: true, events: [put("a", 101), put("b", 102)] });
+  server.send({ header: responseHeader, fragment: true, events: [put("c", 102)] });
+  server.send({ header: responseHeader, fragment: true, events: [put("d", 102), put("e", 103)] });
+  server.send({ header: responseHeader, events: [put("f", 103)] });
+  assert.equal(formatEvents(await stream.next()), "added a@101");
+  assert.equal(formatEvents(await stream.next()), "added b@102, added c@102, added d@102");
+  assert.equal(formatEvents(await stream.next()), "added e@103, added f@103");
   stream.close();
 });
 
-test("next() of a stream that breaks between two pieces has given no part of a revision", async () => {
-  const { server, stream } = await openWatch(await makeWorld());
+test("next() drops an incomplete revision when the stream ends between fragments", async () => {
+  const { server, stream } = await openWatch(await createFixture());
   server.send({ header: header(103), fragment: true, events: [put("a", 101), put("b", 102)] });
-  assert.equal(shown(await stream.next()), "added a@101");
+  assert.equal(formatEvents(await stream.next()), "added a@101");
   server.end();
   assert.equal(await stream.next(), undefined);
 });
 
-test("next() moves on with a bookmark when all events are of keys that are none of the kind", async () => {
-  const { server, stream } = await openWatch(await makeWorld());
+test("next() returns a bookmark when all events have invalid keys", async () => {
+  const { server, stream } = await openWatch(await createFixture());
   server.send({ header: header(105), events: [put("a/b", 104)] });
-  assert.equal(shown(await stream.next()), "bookmark 104");
+  assert.equal(formatEvents(await stream.next()), "bookmark 104");
   stream.close();
 });
 
-test("next() makes a bookmark of the progress that the server tells by itself", async () => {
-  const { server, stream } = await openWatch(await makeWorld({ version: "3.4.1" }));
+test("next() converts a periodic progress notification to a bookmark", async () => {
+  const { server, stream } = await openWatch(await createFixture({ version: "3.4.1" }));
   server.send({ header: header(200) });
-  assert.equal(shown(await stream.next()), "bookmark 200");
+  assert.equal(formatEvents(await stream.next()), "bookmark 200");
   stream.close();
 });
 
-// Before 3.4.25 and 3.5.8 a server could tell of its progress before it told of the events up to there.
+// Before 3.4.25 and 3.5.8, etcd could send a progress response ahead of earlier events.
 for (const [version, isTrusted] of [
   ["3.4.24", false],
   ["3.4.25", true],
@@ -133,106 +135,110 @@ for (const [version, isTrusted] of [
   ["3.6.0", true],
   ["gumbo", false],
 ] as const) {
-  test(`next() asks a silent server for its progress, and ${isTrusted ? "takes" : "ignores"} the revision of ${version}`, async () => {
-    const world = await makeWorld({ version });
-    const { server, stream } = await openWatch(world);
+  test(`next() requests progress when idle and ${isTrusted ? "trusts" : "ignores"} the revision from etcd ${version}`, async () => {
+    const fixture = await createFixture({ version });
+    const { server, stream } = await openWatch(fixture);
     const next = stream.next();
-    await world.clock.advance(IDLE_MS);
+    await fixture.clock.advance(IDLE_MS);
     await server.received(2);
     assert.deepEqual(server.requests[1]?.progress_request, {});
     server.send({ header: header(150), watch_id: ALL_WATCHES });
     server.send({ header: header(151), events: [put("a", 151)] });
-    const first = shown(await next);
+    const first = formatEvents(await next);
     assert.equal(first, isTrusted ? "bookmark 150" : "added a@151");
     stream.close();
   });
 }
 
-test("next() gives a half-open watch up, and the next one goes over a new connection", async () => {
+test("next() fails a half-open watch, and the next watch uses a new connection", async () => {
   let revision = 100;
-  const world = await makeWorld({ onRange: () => ({ header: header(revision) }) });
-  const { stream } = await openWatch(world);
+  const fixture = await createFixture({ onRange: () => ({ header: header(revision) }) });
+  const { stream } = await openWatch(fixture);
   const next = stream.next();
-  // Something was written of which the watch does not tell.
+  // Simulate a write that the watch does not deliver.
   revision = 101;
-  await world.clock.advance(IDLE_MS + ANSWER_TIMEOUT_MS);
-  assert.equal(shown(await next), "error DATASTORE_TIMEOUT");
+  await fixture.clock.advance(IDLE_MS + RESPONSE_TIMEOUT_MS);
+  assert.equal(formatEvents(await next), "error DATASTORE_TIMEOUT");
   assert.equal(await stream.next(), undefined);
-  // The driver pauses after a failure; nothing failed that it knows of.
-  const { stream: second, server } = await openWatch(world);
+  // The second watch opens without backoff, because only list and watch creation failures cause backoff.
+  const { stream: second, server } = await openWatch(fixture);
   server.send({ header: header(101), events: [put("a", 101)] });
-  assert.equal(shown(await second.next()), "added a@101");
+  assert.equal(formatEvents(await second.next()), "added a@101");
   second.close();
 });
 
-// A real etcd does so until the first write after the list.
-test("next() stays with a server that tells no progress while nothing was written", async () => {
-  const world = await makeWorld();
-  const { stream, server } = await openWatch(world);
+// etcd ignores progress requests until the first write after the list.
+test("next() tolerates a missing progress response if nothing was written since the list", async () => {
+  const fixture = await createFixture();
+  const { stream, server } = await openWatch(fixture);
   const next = stream.next();
-  await world.clock.advance(IDLE_MS + ANSWER_TIMEOUT_MS);
-  // Its second question comes after it has learnt that nothing was written.
+  await fixture.clock.advance(IDLE_MS + RESPONSE_TIMEOUT_MS);
+  // The watch sends its second progress request after confirming that the revision has not changed.
   await server.received(3);
   server.send({ header: header(101), events: [put("a", 101)] });
-  assert.equal(shown(await next), "added a@101");
+  assert.equal(formatEvents(await next), "added a@101");
   stream.close();
 });
 
-test("next() does not count the time in which nobody reads as silence", async () => {
-  const world = await makeWorld();
-  const { stream, server } = await openWatch(world);
-  await world.clock.advance(10 * IDLE_MS);
+test("next() does not count the time between calls toward the idle timeout", async () => {
+  const fixture = await createFixture();
+  const { stream, server } = await openWatch(fixture);
+  await fixture.clock.advance(10 * IDLE_MS);
   server.send({ header: header(101), events: [put("a", 101)] });
-  assert.equal(shown(await stream.next()), "added a@101");
+  assert.equal(formatEvents(await stream.next()), "added a@101");
   assert.equal(server.requests.length, 1);
   stream.close();
 });
 
-test("watch() that the server does not answer ends in time", async () => {
-  const world = await makeWorld();
-  const opening = world.driver.watch({ kind: "Tier", revision: "100", signal: NEVER });
-  await world.etcd.watch(0);
+test("watch() times out when the server does not respond", async () => {
+  const fixture = await createFixture();
+  const opening = fixture.driver.watch({ kind: "Tier", revision: "100", signal: NEVER });
+  await fixture.etcd.watch(0);
   await Promise.all([
     assert.rejects(opening, (error) => datastoreCodeOf(error) === "DATASTORE_TIMEOUT"),
-    world.clock.advance(ANSWER_TIMEOUT_MS),
+    fixture.clock.advance(RESPONSE_TIMEOUT_MS),
   ]);
 });
 
-/** How a server ends a watch: what it sends, and what the reader is told. */
-const ENDINGS: readonly (readonly [string, Parameters<ScriptedWatch["send"]>[0], string])[] = [
-  ["compacted", { canceled: true, compact_revision: 120 }, "DATASTORE_EXPIRED"],
-  ["refused", { canceled: true, cancel_reason: "rpc error: etcdserver: permission denied" }, "DATASTORE_UNAUTHORIZED"],
-  ["for another reason", { canceled: true, cancel_reason: "gumbo" }, "DATASTORE_FAILED"],
+/** Watch cancellation responses and their expected error codes. */
+const CANCELLATIONS: readonly (readonly [string, Parameters<ScriptedWatch["send"]>[0], string])[] = [
+  ["after compaction", { canceled: true, compact_revision: 120 }, "DATASTORE_EXPIRED"],
+  [
+    "for lack of permission",
+    { canceled: true, cancel_reason: "rpc error: etcdserver: permission denied" },
+    "DATASTORE_UNAUTHORIZED",
+  ],
+  ["for an unknown reason", { canceled: true, cancel_reason: "gumbo" }, "DATASTORE_FAILED"],
 ];
 
-for (const [name, response, code] of ENDINGS) {
-  test(`next() says ${code} of a watch that ends: ${name}`, async () => {
-    const { server, stream } = await openWatch(await makeWorld());
+for (const [name, response, code] of CANCELLATIONS) {
+  test(`next() returns ${code} when the server cancels the watch ${name}`, async () => {
+    const { server, stream } = await openWatch(await createFixture());
     server.send({ header: header(130), ...response });
-    assert.equal(shown(await stream.next()), `error ${code}`);
+    assert.equal(formatEvents(await stream.next()), `error ${code}`);
     assert.equal(await stream.next(), undefined);
   });
 
-  test(`watch() that is not to be is refused with ${code}: ${name}`, async () => {
-    const world = await makeWorld();
-    const opening = world.driver.watch({ kind: "Tier", revision: "100", signal: NEVER });
-    (await world.etcd.watch(0)).send({ created: true, header: header(130), ...response });
+  test(`watch() rejects with ${code} when the server cancels the watch ${name}`, async () => {
+    const fixture = await createFixture();
+    const opening = fixture.driver.watch({ kind: "Tier", revision: "100", signal: NEVER });
+    (await fixture.etcd.watch(0)).send({ created: true, header: header(130), ...response });
     await assert.rejects(opening, (error) => datastoreCodeOf(error) === code);
   });
 }
 
-test("watch() of another cluster than the list was is refused, though its revision is higher", async () => {
-  const world = await makeWorld();
+test("watch() rejects when the cluster ID changed since the list, even at a higher revision", async () => {
+  const fixture = await createFixture();
   let revision = "";
-  for await (const page of world.driver.list({ kind: "Tier", revision: "0", signal: NEVER })) ({ revision } = page);
+  for await (const page of fixture.driver.list({ kind: "Tier", revision: "0", signal: NEVER })) ({ revision } = page);
   assert.equal(revision, `100@${CLUSTER_ID.toString(16)}`);
-  const opening = world.driver.watch({ kind: "Tier", revision, signal: NEVER });
-  (await world.etcd.watch(0)).send({ created: true, header: header(200, 7n) });
+  const opening = fixture.driver.watch({ kind: "Tier", revision, signal: NEVER });
+  (await fixture.etcd.watch(0)).send({ created: true, header: header(200, 7n) });
   await assert.rejects(opening, (error) => datastoreCodeOf(error) === "DATASTORE_EXPIRED");
 });
 
-test("list() that is to be newer than the cluster is refused, but not for the revision of another cluster", async () => {
-  const { driver } = await makeWorld();
+test("list() rejects a future revision unless it belongs to another cluster", async () => {
+  const { driver } = await createFixture();
   const list = async (revision: string): Promise<void> => {
     for await (const page of driver.list({ kind: "Tier", revision, signal: NEVER })) assert.ok(page);
   };
@@ -241,11 +247,11 @@ test("list() that is to be newer than the cluster is refused, but not for the re
   await assert.rejects(list("500"), (error) => datastoreCodeOf(error) === "DATASTORE_REVISION_TOO_LARGE");
 });
 
-test("full lists run one at a time; one of a single item does not wait", async () => {
-  const asked: string[] = [];
-  const { driver } = await makeWorld({
+test("full lists run one at a time, but a single-item list does not wait", async () => {
+  const requestedKeys: string[] = [];
+  const { driver } = await createFixture({
     onRange: ({ key }) => {
-      asked.push(key.toString("utf8").split("/").slice(5).join("/"));
+      requestedKeys.push(key.toString("utf8").split("/").slice(5).join("/"));
       return { header: header(100) };
     },
   });
@@ -253,55 +259,55 @@ test("full lists run one at a time; one of a single item does not wait", async (
     driver.list({ kind, revision: "0", signal: NEVER, ...(name !== undefined && { name }) })[Symbol.asyncIterator]();
   const first = list("Tier");
   assert.equal((await first.next()).done, false);
-  // The first is not at its end.
+  // The first list is still in progress.
   const second = list("IPPool");
   const waiting = second.next();
   await list("BGPPeer", "p").next();
-  assert.deepEqual(asked, ["tiers/", "bgppeers/p"]);
+  assert.deepEqual(requestedKeys, ["tiers/", "bgppeers/p"]);
   assert.equal((await first.next()).done, true);
   await waiting;
-  assert.deepEqual(asked, ["tiers/", "bgppeers/p", "ippools/"]);
-  // One that its reader leaves is over as well.
+  assert.deepEqual(requestedKeys, ["tiers/", "bgppeers/p", "ippools/"]);
+  // Abandoning a list also lets the next list start.
   await second.return?.();
   assert.equal((await list("GlobalNetworkSet").next()).done, false);
 });
 
-test("watch() from a revision that the cluster has not reached is refused: it was set back", async () => {
-  const world = await makeWorld();
-  const opening = world.driver.watch({ kind: "Tier", revision: "500", signal: NEVER });
-  (await world.etcd.watch(0)).send({ created: true, header: header(100) });
+test("watch() rejects a revision that a restored cluster has not reached", async () => {
+  const fixture = await createFixture();
+  const opening = fixture.driver.watch({ kind: "Tier", revision: "500", signal: NEVER });
+  (await fixture.etcd.watch(0)).send({ created: true, header: header(100) });
   await assert.rejects(opening, (error) => datastoreCodeOf(error) === "DATASTORE_REVISION_TOO_LARGE");
 });
 
-test("watch() at a member that lags behind its cluster stands", async () => {
-  const world = await makeWorld({ onRange: () => ({ header: header(500) }) });
-  const opening = world.driver.watch({ kind: "Tier", revision: "500", signal: NEVER });
-  (await world.etcd.watch(0)).send({ created: true, header: header(100) });
+test("watch() succeeds on a member that lags behind the cluster", async () => {
+  const fixture = await createFixture({ onRange: () => ({ header: header(500) }) });
+  const opening = fixture.driver.watch({ kind: "Tier", revision: "500", signal: NEVER });
+  (await fixture.etcd.watch(0)).send({ created: true, header: header(100) });
   (await opening).close();
 });
 
-test("watch() from the beginning tells what is there first", async () => {
-  const world = await makeWorld({
+test("watch() from revision 0 returns the existing items first", async () => {
+  const fixture = await createFixture({
     onRange: () => ({
       header: header(100),
       kvs: [put("a", 90).kv, put("b", 95, 80).kv].filter((kv) => kv !== undefined),
     }),
   });
-  const { server, stream } = await openWatch(world, "0");
+  const { server, stream } = await openWatch(fixture, "0");
   assert.equal(server.requests[0]?.create_request?.start_revision, 101);
   const events = await stream.next();
-  assert.equal(shown(events), "added a@100, added b@100");
+  assert.equal(formatEvents(events), "added a@100, added b@100");
   assert.ok(events?.every((event) => event.type === "added" && event.revision === `100@${CLUSTER_ID.toString(16)}`));
   server.send({ header: header(101), events: [put("c", 101)] });
-  assert.equal(shown(await stream.next()), "added c@101");
+  assert.equal(formatEvents(await stream.next()), "added c@101");
   stream.close();
 });
 
-test("a signal that aborts ends a watch that waits", async () => {
-  const world = await makeWorld();
+test("aborting the signal ends a pending next()", async () => {
+  const fixture = await createFixture();
   const abort = new AbortController();
-  const opening = world.driver.watch({ kind: "Tier", revision: "100", signal: abort.signal });
-  (await world.etcd.watch(0)).send({ created: true, header: header(100, CLUSTER_ID) });
+  const opening = fixture.driver.watch({ kind: "Tier", revision: "100", signal: abort.signal });
+  (await fixture.etcd.watch(0)).send({ created: true, header: header(100, CLUSTER_ID) });
   const stream = await opening;
   const next = stream.next();
   abort.abort(new Error("Stopped"));

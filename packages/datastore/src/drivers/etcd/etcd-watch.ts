@@ -9,50 +9,48 @@ import {
   type WatchResponse,
 } from "./client/messages.ts";
 import { RANGE, WATCH } from "./client/rpc.ts";
-import { codeOfText, isOfMember, rpcError } from "./client/rpc-error.ts";
+import { codeForMessage, isMemberUnavailable, rpcError } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";
-import { formatRevision, type Place } from "./revision.ts";
+import { formatRevision, type ClusterRevision } from "./revision.ts";
 
 export interface EtcdWatchOptions {
   readonly client: EtcdClient;
   readonly clock: Clock;
   readonly range: KeyRange;
   readonly request: WatchRequest;
-  /** Silence after which the server is asked for its progress, and how long its answer may take. */
+  /** Idle time before the watch sends a progress request. */
   readonly idleMs: number;
-  readonly answerTimeoutMs: number;
-  /** Where the events begin, after this. */
-  readonly from: Place;
+  /** Time to wait for a create or progress response. */
+  readonly responseTimeoutMs: number;
+  /** The watch delivers events after this revision. */
+  readonly from: ClusterRevision;
   /**
-   * What became of a key, `revision` being where a watch goes on from after it. Nothing for a key that is none of the
-   * kind or not asked for.
+   * Converts an etcd event to a watch event that resumes from `revision`. Returns undefined if the key is invalid or
+   * does not match the request.
    */
   readonly read: (event: Event, revision: string) => WatchEvent | undefined;
-  /** Items that go before all events. */
-  readonly first: readonly (readonly Item[])[];
+  /** Pages of existing items to deliver before the first event. */
+  readonly initialPages: readonly (readonly Item[])[];
 }
 
 /**
- * A watch on a range of keys. Reads from the stream only what it is asked for: the rest stays in the connection.
+ * A watch on a range of etcd keys. It reads the stream only during `next`, which provides backpressure.
  *
- *     create ─> created ─> events ... ─> bookmark ─> events ... ─> canceled (compacted: expired) or broken
- *                             │  silent for idleMs: "progress?" ──┐
- *                             └── silent for answerTimeoutMs <────┘  half open: the stream and its connection end,
- *                                                                     unless nothing was ever written since the list
+ * After `idleMs` without a message, the watch sends a progress request. If no response arrives within
+ * `responseTimeoutMs`, the connection is considered half-open and is closed, unless etcd has had no writes since the
+ * list.
  *
- * etcd sends the changes of one revision together, but may cut a big answer into pieces anywhere. A reader goes on from
- * the revision of the last event it saw, so those of the last revision of a piece wait for the next one.
- *
- * Invariant: an event is given out only with all others of its revision.
+ * All events of a revision are delivered together, because the caller resumes after the last revision it received. etcd
+ * may fragment a response in the middle of a revision, so the events of a fragment's last revision are buffered.
  */
 export class EtcdWatch implements WatchStream {
-  /** How far the server had come when the watch began. */
+  /** The server's revision when the watch was created. */
   serverRevision = 0;
   readonly #options: EtcdWatchOptions;
   readonly #open: OpenWatch;
-  readonly #first: (readonly Item[])[];
-  /** Events of the last revision of a piece. */
-  #held: readonly Event[] = [];
+  readonly #initialPages: (readonly Item[])[];
+  /** Buffered events of a revision that may continue in the next fragment. */
+  #bufferedEvents: readonly Event[] = [];
   #failure: unknown;
   #isEnded = false;
   #isClosed = false;
@@ -62,7 +60,7 @@ export class EtcdWatch implements WatchStream {
   private constructor(options: EtcdWatchOptions, open: OpenWatch) {
     this.#options = options;
     this.#open = open;
-    this.#first = [...options.first];
+    this.#initialPages = [...options.initialPages];
     const { call } = open;
     call.on("error", (error) => {
       this.#failure ??= error;
@@ -78,9 +76,9 @@ export class EtcdWatch implements WatchStream {
   }
 
   /**
-   * Resolves when the server has said that the watch stands.
+   * Opens a watch and resolves once the server confirms its creation.
    *
-   * @throws DatastoreError as a driver's watch does.
+   * @throws DatastoreError with the same codes as `DatastoreDriver.watch`.
    */
   static async open(options: EtcdWatchOptions): Promise<EtcdWatch> {
     const { client, request, range, from } = options;
@@ -97,13 +95,13 @@ export class EtcdWatch implements WatchStream {
           fragment: true,
         },
       });
-      const response = await watch.#receive(options.answerTimeoutMs);
+      const response = await watch.#receive(options.responseTimeoutMs);
       request.signal.throwIfAborted();
-      if (response === "silent") throw watch.#halfOpen();
-      if (response === undefined) throw watch.#broken();
-      if (response.canceled) throw canceled(response, open);
+      if (response === "timeout") throw watch.#handleTimeout();
+      if (response === undefined) throw watch.#handleStreamFailure();
+      if (response.canceled) throw canceledError(response, open);
       const { clusterId } = from;
-      if (clusterId !== undefined && response.header?.cluster_id !== clusterId) throw otherCluster(open);
+      if (clusterId !== undefined && response.header?.cluster_id !== clusterId) throw clusterChangedError(open);
       watch.serverRevision = response.header?.revision ?? 0;
       return watch;
     } catch (error) {
@@ -113,27 +111,27 @@ export class EtcdWatch implements WatchStream {
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    const { idleMs, answerTimeoutMs, request } = this.#options;
-    const items = this.#isClosed ? undefined : this.#first.shift();
+    const { idleMs, responseTimeoutMs, request } = this.#options;
+    const items = this.#isClosed ? undefined : this.#initialPages.shift();
     if (items !== undefined) return items.map((item) => ({ type: "added", item, revision: request.revision }));
-    let isAsked = false;
+    let progressRequested = false;
     for (;;) {
-      const response = await this.#receive(isAsked ? answerTimeoutMs : idleMs);
+      const response = await this.#receive(progressRequested ? responseTimeoutMs : idleMs);
       if (this.#isClosed) return undefined;
-      if (response === "silent") {
-        if (isAsked && !(await this.#isIdle())) return this.#fail(this.#halfOpen());
+      if (response === "timeout") {
+        if (progressRequested && !(await this.#isIdle())) return this.#fail(this.#handleTimeout());
         if (this.#isClosed) return undefined;
-        isAsked = true;
+        progressRequested = true;
         this.#send({ progress_request: {} });
         continue;
       }
-      isAsked = false;
+      progressRequested = false;
       if (response === undefined) {
-        if (this.#failure !== undefined) return this.#fail(this.#broken());
+        if (this.#failure !== undefined) return this.#fail(this.#handleStreamFailure());
         this.close();
         return undefined;
       }
-      if (response.canceled) return this.#fail(canceled(response, this.#open));
+      if (response.canceled) return this.#fail(canceledError(response, this.#open));
       const events = await this.#eventsOf(response);
       if (events.length > 0) return events;
     }
@@ -148,8 +146,8 @@ export class EtcdWatch implements WatchStream {
   }
 
   /**
-   * Whether nothing was written since the list. Until then etcd tells no progress (its store has not reached the first
-   * revision of the watch), and the watch can have missed nothing.
+   * Returns true if etcd has had no writes since the list. In that state, etcd ignores progress requests because it has
+   * not reached the watch's start revision, and the watch cannot have missed an event.
    */
   async #isIdle(): Promise<boolean> {
     const { range, from, request } = this.#options;
@@ -166,31 +164,33 @@ export class EtcdWatch implements WatchStream {
   }
 
   async #eventsOf(response: WatchResponse): Promise<WatchEvent[]> {
-    const all = [...this.#held, ...response.events];
+    const all = [...this.#bufferedEvents, ...response.events];
     const last = all.at(-1)?.kv?.mod_revision;
-    const isWhole = (event: Event): boolean => !response.fragment || event.kv?.mod_revision !== last;
-    this.#held = all.filter((event) => !isWhole(event));
+    const isComplete = (event: Event): boolean => !response.fragment || event.kv?.mod_revision !== last;
+    this.#bufferedEvents = all.filter((event) => !isComplete(event));
     const { header, created, fragment, watch_id } = response;
     const events: WatchEvent[] = [];
     for (const event of all) {
-      if (!isWhole(event)) continue;
-      const read = this.#options.read(event, formatRevision(event.kv?.mod_revision ?? 0, header));
-      if (read !== undefined) events.push(read);
+      if (!isComplete(event)) continue;
+      const converted = this.#options.read(event, formatRevision(event.kv?.mod_revision ?? 0, header));
+      if (converted !== undefined) events.push(converted);
     }
     if (all.length === 0 && !created && header !== undefined) {
       const isSafe = watch_id !== ALL_WATCHES || (await this.#open.member.isProgressSafe());
       if (isSafe) events.push({ type: "bookmark", revision: formatRevision(header.revision, header) });
     } else if (events.length === 0 && last !== undefined && !fragment) {
-      // Only of keys that nobody asked for.
+      // Every event was filtered out, so advance the revision with a bookmark.
       events.push({ type: "bookmark", revision: formatRevision(last, header) });
     }
     return events;
   }
 
-  /** The next response; undefined at the end of the stream or the watch; "silent" if none comes in time. */
-  async #receive(timeoutMs: number): Promise<WatchResponse | "silent" | undefined> {
+  /**
+   * Returns the next response, "timeout" after `timeoutMs`, or undefined if the stream ended or the watch was closed.
+   */
+  async #receive(timeoutMs: number): Promise<WatchResponse | "timeout" | undefined> {
     const { call } = this.#open;
-    let isLate = false;
+    let timedOut = false;
     let cancelTimer: CancelTimer | undefined;
     try {
       for (;;) {
@@ -198,11 +198,11 @@ export class EtcdWatch implements WatchStream {
         const bytes = call.read() as Buffer | null;
         if (bytes !== null) return WATCH.response.decode(bytes);
         if (this.#isEnded) return undefined;
-        if (isLate) return "silent";
+        if (timedOut) return "timeout";
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
           cancelTimer ??= this.#options.clock.after(timeoutMs, () => {
-            isLate = true;
+            timedOut = true;
             this.#wake?.();
           });
         });
@@ -224,19 +224,19 @@ export class EtcdWatch implements WatchStream {
     return [{ type: "error", error }];
   }
 
-  #broken(): DatastoreError {
+  #handleStreamFailure(): DatastoreError {
     const { client } = this.#options;
     const { member } = this.#open;
     const error = this.#failure ?? new Error("The server ended the stream");
-    if (isOfMember(error)) client.giveUp(member);
+    if (isMemberUnavailable(error)) client.failOver(member);
     return rpcError("Watch", member.name, error);
   }
 
-  #halfOpen(): DatastoreError {
+  #handleTimeout(): DatastoreError {
     const { client } = this.#options;
     const { member } = this.#open;
-    client.giveUp(member);
-    return new DatastoreError(`Watch at ${member.name}: the server is silent`, {
+    client.failOver(member);
+    return new DatastoreError(`Watch at ${member.name}: timed out waiting for a response`, {
       code: "DATASTORE_TIMEOUT",
       op: "Watch",
       data: { endpoint: member.name },
@@ -244,14 +244,18 @@ export class EtcdWatch implements WatchStream {
   }
 }
 
-function canceled({ compact_revision, cancel_reason }: WatchResponse, { member }: OpenWatch): DatastoreError {
-  const code = compact_revision > 0 ? "DATASTORE_EXPIRED" : (codeOfText(cancel_reason) ?? "DATASTORE_FAILED");
-  const why = cancel_reason === "" ? `compacted up to ${compact_revision}` : cancel_reason;
-  return new DatastoreError(`Watch at ${member.name}: ${why}`, { code, op: "Watch", data: { endpoint: member.name } });
+function canceledError({ compact_revision, cancel_reason }: WatchResponse, { member }: OpenWatch): DatastoreError {
+  const code = compact_revision > 0 ? "DATASTORE_EXPIRED" : (codeForMessage(cancel_reason) ?? "DATASTORE_FAILED");
+  const reason = cancel_reason === "" ? `compacted up to ${compact_revision}` : cancel_reason;
+  return new DatastoreError(`Watch at ${member.name}: ${reason}`, {
+    code,
+    op: "Watch",
+    data: { endpoint: member.name },
+  });
 }
 
-function otherCluster({ member }: OpenWatch): DatastoreError {
-  return new DatastoreError(`${member.name} is of another etcd cluster than the list was`, {
+function clusterChangedError({ member }: OpenWatch): DatastoreError {
+  return new DatastoreError(`The etcd cluster ID at ${member.name} has changed since the last list`, {
     code: "DATASTORE_EXPIRED",
     op: "Watch",
     data: { endpoint: member.name },

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { type Clock, compareStrings } from "@bulrush/base";
 import { type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
-import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, kindFacts, type Resource } from "@bulrush/model";
+import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, lookupKind, type Resource } from "@bulrush/model";
 import type { DatastoreContext } from "../../api/context.ts";
-import { hasNameOfUser } from "../../api/name-of-user.ts";
+import { hasOriginalName } from "../../api/original-name.ts";
 import { withWriteDefaults } from "../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../api/writer.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../../api/errors.ts";
@@ -18,31 +18,31 @@ import {
   TARGET_VERSION,
 } from "./client/messages.ts";
 import { LEASE_GRANT, RANGE, TXN } from "./client/rpc.ts";
-import { checkedEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
+import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { type KeyRange, keyOf, LEGACY_VERSION_KEY, rangeOf } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";
-import { readStored, whyUnreadable } from "./read-item.ts";
+import { readStored, describeMalformed } from "./read-item.ts";
 import { writeValue } from "./write-value.ts";
 
 const PAGE_ITEMS = 500;
 
 export interface EtcdWriteOptions {
-  /** The entry goes away by itself after so many seconds, or some more. Default: it stays. */
+  /** The entry expires after at least this many seconds. By default, it never expires. */
   readonly ttlSeconds?: number;
 }
 
 const KINDS: ReadonlySet<string> = new Set(DATASTORE_KINDS);
 
-/** Writes Calico's keys in etcd. One write is one transaction, which compares the revision and puts or deletes. */
+/** Writes Calico's resources to etcd. Each write is one compare-and-swap transaction. */
 export class EtcdWriter implements DatastoreWriter {
   readonly type = "etcdv3";
   readonly #client: EtcdClient;
   readonly #clock: Clock;
   readonly #config: EtcdDatastoreConfig;
 
-  /** @throws DatastoreError DATASTORE_BAD_CONFIG. Nothing is asked for yet. */
+  /** Validates the configuration without connecting. Throws DATASTORE_BAD_CONFIG if it is invalid. */
   constructor(config: EtcdDatastoreConfig, { clock, logger, random = Math.random }: DatastoreContext) {
-    this.#config = checkedEtcdConfig(config);
+    this.#config = validateEtcdConfig(config);
     this.#clock = clock;
     this.#client = new EtcdClient({ config, clock, logger, start: random() });
   }
@@ -53,7 +53,7 @@ export class EtcdWriter implements DatastoreWriter {
     if (entry === undefined) return undefined;
     const stored = storedOf(kind, entry);
     if (stored !== undefined) return stored;
-    throw errorFor(id, "DATASTORE_MALFORMED", "what is stored cannot be read; delete it first");
+    throw errorFor(id, "DATASTORE_MALFORMED", "the stored value is malformed; delete it first");
   }
 
   async *list(request: StoredListRequest, signal: AbortSignal): AsyncGenerator<readonly StoredResource[], void, void> {
@@ -66,10 +66,10 @@ export class EtcdWriter implements DatastoreWriter {
       for (const entry of entries) {
         const stored = storedOf(kind, entry);
         if (stored !== undefined) all.push(stored);
-        else request.onUnreadable?.(whyUnreadable(kind, entry));
+        else request.onMalformed?.(describeMalformed(kind, entry));
       }
     }
-    // The order of keys is another one: "a-b/x" is before "a/x".
+    // etcd's key order differs from namespace order: "a-b/x" sorts before "a/x".
     all.sort(compareStored);
     for (let i = 0; i === 0 || i < all.length; i += PAGE_ITEMS) yield all.slice(i, i + PAGE_ITEMS);
   }
@@ -78,14 +78,14 @@ export class EtcdWriter implements DatastoreWriter {
     const id = resourceIdOf(resource);
     const kind = kindOf(id);
     const key = mustKeyOf(kind, id, resource);
-    const there = (): DatastoreError => errorFor(id, "DATASTORE_ALREADY_EXISTS", "it is there already");
-    if (hasNameOfUser(kind) && (await this.#find(kind, id, signal)) !== undefined) throw there();
+    const alreadyExists = (): DatastoreError => errorFor(id, "DATASTORE_ALREADY_EXISTS", "already exists");
+    if (hasOriginalName(kind) && (await this.#find(kind, id, signal)) !== undefined) throw alreadyExists();
     const creationTimestamp = new Date(this.#clock.nowMs()).toISOString().replace(/\.\d+Z$/, "Z");
-    const value = valueOf(kind, resource, { uid: randomUUID(), creationTimestamp });
+    const value = serialize(kind, resource, { uid: randomUUID(), creationTimestamp });
     const lease = await this.#lease(options, signal);
     const isAbsent = { result: COMPARE_EQUAL, target: TARGET_VERSION, key, version: 0 };
     const revision = await this.#write(isAbsent, { request_put: { key, value, lease } }, signal);
-    if (revision === undefined) throw there();
+    if (revision === undefined) throw alreadyExists();
     return mustStored(id, kind, { key, value, create_revision: revision, mod_revision: revision });
   }
 
@@ -97,27 +97,27 @@ export class EtcdWriter implements DatastoreWriter {
   ): Promise<StoredResource> {
     const id = resourceIdOf(resource);
     const kind = kindOf(id);
-    const known = await this.#find(kind, id, signal);
-    const isCurrent = compareRevision(id, known, revision);
-    const { key, create_revision } = isCurrent.entry;
-    const replaced = readStored(kind, isCurrent.entry);
+    const existing = await this.#find(kind, id, signal);
+    const precondition = compareRevision(id, existing, revision);
+    const { key, create_revision } = precondition.entry;
+    const replaced = readStored(kind, precondition.entry);
     const { uid, creationTimestamp } = replaced?.metadata ?? {};
-    // Who writes a status is not who writes the rest.
+    // Preserve the stored status if the update omits it, because another component owns the status.
     const status = resource.status ?? replaced?.status;
-    const whole = status === undefined ? resource : { ...resource, status };
-    const value = valueOf(kind, whole, { uid, creationTimestamp });
+    const withStatus = status === undefined ? resource : { ...resource, status };
+    const value = serialize(kind, withStatus, { uid, creationTimestamp });
     const lease = await this.#lease(options, signal);
-    const written = await this.#write(isCurrent.compare, { request_put: { key, value, lease } }, signal);
-    if (written === undefined) throw await this.#lost(kind, id, signal);
+    const written = await this.#write(precondition.compare, { request_put: { key, value, lease } }, signal);
+    if (written === undefined) throw await this.#conflictError(kind, id, signal);
     return mustStored(id, kind, { key, value, create_revision, mod_revision: written });
   }
 
   async delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void> {
     const kind = kindOf(id);
-    const known = await this.#find(kind, id, signal);
-    const { entry, compare } = compareRevision(id, known, revision);
+    const existing = await this.#find(kind, id, signal);
+    const { entry, compare } = compareRevision(id, existing, revision);
     if ((await this.#write(compare, { request_delete_range: { key: entry.key } }, signal)) === undefined)
-      throw await this.#lost(kind, id, signal);
+      throw await this.#conflictError(kind, id, signal);
   }
 
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {
@@ -130,23 +130,26 @@ export class EtcdWriter implements DatastoreWriter {
     return Promise.resolve();
   }
 
-  /** The entry of a name: a policy's may have a prefix, an affinity's is only in its key. */
+  /**
+   * Finds a resource's entry by name. A policy's key may have a `default.` prefix, and block affinities need a range
+   * scan.
+   */
   async #find(
     kind: DatastoreKind,
     { namespace, name }: ResourceId,
     signal: AbortSignal,
   ): Promise<KeyValue | undefined> {
-    const isMeant = (entry: KeyValue): boolean => {
+    const matchesName = (entry: KeyValue): boolean => {
       const found = readStored(kind, entry);
-      // What cannot be read goes by its key.
+      // A malformed entry has no name to compare, so any such entry in the key range matches.
       return found === undefined || found.metadata.name === name;
     };
-    const names = hasNameOfUser(kind) ? [name, `default.${name}`] : [name];
-    for (const one of names) {
-      const range = rangeOf(kind, { namespace, name: one });
+    const names = hasOriginalName(kind) ? [name, `default.${name}`] : [name];
+    for (const candidate of names) {
+      const range = rangeOf(kind, { namespace, name: candidate });
       if (range === undefined) return undefined;
       const entries = await this.#entries(range, signal);
-      const found = entries.find((entry) => isMeant(entry));
+      const found = entries.find((entry) => matchesName(entry));
       if (found !== undefined) return found;
     }
     return undefined;
@@ -164,34 +167,39 @@ export class EtcdWriter implements DatastoreWriter {
     if (ttlSeconds === undefined) return undefined;
     const { ID, error } = await this.#client.call(LEASE_GRANT, { TTL: Math.ceil(ttlSeconds) }, signal);
     if (error === "") return ID;
-    throw new DatastoreError(`Get a lease: ${error}`, { code: "DATASTORE_FAILED", op: "Get a lease" });
+    throw new DatastoreError(`Failed to grant an etcd lease: ${error}`, {
+      code: "DATASTORE_FAILED",
+      op: "Grant lease",
+    });
   }
 
-  /** The revision of the write; undefined if the comparison failed. */
+  /** Runs a transaction and returns its revision, or undefined if the comparison failed. */
   async #write(compare: Compare, request: RequestOp, signal: AbortSignal): Promise<number | undefined> {
     const txn = { compare: [compare], success: [request], failure: [] };
     const { succeeded, header } = await this.#client.call(TXN, txn, signal);
     return succeeded ? (header?.revision ?? 0) : undefined;
   }
 
-  /** Somebody came between: to change it, or to delete it. */
-  async #lost(kind: DatastoreKind, id: ResourceId, signal: AbortSignal): Promise<DatastoreError> {
-    const known = await this.#find(kind, id, signal);
-    return known === undefined
-      ? errorFor(id, "DATASTORE_NOT_FOUND", "it is not there any more")
-      : errorFor(id, "DATASTORE_CONFLICT", `it is at revision ${known.mod_revision} by now`);
+  /**
+   * Returns the error for a failed transaction, depending on whether the resource was concurrently modified or deleted.
+   */
+  async #conflictError(kind: DatastoreKind, id: ResourceId, signal: AbortSignal): Promise<DatastoreError> {
+    const existing = await this.#find(kind, id, signal);
+    return existing === undefined
+      ? errorFor(id, "DATASTORE_NOT_FOUND", "deleted by another client")
+      : errorFor(id, "DATASTORE_CONFLICT", `modified by another client (now at revision ${existing.mod_revision})`);
   }
 }
 
 function kindOf(type: ResourceType): DatastoreKind {
   const kind = type.kind === "IPAMConfiguration" ? "IPAMConfig" : type.kind;
-  if (type.apiVersion === CALICO_V3 && KINDS.has(kind) && kindFacts(CALICO_V3, kind) !== undefined)
+  if (type.apiVersion === CALICO_V3 && KINDS.has(kind) && lookupKind(CALICO_V3, kind) !== undefined)
     return kind as DatastoreKind;
   throw notSupported(type);
 }
 
 function notSupported({ apiVersion, kind }: ResourceType): DatastoreError {
-  return new DatastoreError(`etcd has no ${kind} of ${apiVersion}`, {
+  return new DatastoreError(`The etcd datastore does not support ${kind} (${apiVersion})`, {
     code: "DATASTORE_NOT_SUPPORTED",
     data: { kind },
   });
@@ -206,35 +214,39 @@ function errorFor(id: ResourceId, code: DatastoreErrorCode, message: string): Da
 function mustKeyOf(kind: DatastoreKind, id: ResourceId, resource: Resource): Buffer {
   const key = keyOf(kind, id, resource.spec);
   if (key !== undefined) return Buffer.from(key);
-  throw errorFor(id, "DATASTORE_INVALID", "its name (or spec.node and spec.cidr) cannot be a key");
+  throw errorFor(id, "DATASTORE_INVALID", "cannot build an etcd key from the name (or spec.node and spec.cidr)");
 }
 
-/** With these two fields of the metadata in place of the resource's own. */
-function valueOf(
+/** Serializes a resource with defaults applied, overriding its `uid` and `creationTimestamp`. */
+function serialize(
   kind: DatastoreKind,
   resource: Resource,
-  own: { readonly uid: string | undefined; readonly creationTimestamp: string | undefined },
+  systemMetadata: { readonly uid: string | undefined; readonly creationTimestamp: string | undefined },
 ): Buffer {
-  const filled = withWriteDefaults(resource);
-  return writeValue(kind, { ...filled, metadata: { ...filled.metadata, ...own } as Resource["metadata"] });
+  const defaulted = withWriteDefaults(resource);
+  return writeValue(kind, {
+    ...defaulted,
+    metadata: { ...defaulted.metadata, ...systemMetadata } as Resource["metadata"],
+  });
 }
 
 /**
- * Holds while the entry is as it was read, and is the one that the caller means.
+ * Returns the transaction precondition that the entry is still at `revision`, or still exists if `revision` is
+ * undefined.
  *
- * @throws DatastoreError DATASTORE_NOT_FOUND, DATASTORE_CONFLICT.
+ * @throws DatastoreError DATASTORE_NOT_FOUND or DATASTORE_CONFLICT if the precondition is already false.
  */
 function compareRevision(
   id: ResourceId,
   entry: KeyValue | undefined,
   revision: string | undefined,
 ): { readonly entry: KeyValue; readonly compare: Compare } {
-  if (entry === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", "it is not there");
+  if (entry === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", "does not exist");
   const { key, mod_revision } = entry;
   if (revision === undefined)
     return { entry, compare: { result: COMPARE_GREATER, target: TARGET_VERSION, key, version: 0 } };
   if (String(mod_revision) !== revision)
-    throw errorFor(id, "DATASTORE_CONFLICT", `it is at revision ${mod_revision}, not ${revision}`);
+    throw errorFor(id, "DATASTORE_CONFLICT", `the current revision is ${mod_revision}, not ${revision}`);
   return { entry, compare: { result: COMPARE_EQUAL, target: TARGET_MOD, key, mod_revision } };
 }
 
@@ -246,7 +258,7 @@ function storedOf(kind: DatastoreKind, entry: KeyValue): StoredResource | undefi
 function mustStored(id: ResourceId, kind: DatastoreKind, entry: KeyValue): StoredResource {
   const stored = storedOf(kind, entry);
   if (stored !== undefined) return stored;
-  throw errorFor(id, "DATASTORE_INVALID", "what was written cannot be read back");
+  throw errorFor(id, "DATASTORE_INVALID", "the written value cannot be parsed");
 }
 
 function compareStored({ resource: a }: StoredResource, { resource: b }: StoredResource): number {

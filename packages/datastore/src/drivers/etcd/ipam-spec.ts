@@ -1,6 +1,6 @@
 import { type DatastoreKind, isObject, type JsonObject, parseKey } from "@bulrush/model";
 
-/** In etcd IPAM's kinds are bare values without metadata, and part of what their specs say is in the key. */
+/** The IPAM kinds. etcd stores them without metadata, and some of their spec fields are encoded in the key. */
 export type IpamKind = Extract<DatastoreKind, "IPAMBlock" | "BlockAffinity" | "IPAMHandle" | "IPAMConfig">;
 
 const IPAM_KINDS: ReadonlySet<DatastoreKind> = new Set([
@@ -14,11 +14,11 @@ export function isIpamKind(kind: DatastoreKind): kind is IpamKind {
   return IPAM_KINDS.has(kind);
 }
 
-/** The spec that a value stands for. */
+/** Builds an IPAM resource's spec from its etcd key and value. */
 export function readIpamSpec(kind: IpamKind, path: string, name: string, value: JsonObject): JsonObject {
   switch (kind) {
     case "IPAMBlock":
-      return withLists(value);
+      return replaceNullLists(value);
     case "BlockAffinity": {
       const key = parseKey(path);
       if (key?.type !== "BlockAffinity") return value;
@@ -35,13 +35,13 @@ export function readIpamSpec(kind: IpamKind, path: string, name: string, value: 
 
 const BLOCK_LISTS = ["allocations", "unallocated", "attributes"] as const;
 
-/** An empty list may be written as null, which a Kubernetes API refuses. */
-function withLists(block: JsonObject): JsonObject {
+/** Replaces null lists in an IPAM block with empty arrays, because the Kubernetes API rejects null lists. */
+function replaceNullLists(block: JsonObject): JsonObject {
   const empty = BLOCK_LISTS.filter((name) => block[name] === null);
   return empty.length === 0 ? block : { ...block, ...Object.fromEntries(empty.map((name) => [name, []])) };
 }
 
-/** The value that a spec is stored as: what {@link readIpamSpec} reads. */
+/** Converts an IPAM spec to its etcd value. The inverse of {@link readIpamSpec}. */
 export function writeIpamValue(kind: IpamKind, spec: unknown): JsonObject {
   const fields = isObject(spec) ? spec : {};
   switch (kind) {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DATASTORE_KINDS, type DatastoreKind } from "@bulrush/model";
-import { keyOf, type Place, placeOf, rangeOf } from "./key-layout.ts";
+import { keyOf, type NamespacedName, parseResourceKey, rangeOf } from "./key-layout.ts";
 
 const V3 = "/calico/resources/v3/projectcalico.org";
 
-const KEYS: readonly (readonly [DatastoreKind, Place, key: string, spec?: object])[] = [
+const KEYS: readonly (readonly [DatastoreKind, NamespacedName, key: string, spec?: object])[] = [
   ["ClusterInformation", { namespace: "", name: "default" }, `${V3}/clusterinformations/default`],
   ["FelixConfiguration", { namespace: "", name: "node.h1" }, `${V3}/felixconfigurations/node.h1`],
   ["GlobalNetworkPolicy", { namespace: "", name: "g" }, `${V3}/globalnetworkpolicies/g`],
@@ -50,10 +50,10 @@ const KEYS: readonly (readonly [DatastoreKind, Place, key: string, spec?: object
   ["IPAMConfig", { namespace: "", name: "default" }, "/calico/ipam/v2/config"],
 ];
 
-for (const [kind, place, key, spec = {}] of KEYS) {
-  test(`keyOf() and placeOf() of ${key}`, () => {
-    assert.equal(keyOf(kind, place, spec), key);
-    assert.deepEqual(placeOf(kind, key), place);
+for (const [kind, id, key, spec = {}] of KEYS) {
+  test(`keyOf() and parseResourceKey() round-trip ${key}`, () => {
+    assert.equal(keyOf(kind, id, spec), key);
+    assert.deepEqual(parseResourceKey(kind, key), id);
     const range = rangeOf(kind);
     assert.ok(range !== undefined);
     const isInRange = range.end === undefined ? key === range.key : key >= range.key && key < range.end;
@@ -61,12 +61,12 @@ for (const [kind, place, key, spec = {}] of KEYS) {
   });
 }
 
-test("every kind of ours has a key but those that live only in Kubernetes", () => {
+test("every kind except the Kubernetes-only kinds has a key range", () => {
   const covered = new Set(KEYS.map(([kind]) => kind));
   for (const kind of DATASTORE_KINDS) {
-    const isOfKubernetes = kind.startsWith("Kubernetes");
-    assert.equal(rangeOf(kind) === undefined, isOfKubernetes, kind);
-    assert.equal(covered.has(kind), !isOfKubernetes, kind);
+    const isKubernetesOnly = kind.startsWith("Kubernetes");
+    assert.equal(rangeOf(kind) === undefined, isKubernetesOnly, kind);
+    assert.equal(covered.has(kind), !isKubernetesOnly, kind);
   }
 });
 
@@ -78,7 +78,7 @@ test("rangeOf() narrows to a namespace and to a name", () => {
   assert.deepEqual(rangeOf("Node", { name: "n" }), { key: `${V3}/nodes/n`, end: undefined });
 });
 
-const FOREIGN: readonly (readonly [DatastoreKind, string])[] = [
+const INVALID_KEYS: readonly (readonly [DatastoreKind, string])[] = [
   ["NetworkPolicy", `${V3}/networkpolicies/only-one-part`],
   ["NetworkPolicy", `${V3}/networkpolicies//x`],
   ["NetworkPolicy", `${V3}/networkpolicies/a/`],
@@ -93,11 +93,12 @@ const FOREIGN: readonly (readonly [DatastoreKind, string])[] = [
   ["IPAMConfig", "/calico/ipam/v2/configs"],
 ];
 
-for (const [kind, key] of FOREIGN) {
-  test(`placeOf() finds no ${kind} in ${key}`, () => assert.equal(placeOf(kind, key), undefined));
+for (const [kind, key] of INVALID_KEYS) {
+  test(`parseResourceKey() rejects ${key} as a ${kind} key`, () =>
+    assert.equal(parseResourceKey(kind, key), undefined));
 }
 
-test("keyOf() makes no key of a name that would be another's", () => {
+test("keyOf() returns undefined for a name that does not round-trip", () => {
   assert.equal(keyOf("Node", { namespace: "", name: "a/b" }, {}), undefined);
   assert.equal(keyOf("Node", { namespace: "", name: "" }, {}), undefined);
   assert.equal(keyOf("NetworkPolicy", { namespace: "a/b", name: "c" }, {}), undefined);

@@ -10,21 +10,21 @@ const DEFAULT_PAGE_ITEMS = 500;
 
 export interface RangePage {
   readonly entries: readonly KeyValue[];
-  /** Cluster and revision of what is read, the same on all pages. */
+  /** The cluster ID and revision of the list, identical on every page. */
   readonly header: ResponseHeader;
 }
 
 export interface RangePagesOptions {
   readonly signal: AbortSignal;
-  /** Entries of a page. Default 500. */
+  /** Maximum entries per page. Defaults to 500. */
   readonly pageItems?: number | undefined;
 }
 
 /**
- * All entries of a range as they were when the first page was read, at least one page. Pages that are too big for one
- * message are asked for again, with fewer entries.
+ * Reads a key range in one or more pages, all at the revision of the first page. Halves the page size and retries if a
+ * response exceeds the gRPC message size limit.
  *
- * @throws DatastoreError DATASTORE_EXPIRED if that state was compacted away meanwhile, or is of another cluster.
+ * @throws DatastoreError DATASTORE_EXPIRED if the revision is compacted or the cluster ID changes between pages.
  */
 export async function* rangePages(
   client: EtcdClient,
@@ -45,19 +45,20 @@ export async function* rangePages(
       continue;
     }
     const { header } = response;
-    if (header === undefined) throw new DatastoreError("etcd sent no header", { code: "DATASTORE_MALFORMED" });
+    if (header === undefined)
+      throw new DatastoreError("The etcd range response has no header", { code: "DATASTORE_MALFORMED" });
     first ??= header;
     if (header.cluster_id !== first.cluster_id)
-      throw new DatastoreError("The rest of a list would be of another etcd cluster", { code: "DATASTORE_EXPIRED" });
+      throw new DatastoreError("The etcd cluster ID changed between list pages", { code: "DATASTORE_EXPIRED" });
     yield { entries: response.kvs, header: first };
     const last = response.kvs.at(-1);
     if (!response.more || last === undefined) return;
-    // The next key that there can be.
+    // Appending a zero byte produces the smallest key after the last key.
     from = Buffer.concat([last.key, Buffer.from([0])]);
   }
 }
 
-/** gRPC itself refused the answer. */
+/** Returns true if gRPC rejected the response for exceeding the message size limit. */
 function isTooBig(error: unknown): boolean {
   const { cause } = error as { readonly cause?: unknown };
   return statusOf(cause) === status.RESOURCE_EXHAUSTED && /larger than max/.test((cause as Error).message);

@@ -18,37 +18,43 @@ function policy(metadata: object, spec: object = {}): object {
   return { kind: "NetworkPolicy", apiVersion: "projectcalico.org/v3", metadata, spec };
 }
 
-/** Names of policies: what the key says, what is stored, and the name that its user knows. */
+/** Stored policy names and annotations, and the original name expected for each combination. */
 const NAMES: readonly (readonly [
-  what: string,
+  title: string,
   key: string,
-  kept: string | undefined,
+  annotatedName: string | undefined,
   tier: string | undefined,
   want: string,
 ])[] = [
-  ["kept in the annotation", "default.web", "web", "default", "web"],
-  ["kept in the annotation though it has the prefix", "default.web", "default.web", "default", "default.web"],
-  ["of the default tier without annotation loses the prefix", "default.web", undefined, "default", "web"],
-  ["of no tier without annotation loses the prefix", "default.web", undefined, undefined, "web"],
-  ["of another tier keeps its prefix", "default.web", undefined, "sec", "default.web"],
-  ["without the prefix stays", "web", undefined, "default", "web"],
-  ["with an annotation that is no JSON stays", "web", "\u0000", "default", "web"],
+  ["uses the policy name from the annotation", "default.web", "web", "default", "web"],
+  ["keeps the default. prefix of an annotated policy name", "default.web", "default.web", "default", "default.web"],
+  [
+    "strips the default. prefix from an unannotated policy in the default tier",
+    "default.web",
+    undefined,
+    "default",
+    "web",
+  ],
+  ["strips the default. prefix from an unannotated policy without a tier", "default.web", undefined, undefined, "web"],
+  ["keeps the default. prefix of a policy in another tier", "default.web", undefined, "sec", "default.web"],
+  ["keeps an unprefixed policy name", "web", undefined, "default", "web"],
+  ["keeps the policy name when the annotation is invalid JSON", "web", "\u0000", "default", "web"],
 ];
 
-for (const [what, key, kept, tier, want] of NAMES) {
-  test(`readItem(): the name of a policy, ${what}`, () => {
-    const text = kept === "\u0000" ? "{" : JSON.stringify({ name: kept });
-    const annotations = kept === undefined ? undefined : { "projectcalico.org/metadata": text, own: "x" };
+for (const [title, key, annotatedName, tier, want] of NAMES) {
+  test(`readItem() ${title}`, () => {
+    const text = annotatedName === "\u0000" ? "{" : JSON.stringify({ name: annotatedName });
+    const annotations = annotatedName === undefined ? undefined : { "projectcalico.org/metadata": text, own: "x" };
     const value = policy({ name: key, namespace: "ns", annotations }, tier === undefined ? {} : { tier });
     const item = readItem("NetworkPolicy", entry(`${V3}/networkpolicies/ns/${key}`, value));
     assert.equal(item?.name, key);
     assert.equal(item?.value?.metadata.name, want);
-    assert.deepEqual(item?.value?.metadata.annotations, kept === undefined ? undefined : { own: "x" });
+    assert.deepEqual(item?.value?.metadata.annotations, annotatedName === undefined ? undefined : { own: "x" });
     assert.equal(item?.issues, undefined);
   });
 }
 
-test("readItem() gives the revision of the last change, and the defaults that a writer would have set", () => {
+test("readItem() returns the modification revision and applies defaults", () => {
   const value = policy(
     { name: "p", namespace: "other", resourceVersion: "1", creationTimestamp: null },
     { egress: [{ action: "Allow" }] },
@@ -69,18 +75,22 @@ test("readItem() gives the revision of the last change, and the defaults that a 
   });
 });
 
-/** What is there and cannot be read: the field that is to blame. */
-const UNREADABLE: readonly (readonly [string, string | object, field: string])[] = [
-  ["is no JSON", "{", ""],
+/** Malformed stored values and the field that each error should identify. */
+const MALFORMED: readonly (readonly [string, string | object, field: string])[] = [
+  ["is invalid JSON", "{", ""],
   ["is a list", "[]", ""],
   ["is empty", "", ""],
-  ["is of another version", { kind: "NetworkPolicy", apiVersion: "projectcalico.org/v4", metadata: {} }, "apiVersion"],
-  ["is of another kind", { kind: "Tier", apiVersion: "projectcalico.org/v3", metadata: {} }, "kind"],
-  ["nests too deep", policy({}, JSON.parse(`${"[".repeat(40)}${"]".repeat(40)}`) as object), "spec"],
+  [
+    "has the wrong apiVersion",
+    { kind: "NetworkPolicy", apiVersion: "projectcalico.org/v4", metadata: {} },
+    "apiVersion",
+  ],
+  ["has the wrong kind", { kind: "Tier", apiVersion: "projectcalico.org/v3", metadata: {} }, "kind"],
+  ["is nested too deeply", policy({}, JSON.parse(`${"[".repeat(40)}${"]".repeat(40)}`) as object), "spec"],
 ];
 
-for (const [what, value, field] of UNREADABLE) {
-  test(`readItem() names a policy that ${what}`, () => {
+for (const [title, value, field] of MALFORMED) {
+  test(`readItem() reports a policy that ${title}`, () => {
     const item = readItem("NetworkPolicy", entry(`${V3}/networkpolicies/ns/p`, value));
     assert.equal(item?.value, undefined);
     assert.equal(item?.name, "p");
@@ -90,7 +100,7 @@ for (const [what, value, field] of UNREADABLE) {
   });
 }
 
-test("readItem() keeps a policy whose label is no text, without the label", () => {
+test("readItem() drops a non-string label but keeps the policy", () => {
   const value = policy({ name: "p", namespace: "ns", labels: { good: "yes", bad: 5 } });
   const item = readItem("NetworkPolicy", entry(`${V3}/networkpolicies/ns/p`, value));
   assert.deepEqual(item?.value?.metadata.labels, { good: "yes" });
@@ -99,11 +109,11 @@ test("readItem() keeps a policy whose label is no text, without the label", () =
   ]);
 });
 
-test("readItem() finds nothing in a key of another kind", () => {
+test("readItem() returns undefined for a key of another kind", () => {
   assert.equal(readItem("Tier", entry(`${V3}/networkpolicies/ns/p`, policy({}))), undefined);
 });
 
-/** IPAM's values, as they are stored and as specs. */
+/** Stored IPAM values and their equivalent specs. */
 const IPAM: readonly (readonly [DatastoreKind, key: string, value: string, name: string, spec: object])[] = [
   [
     "BlockAffinity",
@@ -148,14 +158,14 @@ const IPAM: readonly (readonly [DatastoreKind, key: string, value: string, name:
   ],
 ];
 
-test("readItem(): the lists of an IPAM block that are written as null are empty", () => {
+test("readItem() treats null lists in an IPAM block as empty", () => {
   const value = '{"cidr":"10.0.0.0/30","allocations":null,"unallocated":null,"attributes":null}';
   const item = readItem("IPAMBlock", entry("/calico/ipam/v2/assignment/ipv4/block/10.0.0.0-30", value));
   assert.deepEqual(item?.value?.spec, { cidr: "10.0.0.0/30", allocations: [], unallocated: [], attributes: [] });
 });
 
 for (const [kind, key, value, name, spec] of IPAM) {
-  test(`readItem() and writeValue(): ${kind} ${name}`, () => {
+  test(`readItem() and writeValue() round-trip ${kind} ${name}`, () => {
     const item = readItem(kind, entry(key, value));
     assert.equal(item?.name, name);
     assert.deepEqual(item?.value?.spec, spec);
@@ -165,7 +175,7 @@ for (const [kind, key, value, name, spec] of IPAM) {
   });
 }
 
-test("writeValue() leaves the store's own fields out and keeps the name of a policy", () => {
+test("writeValue() omits server-managed fields and records the policy name in an annotation", () => {
   const resource = {
     apiVersion: "projectcalico.org/v3",
     kind: "GlobalNetworkPolicy",
@@ -180,7 +190,7 @@ test("writeValue() leaves the store's own fields out and keeps the name of a pol
   });
 });
 
-test("what writeValue() wrote of any kind, readStored() gives back", () => {
+test("writeValue() and readStored() round-trip every non-IPAM kind", () => {
   const kinds = DATASTORE_KINDS.filter(
     (kind) => rangeOf(kind) !== undefined && !kind.startsWith("IPAM") && kind !== "BlockAffinity",
   );
@@ -192,27 +202,27 @@ test("what writeValue() wrote of any kind, readStored() gives back", () => {
   fc.assert(
     fc.property(fc.constantFrom(...kinds), fc.boolean(), json, strings, (kind, isPrefixed, spec, labels) => {
       const name = isPrefixed ? "default.x" : "x";
-      const place = [
+      const id = [
         { namespace: "ns", name },
         { namespace: "", name },
-      ].find((one) => keyOf(kind, one, {}) !== undefined);
-      assert.ok(place !== undefined);
-      const { namespace } = place;
+      ].find((candidate) => keyOf(kind, candidate, {}) !== undefined);
+      assert.ok(id !== undefined);
+      const { namespace } = id;
       const metadata = { name, ...(namespace !== "" && { namespace }), labels };
       const resource: Resource = { apiVersion: "projectcalico.org/v3", kind, metadata, spec };
-      const stored = entry(keyOf(kind, place, {}) ?? "", writeValue(kind, resource).toString());
+      const stored = entry(keyOf(kind, id, {}) ?? "", writeValue(kind, resource).toString());
       const read = readStored(kind, stored);
       assert.deepEqual(read, { ...resource, metadata: { ...metadata, resourceVersion: "7" } });
     }),
   );
 });
 
-test("readItem() of any bytes under any key of ours never throws", () => {
+test("readItem() never throws for arbitrary keys and values", () => {
   const kind = fc.constantFrom(...DATASTORE_KINDS);
   fc.assert(
-    fc.property(kind, fc.string(), fc.oneof(fc.string(), fc.json()), (one, tail, value) => {
-      const range = rangeOf(one);
-      if (range !== undefined) readItem(one, entry(range.key + tail, value));
+    fc.property(kind, fc.string(), fc.oneof(fc.string(), fc.json()), (itemKind, tail, value) => {
+      const range = rangeOf(itemKind);
+      if (range !== undefined) readItem(itemKind, entry(range.key + tail, value));
     }),
   );
 });

@@ -4,16 +4,16 @@ import type { StatusStore } from "../../api/status-store.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
 import type { RequestOp } from "./client/messages.ts";
 import { LEASE_GRANT, TXN } from "./client/rpc.ts";
-import { checkedEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
+import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { rangePages } from "./range-pages.ts";
 
-/** Statuses as keys of their own in etcd. Nothing is asked for before the first call. */
+/** Stores status reports as etcd keys. Connects on the first call. */
 export class EtcdStatusStore implements StatusStore {
   readonly #client: EtcdClient;
 
-  /** @throws DatastoreError DATASTORE_BAD_CONFIG. */
+  /** @throws DatastoreError DATASTORE_BAD_CONFIG if the configuration is invalid. */
   constructor(config: EtcdDatastoreConfig, { clock, logger, random = Math.random }: DatastoreContext) {
-    this.#client = new EtcdClient({ config: checkedEtcdConfig(config), clock, logger, start: random() });
+    this.#client = new EtcdClient({ config: validateEtcdConfig(config), clock, logger, start: random() });
   }
 
   async put(key: string, value: string, signal: AbortSignal, ttlSeconds?: number): Promise<void> {
@@ -27,7 +27,7 @@ export class EtcdStatusStore implements StatusStore {
 
   async list(prefix: string, signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
     const found = new Map<string, string>();
-    // "0" is the character after "/".
+    // The prefix range ends at "0", the ASCII character after "/".
     const range = { key: prefix, end: `${prefix.slice(0, -1)}0` };
     for await (const { entries } of rangePages(this.#client, range, { signal }))
       for (const { key, value } of entries) found.set(key.toString("utf8"), value.toString("utf8"));
@@ -42,7 +42,10 @@ export class EtcdStatusStore implements StatusStore {
   async #lease(ttlSeconds: number, signal: AbortSignal): Promise<bigint> {
     const { ID, error } = await this.#client.call(LEASE_GRANT, { TTL: Math.ceil(ttlSeconds) }, signal);
     if (error === "") return ID;
-    throw new DatastoreError(`Get a lease: ${error}`, { code: "DATASTORE_FAILED", op: "Get a lease" });
+    throw new DatastoreError(`Failed to grant an etcd lease: ${error}`, {
+      code: "DATASTORE_FAILED",
+      op: "Grant lease",
+    });
   }
 
   async #write(request: RequestOp, signal: AbortSignal): Promise<void> {

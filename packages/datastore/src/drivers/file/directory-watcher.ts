@@ -2,20 +2,20 @@ import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 
 /**
- * Plain watches on a set of directories. They are only hints: an event says that something may have changed, and a
- * watch that fails, or stays on a directory that was moved away, is made good by the next scan.
+ * Watches a set of directories with `fs.watch`. Events are only hints: the periodic scan catches changes that a failed
+ * or stale watch misses.
  */
 export class DirectoryWatcher {
   readonly #onHint: (path: string | undefined) => void;
   readonly #watches = new Map<string, { readonly identity: string; readonly watcher: FSWatcher }>();
 
-  /** `onHint` is told the path that may have changed, or undefined where that is not known. */
+  /** @param onHint Called with the path that may have changed, or undefined if the path is unknown. */
   constructor(onHint: (path: string | undefined) => void) {
     this.#onHint = onHint;
   }
 
-  /** Watches exactly these directories, path to identity: one whose identity has changed is watched anew. */
-  follow(directories: ReadonlyMap<string, string>): void {
+  /** Sets the watched directories, as a map from path to inode identity. Reopens the watch on a replaced directory. */
+  setDirectories(directories: ReadonlyMap<string, string>): void {
     for (const [path, { identity, watcher }] of this.#watches) {
       if (directories.get(path) === identity) continue;
       watcher.close();
@@ -27,7 +27,7 @@ export class DirectoryWatcher {
   }
 
   close(): void {
-    this.follow(new Map());
+    this.setDirectories(new Map());
   }
 
   #add(path: string, identity: string): void {
@@ -41,7 +41,7 @@ export class DirectoryWatcher {
       });
       this.#watches.set(path, { identity, watcher });
     } catch {
-      // Out of watches, or gone already: the periodic scan sees what changes.
+      // The inotify limit was reached or the directory was removed. The periodic scan still detects changes.
     }
   }
 }

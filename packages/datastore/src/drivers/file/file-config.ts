@@ -1,17 +1,17 @@
-/** A directory of manifests. Bounds: what is over one is told, and the last good contents stay. */
+/** Settings for a datastore backed by a directory of manifests. Exceeding a limit is reported as a problem. */
 export interface FileDatastoreConfig {
   readonly type: "file";
   readonly directory: string;
-  /** Time between full scans, beside the ones that file events cause. Default 5,000. */
+  /** Interval between periodic full scans. Defaults to 5,000 ms. */
   readonly rescanIntervalMs?: number;
-  /** Quiet time after a file event before a scan. Default 20. */
+  /** Delay between the last file event and the scan that it triggers. Defaults to 20 ms. */
   readonly debounceMs?: number;
-  /** A larger file is refused. Default 16 MiB. */
+  /** Maximum size of a manifest file. Defaults to 16 MiB. */
   readonly maxFileBytes?: number;
-  /** More files than this: the rest (in byte order of path) is refused. Default 20,000. */
+  /** Maximum number of manifest files. Files beyond the limit, in path order, are ignored. Defaults to 20,000. */
   readonly maxFiles?: number;
-  /** FELIX_INTERFACEPREFIX. Default "cali". */
+  /** The prefix of workload interface names (FELIX_INTERFACEPREFIX). Defaults to "cali". */
   readonly interfacePrefix?: string;
-  /** Tunnel addresses and IPAM blocks come from the pod CIDRs of nodes. Default false. */
+  /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
 }

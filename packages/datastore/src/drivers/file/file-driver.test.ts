@@ -17,16 +17,16 @@ function tier(name: string, order = 1): string {
   return `apiVersion: projectcalico.org/v3\nkind: Tier\nmetadata: {name: ${name}}\nspec: {order: ${order}}\n---\n`;
 }
 
-interface Opened {
+interface Fixture {
   readonly path: string;
   readonly driver: DatastoreDriver;
   readonly write: (name: string, text: string) => void;
   readonly items: (kind?: DatastoreKind) => Promise<Item[]>;
-  /** Tiers that are not built in, `name order`. */
+  /** Lists the user-defined tiers as `name order` strings. */
   readonly tiers: () => Promise<string[]>;
-  /** A watch on tiers from now on, each event as `type name`. */
+  /** Starts a watch on tiers and returns a function that reads the next event as `type name`. */
   readonly watch: () => Promise<() => Promise<string>>;
-  /** Resolves when the list of problems has changed, with its lines. */
+  /** Waits for the problem list to change and returns the formatted problems. */
   readonly problems: () => Promise<string[]>;
 }
 
@@ -36,21 +36,21 @@ async function open(
   t: TestContext,
   files: Readonly<Record<string, string>>,
   rescanIntervalMs = 60_000,
-): Promise<Opened> {
+): Promise<Fixture> {
   const path = join(root, String(count++));
   mkdirSync(path);
   const write = (name: string, text: string): void => writeFileSync(join(path, name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
-  let changed: ((problems: readonly Problem[]) => void) | undefined;
+  let onChange: ((problems: readonly Problem[]) => void) | undefined;
   let unseen: readonly Problem[] | undefined;
   const driver = await openDatastore(
     { type: "file", directory: path, debounceMs: 5, rescanIntervalMs },
     {
       clock,
       onProblems: (problems) => {
-        if (changed === undefined) unseen = problems;
-        else changed(problems);
-        changed = undefined;
+        if (onChange === undefined) unseen = problems;
+        else onChange(problems);
+        onChange = undefined;
       },
     },
   );
@@ -77,7 +77,7 @@ async function open(
       const found =
         unseen ??
         (await new Promise<readonly Problem[]>((resolve) => {
-          changed = resolve;
+          onChange = resolve;
         }));
       unseen = undefined;
       return found.map(formatProblem);
@@ -101,7 +101,7 @@ function eventReader(stream: WatchStream): () => Promise<string> {
   };
 }
 
-test("FileDriver lists what is in the directory, and what every datastore has", async (t) => {
+test("FileDriver lists the directory's resources and the built-in resources", async (t) => {
   const { tiers, items } = await open(t, { "a.yaml": tier("a", 5) });
   assert.deepEqual(await tiers(), ["a 5"]);
   assert.deepEqual((await items()).map(({ name }) => name).sort(), ["a", ...BUILT_IN].sort());
@@ -112,7 +112,7 @@ test("FileDriver lists what is in the directory, and what every datastore has", 
   assert.equal((await items("ClusterInformation")).length, 1);
 });
 
-test("FileDriver makes Calico's kinds of Kubernetes'", async (t) => {
+test("FileDriver converts Kubernetes kinds to Calico kinds", async (t) => {
   const { items } = await open(t, {
     "a.json": JSON.stringify({
       apiVersion: "v1",
@@ -136,7 +136,7 @@ test("FileDriver makes Calico's kinds of Kubernetes'", async (t) => {
   assert.deepEqual(await names("KubernetesService"), ["s"]);
 });
 
-test("FileDriver tells a new, a changed and a removed file", async (t) => {
+test("FileDriver emits events for added, modified and removed files", async (t) => {
   const { write, watch, path } = await open(t, { "a.yaml": tier("a") });
   const next = await watch();
   write("b.yaml", tier("b"));
@@ -147,7 +147,7 @@ test("FileDriver tells a new, a changed and a removed file", async (t) => {
   assert.equal(await next(), "deleted b");
 });
 
-test("FileDriver keeps the revision of what did not change", async (t) => {
+test("FileDriver keeps the revision of an unchanged resource", async (t) => {
   const { write, watch, items } = await open(t, { "a.yaml": tier("a") + tier("b") });
   const before = new Map((await items()).map(({ name, revision }) => [name, revision]));
   const next = await watch();
@@ -158,26 +158,26 @@ test("FileDriver keeps the revision of what did not change", async (t) => {
   assert.ok(Number(after.get("b")) > Number(before.get("b")));
 });
 
-test("FileDriver takes an atomic rename for a change, not for a removal", async (t) => {
+test("FileDriver treats an atomic rename as a modification", async (t) => {
   const { write, watch, path } = await open(t, { "a.yaml": tier("a") });
   const next = await watch();
   write(".a.yaml.swp", tier("a", 2));
   renameSync(join(path, ".a.yaml.swp"), join(path, "a.yaml"));
   assert.equal(await next(), "modified a");
-  // As an editor with backups does it: the old file goes away first.
+  // Simulate an editor that renames the old file to a backup before it writes the new file.
   renameSync(join(path, "a.yaml"), join(path, "a.yaml~"));
   write("a.yaml", tier("a", 3));
   assert.equal(await next(), "modified a");
 });
 
-test("FileDriver keeps the last good contents of a file with an error, and says so", async (t) => {
+test("FileDriver keeps the last good contents of a file with an error, and reports the error", async (t) => {
   const { write, tiers, problems } = await open(t, { "a.yaml": tier("a") + tier("b") });
   write("a.yaml", `${tier("a", 9)}kind: [\n`);
   const [line = "", ...others] = await problems();
   assert.deepEqual(others, []);
   assert.match(
     line,
-    /^a\.yaml:\d+ \(document 2\): Cannot read this document: .*; the last good contents of the file stay/,
+    /^a\.yaml:\d+ \(document 2\): Cannot read this document: .*; keeping the last valid contents of the file/,
   );
   assert.deepEqual(await tiers(), ["a 1", "b 1"]);
   write("a.yaml", tier("a", 9));
@@ -185,13 +185,13 @@ test("FileDriver keeps the last good contents of a file with an error, and says 
   assert.deepEqual(await tiers(), ["a 9"]);
 });
 
-test("FileDriver takes what it can of a file that was never good", async (t) => {
+test("FileDriver loads the valid documents of a file that has no last good version", async (t) => {
   const { tiers, problems } = await open(t, { "a.yaml": `${tier("a")}kind: [\n` });
   assert.equal((await problems()).length, 1);
   assert.deepEqual(await tiers(), ["a 1"]);
 });
 
-test("FileDriver reports duplicates; the first path counts, and the next one takes over", async (t) => {
+test("FileDriver reports duplicates, uses the first path and falls back to the second when the first is removed", async (t) => {
   const { watch, tiers, path, problems } = await open(t, { "b.yaml": tier("t", 2), "a.yaml": tier("t", 1) });
   assert.deepEqual(await problems(), ["b.yaml:1: Tier t: Already defined in a.yaml:1; ignored"]);
   assert.deepEqual(await tiers(), ["t 1"]);
@@ -201,44 +201,44 @@ test("FileDriver reports duplicates; the first path counts, and the next one tak
   assert.deepEqual(await tiers(), ["t 2"]);
 });
 
-test("FileDriver reports pods whose namespace nobody defines", async (t) => {
+test("FileDriver reports a pod in an undefined namespace", async (t) => {
   const pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: shop}\n";
   const { problems } = await open(t, { "a.yaml": pod });
   assert.match((await problems())[0] ?? "", /^a\.yaml:1: Pod shop\/p: metadata\.namespace: No Namespace "shop"/);
 });
 
-test("FileDriver keeps everything when the directory goes away, and goes on with its successor", async (t) => {
+test("FileDriver keeps its state when the directory is removed and resumes when it is recreated", async (t) => {
   const { path, tiers, problems, watch, driver } = await open(t, { "a.yaml": tier("a") }, 50);
   const next = await watch();
   renameSync(path, `${path}.old`);
-  assert.match((await problems())[0] ?? "", /Nothing at .*; the last good contents stay in force$/);
-  await assert.rejects(driver.probe("Tier", t.signal), /Nothing at/);
+  assert.match((await problems())[0] ?? "", /No such file or directory: .*; keeping the last valid contents$/);
+  await assert.rejects(driver.probe("Tier", t.signal), /No such file or directory:/);
   assert.deepEqual(await tiers(), ["a 1"]);
   mkdirSync(path);
   writeFileSync(join(path, "a.yaml"), tier("a"));
   writeFileSync(join(path, "b.yaml"), tier("b"));
   assert.equal(await next(), "added b");
   await driver.probe("Tier", t.signal);
-  // Hints come from the new directory now.
+  // The driver must now be watching the new directory.
   writeFileSync(join(path, "c.yaml"), tier("c"));
   assert.equal(await next(), "added c");
 });
 
-test("FileDriver says that a directory that never was there is missing, and finds it later", async (t) => {
+test("FileDriver reports a missing directory and loads it once it is created", async (t) => {
   const path = join(root, "later");
   const driver = await openDatastore({ type: "file", directory: path, debounceMs: 5, rescanIntervalMs: 20 }, { clock });
   t.after(() => driver.close());
   const list = async (): Promise<void> => {
     for await (const page of driver.list({ kind: "Tier", revision: "0", signal: t.signal })) assert.ok(page);
   };
-  await assert.rejects(list(), /Nothing at/);
+  await assert.rejects(list(), /No such file or directory:/);
   const stream = await driver.watch({ kind: "Tier", revision: "1", signal: t.signal });
   mkdirSync(path);
   await stream.next();
   await list();
 });
 
-test("FileDriver sees the swap of a mounted ConfigMap", async (t) => {
+test("FileDriver detects the symlink swap of a mounted ConfigMap", async (t) => {
   const { path, write, watch } = await open(t, {});
   mkdirSync(join(path, "..1"));
   mkdirSync(join(path, "..2"));
@@ -253,7 +253,7 @@ test("FileDriver sees the swap of a mounted ConfigMap", async (t) => {
   assert.equal(await next(), "modified a");
 });
 
-test("FileDriver ends its watches at the signal and at close", async (t) => {
+test("FileDriver ends a watch on abort and on close", async (t) => {
   const { driver } = await open(t, {});
   const controller = new AbortController();
   const request = { kind: "Tier", revision: "100", signal: controller.signal } as const;
@@ -267,17 +267,17 @@ test("FileDriver ends its watches at the signal and at close", async (t) => {
   assert.equal(await other, undefined);
 });
 
-test("FileDriver keeps what it knows of a directory that it cannot look at any more", async (t) => {
+test("FileDriver keeps the contents of a subdirectory that becomes inaccessible", async (t) => {
   const { path, write, tiers, watch, problems } = await open(t, { "d.yaml": tier("d") });
   const next = await watch();
   mkdirSync(join(path, "sub"));
   write("sub/b.yaml", tier("b"));
   assert.equal(await next(), "added b");
-  // A link to itself is neither a file nor nothing.
+  // A self-referencing symlink fails with ELOOP instead of ENOENT.
   renameSync(join(path, "sub"), join(path, ".old"));
   symlinkSync("sub", join(path, "sub"));
   rmSync(join(path, "d.yaml"));
-  assert.match((await problems())[0] ?? "", /^sub: Cannot read it: ELOOP/);
+  assert.match((await problems())[0] ?? "", /^sub: Cannot access the path: ELOOP/);
   assert.equal(await next(), "deleted d");
   assert.deepEqual(await tiers(), ["b 1"]);
 });
@@ -289,7 +289,7 @@ test("FileDriver reports directories that are too deep", async (t) => {
   assert.match((await problems())[0] ?? "", /\/15: More than 16 directories deep; ignored$/);
 });
 
-test("a large file holds up neither the small ones nor the timers, and comes when it is read", async (t) => {
+test("parsing a large file blocks neither small files nor timers", async (t) => {
   const { write, watch, tiers } = await open(t, { "a.yaml": tier("a") });
   const next = await watch();
   let ticks = 0;
@@ -304,14 +304,14 @@ test("a large file holds up neither the small ones nor the timers, and comes whe
   assert.deepEqual((await tiers()).sort(), ["a 1", "large 1", "small 1"]);
 });
 
-test("a first scan waits for the large files", async (t) => {
+test("the initial scan waits for large files", async (t) => {
   const { tiers } = await open(t, { "large.yaml": `${tier("large")}# ${"x".repeat(100_000)}\n` });
   assert.deepEqual(await tiers(), ["large 1"]);
 });
 
-test("files that are all wrong make a list of problems that ends", async (t) => {
-  const wrong = Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`${i}.yaml`, "--- ]\n".repeat(60)]));
-  const { driver } = await open(t, wrong);
+test("the problem list is bounded when many files are invalid", async (t) => {
+  const invalidFiles = Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`${i}.yaml`, "--- ]\n".repeat(60)]));
+  const { driver } = await open(t, invalidFiles);
   const problems = driver.problems?.() ?? [];
   assert.equal(problems.length, 1000);
   assert.match(problems.at(-1)?.message ?? "", /^1001 more problems$/);

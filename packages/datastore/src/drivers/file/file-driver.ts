@@ -15,8 +15,8 @@ import type { FileDatastoreConfig } from "./file-config.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import type { DatastoreDriver, ListPage, ListRequest, WatchRequest, WatchStream } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
-import { FILE_CALLS, type FoundFiles, listManifestFiles } from "../../manifest/list-files.ts";
-import { lookAgain } from "../../manifest/look-again.ts";
+import { FILE_CONCURRENCY, type DirectoryListing, listManifestFiles } from "../../manifest/list-files.ts";
+import { refreshListing } from "../../manifest/refresh-listing.ts";
 import { DEFAULT_MAX_FILE_BYTES, DEFAULT_MAX_FILES } from "../../manifest/read-file.ts";
 import { DirectoryWatcher } from "./directory-watcher.ts";
 import { FileStore } from "./file-store.ts";
@@ -29,22 +29,20 @@ import { ScanSchedule } from "./scan-schedule.ts";
 
 const DEFAULT_RESCAN_INTERVAL_MS = 5000;
 const DEFAULT_DEBOUNCE_MS = 20;
-/** As a multiple of the debounce time. */
+/** The grace period before a missing file is treated as deleted, as a multiple of the debounce time. */
 const REMOVAL_FACTOR = 5;
 const PAGE_ITEMS = 500;
-/** Of all files together. */
+/** Maximum number of problems reported across all files. */
 const MAX_PROBLEMS = 1000;
 
 /**
- * A directory of manifests as a datastore.
+ * A datastore driver for a directory of manifests.
  *
- *     fs.watch hints ─┐      (of hints: only what they name)
- *     every 5 s ──────┼─> scan: list files ─> read the changed, settled ones ─> merge ─> items ─> store ─> watches
- *     not settled ────┤        (a failed listing changes nothing)   │
- *     large one read ─┘ <────────────────── in a thread <───────────┘
+ * A scan lists the files, reads changed files once they have settled, merges their resources and updates the store that
+ * serves lists and watches. Scans run after `fs.watch` events, when a pending file is ready, and periodically.
  *
- * The state is that of the last complete scan. A directory that cannot be listed, a file that cannot be read: the last
- * good state stays, and `problems` says so.
+ * If a directory cannot be listed or a file cannot be read, its last valid state is kept and `problems` reports the
+ * error.
  */
 export class FileDriver implements DatastoreDriver {
   readonly type = "file";
@@ -61,10 +59,10 @@ export class FileDriver implements DatastoreDriver {
   readonly #items = new WeakMap<object, ConvertedItem | undefined>();
   readonly #hints = new Hints();
   readonly #rescanIntervalMs: number;
-  /** The last listing and what was looked at since, and when it was; undefined while the directory cannot be listed. */
-  #found: FoundFiles | undefined;
-  #listedMs = 0;
-  /** The version of `#files` that the store holds, and what is wrong with it. */
+  /** The latest file listing, including incremental updates. Undefined while the directory cannot be listed. */
+  #listing: DirectoryListing | undefined;
+  #listedAtMs = 0;
+  /** The version of `#files` that was last applied to the store, and the problems found in that version. */
   #stored: { readonly version: number; readonly problems: readonly Problem[] } | undefined;
   #problems: readonly Problem[] = [];
   #scanError: DatastoreError | undefined;
@@ -87,7 +85,7 @@ export class FileDriver implements DatastoreDriver {
     this.#reader = new ManifestReader({ clock: this.#clock, maxFileBytes, onReady: () => this.#schedule.hint() });
   }
 
-  /** The first scan; whether it found anything is for `list` to say. */
+  /** Runs the initial scan. A scan failure is not thrown here; `list` reports it. */
   async start(): Promise<void> {
     await this.#schedule.start();
   }
@@ -97,9 +95,11 @@ export class FileDriver implements DatastoreDriver {
     signal.throwIfAborted();
     if (!this.#hasScanned && this.#scanError !== undefined) throw this.#scanError;
     if (Number(revision) > Number(this.#store.revision)) {
-      throw new DatastoreError(`Revision ${revision} is not reached yet`, { code: "DATASTORE_REVISION_TOO_LARGE" });
+      throw new DatastoreError(`Revision ${revision} has not been reached yet`, {
+        code: "DATASTORE_REVISION_TOO_LARGE",
+      });
     }
-    const at = this.#store.revision;
+    const listRevision = this.#store.revision;
     const items = this.#store
       .list(kind)
       .filter(
@@ -107,7 +107,7 @@ export class FileDriver implements DatastoreDriver {
           (name === undefined || item.name === name) && (namespace === undefined || item.namespace === namespace),
       );
     for (let i = 0; i === 0 || i < items.length; i += PAGE_ITEMS)
-      yield { items: items.slice(i, i + PAGE_ITEMS), revision: at };
+      yield { items: items.slice(i, i + PAGE_ITEMS), revision: listRevision };
   }
 
   watch(request: WatchRequest): Promise<WatchStream> {
@@ -129,51 +129,51 @@ export class FileDriver implements DatastoreDriver {
     await this.#schedule.stop();
   }
 
-  /** Reads what has changed. Returns when to look again for files that are still being written. */
+  /** Reads changed files. Returns the delay in milliseconds until unsettled files need a recheck, or undefined. */
   async #scan(): Promise<number | undefined> {
-    let found: FoundFiles;
+    let listing: DirectoryListing;
     try {
-      found = this.#found = await this.#find();
+      listing = this.#listing = await this.#listFiles();
     } catch (error) {
-      this.#found = undefined;
+      this.#listing = undefined;
       this.#scanFailed(error);
       return undefined;
     }
     this.#scanError = undefined;
-    this.#watcher.follow(found.directories);
-    const { read, againMs } = this.#files.update(found.files, this.#clock.monotonicMs(), found.unreadable);
-    this.#reader.retain(new Set(found.files.map(({ path }) => path)));
+    this.#watcher.setDirectories(listing.directories);
+    const { read, recheckMs } = this.#files.update(listing.files, this.#clock.monotonicMs(), listing.inaccessible);
+    this.#reader.retain(new Set(listing.files.map(({ path }) => path)));
     await pMap(
       read,
       async (file) => {
-        // The first state is a whole one.
+        // The initial scan waits for large files so that the first state is complete.
         const parsed = await this.#reader.read(file, !this.#hasScanned);
         if (parsed === undefined) this.#files.postpone(file);
         else this.#files.setContents(file, parsed);
       },
-      { concurrency: FILE_CALLS },
+      { concurrency: FILE_CONCURRENCY },
     );
     const problems = this.#update();
     this.#hasScanned = true;
-    this.#setProblems(boundedProblems([...found.problems, ...problems], MAX_PROBLEMS));
-    return againMs;
+    this.#setProblems(boundedProblems([...listing.problems, ...problems], MAX_PROBLEMS));
+    return recheckMs;
   }
 
-  /** Looks at what may have changed; at everything where that is not known, and from time to time. */
-  async #find(): Promise<FoundFiles> {
+  /** Lists the manifest files. Checks only the changed paths if they are known and no periodic full scan is due. */
+  async #listFiles(): Promise<DirectoryListing> {
     const { directory, maxFiles = DEFAULT_MAX_FILES } = this.#config;
     const hints = this.#hints.take();
-    const isOld = this.#clock.monotonicMs() - this.#listedMs >= this.#rescanIntervalMs;
-    if (hints !== undefined && this.#found !== undefined && !isOld) {
+    const isFullScanDue = this.#clock.monotonicMs() - this.#listedAtMs >= this.#rescanIntervalMs;
+    if (hints !== undefined && this.#listing !== undefined && !isFullScanDue) {
       const waiting = [...this.#files.waiting].map((path) => join(directory, path));
-      const found = await lookAgain(directory, this.#found, hints, waiting);
-      if (found !== undefined && found.files.length <= maxFiles) return found;
+      const listing = await refreshListing(directory, this.#listing, hints, waiting);
+      if (listing !== undefined && listing.files.length <= maxFiles) return listing;
     }
-    this.#listedMs = this.#clock.monotonicMs();
+    this.#listedAtMs = this.#clock.monotonicMs();
     return listManifestFiles(directory, maxFiles);
   }
 
-  /** Makes the store hold what the files say. Returns what is wrong with them; nothing is done where nothing changed. */
+  /** Applies the file contents to the store if they have changed, and returns the current problems. */
   #update(): readonly Problem[] {
     const { version } = this.#files;
     if (this.#stored?.version === version) return this.#stored.problems;
@@ -193,12 +193,12 @@ export class FileDriver implements DatastoreDriver {
       data: { directory: this.#config.directory },
     });
     const source = { file: this.#config.directory, document: 0, line: 0 };
-    const effect = this.#hasScanned ? "the last good contents stay in force" : "nothing is known";
-    const own: Problem = { severity: "error", message, source, effect };
-    this.#setProblems([own, ...this.#files.problems()]);
+    const effect = this.#hasScanned ? "keeping the last valid contents" : "no manifests are loaded";
+    const scanProblem: Problem = { severity: "error", message, source, effect };
+    this.#setProblems([scanProblem, ...this.#files.problems()]);
   }
 
-  /** Files that did not change give the same resource objects again. */
+  /** Converts a resource, caching by object identity because unchanged files return the same objects. */
   #itemOf(resource: Resource): ConvertedItem | undefined {
     if (this.#items.has(resource)) return this.#items.get(resource);
     const { interfacePrefix } = this.#config;

@@ -2,9 +2,9 @@ import type { WatchEvent, WatchRequest, WatchStream } from "../../api/driver.ts"
 import { DatastoreError } from "../../api/errors.ts";
 import type { FileStore } from "./file-store.ts";
 
-const MAX_EVENTS_A_READ = 500;
+const MAX_EVENTS_PER_READ = 500;
 
-/** A watch on the store: reads its log from a position on, and waits at the end of it. */
+/** A watch that tails the event log of a FileStore, starting after the requested revision. */
 export class FileWatch implements WatchStream {
   readonly #store: FileStore;
   readonly #request: WatchRequest;
@@ -20,9 +20,9 @@ export class FileWatch implements WatchStream {
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
     while (!this.#isClosed && !this.#request.signal.aborted) {
-      const events = this.#store.eventsAfter(this.#request.kind, this.#position, MAX_EVENTS_A_READ);
+      const events = this.#store.eventsAfter(this.#request.kind, this.#position, MAX_EVENTS_PER_READ);
       if (events === undefined) {
-        const error = new DatastoreError(`Events after revision ${this.#position} are no longer kept`, {
+        const error = new DatastoreError(`Events after revision ${this.#position} have been compacted`, {
           code: "DATASTORE_EXPIRED",
         });
         return [{ type: "error", error }];
@@ -30,9 +30,9 @@ export class FileWatch implements WatchStream {
       const last = events.at(-1);
       if (last !== undefined) {
         this.#position = positionOf(last);
-        const wanted = events.filter((event) => this.#isWanted(event));
-        if (wanted.length > 0) return wanted;
-      } else await this.#changed();
+        const matching = events.filter((event) => this.#matchesRequest(event));
+        if (matching.length > 0) return matching;
+      } else await this.#waitForChange();
     }
     return undefined;
   }
@@ -42,8 +42,8 @@ export class FileWatch implements WatchStream {
     this.#wake?.();
   }
 
-  /** Resolves at the next change, at the abort and at `close`. */
-  #changed(): Promise<void> {
+  /** Resolves when the store changes, the signal aborts or the watch is closed. */
+  #waitForChange(): Promise<void> {
     const { signal } = this.#request;
     return new Promise((resolve) => {
       const stopListening = this.#store.onChange(() => this.#wake?.());
@@ -57,7 +57,7 @@ export class FileWatch implements WatchStream {
     });
   }
 
-  #isWanted(event: WatchEvent): boolean {
+  #matchesRequest(event: WatchEvent): boolean {
     const { name, namespace } = this.#request;
     if (!("item" in event) || event.item === undefined) return true;
     return (

@@ -40,7 +40,7 @@ function directory(files: Readonly<Record<string, string>> = {}): string {
   return path;
 }
 
-function writerOf(path: string): FileWriter {
+function createWriter(path: string): FileWriter {
   return new FileWriter({ type: "file", directory: path }, { clock, lockTimeoutMs: 30_000 });
 }
 
@@ -54,9 +54,9 @@ function tier(name: string, order: number): Resource {
 
 const TIERS = ["a", "b", "c"].map((name) => `# ${name}\napiVersion: ${V3}\nkind: Tier\nmetadata: {name: ${name}}\n`);
 
-test("create() puts a new resource in a file of its own, where readers find it", async () => {
+test("create() writes a new resource to its own file, which loadManifests() reads", async () => {
   const path = directory();
-  const stored = await writerOf(path).create(policy("web", 5), signal);
+  const stored = await createWriter(path).create(policy("web", 5), signal);
   assert.equal(stored.source?.file, "networkpolicies/shop.web.yaml");
   const { resources, problems } = await loadManifests(path);
   assert.deepEqual(problems, []);
@@ -67,9 +67,9 @@ test("create() puts a new resource in a file of its own, where readers find it",
   assert.deepEqual(readdirSync(path), ["networkpolicies"]);
 });
 
-test("create() keeps kinds of one name apart, and does not take another file's place", async () => {
+test("create() separates same-named kinds by API group and never overwrites an existing file", async () => {
   const path = directory({ "tiers/x.yaml": "not: ours\n" });
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   const native: Resource = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "web" } };
   const files = [
     await writer.create(policy("web", 1, "default"), signal),
@@ -83,19 +83,19 @@ test("create() keeps kinds of one name apart, and does not take another file's p
   ]);
 });
 
-test("create(), update() and delete() say what is in the way", async () => {
+test("create(), update() and delete() report failed preconditions", async () => {
   const path = directory({ "tiers.yaml": TIERS.join("---\n") });
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   const a = resourceIdOf(tier("a", 1));
   const { revision } = (await writer.get(a, signal)) as StoredResource;
   const rows: readonly [Promise<unknown>, string, RegExp][] = [
     [writer.create(tier("a", 1), signal), "DATASTORE_ALREADY_EXISTS", /Tier a .*"tiers\.yaml"/],
     [writer.update(tier("a", 1), "old", signal), "DATASTORE_CONFLICT", /Tier a has revision/],
-    [writer.update(tier("z", 1), revision, signal), "DATASTORE_NOT_FOUND", /Tier z is not there/],
+    [writer.update(tier("z", 1), revision, signal), "DATASTORE_NOT_FOUND", /Tier z does not exist/],
     [writer.delete(a, "old", signal), "DATASTORE_CONFLICT", /Tier a has revision/],
-    [writer.delete(resourceIdOf(tier("z", 1)), undefined, signal), "DATASTORE_NOT_FOUND", /Tier z is not there/],
+    [writer.delete(resourceIdOf(tier("z", 1)), undefined, signal), "DATASTORE_NOT_FOUND", /Tier z does not exist/],
     [writer.delete(resourceIdOf(tier("default", 1)), undefined, signal), "DATASTORE_NOT_FOUND", /is built in/],
-    [writer.get({ ...a, kind: "Tear" }, signal), "DATASTORE_NOT_SUPPORTED", /no kind "Tear"/],
+    [writer.get({ ...a, kind: "Tear" }, signal), "DATASTORE_NOT_SUPPORTED", /does not support kind "Tear"/],
   ];
   for (const [promise, code, message] of rows) await assert.rejects(promise, { code, message });
   assert.equal(readFileSync(join(path, "tiers.yaml"), "utf8"), TIERS.join("---\n"));
@@ -103,11 +103,11 @@ test("create(), update() and delete() say what is in the way", async () => {
 
 test("update() and delete() keep a resource's file, and every other document byte for byte", async () => {
   const path = directory({ "all/tiers.yaml": TIERS.join("---\n") });
-  const writer = writerOf(path);
-  const known = (await writer.get(resourceIdOf(tier("b", 1)), signal)) as StoredResource;
-  const stored = await writer.update(tier("b", 7), known.revision, signal);
+  const writer = createWriter(path);
+  const existing = (await writer.get(resourceIdOf(tier("b", 1)), signal)) as StoredResource;
+  const stored = await writer.update(tier("b", 7), existing.revision, signal);
   assert.equal(stored.source?.file, "all/tiers.yaml");
-  assert.notEqual(stored.revision, known.revision);
+  assert.notEqual(stored.revision, existing.revision);
   const text = (): string => readFileSync(join(path, "all/tiers.yaml"), "utf8");
   assert.equal(text(), [TIERS[0], `${TIERS[1]}spec:\n  order: 7\n`, TIERS[2]].join("---\n"));
   await writer.delete(resourceIdOf(tier("b", 1)), stored.revision, signal);
@@ -117,7 +117,7 @@ test("update() and delete() keep a resource's file, and every other document byt
   assert.deepEqual(readdirSync(join(path, "all")), []);
 });
 
-test("update() keeps status, uid and creation time that the new one does not say, and never a server's revision", async () => {
+test("update() preserves status, uid and creationTimestamp and drops server-managed fields", async () => {
   const path = directory({
     "a.json": JSON.stringify({
       ...tier("a", 1),
@@ -125,7 +125,7 @@ test("update() keeps status, uid and creation time that the new one does not say
       status: { conditions: [] },
     }),
   });
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   const { revision } = (await writer.get(resourceIdOf(tier("a", 1)), signal)) as StoredResource;
   const next = { ...tier("a", 2), metadata: { name: "a", resourceVersion: "77", generation: 3 } };
   await writer.update(next, revision, signal);
@@ -138,9 +138,9 @@ test("update() keeps status, uid and creation time that the new one does not say
   });
 });
 
-test("update() sees what an editor did since the revision was read", async () => {
+test("update() reports a conflict after an external edit", async () => {
   const path = directory({ "a.yaml": TIERS[0] ?? "" });
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   const { revision } = (await writer.get(resourceIdOf(tier("a", 1)), signal)) as StoredResource;
   writeFileSync(join(path, "a.yaml"), `${TIERS[0]}spec: {order: 99}\n`);
   await assert.rejects(writer.update(tier("a", 2), revision, signal), { code: "DATASTORE_CONFLICT" });
@@ -148,9 +148,9 @@ test("update() sees what an editor did since the revision was read", async () =>
   assert.equal((await applyResource(writer, tier("a", 2), signal)).action, "configured");
 });
 
-test("get() and list() show what a store has without anybody writing it; an update writes it", async () => {
+test("get() and list() return built-in resources, and update() writes them to a file", async () => {
   const path = directory();
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   const names = [];
   for await (const page of writer.list({ apiVersion: V3, kind: "Tier" }, signal))
     names.push(...page.map(({ resource }) => resource.metadata.name));
@@ -160,10 +160,12 @@ test("get() and list() show what a store has without anybody writing it; an upda
   assert.deepEqual([action, stored.source?.file], ["configured", "tiers/default.yaml"]);
 });
 
-test("list() gives one namespace or all, in order of namespace and name", async () => {
+test("list() filters by namespace and sorts by namespace and name", async () => {
   const path = directory();
-  const writer = writerOf(path);
-  await Promise.all([policy("b", 1), policy("a", 1, "z"), policy("a", 1)].map((one) => writer.create(one, signal)));
+  const writer = createWriter(path);
+  await Promise.all(
+    [policy("b", 1), policy("a", 1, "z"), policy("a", 1)].map((resource) => writer.create(resource, signal)),
+  );
   const list = async (namespace?: string): Promise<string[]> => {
     const request = { apiVersion: V3, kind: "NetworkPolicy", ...(namespace !== undefined && { namespace }) };
     const names: string[] = [];
@@ -174,31 +176,31 @@ test("list() gives one namespace or all, in order of namespace and name", async 
   assert.deepEqual([await list(), await list("z")], [["shop/a", "shop/b", "z/a"], ["z/a"]]);
 });
 
-test("get() says that what is there cannot be read, and delete() removes it", async () => {
+test("get() rejects a malformed resource, and delete() removes it", async () => {
   const bad = `apiVersion: v1\nkind: Namespace\nmetadata: {name: x, labels: {a: 1}}\n`;
   const path = directory({ "a.yaml": `${TIERS[0]}---\n${bad}` });
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   const id = { apiVersion: "v1", kind: "Namespace", namespace: "", name: "x" };
   await assert.rejects(writer.get(id, signal), { code: "DATASTORE_MALFORMED", message: /a\.yaml:8.*metadata\.labels/ });
   await writer.delete(id, undefined, signal);
   assert.equal(readFileSync(join(path, "a.yaml"), "utf8"), TIERS[0]);
 });
 
-test("a write follows a link, keeps the mode, and takes no other permission", async () => {
+test("a write follows a symlink and preserves the file mode", async () => {
   const path = directory({ "real/.tiers": TIERS[0] ?? "" });
   chmodSync(join(path, "real/.tiers"), 0o640);
   symlinkSync("real/.tiers", join(path, "tiers.yaml"));
-  await applyResource(writerOf(path), tier("a", 3), signal);
+  await applyResource(createWriter(path), tier("a", 3), signal);
   assert.ok(lstatSync(join(path, "tiers.yaml")).isSymbolicLink());
   assert.match(readFileSync(join(path, "real/.tiers"), "utf8"), /order: 3/);
   assert.equal(statSync(join(path, "tiers.yaml")).mode & 0o777, 0o640);
 });
 
-test("many writes at once into one file all stand in it", async () => {
+test("concurrent writes to one file are all applied", async () => {
   const names = Array.from({ length: 40 }, (_, i) => `t${i}`);
   const text = names.map((name) => `apiVersion: ${V3}\nkind: Tier\nmetadata: {name: ${name}}\n`).join("---\n");
   const path = directory({ "tiers.yaml": text });
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   await Promise.all(names.map((name, i) => applyResource(writer, tier(name, i), signal)));
   const { resources } = await loadManifests(path);
   assert.deepEqual(
@@ -207,17 +209,17 @@ test("many writes at once into one file all stand in it", async () => {
   );
 });
 
-test("an aborted write that was not begun is not done", async () => {
+test("a write that is aborted while queued is not applied", async () => {
   const path = directory();
   const abort = new AbortController();
-  const write = writerOf(path).create(tier("a", 1), abort.signal);
+  const write = createWriter(path).create(tier("a", 1), abort.signal);
   abort.abort(new Error("enough"));
   await assert.rejects(write, /enough/);
   assert.deepEqual(readdirSync(path), []);
 });
 
-test("a write into a directory that is not there, or full, is refused", async () => {
-  const writer = writerOf(join(root, "nowhere"));
+test("a write fails when the directory is missing or a limit is exceeded", async () => {
+  const writer = createWriter(join(root, "nowhere"));
   await assert.rejects(writer.create(tier("a", 1), signal), { code: "DATASTORE_NOT_FOUND" });
   const config = { type: "file", directory: directory({ "a.yaml": TIERS[0] ?? "" }) } as const;
   const full = new FileWriter({ ...config, maxFiles: 1 }, { clock });
@@ -234,13 +236,13 @@ const errnos = [
   ["ENOSPC", "DATASTORE_FAILED"],
 ] as const;
 for (const [errno, code] of errnos) {
-  test(`asWriteError() makes ${code} of ${errno}`, () => {
+  test(`asWriteError() maps ${errno} to ${code}`, () => {
     const error = asWriteError("tiers/a.yaml", Object.assign(new Error("no"), { code: errno }));
     assert.deepEqual([error.code, error.message], [code, 'Cannot write "tiers/a.yaml": no']);
   });
 }
 
-const PROCESS = `
+const WRITER_SCRIPT = `
   import { systemClock } from "@bulrush/base";
   import { FileWriter } from ${JSON.stringify(join(import.meta.dirname, "file-writer.ts"))};
   import { applyResource } from ${JSON.stringify(join(import.meta.dirname, "../../api/apply.ts"))};
@@ -254,7 +256,7 @@ const PROCESS = `
 `;
 
 function processArguments(path: string, from: number, count: number): string[] {
-  return ["--conditions=bulrush-source", "--input-type=module", "-e", PROCESS, path, String(from), String(count)];
+  return ["--conditions=bulrush-source", "--input-type=module", "-e", WRITER_SCRIPT, path, String(from), String(count)];
 }
 
 function runProcess(path: string, from: number, count: number): Promise<unknown> {
@@ -274,7 +276,7 @@ test("several processes write one file without losing a write", { timeout: 300_0
   assert.deepEqual(readdirSync(path), ["tiers.yaml"]);
 });
 
-test("a killed writer leaves whole files, and the next one goes on", { timeout: 300_000 }, async () => {
+test("a killed writer leaves no partial manifests, and the next writer recovers", { timeout: 300_000 }, async () => {
   const path = directory({ "tiers.yaml": TIERS.join("---\n") });
   const child = spawn(process.execPath, processArguments(path, 0, 1_000_000), { cwd: import.meta.dirname });
   const ended = once(child, "exit");
@@ -283,13 +285,13 @@ test("a killed writer leaves whole files, and the next one goes on", { timeout: 
       .map((name) => `${name} ${statSync(join(path, name), { throwIfNoEntry: false })?.mtimeMs ?? 0}`)
       .join();
   const before = contents();
-  // In the midst of its writes, wherever that is.
+  // Kill the writer at an arbitrary point after it has started writing.
   while (contents() === before && child.exitCode === null) await new Promise((resolve) => setImmediate(resolve));
   child.kill("SIGKILL");
   await ended;
   const { resources, problems } = await loadManifests(path);
   assert.deepEqual([problems, resources.length >= 3], [[], true]);
-  const writer = writerOf(path);
+  const writer = createWriter(path);
   assert.equal((await applyResource(writer, tier("after", 1), signal)).action, "created");
   await writer.close();
   assert.ok(!readdirSync(path).includes(LOCK_NAME));

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { assert, type Clock } from "@bulrush/base";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
@@ -13,40 +13,37 @@ import { removeLeftovers } from "./write/remove-leftovers.ts";
 import { WriteSession } from "./write/write-session.ts";
 
 const DEFAULT_LOCK_TIMEOUT_MS = 10_000;
-/** Operations between two flushes. */
+/** Maximum number of operations per flush. */
 const BATCH_OPERATIONS = 256;
-/** A session that goes on looks at the directory again, and lets other writers in. */
+/** Maximum duration of a write session, after which the writer releases the lock and rescans the directory. */
 const SESSION_MAX_MS = 1000;
 const PAGE_ITEMS = 500;
 
-/** What an operation gives once its file, if it has one, is written. */
-interface Answer<T> {
+/** The result of an operation. If `path` is set, the result is valid only once that file has been flushed. */
+interface OperationResult<T> {
   readonly path?: string;
   readonly value: T;
 }
 
 interface Operation {
   readonly isWrite: boolean;
-  run(session: WriteSession): Promise<Answer<unknown>>;
+  run(session: WriteSession): Promise<OperationResult<unknown>>;
   resolve(value: never): void;
   reject(error: unknown): void;
 }
 
 export interface FileWriterOptions {
   readonly clock: Clock;
-  /** How long to wait for another writer. Default 10 s. */
+  /** How long to wait for the directory lock. Defaults to 10,000 ms. */
   readonly lockTimeoutMs?: number;
 }
 
 /**
- * Writes single resources into a directory of manifests. Operations that come together share one look at the directory,
- * one taking of the lock, and one writing of each file:
+ * Reads and writes individual resources in a directory of manifests.
  *
- *     queue ─> session: lock (if it writes) ─> list files, read what changed ─> operations ─> write, sync, rename ─> unlock
- *                                                                    └──── batches, up to one second ────┘
- *
- * Invariant: sessions run one at a time; an operation is in `#queue` until it was run once, and is settled after the
- * flush that follows.
+ * Queued operations run in sessions, one session at a time. A session takes the lock if it needs to write, scans the
+ * directory once and runs batches for up to one second. Each batch writes every changed file once, and an operation
+ * succeeds only after its batch has been flushed.
  */
 export class FileWriter implements DatastoreWriter {
   readonly type = "file";
@@ -108,9 +105,9 @@ export class FileWriter implements DatastoreWriter {
   ): Promise<StoredResource> {
     return this.#enqueue(true, signal, async (session) => {
       const path = await write(session);
-      // As it stands now: a later operation of the same batch may change it again.
+      // Read the result now, because a later operation in the batch may modify the same resource.
       const value = session.get(resourceIdOf(resource));
-      assert(value !== undefined, "What was written can be found");
+      assert(value !== undefined, "A written resource must be in the index");
       return { path, value };
     });
   }
@@ -118,38 +115,38 @@ export class FileWriter implements DatastoreWriter {
   async #enqueue<T>(
     isWrite: boolean,
     signal: AbortSignal,
-    run: (session: WriteSession) => Promise<Answer<T>>,
+    run: (session: WriteSession) => Promise<OperationResult<T>>,
   ): Promise<T> {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const operation: Operation = { isWrite, run, resolve, reject };
-    const abandon = (): void => this.#abandon(operation, signal);
-    signal.addEventListener("abort", abandon);
+    const onAbort = (): void => this.#cancel(operation, signal);
+    signal.addEventListener("abort", onAbort);
     this.#queue.push(operation);
     this.#running ??= this.#runAll();
     try {
       return await promise;
     } finally {
-      signal.removeEventListener("abort", abandon);
+      signal.removeEventListener("abort", onAbort);
     }
   }
 
-  /** One that was begun is finished. */
-  #abandon(operation: Operation, signal: AbortSignal): void {
-    const at = this.#queue.indexOf(operation);
-    if (at < 0) return;
-    this.#queue.splice(at, 1);
+  /** Cancels a queued operation. An operation that has already started runs to completion. */
+  #cancel(operation: Operation, signal: AbortSignal): void {
+    const index = this.#queue.indexOf(operation);
+    if (index < 0) return;
+    this.#queue.splice(index, 1);
     operation.reject(signal.reason);
   }
 
   async #runAll(): Promise<void> {
-    // Whoever calls several times in a row is served in one go.
-    await nextTurn();
+    // Yield first, so that calls from the same tick share a batch.
+    await yieldToEventLoop();
     while (this.#queue.length > 0) await this.#runSession();
     this.#running = undefined;
   }
 
-  /** Never rejects: what goes wrong is the answer to the operations. */
+  /** Runs one session. Errors reject the affected operations instead of this promise. */
   async #runSession(): Promise<void> {
     const isWrite = this.#queue.some((operation) => operation.isWrite);
     let lock: FileLock | undefined;
@@ -169,16 +166,16 @@ export class FileWriter implements DatastoreWriter {
       const batch = this.#queue.splice(0, Math.min(BATCH_OPERATIONS, end < 0 ? Infinity : end));
       if (batch.length === 0) break;
       isFresh = await this.#runBatch(batch, lock);
-      await nextTurn();
+      await yieldToEventLoop();
     }
     await lock?.release().catch(() => {});
   }
 
-  /** False if the directory must be looked at again before anything else. */
+  /** Runs and flushes a batch. Returns false if the index may be stale and the directory must be rescanned. */
   async #runBatch(batch: readonly Operation[], lock: FileLock | undefined): Promise<boolean> {
     const pending = new PendingFiles(this.#directory, this.#maxFileBytes);
     const session = new WriteSession({ index: this.#index, pending, maxFiles: this.#maxFiles });
-    const done: { readonly operation: Operation; readonly answer: Answer<unknown> }[] = [];
+    const done: { readonly operation: Operation; readonly result: OperationResult<unknown> }[] = [];
     let isFresh = true;
     const reject = (operation: Operation, error: unknown): void => {
       if (datastoreCodeOf(error) === "DATASTORE_CONFLICT") isFresh = false;
@@ -186,17 +183,17 @@ export class FileWriter implements DatastoreWriter {
     };
     for (const operation of batch) {
       try {
-        done.push({ operation, answer: await operation.run(session) });
+        done.push({ operation, result: await operation.run(session) });
       } catch (error) {
         reject(operation, error);
       }
     }
     const { stamps, failures } = await pending.flush(async () => (await lock?.isHeld()) ?? false);
     for (const [path, stamp] of stamps) this.#index.setStamp(path, stamp);
-    for (const path of failures.keys()) this.#index.forget(path);
-    for (const { operation, answer } of done) {
-      const failure = answer.path === undefined ? undefined : failures.get(answer.path);
-      if (failure === undefined) operation.resolve(answer.value as never);
+    for (const path of failures.keys()) this.#index.invalidate(path);
+    for (const { operation, result } of done) {
+      const failure = result.path === undefined ? undefined : failures.get(result.path);
+      if (failure === undefined) operation.resolve(result.value as never);
       else reject(operation, failure);
     }
     return isFresh && failures.size === 0;

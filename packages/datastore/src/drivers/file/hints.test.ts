@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Hints } from "./hints.ts";
 
-test("Hints know nothing at first, and then what they are told", () => {
+test("Hints requests a full scan at first, and then returns the added paths", () => {
   const hints = new Hints();
   assert.equal(hints.take(), undefined);
   assert.deepEqual(hints.take(), new Set());
@@ -13,7 +13,7 @@ test("Hints know nothing at first, and then what they are told", () => {
   assert.deepEqual(hints.take(), new Set());
 });
 
-test("Hints leave out what a writer does beside its files", () => {
+test("Hints ignores the writer's lock and temporary files", () => {
   const hints = new Hints();
   hints.take();
   for (const name of [".bulrush.lock", ".bulrush-0a1b.tmp", ".bulrush-lock-0a1b.tmp"])
@@ -21,13 +21,13 @@ test("Hints leave out what a writer does beside its files", () => {
   assert.deepEqual(hints.take(), new Set());
 });
 
-const BLIND: readonly (readonly [title: string, paths: readonly (string | undefined)[]])[] = [
-  ["a change of something unnamed", [undefined]],
-  ["the swap of a mounted directory", ["/d/..data"]],
-  ["more than can be looked at", Array.from({ length: 1001 }, (_, i) => `/d/${i}.yaml`)],
+const FULL_SCAN_CASES: readonly (readonly [title: string, paths: readonly (string | undefined)[]])[] = [
+  ["an event without a path", [undefined]],
+  ["a ConfigMap symlink swap", ["/d/..data"]],
+  ["too many changed paths", Array.from({ length: 1001 }, (_, i) => `/d/${i}.yaml`)],
 ];
-for (const [title, paths] of BLIND) {
-  test(`Hints ask for a whole look after ${title}`, () => {
+for (const [title, paths] of FULL_SCAN_CASES) {
+  test(`Hints requests a full scan after ${title}`, () => {
     const hints = new Hints();
     hints.take();
     for (const path of paths) assert.equal(hints.add(path), true);

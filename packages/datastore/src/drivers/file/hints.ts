@@ -1,32 +1,28 @@
 import { basename } from "node:path";
-import { isOwnFile } from "./write/atomic-write.ts";
+import { isInternalFile } from "./write/atomic-write.ts";
 
-/** More than these are quicker found by a listing; so many may also mean that the kernel has dropped some. */
+/** Above this many changed paths, a full scan is faster, and the kernel may also have dropped inotify events. */
 const MAX_PATHS = 1000;
 
-/**
- * What may have changed since it was looked at last.
- *
- * Invariant: `#paths` is undefined when anything may have.
- */
+/** Collects the paths that may have changed since the last scan. `#paths` is undefined when a full scan is needed. */
 export class Hints {
   #paths: Set<string> | undefined;
 
-  /** A path, or undefined: anything. True if somebody should look. */
+  /** Records a changed path, or undefined if the path is unknown. Returns true if the change requires a scan. */
   add(path: string | undefined): boolean {
     const name = path === undefined ? "" : basename(path);
-    if (isOwnFile(name)) return false;
-    // Other hidden names are what directories are swapped by.
+    if (isInternalFile(name)) return false;
+    // A hidden name may be a symlink that swaps the whole directory, such as a ConfigMap's `..data`.
     if (path === undefined || name.startsWith(".")) this.#paths = undefined;
     else this.#paths?.add(path);
     if (this.#paths !== undefined && this.#paths.size > MAX_PATHS) this.#paths = undefined;
     return true;
   }
 
-  /** What there is to look at, which then is nothing; undefined: everything. */
+  /** Returns and clears the changed paths. Returns undefined if a full scan is needed. */
   take(): ReadonlySet<string> | undefined {
-    const taken = this.#paths;
+    const paths = this.#paths;
     this.#paths = new Set();
-    return taken;
+    return paths;
   }
 }

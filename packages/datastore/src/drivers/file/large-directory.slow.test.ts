@@ -1,4 +1,4 @@
-/** A directory of ten thousand manifests, by a clock that stands still: what is counted does not depend on the machine. */
+/** Tests a directory of 10,000 manifests. A manual clock makes the results independent of machine speed. */
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,25 +32,25 @@ function write(number: number, order: number): void {
   writeFileSync(join(root, `ns-${number % 50}`, `policy-${number}.yaml`), policy(number, order));
 }
 
-/** Each answer of the watch until `count` events came, as time goes on in small steps. */
-async function readsUntil(stream: WatchStream, count: number, clock: ManualClock): Promise<WatchEvent[][]> {
+/** Advances the clock in small steps until the watch has delivered `count` events, and returns the batches. */
+async function readBatches(stream: WatchStream, count: number, clock: ManualClock): Promise<WatchEvent[][]> {
   const reads: WatchEvent[][] = [];
-  let known = 0;
-  let isOver = false;
+  let received = 0;
+  let isDone = false;
   const reading = (async () => {
-    while (known < count) {
+    while (received < count) {
       const events = await stream.next();
       assert.ok(events !== undefined);
       reads.push([...events]);
-      known += events.length;
+      received += events.length;
     }
-  })().finally(() => (isOver = true));
-  while (!isOver) await clock.advance(10);
+  })().finally(() => (isDone = true));
+  while (!isDone) await clock.advance(10);
   await reading;
   return reads;
 }
 
-test("a directory of ten thousand policies is read once; then only what changes is", async (t: TestContext) => {
+test("a directory of 10,000 policies is read once, and then only changed files are reread", async (t: TestContext) => {
   for (let i = 0; i < 50; i++) mkdirSync(join(root, `ns-${i}`));
   for (let i = 0; i < FILES; i++) write(i, 1);
   const clock = new ManualClock();
@@ -71,20 +71,20 @@ test("a directory of ten thousand policies is read once; then only what changes 
   const stream = await driver.watch({ kind: "NetworkPolicy", revision: first.revision, signal: t.signal });
 
   write(77, 2);
-  const [reads] = await readsUntil(stream, 1, clock);
+  const [reads] = await readBatches(stream, 1, clock);
   assert.deepEqual(
     reads?.map((event) => "item" in event && event.item?.name),
     ["policy-77"],
   );
   const second = await list();
-  // The very objects of before: no other file was parsed again.
+  // Identical item objects show that the other files were not reloaded.
   for (const [name, item] of second.items)
     assert.equal(item === first.items.get(name), name !== "policy-77", `${name} was read again`);
 
   for (let i = 0; i < BURST; i++) write(i, 3);
-  const burst = await readsUntil(stream, BURST, clock);
-  // An answer has at most 500; a scan under way at the time of the writes may have seen some of them before the others.
-  assert.ok(burst.length <= 3, `${burst.length} answers`);
+  const burst = await readBatches(stream, BURST, clock);
+  // A batch has at most 500 events. A scan that overlaps the writes may add one more batch.
+  assert.ok(burst.length <= 3, `${burst.length} batches`);
   const third = await list();
   assert.equal([...third.items].filter(([name, item]) => item !== second.items.get(name)).length, BURST);
 });

@@ -1,48 +1,46 @@
 import type { ManifestResource, Problem } from "@bulrush/convert";
 import { compareBytes } from "../../manifest/compare-bytes.ts";
-import type { FoundFile } from "../../manifest/list-files.ts";
+import type { ManifestFile } from "../../manifest/list-files.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
 
-interface Known {
-  /** Of the version that was read last. */
+interface FileState {
+  /** The stat fingerprint of the file when it was last read. */
   stamp: string;
-  /** The last good contents, or what of the first ones could be read. */
+  /** The last valid contents. If the file has never been valid, the resources that could be parsed on first read. */
   resources: readonly ManifestResource[];
   problems: readonly Problem[];
 }
 
-interface Waiting {
+interface PendingChange {
   readonly stamp: string;
   readonly sinceMs: number;
 }
 
-/** How long a file must lie still, or be away, before that is believed. */
+/** How long a file must remain unchanged or missing before the change is accepted. */
 export interface SettleTimes {
-  /** After any write: a reader must not see the half of it. */
+  /** The delay after a write, which avoids reading a partially written file. */
   readonly settleMs: number;
-  /** Of a file that has vanished or is empty: editors move the old one away before the new one comes. */
+  /** The delay for a missing or empty file, because editors move or truncate a file before they rewrite it. */
   readonly removalMs: number;
 }
 
-/** What `update` asks the caller to do. */
+/** The files that are ready to be read after an `update`. */
 export interface FilesToRead {
-  readonly read: readonly FoundFile[];
-  /** When to look again, in milliseconds from now; undefined if all is settled. */
-  readonly againMs: number | undefined;
+  readonly read: readonly ManifestFile[];
+  /** Milliseconds until unsettled files should be checked again, or undefined if all files have settled. */
+  readonly recheckMs: number | undefined;
 }
 
 /**
- * What is known of each file of a directory, by path. Decides which are to be read, and keeps the last good contents of
- * one that has become unreadable.
- *
- * Invariant: `#order`, where it is set, has exactly the paths of `#known`.
+ * Tracks the state of each manifest file by path. Decides which files need reading, and keeps the last valid contents
+ * of a file that becomes invalid.
  */
 export class ManifestFiles {
   readonly #times: SettleTimes;
-  readonly #known = new Map<string, Known>();
-  readonly #waiting = new Map<string, Waiting>();
-  /** The paths of `#known` in byte order; undefined when they are other ones than they were. */
-  #order: readonly string[] | undefined;
+  readonly #states = new Map<string, FileState>();
+  readonly #waiting = new Map<string, PendingChange>();
+  /** The tracked paths in byte order. Reset to undefined when a file is added or removed. */
+  #sortedPaths: readonly string[] | undefined;
   #version = 0;
   #isFirst = true;
 
@@ -50,97 +48,95 @@ export class ManifestFiles {
     this.#times = times;
   }
 
-  /** Another number when `contents` or `problems` may be other ones. */
+  /** A counter that increases whenever `contents` or `problems` may have changed. */
   get version(): number {
     return this.#version;
   }
 
-  /** The files that are waited for, by path: the next `update` must have looked at them. */
+  /** The paths of unsettled files. The caller must stat them again before the next `update`. */
   get waiting(): Iterable<string> {
     return this.#waiting.keys();
   }
 
   /**
-   * Takes a complete listing. The first one is believed as it is. `unreadable`: files and directories that could not be
-   * looked at; what is known of them and of what is in them stays.
+   * Compares a complete listing with the tracked state and returns the files to read. The first listing skips the
+   * settle delay. Files at or under an `inaccessible` path keep their previous state.
    */
-  update(found: readonly FoundFile[], nowMs: number, unreadable: readonly string[] = []): FilesToRead {
-    const read: FoundFile[] = [];
-    let againMs: number | undefined;
-    const isSettled = (path: string, stamp: string, needMs: number): boolean => {
+  update(found: readonly ManifestFile[], nowMs: number, inaccessible: readonly string[] = []): FilesToRead {
+    const read: ManifestFile[] = [];
+    let recheckMs: number | undefined;
+    const isSettled = (path: string, stamp: string, delayMs: number): boolean => {
       const waiting = this.#waiting.get(path);
       const sinceMs = waiting?.stamp === stamp ? waiting.sinceMs : nowMs;
-      const restMs = needMs - (nowMs - sinceMs);
-      if (restMs <= 0) {
+      const remainingMs = delayMs - (nowMs - sinceMs);
+      if (remainingMs <= 0) {
         this.#waiting.delete(path);
         return true;
       }
       this.#waiting.set(path, { stamp, sinceMs });
-      againMs = Math.min(againMs ?? restMs, restMs);
+      recheckMs = Math.min(recheckMs ?? remainingMs, remainingMs);
       return false;
     };
     const paths = new Set<string>();
     for (const file of found) {
       paths.add(file.path);
-      const known = this.#known.get(file.path);
-      if (known?.stamp === file.stamp) {
+      const state = this.#states.get(file.path);
+      if (state?.stamp === file.stamp) {
         this.#waiting.delete(file.path);
         continue;
       }
-      const needMs = file.bytes === 0 ? this.#times.removalMs : this.#times.settleMs;
-      if (this.#isFirst || isSettled(file.path, file.stamp, needMs)) read.push(file);
+      const delayMs = file.bytes === 0 ? this.#times.removalMs : this.#times.settleMs;
+      if (this.#isFirst || isSettled(file.path, file.stamp, delayMs)) read.push(file);
     }
-    for (const path of this.#known.keys()) {
-      if (paths.has(path) || unreadable.some((at) => path === at || path.startsWith(`${at}/`))) continue;
-      if (isSettled(path, "", this.#times.removalMs)) this.#forget(path);
+    for (const path of this.#states.keys()) {
+      if (paths.has(path) || inaccessible.some((prefix) => path === prefix || path.startsWith(`${prefix}/`))) continue;
+      if (isSettled(path, "", this.#times.removalMs)) this.#remove(path);
     }
     for (const path of this.#waiting.keys()) {
-      if (!paths.has(path) && !this.#known.has(path)) this.#waiting.delete(path);
+      if (!paths.has(path) && !this.#states.has(path)) this.#waiting.delete(path);
     }
     this.#isFirst = false;
-    return { read, againMs };
+    return { read, recheckMs };
   }
 
-  /** The contents of a file that was to be read come later: the next `update` asks for it again. */
-  postpone(file: FoundFile): void {
+  /** Marks a file as still being parsed, so that the next `update` returns it again. */
+  postpone(file: ManifestFile): void {
     this.#waiting.set(file.path, { stamp: file.stamp, sinceMs: -Infinity });
   }
 
-  /** Takes the contents of a file that was to be read. With an error in it, the last good contents stay. */
-  setContents(file: FoundFile, parsed: ParsedManifest): void {
-    const known = this.#known.get(file.path);
-    const isBad = parsed.problems.some((problem) => problem.severity === "error");
+  /** Records a file's parsed contents. If the new version has an error, the previous contents are kept. */
+  setContents(file: ManifestFile, parsed: ParsedManifest): void {
+    const state = this.#states.get(file.path);
+    const hasErrors = parsed.problems.some((problem) => problem.severity === "error");
     this.#version++;
-    if (known === undefined) this.#order = undefined;
-    if (!isBad || known === undefined) {
-      this.#known.set(file.path, { stamp: file.stamp, ...parsed });
+    if (state === undefined) this.#sortedPaths = undefined;
+    if (!hasErrors || state === undefined) {
+      this.#states.set(file.path, { stamp: file.stamp, ...parsed });
       return;
     }
-    known.stamp = file.stamp;
-    known.problems = parsed.problems.map((problem) =>
-      problem.severity === "error"
-        ? { ...problem, effect: "the last good contents of the file stay in force" }
-        : problem,
+    state.stamp = file.stamp;
+    state.problems = parsed.problems.map((problem) =>
+      problem.severity === "error" ? { ...problem, effect: "keeping the last valid contents of the file" } : problem,
     );
   }
 
-  /** Contents in byte order of path. */
+  /** Returns the resources of each file, in byte order of path. */
   contents(): readonly (readonly ManifestResource[])[] {
-    return this.#sorted().map((known) => known.resources);
+    return this.#sorted().map((state) => state.resources);
   }
 
   problems(): readonly Problem[] {
-    return this.#sorted().flatMap((known) => known.problems);
+    return this.#sorted().flatMap((state) => state.problems);
   }
 
-  #forget(path: string): void {
-    this.#known.delete(path);
-    this.#order = undefined;
+  #remove(path: string): void {
+    this.#states.delete(path);
+    this.#sortedPaths = undefined;
     this.#version++;
   }
 
-  #sorted(): readonly Known[] {
-    this.#order ??= [...this.#known.keys()].sort(compareBytes);
-    return this.#order.map((path) => this.#known.get(path) as Known);
+  #sorted(): readonly FileState[] {
+    this.#sortedPaths ??= [...this.#states.keys()].sort(compareBytes);
+    return this.#sortedPaths.map((path) => this.#states.get(path) as FileState);
   }
 }

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { FoundFile } from "../../manifest/list-files.ts";
+import type { ManifestFile } from "../../manifest/list-files.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
 import { readManifestFile } from "../../manifest/read-file.ts";
 import { readInThread } from "../../manifest/read-in-thread.ts";
@@ -7,13 +7,13 @@ import { readInThread } from "../../manifest/read-in-thread.ts";
 export interface ManifestReaderOptions {
   readonly clock: Clock;
   readonly maxFileBytes: number;
-  /** A file that was not ready when it was asked for has been read. */
+  /** Called when a worker thread finishes parsing a file. */
   readonly onReady: () => void;
-  /** A larger file is read in a thread of its own. Default 64 KiB. */
+  /** Files larger than this are parsed in a worker thread. Defaults to 64 KiB. */
   readonly inlineBytes?: number;
-  /** What such a file may take. Default two minutes. */
+  /** The time limit for parsing a file in a worker thread. Defaults to two minutes. */
   readonly timeoutMs?: number;
-  /** Heap of the thread. Default 1 GiB. */
+  /** The heap limit of the worker thread. Defaults to 1 GiB. */
   readonly maxHeapMiB?: number;
 }
 
@@ -21,7 +21,7 @@ const INLINE_BYTES = 64 * 1024;
 const TIMEOUT_MS = 120_000;
 const MAX_HEAP_MIB = 1024;
 
-interface Reading {
+interface PendingRead {
   readonly stamp: string;
   readonly abort: AbortController;
   readonly parsed: Promise<ParsedManifest>;
@@ -29,66 +29,66 @@ interface Reading {
 }
 
 /**
- * Reads the files of a directory. Small ones at once; large ones in a thread, one after the other, so that no file holds
- * up the others or the rest of the process.
- *
- * Invariant: `#readings` has an entry for each large file from the first `read` until its contents were fetched; no
- * two of them are in a thread at the same time.
+ * Reads manifest files. Small files are parsed inline. Large files are parsed one at a time in a worker thread, so that
+ * they block neither small files nor the event loop. A worker's result is retained until `read` returns it.
  */
 export class ManifestReader {
   readonly #options: ManifestReaderOptions;
-  readonly #readings = new Map<string, Reading>();
+  readonly #pendingReads = new Map<string, PendingRead>();
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(options: ManifestReaderOptions) {
     this.#options = options;
   }
 
-  /** What the file holds. Undefined while a large one is being read, unless `wait` is set: ask again at `onReady`. */
-  async read(file: FoundFile, wait: boolean): Promise<ParsedManifest | undefined> {
+  /**
+   * Returns the parsed file. Unless `wait` is set, returns undefined while a large file is being parsed; call again
+   * after `onReady`.
+   */
+  async read(file: ManifestFile, wait: boolean): Promise<ParsedManifest | undefined> {
     const { inlineBytes = INLINE_BYTES, maxFileBytes } = this.#options;
     if (file.bytes <= inlineBytes || file.bytes > maxFileBytes) {
-      this.#forget(file.path);
+      this.#cancel(file.path);
       return readManifestFile(file.absolute, file.path, maxFileBytes);
     }
-    let reading = this.#readings.get(file.path);
-    if (reading?.stamp !== file.stamp) {
-      this.#forget(file.path);
-      reading = this.#start(file);
+    let pending = this.#pendingReads.get(file.path);
+    if (pending?.stamp !== file.stamp) {
+      this.#cancel(file.path);
+      pending = this.#start(file);
     }
-    if (!wait && !reading.isDone) return undefined;
-    const parsed = await reading.parsed;
-    this.#forget(file.path);
+    if (!wait && !pending.isDone) return undefined;
+    const parsed = await pending.parsed;
+    this.#cancel(file.path);
     return parsed;
   }
 
-  /** Gives up what is read of files that are not there any more. */
+  /** Cancels the pending reads of all files that are not in `paths`. */
   retain(paths: ReadonlySet<string>): void {
-    for (const path of this.#readings.keys()) if (!paths.has(path)) this.#forget(path);
+    for (const path of this.#pendingReads.keys()) if (!paths.has(path)) this.#cancel(path);
   }
 
   close(): void {
     this.retain(new Set());
   }
 
-  #start(file: FoundFile): Reading {
+  #start(file: ManifestFile): PendingRead {
     const { clock, maxFileBytes, onReady, timeoutMs = TIMEOUT_MS, maxHeapMiB = MAX_HEAP_MIB } = this.#options;
     const abort = new AbortController();
     const request = { absolute: file.absolute, file: file.path, maxBytes: maxFileBytes };
-    const bounds = { clock, timeoutMs, maxHeapMiB, signal: abort.signal };
-    const parsed = this.#queue.then(() => readInThread(request, bounds));
+    const limits = { clock, timeoutMs, maxHeapMiB, signal: abort.signal };
+    const parsed = this.#queue.then(() => readInThread(request, limits));
     this.#queue = parsed;
-    const reading: Reading = { stamp: file.stamp, abort, parsed, isDone: false };
-    this.#readings.set(file.path, reading);
+    const pending: PendingRead = { stamp: file.stamp, abort, parsed, isDone: false };
+    this.#pendingReads.set(file.path, pending);
     void parsed.then(() => {
-      reading.isDone = true;
+      pending.isDone = true;
       if (!abort.signal.aborted) onReady();
     });
-    return reading;
+    return pending;
   }
 
-  #forget(path: string): void {
-    this.#readings.get(path)?.abort.abort();
-    this.#readings.delete(path);
+  #cancel(path: string): void {
+    this.#pendingReads.get(path)?.abort.abort();
+    this.#pendingReads.delete(path);
   }
 }

@@ -4,22 +4,22 @@ import type { Problem } from "@bulrush/convert";
 import { recordingLogger } from "@bulrush/testkit";
 import { problemLog } from "./problem-log.ts";
 
-test("problemLog() says each problem once, by its severity, and once when it is mended", () => {
+test("problemLog() logs each problem once at its severity, and once when it is resolved", () => {
   const logger = recordingLogger();
   const log = problemLog(logger);
-  const bad: Problem = { severity: "error", message: "Bad" };
-  const odd: Problem = { severity: "warning", message: "Odd" };
-  log([bad]);
-  log([bad, odd]);
-  log([odd]);
+  const error: Problem = { severity: "error", message: "Bad" };
+  const warning: Problem = { severity: "warning", message: "Odd" };
+  log([error]);
+  log([error, warning]);
+  log([warning]);
   log([]);
   assert.deepEqual(
     logger.records.map(({ level, message, fields }) => `${level}: ${message}: ${String(fields["problem"])}`),
     [
       "error: Manifest problem: Bad",
       "warn: Manifest problem: Odd",
-      "info: Manifest problem is mended: Bad",
-      "info: Manifest problem is mended: Odd",
+      "info: Manifest problem resolved: Bad",
+      "info: Manifest problem resolved: Odd",
     ],
   );
 });

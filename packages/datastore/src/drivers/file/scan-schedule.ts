@@ -1,48 +1,49 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 
 export interface ScanTimes {
-  /** Quiet time after a hint before the scan. */
+  /** Delay between the last file event and the scan that it triggers. */
   readonly debounceMs: number;
-  /** Between scans without any hint. */
+  /** Interval between scans when there are no file events. */
   readonly rescanIntervalMs: number;
 }
 
-/** A burst of hints delays a scan at most this many times the debounce time. */
+/** The maximum delay that a burst of file events can cause, as a multiple of the debounce time. */
 const MAX_DEBOUNCE_FACTOR = 10;
 
 /**
- * Runs scans one at a time: soon after hints, when a scan asks for another look, and regularly.
+ * Runs directory scans one at a time: after file events, when a scan requests a recheck, and periodically.
  *
- * Invariant: while a scan runs no timer waits; otherwise, once started and until stopped, exactly one does.
+ * Invariant: between `start` and `stop`, either one scan is running or exactly one timer is pending.
  */
 export class ScanSchedule {
   readonly #clock: Clock;
   readonly #times: ScanTimes;
   readonly #scan: () => Promise<number | undefined>;
-  #first: Promise<void> | undefined;
+  #firstScan: Promise<void> | undefined;
   #running: Promise<void> | undefined;
   #cancel: CancelTimer | undefined;
-  /** The next scan without hints. */
+  /** Monotonic time of the next scan if no file event arrives. */
   #plannedMs = Infinity;
-  /** The first hint that no scan has begun after, and the scan that the hints ask for. */
+  /** Monotonic time of the first file event since the last scan started. */
   #firstHintMs: number | undefined;
+  /** Monotonic time of the debounced scan that file events have requested. */
   #hintedMs = Infinity;
   #isStopped = false;
 
-  /** `scan` gives the time until another look is needed, or undefined. It must not reject. */
+  /** @param scan Runs a scan and returns the milliseconds until a recheck is needed, or undefined. Must not reject. */
   constructor(clock: Clock, times: ScanTimes, scan: () => Promise<number | undefined>) {
     this.#clock = clock;
     this.#times = times;
     this.#scan = scan;
   }
 
-  /** Begins, once. Resolves when the first scan is over. */
+  /** Starts scanning and resolves when the first scan completes. Idempotent. */
   start(): Promise<void> {
-    this.#first ??= this.#run();
-    return this.#first;
+    this.#firstScan ??= this.#run();
+    return this.#firstScan;
   }
 
-  /** Something may have changed. */
+  /** Requests a debounced scan because a file may have changed. */
   hint(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#firstHintMs ??= nowMs;
@@ -51,7 +52,7 @@ export class ScanSchedule {
     if (this.#running === undefined) this.#arm();
   }
 
-  /** Resolves when nothing runs any more. */
+  /** Stops scheduling scans and waits for a running scan to finish. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancel?.();
@@ -69,12 +70,12 @@ export class ScanSchedule {
     this.#cancel?.();
     this.#hintedMs = Infinity;
     this.#firstHintMs = undefined;
-    // A hint during the scan may be about a file that it has passed already, so it asks for another one.
+    // A file event during the scan triggers another scan, because this scan may already have passed that file.
     const scan = this.#scan();
     this.#running = scan.then(() => undefined);
-    const againMs = await scan;
+    const recheckMs = await scan;
     this.#running = undefined;
-    this.#plannedMs = this.#clock.monotonicMs() + Math.min(againMs ?? Infinity, this.#times.rescanIntervalMs);
+    this.#plannedMs = this.#clock.monotonicMs() + Math.min(recheckMs ?? Infinity, this.#times.rescanIntervalMs);
     this.#arm();
   }
 }

@@ -33,11 +33,11 @@ export class Discovery {
   }
 
   /** Makes the next {@link calicoGroup} call detect the group again. */
-  forgetGroup(): void {
+  resetGroup(): void {
     this.#detectedGroup = undefined;
   }
 
-  /** Whether the resource type exists, or undefined if discovery is forbidden. */
+  /** Returns whether the API server serves the resource type, or undefined if discovery is forbidden. */
   async serves({ apiVersion, plural }: Collection, signal: AbortSignal): Promise<boolean | undefined> {
     const plurals = await this.#cached(apiVersion, [], signal, (closed) =>
       this.#client.apiResources(apiVersion, closed),
@@ -45,7 +45,7 @@ export class Discovery {
     return plurals?.includes(plural);
   }
 
-  /** Streaming lists are enabled by default since Kubernetes 1.32. */
+  /** Returns true for Kubernetes 1.32 and later, which introduced streaming lists as a default. */
   async supportsStreamingLists(signal: AbortSignal): Promise<boolean> {
     const minor = await this.#cached("version", 0, signal, (closed) => this.#client.minorVersion(closed));
     return minor !== undefined && minor >= 32;

@@ -29,7 +29,7 @@ export function throwAsDatastoreError(error: unknown): never {
   throw toDatastoreError(error);
 }
 
-/** The API server does not serve a resource type at all. */
+/** Returns the error for a resource type that the API server does not serve. */
 export function notServed({ apiVersion, plural }: { apiVersion: string; plural: string }): DatastoreError {
-  return new DatastoreError(`The server has no ${plural} of ${apiVersion}`, { code: "DATASTORE_NOT_FOUND" });
+  return new DatastoreError(`The API server does not serve ${plural} (${apiVersion})`, { code: "DATASTORE_NOT_FOUND" });
 }

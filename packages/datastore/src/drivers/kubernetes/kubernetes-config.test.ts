@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kubernetesConfigFromEnvironment } from "./kubernetes-config.ts";
 
-test("kubernetesConfigFromEnvironment() reads each setting, with its prefix first", () => {
+test("kubernetesConfigFromEnvironment() reads every variable and prefers the CALICO_ prefix", () => {
   assert.deepEqual(
     kubernetesConfigFromEnvironment({
       KUBECONFIG: "/a:/b:",
@@ -48,7 +48,7 @@ for (const [env, message] of [
   [{ K8S_CLIENT_BURST: "many" }, /K8S_CLIENT_BURST is "many"/],
   [{ CALICO_API_GROUP: "v3" }, /CALICO_API_GROUP is "v3"/],
 ] as const) {
-  test(`kubernetesConfigFromEnvironment() refuses ${JSON.stringify(env)}`, () => {
+  test(`kubernetesConfigFromEnvironment() rejects ${JSON.stringify(env)}`, () => {
     assert.throws(() => kubernetesConfigFromEnvironment(env), { code: "DATASTORE_BAD_CONFIG", message });
   });
 }

@@ -1,31 +1,31 @@
 import type { KubeSettings } from "@bulrush/kube";
 import { DatastoreError } from "../../api/errors.ts";
 
-/** The two ways in which Calico's kinds are served as CRDs. */
+/** The API groups in which Calico's CRDs can be served. */
 export type CalicoGroupVersion = "crd.projectcalico.org/v1" | "projectcalico.org/v3";
 
-/** How the API server is reached and read. */
+/** Connection and list/watch settings for the Kubernetes datastore. */
 export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly type: "kubernetes";
-  /** Default: what the server has. */
+  /** The API group of Calico's CRDs. By default, it is detected through API discovery. */
   readonly apiGroup?: CalicoGroupVersion;
-  /** FELIX_INTERFACEPREFIX. Default "cali". */
+  /** The prefix of workload interface names (FELIX_INTERFACEPREFIX). Defaults to "cali". */
   readonly interfacePrefix?: string;
-  /** Tunnel addresses and IPAM blocks come from the pod CIDRs of nodes. Default false. */
+  /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
   /**
-   * How full lists are read. "auto": as streams where the server is known to have them, in pages otherwise and after a
-   * stream failed. Default "auto".
+   * The list strategy. "auto", the default, uses streaming lists if the server supports them and falls back to
+   * pagination. "paged" always paginates.
    */
   readonly listMode?: "auto" | "paged";
-  /** Silence after which a watch counts as dead and is replaced. Default 90,000: bookmarks come every minute. */
+  /** Idle time after which a watch is restarted. Defaults to 90,000 ms, because bookmarks arrive every minute. */
   readonly watchIdleTimeoutMs?: number;
 }
 
 type Env = Readonly<Record<string, string | undefined>>;
 
 /**
- * Reads K8S_* and KUBECONFIG, each also with the prefix `CALICO_`, which wins.
+ * Reads the Kubernetes configuration from K8S_* and KUBECONFIG. A variable with the `CALICO_` prefix takes precedence.
  *
  * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variable.
  */
@@ -36,11 +36,11 @@ export function kubernetesConfigFromEnvironment(env: Env): KubernetesDatastoreCo
     .filter((path) => path !== "");
   const host = env["KUBERNETES_SERVICE_HOST"] || undefined;
   const inCluster = host === undefined ? undefined : { host, port: env["KUBERNETES_SERVICE_PORT"] || "443" };
-  const server = urlOf("K8S_API_ENDPOINT", read("K8S_API_ENDPOINT"));
+  const server = validateUrl("K8S_API_ENDPOINT", read("K8S_API_ENDPOINT"));
   return {
     type: "kubernetes",
     usePodCIDR: isTrue(read("USE_POD_CIDR")),
-    ...defined({
+    ...omitUndefined({
       kubeconfig: kubeconfig !== undefined && kubeconfig.length > 0 ? kubeconfig : undefined,
       home: env["HOME"] || undefined,
       inCluster,
@@ -50,10 +50,10 @@ export function kubernetesConfigFromEnvironment(env: Env): KubernetesDatastoreCo
       caFile: read("K8S_CA_FILE"),
       insecureSkipTlsVerify: isTrue(read("K8S_INSECURE_SKIP_TLS_VERIFY")) || undefined,
       context: read("K8S_CURRENT_CONTEXT"),
-      // 0 means the default, as it always has.
-      qps: numberOf("K8S_CLIENT_QPS", read("K8S_CLIENT_QPS")) || undefined,
-      burst: numberOf("K8S_CLIENT_BURST", read("K8S_CLIENT_BURST")) || undefined,
-      apiGroup: groupOf(env["CALICO_API_GROUP"]),
+      // As in Calico, a QPS or burst of 0 selects the default.
+      qps: parseNumber("K8S_CLIENT_QPS", read("K8S_CLIENT_QPS")) || undefined,
+      burst: parseNumber("K8S_CLIENT_BURST", read("K8S_CLIENT_BURST")) || undefined,
+      apiGroup: parseApiGroup(env["CALICO_API_GROUP"]),
       interfacePrefix: env["FELIX_INTERFACEPREFIX"] || undefined,
     }),
   };
@@ -63,19 +63,19 @@ function badConfig(message: string): DatastoreError {
   return new DatastoreError(message, { code: "DATASTORE_BAD_CONFIG" });
 }
 
-function urlOf(name: string, text: string | undefined): string | undefined {
+function validateUrl(name: string, text: string | undefined): string | undefined {
   if (text === undefined || URL.canParse(text)) return text;
   throw badConfig(`${name} is "${text}", expected a URL`);
 }
 
-function numberOf(name: string, text: string | undefined): number | undefined {
+function parseNumber(name: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const value = Number(text);
   if (Number.isFinite(value) && value >= 0) return value;
-  throw badConfig(`${name} is "${text}", expected a number that is not negative`);
+  throw badConfig(`${name} is "${text}", expected a non-negative number`);
 }
 
-function groupOf(text: string | undefined): CalicoGroupVersion | undefined {
+function parseApiGroup(text: string | undefined): CalicoGroupVersion | undefined {
   switch (text || undefined) {
     case undefined:
       return undefined;
@@ -92,8 +92,8 @@ function isTrue(text: string | undefined): boolean {
   return /^(?:1|true|yes|y|t)$/i.test(text ?? "");
 }
 
-/** The fields that have a value. */
-function defined<T extends object>(fields: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
+/** Returns a copy of the object without its undefined properties. */
+function omitUndefined<T extends object>(fields: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]?: Exclude<T[K], undefined>;
   };

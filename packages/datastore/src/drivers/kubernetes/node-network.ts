@@ -6,13 +6,18 @@ import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
 
 const CONDITION = "NetworkUnavailable";
 const REASON = "BulrushIsUp";
-/** Marks the address annotations as ours. Calico writes the same ones, and cleanup must not remove Calico's. */
+/**
+ * Marks the node's address annotations as written by Bulrush. Calico uses the same keys, and cleanup must not remove
+ * its values.
+ */
 const OWNER_ANNOTATION = "projectcalico.org/BulrushNetworking";
 const TIMEOUT_MS = 15_000;
 
-/** What a node publishes so that other nodes can reach its pods. */
+/** The addresses and network condition that a node publishes so that other nodes can reach its pods. */
 export interface NodeNetwork {
-  /** At most one entry per family. `nodeAddress` includes the subnet's prefix length: "192.0.2.7/24". */
+  /**
+   * The node's addresses, at most one entry per IP family. `nodeAddress` includes the prefix length: "192.0.2.7/24".
+   */
   readonly addresses: readonly { family: 4 | 6; nodeAddress: string; tunnelAddress: string }[];
   /** True sets `NetworkUnavailable=False`. False leaves the condition unchanged. */
   readonly available: boolean;
@@ -22,7 +27,7 @@ interface NodeTarget {
   readonly datastore: KubernetesDatastoreConfig | { readonly type: "file" | "etcdv3" };
   readonly node: string;
   readonly clock: Clock;
-  /** Cancels the requests. */
+  /** Aborts the API requests that read and patch the Node. */
   readonly signal?: AbortSignal;
 }
 
@@ -32,7 +37,7 @@ interface NodeState {
 }
 
 interface NodeChange {
-  /** Null removes an annotation. */
+  /** The annotations to set. A null value removes the annotation. */
   readonly annotations: Readonly<Record<string, string | null>>;
   readonly condition: Readonly<Record<string, string>> | undefined;
 }
@@ -58,7 +63,10 @@ export function publishNodeNetwork(target: NodeTarget, network: NodeNetwork): Pr
   }));
 }
 
-/** Removes what {@link publishNodeNetwork} wrote, with the same result and errors. A deleted Node is not an error. */
+/**
+ * Removes the annotations and condition set by {@link publishNodeNetwork}. Returns whether the Node changed. A deleted
+ * Node is not an error.
+ */
 export async function withdrawNodeNetwork(target: NodeTarget): Promise<boolean> {
   try {
     return await patchNode(target, ({ annotations, condition }) => ({
@@ -87,7 +95,7 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
     throw new DatastoreError(`Pod networking needs the Kubernetes datastore, not ${datastore.type}`, {
       code: "DATASTORE_BAD_CONFIG",
     });
-  // Every agent that provides pod networking runs this, so it avoids the memory cost of client-node.
+  // Use the bare transport, because loading @kubernetes/client-node would cost memory in every agent.
   const transport = await openTransport(datastore, clock).catch(throwAsDatastoreError);
   try {
     const limits = { signal, timeoutMs: TIMEOUT_MS };
@@ -107,7 +115,7 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
       op: `Patch the status of Node ${node}`,
       method: "PATCH",
       path: `${path}/status`,
-      // A strategic merge patch merges conditions by type, which preserves the kubelet's.
+      // A strategic merge patch merges conditions by type, which preserves the kubelet's conditions.
       headers: { "content-type": "application/strategic-merge-patch+json" },
       body: JSON.stringify({
         metadata: { annotations: Object.fromEntries(changed) },

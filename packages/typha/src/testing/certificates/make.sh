@@ -1,13 +1,13 @@
 #!/bin/sh
-# Makes the certificates of the tests and benches anew: valid from 2020 to 2120, whatever the machine's clock says.
-# Keys that are in a repository protect nothing: never use them for anything else.
+# Regenerates the test and benchmark certificates, valid from 2020 to 2120 regardless of the system clock.
+# The keys are committed to the repository. Never use them outside tests.
 set -eu
 cd "$(dirname "$0")"
 rm -f ./*.crt ./*.key
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-sign() { # name, "-selfsign" or "-cert x -keyfile y", extensions, end
+sign() { # Arguments: name, "-selfsign" or "-cert x -keyfile y", extensions, expiry date
   : >"$work/index.txt"
   cat >"$work/ca.cnf" <<CONFIG
 [ca]
@@ -29,7 +29,7 @@ CONFIG
   openssl ca -batch -config "$work/ca.cnf" -notext -startdate 20200101000000Z -enddate "$4" \
     -in "$work/$1.csr" -out "$1.crt" $2
 }
-request() { # name, subject
+request() { # Arguments: name, subject
   openssl ecparam -name prime256v1 -genkey -noout -out "$1.key"
   openssl req -new -key "$1.key" -subj "$2" -out "$work/$1.csr"
 }
@@ -38,7 +38,7 @@ ca() {
   sign "$1" "-selfsign -keyfile $1.key" "basicConstraints=critical,CA:TRUE
 keyUsage=critical,keyCertSign" 21200101000000Z
 }
-leaf() {  # name, ca, subject, subject alternative names, end
+leaf() {  # Arguments: name, CA, subject, subject alternative names, expiry date
   request "$1" "$3"
   sign "$1" "-cert $2.crt -keyfile $2.key" "extendedKeyUsage=serverAuth,clientAuth
 ${4:+subjectAltName=${4:-}}" "${5:-21200101000000Z}"

@@ -5,10 +5,10 @@ import { ARP_TABLE, arpChain, arpOutput } from "../render/arp-chains.ts";
 import type { Manager } from "./manager.ts";
 
 /**
- * The table that keeps the host from answering ARP for a workload's own address. Its hook is taken while there are
- * workloads with IPv4 addresses.
+ * Maintains the ARP table, which stops the host from replying to ARP requests for a workload's own address. The base
+ * chain exists only while some workload has an IPv4 address.
  *
- * Invariant: `#addresses` has, by interface, the addresses whose chain is on offer.
+ * Invariant: `#addresses` maps each interface with a registered chain to the addresses in that chain.
  */
 export class ArpManager implements Manager {
   readonly table: DesiredTable = new DesiredTable("arp", ARP_TABLE);
@@ -27,28 +27,28 @@ export class ArpManager implements Manager {
     for (const name of this.#dirty) {
       const addresses = this.#addressesOf(name);
       const text = addresses.join(" ");
-      const known = this.#addresses.get(name);
-      if (text === (known ?? "")) continue;
+      const previous = this.#addresses.get(name);
+      if (text === (previous ?? "")) continue;
       if (text === "") {
         this.#addresses.delete(name);
-        this.table.withdrawChain(arpChain(name, []).name);
+        this.table.unregisterChain(arpChain(name, []).name);
         isDispatchStale = true;
         continue;
       }
       const chain = arpChain(name, addresses);
-      this.table.offerChain(chain.name, () => chain);
+      this.table.registerChain(chain.name, () => chain);
       this.#addresses.set(name, text);
-      isDispatchStale ||= known === undefined;
+      isDispatchStale ||= previous === undefined;
     }
     this.#dirty.clear();
     if (!isDispatchStale) return;
     const { base, map } = arpOutput([...this.#addresses.keys()].sort(compareStrings));
-    this.table.offerMap(map);
-    if (this.#addresses.size === 0) this.table.withdrawBase(base.name);
-    else if (before === 0) this.table.offerBase(base);
+    this.table.registerMap(map);
+    if (this.#addresses.size === 0) this.table.unregisterBaseChain(base.name);
+    else if (before === 0) this.table.registerBaseChain(base);
   }
 
-  /** Single addresses, sorted. */
+  /** Returns the sorted IPv4 addresses of the workload on the interface. */
   #addressesOf(name: string): string[] {
     const owner = this.#endpoints.managedOwnerOf(name);
     return owner === undefined ? [] : [...new Set(addressesOf(owner.endpoint, 4))].sort();

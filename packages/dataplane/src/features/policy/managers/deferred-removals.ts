@@ -1,56 +1,55 @@
 import type { DesiredSet } from "../../../kernel/nftables/desired-set.ts";
 
 /**
- * Addresses of a hash set whose place a network in the interval set of the same IP set has taken, and networks whose
- * addresses are single ones now. They stay in the kernel until the batch that brings their successor is through, and go
- * with the next one.
+ * Delays the removal of IP set elements by one transaction when an address moves between the hash set and the interval
+ * set of the same IP set.
  *
- * Why: a batch switches rules and hash sets at one stroke, and shows what is new in an interval set a moment later; and
- * a packet on its way through a rule may ask one set before the stroke and the other after it. An address that moved in
- * one batch would be in neither for that packet.
+ * A transaction switches rules and hash sets atomically, but new interval set elements become visible slightly later. A
+ * packet can also be looked up in one set before the commit and in the other set after it. If an address moved within
+ * one transaction, that packet would find it in neither set.
  *
- *     keep() ──> fresh ──turn(): batch with the successor──> ripe ──turn(): to be deleted
+ *     defer() ──> queued ──advance(): replacement is written──> due ──advance(): element is deleted
  *
- * Invariant: no element is in both, and none is wanted.
+ * Invariant: no element is both queued and due, and no deferred element is a current member of its IP set.
  */
-export class Leftovers {
-  #fresh = new Map<DesiredSet, Set<string>>();
-  #ripe = new Map<DesiredSet, Set<string>>();
+export class DeferredRemovals {
+  #queued = new Map<DesiredSet, Set<string>>();
+  #due = new Map<DesiredSet, Set<string>>();
 
-  /** True when something goes with the next turn. */
+  /** Whether any removal is still deferred. */
   get isPending(): boolean {
-    return this.#fresh.size + this.#ripe.size > 0;
+    return this.#queued.size + this.#due.size > 0;
   }
 
-  keep(part: DesiredSet, element: string): void {
-    const elements = this.#fresh.get(part) ?? new Set();
-    this.#fresh.set(part, elements.add(element));
+  defer(kernelSet: DesiredSet, element: string): void {
+    const elements = this.#queued.get(kernelSet) ?? new Set();
+    this.#queued.set(kernelSet, elements.add(element));
   }
 
-  /** The element is wanted in its own right again. */
-  forget(part: DesiredSet, element: string): void {
-    for (const kept of [this.#fresh, this.#ripe]) {
-      const elements = kept.get(part);
-      if (elements?.delete(element) === true && elements.size === 0) kept.delete(part);
+  /** Cancels the deferred removal of an element. */
+  cancel(kernelSet: DesiredSet, element: string): void {
+    for (const stage of [this.#queued, this.#due]) {
+      const elements = stage.get(kernelSet);
+      if (elements?.delete(element) === true && elements.size === 0) stage.delete(kernelSet);
     }
   }
 
-  /** What is kept of a set. */
-  of(part: DesiredSet): string[] {
-    return [...(this.#fresh.get(part) ?? []), ...(this.#ripe.get(part) ?? [])];
+  /** Returns the elements of a kernel set whose removal is deferred. */
+  pendingElements(kernelSet: DesiredSet): string[] {
+    return [...(this.#queued.get(kernelSet) ?? []), ...(this.#due.get(kernelSet) ?? [])];
   }
 
-  /** The set is gone, and all its elements with it. */
-  forgetAll(part: DesiredSet): void {
-    this.#fresh.delete(part);
-    this.#ripe.delete(part);
+  /** Cancels all deferred removals from a kernel set that is being deleted. */
+  cancelAll(kernelSet: DesiredSet): void {
+    this.#queued.delete(kernelSet);
+    this.#due.delete(kernelSet);
   }
 
-  /** To be called once before each batch: gives what may go with it. */
-  turn(): ReadonlyMap<DesiredSet, ReadonlySet<string>> {
-    const due = this.#ripe;
-    this.#ripe = this.#fresh;
-    this.#fresh = new Map();
+  /** Returns the elements that the next transaction may delete. Call it once before each transaction. */
+  advance(): ReadonlyMap<DesiredSet, ReadonlySet<string>> {
+    const due = this.#due;
+    this.#due = this.#queued;
+    this.#queued = new Map();
     return due;
   }
 }

@@ -9,16 +9,19 @@ import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import { withoutOverlaps } from "./without-overlaps.ts";
 
-/** Which DSCP the packets of endpoints get that leave the cluster. An address that several have gets the lowest. */
+/**
+ * Maintains the rules that set a DSCP on endpoint traffic leaving the cluster. If endpoints share an address, the
+ * lowest DSCP wins.
+ */
 export class DscpManager implements Manager {
-  /** Whether any endpoint has one, by family. Told when it changes. */
+  /** Fires when an IP family gains its first endpoint with a DSCP or loses its last. */
   readonly onPresenceChange: Listeners<{ readonly 4: boolean; readonly 6: boolean }> = new Listeners();
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
   readonly #endpoints: WorkloadEndpoints;
   readonly #hosts = new Map<string, DataplaneHostEndpoint>();
   #present = { 4: false, 6: false };
-  #offered = "";
+  #fingerprint = "";
   #stale = true;
 
   constructor(tables: DesiredTables, ipSets: IpSetsManager, endpoints: WorkloadEndpoints) {
@@ -39,28 +42,28 @@ export class DscpManager implements Manager {
   completeDeferredWork(): void {
     if (!this.#stale) return;
     this.#stale = false;
-    const dscpOf = this.#collect();
-    const text = JSON.stringify([...dscpOf].sort(([a], [b]) => compareStrings(a, b)));
-    if (text === this.#offered) return;
-    this.#offered = text;
-    this.#ipSets.replace(DSCP_SET, "NET", withoutOverlaps([...dscpOf.keys()]));
+    const dscpByAddress = this.#collect();
+    const text = JSON.stringify([...dscpByAddress].sort(([a], [b]) => compareStrings(a, b)));
+    if (text === this.#fingerprint) return;
+    this.#fingerprint = text;
+    this.#ipSets.replace(DSCP_SET, "NET", withoutOverlaps([...dscpByAddress.keys()]));
     const present = { 4: false, 6: false };
     for (const [family, table] of this.#tables) {
       const byDscp = new Map<number, string[]>();
-      for (const [address, dscp] of dscpOf)
+      for (const [address, dscp] of dscpByAddress)
         if (address.includes(":") === (family === 6)) byDscp.set(dscp, [...(byDscp.get(dscp) ?? []), address]);
       present[family] = byDscp.size > 0;
       const chain = dscpChain(byDscp, family);
-      table.offerChain(chain.name, () => chain);
+      table.registerChain(chain.name, () => chain);
     }
     if (present[4] === this.#present[4] && present[6] === this.#present[6]) return;
     this.#present = present;
     this.onPresenceChange.notify(present);
   }
 
-  /** DSCP by address. */
+  /** Returns the DSCP of each endpoint address. */
   #collect(): Map<string, number> {
-    const found = new Map<string, number>();
+    const dscpByAddress = new Map<string, number>();
     const add = (nets: readonly string[], policies: readonly { readonly dscp: number }[]): void => {
       const dscp = policies[0]?.dscp;
       if (dscp === undefined) return;
@@ -68,7 +71,7 @@ export class DscpManager implements Manager {
         const cidr = parseCidr(net);
         if (cidr === undefined) continue;
         const address = formatAddress(cidr);
-        found.set(address, Math.min(dscp, found.get(address) ?? dscp));
+        dscpByAddress.set(address, Math.min(dscp, dscpByAddress.get(address) ?? dscp));
       }
     };
     for (const { endpoint } of this.#endpoints.all())
@@ -76,6 +79,6 @@ export class DscpManager implements Manager {
         add(family === 4 ? endpoint.ipv4_nets : endpoint.ipv6_nets, endpoint.qos_policies);
     for (const { expected_ipv4_addrs: v4, expected_ipv6_addrs: v6, qos_policies: policies } of this.#hosts.values())
       add([...v4, ...v6], policies);
-    return found;
+    return dscpByAddress;
   }
 }

@@ -20,7 +20,7 @@ import type { WorkloadChainsManager } from "./workload-chains-manager.ts";
 
 type Pool = IPAMPoolUpdate["pool"];
 
-/** The other managers must complete their deferred work before that of the fixed chains. */
+/** Dependencies of `FixedChainsManager`. These managers must complete their deferred work before it does. */
 export interface FixedChainsInputs {
   readonly config: DataplaneConfig;
   readonly tables: DesiredTables;
@@ -33,7 +33,7 @@ export interface FixedChainsInputs {
   readonly dscp: DscpManager;
 }
 
-/** Sets that the fixed chains look up. */
+/** IDs of the IP sets that the fixed chains reference. */
 const OWN_SETS: ReadonlySet<string> = new Set([
   ...Object.values(POOL_SETS),
   ...Object.values(HOST_SETS),
@@ -44,23 +44,23 @@ const OWN_SETS: ReadonlySet<string> = new Set([
 const LOAD_BALANCER = "LoadBalancer";
 
 /**
- * The chains that all packets pass, and the sets of pool networks that they look up. They change with the first and
- * last host endpoint, with service networks and with pools.
+ * Maintains the top-level chains that all packets traverse, and the IP pool and host sets that they reference. The
+ * chains are rendered again whenever the {@link Topology} changes.
  *
- * Invariant: `#base` names the base chains on offer, by family.
+ * Invariant: `#baseChainNames` lists the registered base chains of each IP family.
  */
 export class FixedChainsManager implements Manager {
   readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
   readonly #pools = new Map<string, Pool>();
-  /** Addresses of the hosts that have a tunnel, by node. */
+  /** Addresses of remote hosts that have a VXLAN tunnel endpoint, by node name. */
   readonly #tunnelHosts = new Map<string, readonly string[]>();
   /** Addresses of all hosts, by node. */
   readonly #hosts = new Map<string, readonly string[]>();
-  /** This host's networks in the tunnel of IPIP. */
+  /** This host's IPIP tunnel addresses, as CIDRs. */
   readonly #ipipAddresses = new Set<string>();
-  readonly #base = new Map<Family, ReadonlySet<string>>();
+  readonly #baseChainNames = new Map<Family, ReadonlySet<string>>();
   #topology: Topology = EMPTY_TOPOLOGY;
   #stale = true;
   #poolsStale = true;
@@ -113,13 +113,13 @@ export class FixedChainsManager implements Manager {
         this.#hostsStale = true;
         return;
       case "RouteUpdate":
-        this.#noteIpipAddress(message.dst, isOwnIpipAddress(message));
+        this.#trackIpipAddress(message.dst, isOwnIpipAddress(message));
         return;
       case "RouteRemove":
-        this.#noteIpipAddress(message.dst, false);
+        this.#trackIpipAddress(message.dst, false);
         return;
       case "HostMetadataUpdate":
-        this.#hosts.set(message.hostname, [message.ipv4_addr, message.ipv6_addr].map(withoutLength));
+        this.#hosts.set(message.hostname, [message.ipv4_addr, message.ipv6_addr].map(stripPrefixLength));
         this.#hostsStale = true;
         return;
       case "HostMetadataRemove":
@@ -147,16 +147,16 @@ export class FixedChainsManager implements Manager {
     this.#stale = false;
     for (const [family, table] of this.#tables) {
       const { base, others } = fixedChains(this.#config, this.#topology, family, this.#ipSets.lookup(family));
-      for (const chain of base) table.offerBase(chain);
-      for (const chain of others) table.offerChain(chain.name, () => chain);
+      for (const chain of base) table.registerBaseChain(chain);
+      for (const chain of others) table.registerChain(chain.name, () => chain);
       const names = new Set(base.map(({ name }) => name));
-      for (const name of this.#base.get(family) ?? []) if (!names.has(name)) table.withdrawBase(name);
-      this.#base.set(family, names);
+      for (const name of this.#baseChainNames.get(family) ?? []) if (!names.has(name)) table.unregisterBaseChain(name);
+      this.#baseChainNames.set(family, names);
     }
   }
 
-  /** Routes are many: those that change nothing cost a look at the set. */
-  #noteIpipAddress(network: string, isOwn: boolean): void {
+  /** Tracks this host's IPIP tunnel addresses. Runs for every route update, so the no-op case is one set lookup. */
+  #trackIpipAddress(network: string, isOwn: boolean): void {
     if (isOwn === this.#ipipAddresses.has(network)) return;
     if (isOwn) this.#ipipAddresses.add(network);
     else this.#ipipAddresses.delete(network);
@@ -165,15 +165,15 @@ export class FixedChainsManager implements Manager {
 
   #updatePools(): void {
     this.#poolsStale = false;
-    // A pool for load balancers alone holds no workloads.
+    // An IP pool that is used only for load balancers contains no workloads.
     const pools = [...this.#pools.values()].filter(
       ({ allowed_uses: uses }) => uses.length === 0 || uses.some((use) => use !== LOAD_BALANCER),
     );
     const masqueraded = pools.filter(({ masquerade }) => masquerade).map(({ cidr }) => cidr);
     this.#ipSets.replace(POOL_SETS.all, "NET", withoutOverlaps(pools.map(({ cidr }) => cidr)));
     this.#ipSets.replace(POOL_SETS.masquerade, "NET", withoutOverlaps(masqueraded));
-    const has = (family: Family): boolean => masqueraded.some((cidr) => parseCidr(cidr)?.family === family);
-    this.#setTopology({ masquerade: { 4: has(4), 6: has(6) } });
+    const hasMasquerade = (family: Family): boolean => masqueraded.some((cidr) => parseCidr(cidr)?.family === family);
+    this.#setTopology({ masquerade: { 4: hasMasquerade(4), 6: hasMasquerade(6) } });
   }
 
   #updateHosts(): void {
@@ -194,7 +194,7 @@ export class FixedChainsManager implements Manager {
   }
 }
 
-function withoutLength(cidr: string): string {
+function stripPrefixLength(cidr: string): string {
   const slash = cidr.indexOf("/");
   return slash < 0 ? cidr : cidr.slice(0, slash);
 }

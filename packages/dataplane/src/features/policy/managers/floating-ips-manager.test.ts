@@ -13,33 +13,33 @@ const pod = (name: string, orchestrator: string, external: string, internal: str
   return { ...update, id: { ...update.id, orchestrator } };
 };
 
-/** "external > internal" of each rule of the chain that translates destinations. */
+/** Returns "external > internal" for each rule of the floating IP DNAT chain. */
 function translations(setting: string, ...messages: readonly ToDataplane[]): string[] {
   const [table] = renderRuleset(messages, testConfig({ FloatingIPs: setting }));
   return (table?.chains.get("nat-cali-fip-dnat")?.rules ?? []).map(({ statements }) => {
     let [external, internal] = ["", ""];
-    for (const one of statements)
-      if (one.kind === "match" && one.right.kind === "value") external = String(one.right.value);
-      else if (one.kind === "nat") internal = one.address;
+    for (const statement of statements)
+      if (statement.kind === "match" && statement.right.kind === "value") external = String(statement.right.value);
+      else if (statement.kind === "nat") internal = statement.address;
     return `${external} > ${internal}`;
   });
 }
 
-describe("floating addresses", () => {
+describe("floating IPs", () => {
   const k8s = pod("a", "k8s", "198.51.100.1", "10.65.0.1");
   const openstack = pod("b", "openstack", "198.51.100.2", "10.65.0.2");
-  const clash = pod("c", "openstack", "198.51.100.1", "10.65.0.3");
-  const rows = [
-    ["of all workloads count where they are switched on", "Enabled", [k8s, openstack], ["1 > 1", "2 > 2"]],
-    ["of OpenStack count where they are switched off too", "Disabled", [k8s, openstack], ["2 > 2"]],
-    ["that two claim are those of the lowest id", "Enabled", [clash, openstack, k8s], ["1 > 1", "2 > 2"]],
-    ["that do not count take none from those that do", "Disabled", [k8s, clash], ["1 > 3"]],
+  const conflicting = pod("c", "openstack", "198.51.100.1", "10.65.0.3");
+  const cases = [
+    ["apply to all workloads when enabled", "Enabled", [k8s, openstack], ["1 > 1", "2 > 2"]],
+    ["apply to OpenStack workloads even when disabled", "Disabled", [k8s, openstack], ["2 > 2"]],
+    ["go to the lowest workload ID on a conflict", "Enabled", [conflicting, openstack, k8s], ["1 > 1", "2 > 2"]],
+    ["are not taken from an OpenStack workload by a disabled claim", "Disabled", [k8s, conflicting], ["1 > 3"]],
   ] as const;
-  for (const [what, setting, messages, wanted] of rows)
-    it(what, () => {
+  for (const [title, setting, messages, expected] of cases)
+    it(title, () => {
       const short = translations(setting, ...messages).map((text) =>
         text.replaceAll(/198\.51\.100\.|10\.65\.0\./g, ""),
       );
-      assert.deepEqual(short, wanted);
+      assert.deepEqual(short, expected);
     });
 });

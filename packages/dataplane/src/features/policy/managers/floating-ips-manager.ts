@@ -8,24 +8,24 @@ import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { type FloatingIp, floatingIpChains } from "../render/floating-ips.ts";
 import type { Manager } from "./manager.ts";
 
-/** Its endpoints have floating addresses whether the setting says so or not. */
+/** OpenStack endpoints get their floating IPs regardless of the `FloatingIPs` setting. */
 const OPENSTACK = "openstack";
 
-/** The floating addresses of one workload that count, in one family. */
+/** Returns a workload's floating IPs of one IP family, or an empty list if the feature is disabled for it. */
 export function floatingIpsOf(workload: LocalWorkload, family: Family, config: DataplaneConfig): readonly NatInfo[] {
   if (!config.floatingIps && workload.id.orchestrator !== OPENSTACK) return [];
   return family === 4 ? workload.endpoint.ipv4_nat : workload.endpoint.ipv6_nat;
 }
 
-/** The chains of floating addresses. One that two workloads claim is that of the lowest id. */
+/** Maintains the floating IP NAT chains. If two workloads claim the same floating IP, the lowest workload ID wins. */
 export class FloatingIpsManager implements Manager {
-  /** Whether there are any, by family. Told when it changes. */
+  /** Fires when an IP family gains its first floating IP or loses its last. */
   readonly onPresenceChange: Listeners<{ readonly 4: boolean; readonly 6: boolean }> = new Listeners();
   readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   #present = { 4: false, 6: false };
-  #offered = "";
+  #fingerprint = "";
   #stale = false;
 
   constructor(config: DataplaneConfig, tables: DesiredTables, endpoints: WorkloadEndpoints) {
@@ -42,10 +42,10 @@ export class FloatingIpsManager implements Manager {
     this.#stale = false;
     const floating = { 4: this.#collect(4), 6: this.#collect(6) };
     const text = JSON.stringify(floating);
-    if (text === this.#offered) return;
-    this.#offered = text;
+    if (text === this.#fingerprint) return;
+    this.#fingerprint = text;
     for (const [family, table] of this.#tables)
-      for (const chain of floatingIpChains(floating[family], family)) table.offerChain(chain.name, () => chain);
+      for (const chain of floatingIpChains(floating[family], family)) table.registerChain(chain.name, () => chain);
     const present = { 4: floating[4].length > 0, 6: floating[6].length > 0 };
     if (present[4] === this.#present[4] && present[6] === this.#present[6]) return;
     this.#present = present;

@@ -1,34 +1,35 @@
 import { compareStrings } from "@bulrush/base";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
-import { canBeInterface } from "../../../kernel/interface-names.ts";
+import { isValidInterfaceName } from "../../../kernel/interface-names.ts";
 import type { Interface } from "../../../kernel/interfaces.ts";
 
-/** Which host endpoint rules which interface. */
+/** The assignment of host endpoints to interfaces. */
 export interface HostEndpointMatch {
-  /** Interface name to endpoint id. */
+  /** Host endpoint IDs by interface name. */
   readonly byInterface: ReadonlyMap<string, string>;
-  /** The endpoint named `*`: for every interface without one of its own. */
+  /** ID of the wildcard (`*`) host endpoint, which covers every interface that has no endpoint of its own. */
   readonly wildcard: string | undefined;
 }
 
 /**
- * Matches host endpoints to interfaces. One that names its interface gets it, whether it exists yet or not, so that
- * the interface is never unguarded; its addresses are not looked at. One without a name gets each interface that has
- * any of its expected addresses. A name that no interface can have guards nothing. Where several match an interface, the lowest id wins.
+ * Matches host endpoints to interfaces. An endpoint with an interface name matches by name only, even before the
+ * interface exists, so the interface is never unprotected. An endpoint without a name matches every interface that has
+ * one of its expected addresses. Invalid names are ignored. If several endpoints match an interface, the lowest ID
+ * wins.
  */
 export function matchHostEndpoints(
   endpoints: ReadonlyMap<string, DataplaneHostEndpoint>,
   interfaces: Iterable<Interface>,
 ): HostEndpointMatch {
-  const known = [...interfaces].sort((a, b) => compareStrings(a.name, b.name));
+  const sortedInterfaces = [...interfaces].sort((a, b) => compareStrings(a.name, b.name));
   const byInterface = new Map<string, string>();
   let wildcard: string | undefined;
   for (const [id, endpoint] of [...endpoints].sort(([a], [b]) => compareStrings(a, b))) {
     if (endpoint.name === "*") wildcard ??= id;
     else {
-      const names = endpoint.name === "" ? interfacesOfAddresses(endpoint, known) : [endpoint.name];
-      for (const name of names) if (canBeInterface(name) && !byInterface.has(name)) byInterface.set(name, id);
+      const names = endpoint.name === "" ? interfacesOfAddresses(endpoint, sortedInterfaces) : [endpoint.name];
+      for (const name of names) if (isValidInterfaceName(name) && !byInterface.has(name)) byInterface.set(name, id);
     }
   }
   return { byInterface, wildcard };
@@ -36,7 +37,9 @@ export function matchHostEndpoints(
 
 function interfacesOfAddresses(endpoint: DataplaneHostEndpoint, interfaces: readonly Interface[]): string[] {
   const expected = [...endpoint.expected_ipv4_addrs, ...endpoint.expected_ipv6_addrs].map(canonicalAddress);
-  return interfaces.filter(({ addresses }) => expected.some((one) => addresses.has(one))).map(({ name }) => name);
+  return interfaces
+    .filter(({ addresses }) => expected.some((address) => addresses.has(address)))
+    .map(({ name }) => name);
 }
 
 function canonicalAddress(text: string): string {

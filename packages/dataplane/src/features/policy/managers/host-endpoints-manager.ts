@@ -15,18 +15,19 @@ import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
 import type { RenderGuard } from "./render-guard.ts";
 
-/** One dispatch chain of host endpoints and what the chains behind it are made of. */
+/** Describes one host endpoint dispatch chain and the endpoint chains that it leads to. */
 interface Variant {
   readonly layer: Layer;
   readonly dispatch: string;
   readonly side: PacketSide;
   readonly direction: Direction;
   readonly kind: EndpointChainInput["kind"];
-  readonly names: "host" | "forward";
+  readonly nameKind: "host" | "forward";
   /**
-   * What the wildcard endpoint stands for: `nothing` (do-not-track policy: it would judge packets of workloads),
-   * interfaces of the `host`, or `all`, those of workloads too. Policy of the host's own packets is not for what goes to
-   * its workloads; what is judged ahead of DNAT or as forwarded traffic is so wherever it comes from and goes to.
+   * The interfaces that the wildcard host endpoint covers:
+   * - `nothing`: for untracked policy, which would otherwise apply to workload traffic.
+   * - `host`: non-workload interfaces. Normal host policy does not apply to traffic to local workloads.
+   * - `all`: workload interfaces too. Pre-DNAT and apply-on-forward policy apply on every interface.
    */
   readonly wildcard: "nothing" | "host" | "all";
   readonly tiers: (endpoint: DataplaneHostEndpoint) => readonly TierInfo[];
@@ -39,15 +40,15 @@ const VARIANTS: readonly Variant[] = [
       ["filter", "host", "host", (e) => e.tiers],
     ] as const satisfies readonly (readonly [Layer, string, Variant["wildcard"], Variant["tiers"]])[]
   ).flatMap(([layer, kind, wildcard, tiers]): Variant[] => [
-    { layer, kind, wildcard, tiers, names: "host", dispatch: CHAIN.fromHost, side: "in", direction: "ingress" },
-    { layer, kind, wildcard, tiers, names: "host", dispatch: CHAIN.toHost, side: "out", direction: "egress" },
+    { layer, kind, wildcard, tiers, nameKind: "host", dispatch: CHAIN.fromHost, side: "in", direction: "ingress" },
+    { layer, kind, wildcard, tiers, nameKind: "host", dispatch: CHAIN.toHost, side: "out", direction: "egress" },
   ]),
   {
     layer: "mangle",
     kind: "pre-dnat",
     wildcard: "all",
     tiers: (e) => e.pre_dnat_tiers,
-    names: "host",
+    nameKind: "host",
     dispatch: CHAIN.fromHost,
     side: "in",
     direction: "ingress",
@@ -57,7 +58,7 @@ const VARIANTS: readonly Variant[] = [
     kind: "host",
     wildcard: "host",
     tiers: (e) => e.tiers,
-    names: "host",
+    nameKind: "host",
     dispatch: CHAIN.toHost,
     side: "out",
     direction: "egress",
@@ -67,7 +68,7 @@ const VARIANTS: readonly Variant[] = [
     kind: "forward",
     wildcard: "all",
     tiers: (e) => e.forward_tiers,
-    names: "forward",
+    nameKind: "forward",
     dispatch: CHAIN.fromHostForward,
     side: "in",
     direction: "ingress",
@@ -77,23 +78,23 @@ const VARIANTS: readonly Variant[] = [
     kind: "forward",
     wildcard: "all",
     tiers: (e) => e.forward_tiers,
-    names: "forward",
+    nameKind: "forward",
     dispatch: CHAIN.toHostForward,
     side: "out",
     direction: "egress",
   },
 ];
 
-/** Stands for the interface name in the chains of the wildcard endpoint. */
+/** Placeholder for the interface name in the chain names of the wildcard host endpoint. */
 const ANY_INTERFACE = "any-interface-at-all";
 
 /**
- * Host endpoints: matches them to interfaces and offers their chains and dispatch in raw, mangle and filter.
+ * Matches host endpoints to interfaces and maintains their endpoint and dispatch chains in raw, mangle and filter.
  *
- * Invariant: `#offered` holds the kernel names of exactly the endpoint chains on offer.
+ * Invariant: `#registered` contains exactly the full names of the registered endpoint chains.
  */
 export class HostEndpointsManager implements Manager {
-  /** Called when the match changed: see {@link match}. */
+  /** Fires each time host endpoints are matched to interfaces again. */
   readonly onMatchChange: Listeners<HostEndpointMatch> = new Listeners();
   readonly #config: DataplaneConfig;
   readonly #guard: RenderGuard;
@@ -102,7 +103,7 @@ export class HostEndpointsManager implements Manager {
   readonly #pods: PodNetworkManager;
   readonly #groups: PolicyGroups;
   readonly #endpoints = new Map<string, DataplaneHostEndpoint>();
-  #offered = new Set<string>();
+  #registered = new Set<string>();
   #match: HostEndpointMatch = { byInterface: new Map(), wildcard: undefined };
   #dirty = true;
 
@@ -131,12 +132,12 @@ export class HostEndpointsManager implements Manager {
     });
   }
 
-  /** Which endpoint rules which interface, since the last `completeDeferredWork`. */
+  /** The assignment of host endpoints to interfaces, as of the last `completeDeferredWork()`. */
   get match(): HostEndpointMatch {
     return this.#match;
   }
 
-  /** True when packets that come in by the interface are judged one by one, whatever flow they belong to. */
+  /** Returns true if the interface's host endpoint has untracked policy, which evaluates every packet of a flow. */
   hasUntrackedPolicy(interfaceName: string): boolean {
     const endpoint = this.#endpoints.get(this.#match.byInterface.get(interfaceName) ?? "");
     return endpoint !== undefined && endpoint.untracked_tiers.length > 0;
@@ -157,51 +158,51 @@ export class HostEndpointsManager implements Manager {
     if (!this.#dirty) return;
     this.#dirty = false;
     this.#match = matchHostEndpoints(this.#endpoints, this.#interfaces.all());
-    const before = this.#offered;
-    this.#offered = new Set();
-    for (const variant of VARIANTS) this.#offerVariant(variant);
+    const before = this.#registered;
+    this.#registered = new Set();
+    for (const variant of VARIANTS) this.#registerVariant(variant);
     for (const name of before)
-      if (!this.#offered.has(name)) {
-        this.#groups.use(name, "filter", "ingress", []);
-        for (const table of this.#tables.values()) table.withdrawChain(name);
+      if (!this.#registered.has(name)) {
+        this.#groups.setReferences(name, "filter", "ingress", []);
+        for (const table of this.#tables.values()) table.unregisterChain(name);
       }
     this.onMatchChange.notify(this.#match);
   }
 
-  #offerVariant(variant: Variant): void {
+  #registerVariant(variant: Variant): void {
     const chains = new Map<string, string>();
-    for (const [name, id] of this.#match.byInterface) chains.set(name, this.#offerEndpoint(variant, name, id));
+    for (const [name, id] of this.#match.byInterface) chains.set(name, this.#registerEndpoint(variant, name, id));
     const { wildcard } = this.#match;
     const { layer, dispatch: name, side } = variant;
     const target =
       variant.wildcard === "nothing" || wildcard === undefined
         ? undefined
-        : this.#offerEndpoint(variant, ANY_INTERFACE, wildcard);
+        : this.#registerEndpoint(variant, ANY_INTERFACE, wildcard);
     for (const [family, table] of this.#tables) {
       const except = variant.wildcard === "all" ? [] : workloadMatches(side, this.#config, this.#pods.topology, family);
-      const others = target === undefined ? undefined : { chain: target, except };
-      const { chain, map } = hostDispatch(layer, name, side, chains, others);
-      table.offerChain(chain.name, () => chain);
-      table.offerMap(map);
+      const fallback = target === undefined ? undefined : { chain: target, except };
+      const { chain, map } = hostDispatch(layer, name, side, chains, fallback);
+      table.registerChain(chain.name, () => chain);
+      table.registerMap(map);
     }
   }
 
-  /** The name, without the layer, of the endpoint's chain. */
-  #offerEndpoint(variant: Variant, interfaceName: string, id: string): string {
-    const { direction, kind, layer, names } = variant;
-    const name = endpointChain(names, direction, interfaceName);
+  /** Registers a host endpoint's chain and returns the chain name without the layer prefix. */
+  #registerEndpoint(variant: Variant, interfaceName: string, id: string): string {
+    const { direction, kind, layer, nameKind } = variant;
+    const name = endpointChain(nameKind, direction, interfaceName);
     const endpoint = this.#endpoints.get(id);
     if (endpoint === undefined) return name;
     const tiers = this.#groups.group(variant.tiers(endpoint), direction);
-    this.#groups.use(layered(layer, name), layer, direction, tiers);
+    this.#groups.setReferences(layered(layer, name), layer, direction, tiers);
     const failsafe = direction === "ingress" ? CHAIN.failsafeIn : CHAIN.failsafeOut;
     const target = { name, layer, ...(kind === "forward" ? {} : { failsafeChain: failsafe }) };
     const input = { ...target, direction, kind, adminUp: true, tiers, profiles: endpoint.profile_ids };
     const chain = this.#guard.render({ ...target, object: `host endpoint ${id}` }, () =>
       renderEndpointChain(input, this.#config),
     );
-    this.#offered.add(chain.name);
-    for (const table of this.#tables.values()) table.offerChain(chain.name, () => chain);
+    this.#registered.add(chain.name);
+    for (const table of this.#tables.values()) table.registerChain(chain.name, () => chain);
     return name;
   }
 }

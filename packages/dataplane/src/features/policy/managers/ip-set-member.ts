@@ -2,19 +2,22 @@ import { canonicalCidr, type Family, parseIPv4 } from "@bulrush/ip";
 import { protocolNumber } from "@bulrush/nftables";
 import type { IPSetType } from "@bulrush/proto";
 
-/** Where one member of an IP set goes. */
-export interface PlacedMember {
+/** An IP set member, converted to an nftables set element. */
+export interface ParsedMember {
   readonly family: Family;
-  /** `net`: a network of more than one address. */
+  /** The kernel set for the member: `main` (hash set) for a single address, `net` (interval set) for a wider CIDR. */
   readonly part: "main" | "net";
-  /** As the kernel's set holds it. */
+  /** The member in nftables element syntax. */
   readonly element: string;
 }
 
-/** Reads "10.0.0.1", "10.0.0.1/32", "10.0.0.0/8" or (for IP_AND_PORT) "10.0.0.1,tcp:8080". `undefined`: none of these. */
-export function placeMember(type: IPSetType, member: string): PlacedMember | undefined {
+/**
+ * Parses an IP set member: "10.0.0.1", "10.0.0.1/32", "10.0.0.0/8" or, for IP_AND_PORT, "10.0.0.1,tcp:8080". Returns
+ * `undefined` if the member is invalid for the set type.
+ */
+export function parseMember(type: IPSetType, member: string): ParsedMember | undefined {
   const comma = type === "IP_AND_PORT" ? member.indexOf(",") : member.length;
-  const address = placeAddress(member.slice(0, comma));
+  const address = parseAddressMember(member.slice(0, comma));
   if (type !== "IP_AND_PORT") return type === "IP" && address?.part === "net" ? undefined : address;
   const port = /^,([a-z0-9]+):([0-9]{1,5})$/.exec(member.slice(comma));
   if (comma < 0 || port === null || address === undefined || address.part === "net") return undefined;
@@ -23,14 +26,14 @@ export function placeMember(type: IPSetType, member: string): PlacedMember | und
   return { ...address, element: `${address.element} . ${protocol} . ${number}` };
 }
 
-/** The element for a member that is a single IPv4 address, as most are by far: no more than a look at each character. */
-export function ipv4Host(text: string): string | undefined {
+/** Returns the set element if the member is a single IPv4 address. This is the fast path for the most common case. */
+export function parseIpv4Host(text: string): string | undefined {
   const host = text.endsWith("/32") ? text.slice(0, -3) : text;
   return parseIPv4(host) === undefined ? undefined : host;
 }
 
-function placeAddress(text: string): PlacedMember | undefined {
-  const host = ipv4Host(text);
+function parseAddressMember(text: string): ParsedMember | undefined {
+  const host = parseIpv4Host(text);
   if (host !== undefined) return { family: 4, part: "main", element: host };
   const cidr = canonicalCidr(text);
   if (cidr === undefined) return undefined;

@@ -9,60 +9,60 @@ import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { netSetName, setName } from "../render/names.ts";
 import type { SetLookup } from "../render/set-shape.ts";
 import { addressKey } from "../render/statements.ts";
-import { Leftovers } from "./deferred-removals.ts";
-import { ipv4Host, placeMember } from "./ip-set-member.ts";
+import { DeferredRemovals } from "./deferred-removals.ts";
+import { parseIpv4Host, parseMember } from "./ip-set-member.ts";
 import type { Manager } from "./manager.ts";
 
-/** The kernel sets of one id in one family. */
-interface Parts {
+/** The kernel sets that store one IP set in one IP family. */
+interface KernelSets {
   readonly main: DesiredSet;
-  /** Only sets of networks have it. */
+  /** The interval set for CIDRs. Only IP sets of type NET have it. */
   readonly net: DesiredSet | undefined;
 }
 
 /** An element and the kernel set that it belongs in. */
-interface Placed {
+interface SetEntry {
   readonly element: string;
   readonly set: DesiredSet;
 }
 
-/** Elements that must not leave their part yet, since others that come into the other part take their place. */
-type Staying = ReadonlyMap<DesiredSet, ReadonlySet<string>>;
+/** Elements, by kernel set, that must remain until their replacements in the sibling kernel set are written. */
+type RetainedElements = ReadonlyMap<DesiredSet, ReadonlySet<string>>;
 
-/** An element that leaves its part. */
-interface Going {
+/** An element to remove from a kernel set. */
+interface Removal {
   readonly set: DesiredSet;
   readonly element: string;
 }
 
 interface IpSet {
   readonly type: IPSetType;
-  readonly parts: ReadonlyMap<Family, Parts>;
+  readonly kernelSets: ReadonlyMap<Family, KernelSets>;
 }
 
 /**
- * IP sets by id: members of the messages in, kernel sets out. Which sets are programmed is decided by the rules that
- * look them up; this manager keeps the members of all.
+ * Converts IP set messages to nftables sets. It stores the members of every IP set, but a set is programmed only while
+ * a rule references it.
  *
- * Invariant: the parts of a set hold its members, and besides them only {@link Leftovers}: addresses that a network
- * among the members covers, and networks that cover an address among them. No two networks of a part overlap.
+ * Invariant: the kernel sets of an IP set contain exactly its members plus {@link DeferredRemovals}. The CIDRs in an
+ * interval set never overlap.
  */
 export class IpSetsManager implements Manager {
-  /** An id whose {@link SetLookup} answer is another now. Rules that use it must be rendered again. */
+  /** Fires with an IP set's ID when its list of kernel sets changes. Rules that use the set must be rendered again. */
   readonly onShapeChange: Listeners<string> = new Listeners();
   readonly #tables: DesiredTables;
   readonly #sets = new Map<string, IpSet>();
-  readonly #setOfPart = new Map<DesiredSet, string>();
-  readonly #leftovers = new Leftovers();
-  readonly #onBadMember: (id: string, member: string) => void;
+  readonly #idByKernelSet = new Map<DesiredSet, string>();
+  readonly #deferredRemovals = new DeferredRemovals();
+  readonly #onInvalidMember: (id: string, member: string) => void;
 
-  /** `onBadMember` hears of members that are none: the sender does not make such, and they are left out. */
-  constructor(tables: DesiredTables, onBadMember: (id: string, member: string) => void) {
+  /** `onInvalidMember` is called for each malformed IP set member. Such a member is a sender bug and is skipped. */
+  constructor(tables: DesiredTables, onInvalidMember: (id: string, member: string) => void) {
     this.#tables = tables;
-    this.#onBadMember = onBadMember;
+    this.#onInvalidMember = onInvalidMember;
   }
 
-  /** The number of sets, whether programmed or not. */
+  /** The number of IP sets, including sets that are not programmed. */
   get size(): number {
     return this.#sets.size;
   }
@@ -73,7 +73,7 @@ export class IpSetsManager implements Manager {
         this.replace(message.id, message.type, message.members);
         return;
       case "IPSetDeltaUpdate":
-        this.#change(message.id, message.added_members, message.removed_members);
+        this.#applyDelta(message.id, message.added_members, message.removed_members);
         return;
       case "IPSetRemove":
         this.remove(message.id);
@@ -82,157 +82,157 @@ export class IpSetsManager implements Manager {
     }
   }
 
-  /** True when another round of deferred work, after the batch of this one, has something to take out. */
-  get hasLeftovers(): boolean {
-    return this.#leftovers.isPending;
+  /** Whether another transaction is needed to delete set elements whose removal was deferred. */
+  get hasDeferredRemovals(): boolean {
+    return this.#deferredRemovals.isPending;
   }
 
   completeDeferredWork(): void {
-    // All other changes of members went straight into the desired sets.
-    for (const [part, elements] of this.#leftovers.turn()) {
-      const id = must(this.#setOfPart.get(part), "the IP set of a part");
-      this.#noticing(id, must(this.#sets.get(id), id), () => {
-        for (const element of elements) part.delete(element);
+    // Only deferred removals are left to do: other member changes update the desired sets immediately.
+    for (const [kernelSet, elements] of this.#deferredRemovals.advance()) {
+      const id = must(this.#idByKernelSet.get(kernelSet), "the IP set that owns a kernel set");
+      this.#mutate(id, must(this.#sets.get(id), id), () => {
+        for (const element of elements) kernelSet.delete(element);
       });
     }
   }
 
-  /** Makes the set hold exactly these members. */
+  /** Replaces all members of an IP set, creating the set if necessary. */
   replace(id: string, type: IPSetType, members: readonly string[]): void {
-    const known = this.#sets.get(id);
-    if (known !== undefined && known.type !== type) this.remove(id);
-    const set = this.#sets.get(id) ?? this.#make(id, type);
+    const existing = this.#sets.get(id);
+    if (existing !== undefined && existing.type !== type) this.remove(id);
+    const set = this.#sets.get(id) ?? this.#create(id, type);
     this.#sets.set(id, set);
     if (isEmpty(set)) {
-      this.#noticing(id, set, () => this.#fill(id, set, members));
+      this.#mutate(id, set, () => this.#fill(id, set, members));
       return;
     }
-    const placed = this.#place(id, set, members);
-    const going: Going[] = [];
-    for (const parts of set.parts.values())
-      for (const part of partsOf(parts)) {
-        if (part.size === 0) continue;
-        const wanted = new Set<string>();
-        for (const one of placed) if (one.set === part) wanted.add(one.element);
-        for (const element of part.elements) if (!wanted.has(element)) going.push({ set: part, element });
+    const entries = this.#resolve(id, set, members);
+    const removals: Removal[] = [];
+    for (const kernelSets of set.kernelSets.values())
+      for (const kernelSet of listKernelSets(kernelSets)) {
+        if (kernelSet.size === 0) continue;
+        const desired = new Set<string>();
+        for (const entry of entries) if (entry.set === kernelSet) desired.add(entry.element);
+        for (const element of kernelSet.elements) if (!desired.has(element)) removals.push({ set: kernelSet, element });
       }
-    this.#exchange(id, set, going, placed);
+    this.#updateElements(id, set, removals, entries);
   }
 
-  /** Forgets the set. Unknown ids are left alone. */
+  /** Removes an IP set. Unknown IDs are ignored. */
   remove(id: string): void {
     const set = this.#sets.get(id);
     if (set === undefined) return;
     this.#sets.delete(id);
-    for (const [family, parts] of set.parts)
-      for (const part of partsOf(parts)) {
-        this.#tables.get(family)?.removeSet(part.name);
-        this.#leftovers.forgetAll(part);
-        this.#setOfPart.delete(part);
+    for (const [family, kernelSets] of set.kernelSets)
+      for (const kernelSet of listKernelSets(kernelSets)) {
+        this.#tables.get(family)?.removeSet(kernelSet.name);
+        this.#deferredRemovals.cancelAll(kernelSet);
+        this.#idByKernelSet.delete(kernelSet);
       }
   }
 
-  /** The kernel sets of an id in a family. Asking for a set that was never sent is a bug of the sender. */
+  /** Returns a function that resolves an IP set ID to its kernel sets in the family, and throws for an unknown ID. */
   lookup(family: Family): SetLookup {
     return (id) => {
-      const { main, net } = must(this.#sets.get(id)?.parts.get(family), `IP set ${id} (IPv${family})`);
+      const { main, net } = must(this.#sets.get(id)?.kernelSets.get(family), `IP set ${id} (IPv${family})`);
       if (net === undefined || net.size === 0) return { names: [main.name] };
       return { names: main.size === 0 ? [net.name] : [main.name, net.name] };
     };
   }
 
-  #make(id: string, type: IPSetType): IpSet {
-    const parts = new Map<Family, Parts>();
+  #create(id: string, type: IPSetType): IpSet {
+    const kernelSets = new Map<Family, KernelSets>();
     for (const [family, table] of this.#tables) {
-      const made = makeParts(table, family, id, type);
-      parts.set(family, made);
-      for (const part of partsOf(made)) this.#setOfPart.set(part, id);
+      const created = createKernelSets(table, family, id, type);
+      kernelSets.set(family, created);
+      for (const kernelSet of listKernelSets(created)) this.#idByKernelSet.set(kernelSet, id);
     }
-    return { type, parts };
+    return { type, kernelSets };
   }
 
-  /** Puts members into a set that has none: nothing of it is left over either. */
+  /** Adds members to an empty IP set. This fast path needs no diff and has no deferred removals to consider. */
   #fill(id: string, set: IpSet, members: readonly string[]): void {
-    const hosts = set.type === "IP_AND_PORT" ? undefined : set.parts.get(4)?.main;
+    const hosts = set.type === "IP_AND_PORT" ? undefined : set.kernelSets.get(4)?.main;
     for (const member of members) {
-      const host = hosts === undefined ? undefined : ipv4Host(member);
+      const host = hosts === undefined ? undefined : parseIpv4Host(member);
       if (host !== undefined) hosts?.add(host);
-      else for (const { element, set: part } of this.#place(id, set, [member])) part.add(element);
+      else for (const { element, set: kernelSet } of this.#resolve(id, set, [member])) kernelSet.add(element);
     }
   }
 
-  /** Where members go; those of a family that is switched off go nowhere. */
-  #place(id: string, { parts, type }: IpSet, members: readonly string[]): Placed[] {
-    const out: Placed[] = [];
+  /** Resolves members to their kernel sets. Skips invalid members and members of a disabled IP family. */
+  #resolve(id: string, { kernelSets, type }: IpSet, members: readonly string[]): SetEntry[] {
+    const out: SetEntry[] = [];
     for (const member of members) {
-      const placed = placeMember(type, member);
-      if (placed === undefined) {
-        this.#onBadMember(id, member);
+      const parsed = parseMember(type, member);
+      if (parsed === undefined) {
+        this.#onInvalidMember(id, member);
         continue;
       }
-      const { main, net } = parts.get(placed.family) ?? {};
-      const part = placed.part === "net" ? net : main;
-      if (part !== undefined) out.push({ element: placed.element, set: part });
+      const { main, net } = kernelSets.get(parsed.family) ?? {};
+      const kernelSet = parsed.part === "net" ? net : main;
+      if (kernelSet !== undefined) out.push({ element: parsed.element, set: kernelSet });
     }
     return out;
   }
 
-  #change(id: string, added: readonly string[], removed: readonly string[]): void {
+  #applyDelta(id: string, added: readonly string[], removed: readonly string[]): void {
     const set = this.#sets.get(id);
     if (set === undefined) return;
-    const coming = this.#place(id, set, added);
-    this.#exchange(id, set, this.#place(id, set, removed), coming);
+    const additions = this.#resolve(id, set, added);
+    this.#updateElements(id, set, this.#resolve(id, set, removed), additions);
   }
 
-  /** Takes elements out, at once or with the batch after the next, and puts others in. */
-  #exchange(id: string, set: IpSet, going: readonly Going[], coming: readonly Placed[]): void {
-    const staying = stayingOf(set, going, coming);
-    this.#noticing(id, set, () => {
-      for (const { element, set: part } of going)
-        if (part.isApplied && part.has(element) && staying.get(part)?.has(element) === true)
-          this.#leftovers.keep(part, element);
-        else part.delete(element);
-      for (const { element, set: part } of coming) this.#putIn(part, element);
+  /** Removes and adds set elements. A removal is deferred if the address moves to the sibling kernel set. */
+  #updateElements(id: string, set: IpSet, removals: readonly Removal[], additions: readonly SetEntry[]): void {
+    const retained = findRetained(set, removals, additions);
+    this.#mutate(id, set, () => {
+      for (const { element, set: kernelSet } of removals)
+        if (kernelSet.isApplied && kernelSet.has(element) && retained.get(kernelSet)?.has(element) === true)
+          this.#deferredRemovals.defer(kernelSet, element);
+        else kernelSet.delete(element);
+      for (const { element, set: kernelSet } of additions) this.#addElement(kernelSet, element);
     });
   }
 
-  #putIn(part: DesiredSet, element: string): void {
-    if (!this.#leftovers.isPending) {
-      part.add(element);
+  #addElement(kernelSet: DesiredSet, element: string): void {
+    if (!this.#deferredRemovals.isPending) {
+      kernelSet.add(element);
       return;
     }
-    this.#leftovers.forget(part, element);
-    // The kernel refuses networks that overlap.
-    if (part.interval)
-      for (const kept of this.#leftovers.of(part))
-        if (overlap(kept, element)) {
-          part.delete(kept);
-          this.#leftovers.forget(part, kept);
+    this.#deferredRemovals.cancel(kernelSet, element);
+    // The kernel rejects overlapping CIDRs in an interval set.
+    if (kernelSet.interval)
+      for (const deferred of this.#deferredRemovals.pendingElements(kernelSet))
+        if (overlap(deferred, element)) {
+          kernelSet.delete(deferred);
+          this.#deferredRemovals.cancel(kernelSet, deferred);
         }
-    part.add(element);
+    kernelSet.add(element);
   }
 
-  /** Runs a change of members and tells the table, and those who use the set's shape. */
-  #noticing(id: string, set: IpSet, change: () => void): void {
+  /** Runs a membership change, marks the kernel sets dirty, and fires `onShapeChange` if necessary. */
+  #mutate(id: string, set: IpSet, change: () => void): void {
     const before = this.#shape(set);
     change();
-    for (const [family, { main, net }] of set.parts) {
-      this.#tables.get(family)?.touchSet(main.name);
-      if (net !== undefined) this.#tables.get(family)?.touchSet(net.name);
+    for (const [family, { main, net }] of set.kernelSets) {
+      this.#tables.get(family)?.markSetDirty(main.name);
+      if (net !== undefined) this.#tables.get(family)?.markSetDirty(net.name);
     }
     if (this.#shape(set) !== before) this.onShapeChange.notify(id);
   }
 
-  /** Which parts have members, as text to compare. */
+  /** Returns a comparison key that encodes which kernel sets of the IP set are in use. */
   #shape(set: IpSet): string {
     let text = "";
-    for (const { main, net } of set.parts.values())
+    for (const { main, net } of set.kernelSets.values())
       text += net === undefined || net.size === 0 ? "m" : main.size === 0 ? "n" : "b";
     return text;
   }
 }
 
-function makeParts(table: DesiredTable, family: Family, id: string, type: IPSetType): Parts {
+function createKernelSets(table: DesiredTable, family: Family, id: string, type: IPSetType): KernelSets {
   const key: readonly KeyField[] =
     type === "IP_AND_PORT" ? [addressKey(family), "inet_proto", "inet_service"] : [addressKey(family)];
   return {
@@ -241,39 +241,44 @@ function makeParts(table: DesiredTable, family: Family, id: string, type: IPSetT
   };
 }
 
-function isEmpty({ parts }: IpSet): boolean {
-  for (const { main, net } of parts.values()) if (main.size > 0 || (net?.size ?? 0) > 0) return false;
+function isEmpty({ kernelSets }: IpSet): boolean {
+  for (const { main, net } of kernelSets.values()) if (main.size > 0 || (net?.size ?? 0) > 0) return false;
   return true;
 }
 
-function partsOf({ main, net }: Parts): DesiredSet[] {
+function listKernelSets({ main, net }: KernelSets): DesiredSet[] {
   return net === undefined ? [main] : [main, net];
 }
 
 /**
- * Which of the elements that go have a successor among those that come, in the other part of their set: addresses that
- * a new network covers, and networks that cover a new address (unless a new network overlaps them).
+ * Returns the removals that must be deferred: addresses that an added CIDR covers, and CIDRs that cover an added
+ * address (unless an added CIDR overlaps them).
  */
-function stayingOf({ parts }: IpSet, going: readonly Going[], coming: readonly Placed[]): Staying {
-  const staying = new Map<DesiredSet, Set<string>>();
-  if (going.length === 0) return staying;
-  for (const { main, net } of parts.values()) {
+function findRetained(
+  { kernelSets }: IpSet,
+  removals: readonly Removal[],
+  additions: readonly SetEntry[],
+): RetainedElements {
+  const retained = new Map<DesiredSet, Set<string>>();
+  if (removals.length === 0) return retained;
+  for (const { main, net } of kernelSets.values()) {
     if (net === undefined) continue;
-    const networks = coming.filter(({ set }) => set === net).map(({ element }) => element);
-    const covers = networkTrie(networks);
-    const leaving = networkTrie(going.filter(({ set }) => set === net).map(({ element }) => element));
-    const addresses = covers.size === 0 ? [] : going.filter(({ set }) => set === main);
-    const covered = addresses.filter(({ element }) => lookup(covers, element) !== undefined);
-    const succeeded = new Set<string>();
-    if (leaving.size > 0)
-      for (const { element, set } of coming) {
-        const network = set === main ? lookup(leaving, element) : undefined;
-        if (network !== undefined) succeeded.add(network);
+    const networks = additions.filter(({ set }) => set === net).map(({ element }) => element);
+    const addedCidrs = networkTrie(networks);
+    const removedCidrs = networkTrie(removals.filter(({ set }) => set === net).map(({ element }) => element));
+    const addresses = addedCidrs.size === 0 ? [] : removals.filter(({ set }) => set === main);
+    const covered = addresses.filter(({ element }) => lookup(addedCidrs, element) !== undefined);
+    const replacedCidrs = new Set<string>();
+    if (removedCidrs.size > 0)
+      for (const { element, set } of additions) {
+        const network = set === main ? lookup(removedCidrs, element) : undefined;
+        if (network !== undefined) replacedCidrs.add(network);
       }
-    for (const network of succeeded) if (networks.some((other) => overlap(network, other))) succeeded.delete(network);
-    staying.set(main, new Set(covered.map(({ element }) => element))).set(net, succeeded);
+    for (const network of replacedCidrs)
+      if (networks.some((other) => overlap(network, other))) replacedCidrs.delete(network);
+    retained.set(main, new Set(covered.map(({ element }) => element))).set(net, replacedCidrs);
   }
-  return staying;
+  return retained;
 }
 
 function networkTrie(elements: readonly string[]): CidrTrie<string> {

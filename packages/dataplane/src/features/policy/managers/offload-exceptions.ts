@@ -8,9 +8,9 @@ import { qosLimits } from "../render/qos-rules.ts";
 import { addressKey } from "../render/statements.ts";
 
 /**
- * The flow tables, and whose flows stay out of them: addresses of endpoints that have a DSCP, a bound of connections or a
- * bound of packets, and of workloads that are down by their owner's wish. All of those are rules that judge each packet. (A
- * bound of bandwidth is a queue at the device, which a flow table does not pass by.)
+ * Maintains the flowtables and the set of addresses that are excluded from flow offload. Endpoints with a DSCP, a
+ * connection limit or a packet rate limit, and admin-down workloads, are excluded because their rules must see every
+ * packet. Bandwidth limits need no exclusion, because offloaded packets still pass through the qdisc.
  */
 export class OffloadExceptions implements Manager {
   readonly #tables: DesiredTables;
@@ -24,7 +24,7 @@ export class OffloadExceptions implements Manager {
     endpoints.onInterfaceChange.add(() => {
       this.#isStale = true;
     });
-    for (const [family, table] of tables) table.offerFlowtable(flowTable(family));
+    for (const [family, table] of tables) table.registerFlowtable(flowTable(family));
   }
 
   onUpdate(message: ToDataplane): void {
@@ -39,18 +39,18 @@ export class OffloadExceptions implements Manager {
     const addresses = this.#collect();
     for (const [family, table] of this.#tables) {
       const name = offloadExceptions(family);
-      const wanted = [...addresses].filter((address) => address.includes(":") === (family === 6));
+      const desired = [...addresses].filter((address) => address.includes(":") === (family === 6));
       const set = table.set(name, [addressKey(family)], false);
-      if (wanted.length === set.size && wanted.every((address) => set.has(address))) continue;
-      set.replace(wanted);
-      table.touchSet(name);
+      if (desired.length === set.size && desired.every((address) => set.has(address))) continue;
+      set.replace(desired);
+      table.markSetDirty(name);
     }
   }
 
   #collect(): Set<string> {
     const nets: string[] = [];
     for (const workload of this.#endpoints.all())
-      if (mustMeetRules(workload)) nets.push(...workload.endpoint.ipv4_nets, ...workload.endpoint.ipv6_nets);
+      if (needsPerPacketRules(workload)) nets.push(...workload.endpoint.ipv4_nets, ...workload.endpoint.ipv6_nets);
     for (const { expected_ipv4_addrs: v4, expected_ipv6_addrs: v6, qos_policies: policies } of this.#hosts.values())
       if (policies.length > 0) nets.push(...v4, ...v6);
     const addresses = new Set<string>();
@@ -62,7 +62,7 @@ export class OffloadExceptions implements Manager {
   }
 }
 
-function mustMeetRules({ endpoint }: LocalWorkload): boolean {
+function needsPerPacketRules({ endpoint }: LocalWorkload): boolean {
   const limits = (["ingress", "egress"] as const).map((direction) => qosLimits(endpoint.qos_controls, direction));
   return (
     endpoint.state !== "active" ||

@@ -12,12 +12,12 @@ import type { RenderGuard } from "./render-guard.ts";
 const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
 /**
- * The packet rates of workloads.
+ * Maintains the chains that enforce workload packet rate limits.
  *
- * Invariant: `#rates` has, by interface, the rate (as text) whose chain is on offer.
+ * Invariant: `#rates` maps each interface with a registered chain to that chain's rate, as JSON.
  */
 export class PacketRatesManager implements Manager {
-  /** Whether any workload has a rate. Told when it changes. */
+  /** Fires when the first packet rate limit is added or the last is removed. */
   readonly onPresenceChange: Listeners<boolean> = new Listeners();
   readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
@@ -46,26 +46,26 @@ export class PacketRatesManager implements Manager {
     const names = (direction: Direction): string[] => [...this.#rates[direction].keys()].sort(compareStrings);
     const { chain, maps } = packetRateDispatch({ ingress: names("ingress"), egress: names("egress") });
     for (const table of this.#tables.values()) {
-      table.offerChain(chain.name, () => chain);
-      for (const map of maps) table.offerMap(map);
+      table.registerChain(chain.name, () => chain);
+      for (const map of maps) table.registerMap(map);
     }
     if (this.#isPresent !== wasPresent) this.onPresenceChange.notify(this.#isPresent);
   }
 
-  /** True when the interface has a rate now that had none, or the other way round. */
+  /** Updates an interface's rate limit chain. Returns true if the chain was added or removed. */
   #update(name: string, direction: Direction): boolean {
     const rates = this.#rates[direction];
     const workload = this.#endpoints.ownerOf(name);
     const { packets } = qosLimits(workload?.endpoint.qos_controls, direction);
-    const known = rates.get(name);
+    const previous = rates.get(name);
     if (workload === undefined || packets === undefined) {
       if (!rates.delete(name)) return false;
       const chain = layered("filter", packetRateChain(direction, name));
-      for (const table of this.#tables.values()) table.withdrawChain(chain);
+      for (const table of this.#tables.values()) table.unregisterChain(chain);
       return true;
     }
     const text = JSON.stringify(packets);
-    if (text === known) return false;
+    if (text === previous) return false;
     rates.set(name, text);
     const target = {
       object: describeWorkload(workload),
@@ -73,7 +73,7 @@ export class PacketRatesManager implements Manager {
       name: packetRateChain(direction, name),
     } as const;
     const chain = this.#guard.render(target, () => renderPacketRate(name, direction, packets));
-    for (const table of this.#tables.values()) table.offerChain(chain.name, () => chain);
-    return known === undefined;
+    for (const table of this.#tables.values()) table.registerChain(chain.name, () => chain);
+    return previous === undefined;
   }
 }

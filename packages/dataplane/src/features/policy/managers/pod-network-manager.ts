@@ -10,7 +10,7 @@ import { Listeners } from "../../../kernel/listeners.ts";
 import type { Manager } from "./manager.ts";
 import type { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 
-/** Where pods without a workload interface prefix are, or may appear, on this node. Interfaces are given by name. */
+/** The addresses and interface names that identify local pods whose interfaces lack a workload prefix. */
 export interface PodNetwork {
   /** Local pod addresses as canonical, non-overlapping CIDRs of both families. */
   readonly cidrs: readonly string[];
@@ -20,7 +20,7 @@ export interface PodNetwork {
   readonly external: readonly string[];
   /** Bridges that carry pods, including those that also carry other traffic. */
   readonly bridges: readonly string[];
-  /** The host's addresses on those bridges. */
+  /** The host's addresses on the pod bridges. */
   readonly gateways: readonly string[];
 }
 
@@ -65,7 +65,7 @@ export class PodNetworkManager implements Manager {
     for (const [family, table] of this.#tables) {
       const replace = (name: string, key: KeyField, elements: readonly string[]): void => {
         table.set(name, [key], key !== "ifname").replace(elements);
-        table.touchSet(name);
+        table.markSetDirty(name);
       };
       const cidrs = network.cidrs.filter((cidr) => cidr.includes(":") === (family === 6));
       const fullLength = family === 4 ? /\/32$/ : /\/128$/;
@@ -90,13 +90,13 @@ export class PodNetworkManager implements Manager {
     const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));
     for (const chain of chains) {
       removed.delete(chain.name);
-      if (chain.base === undefined) table.offerChain(chain.name, () => chain);
-      else table.offerBase(chain);
+      if (chain.base === undefined) table.registerChain(chain.name, () => chain);
+      else table.registerBaseChain(chain);
     }
     for (const { base, name } of removed.values())
-      if (base === undefined) table.withdrawChain(name);
-      else table.withdrawBase(name);
-    for (const map of maps) table.offerMap(map);
+      if (base === undefined) table.unregisterChain(name);
+      else table.unregisterBaseChain(name);
+    for (const map of maps) table.registerMap(map);
     this.#bridgeChains = chains;
   }
 }

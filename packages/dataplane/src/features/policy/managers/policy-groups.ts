@@ -3,7 +3,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { type Layer, layered } from "../render/layer.ts";
-import { type Direction, policyWord } from "../render/names.ts";
+import { type Direction, shortPolicyId } from "../render/names.ts";
 import { isStaged } from "../render/policy-chains.ts";
 import {
   groupChain,
@@ -15,21 +15,22 @@ import {
 import type { Manager } from "./manager.ts";
 
 /**
- * Which policies stand together in groups, and the chains of those that several stand in.
+ * Groups consecutive policies that have the same selector, and maintains the shared chain of each group.
  *
- * A chain is withdrawn at the end of a round only, when no endpoint has taken it up meanwhile: what is in it follows from
- * its name, so it never has to be offered twice.
+ * Unused group chains are removed only in `completeDeferredWork()`, so another endpoint can reuse them until then. A
+ * group chain's name determines its content, so the chain never needs an update.
  *
- * Invariant: `#uses` counts, for each chain on offer, the endpoint chains that jump to it; `#byUser` names them.
+ * Invariant: `#refCounts` counts the endpoint chains that jump to each registered group chain, as listed in
+ * `#groupsByEndpointChain`.
  */
 export class PolicyGroups implements Manager {
-  /** The selector of a policy that was known before is another now: endpoints under it may have other groups. */
+  /** Fires when an existing policy's selector changes, which can regroup the policies of its endpoints. */
   readonly onSelectorChange: Listeners<undefined> = new Listeners();
   readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #selectors = new Map<string, string>();
-  readonly #uses = new Map<string, number>();
-  readonly #byUser = new Map<string, readonly string[]>();
+  readonly #refCounts = new Map<string, number>();
+  readonly #groupsByEndpointChain = new Map<string, readonly string[]>();
   readonly #unused = new Set<string>();
 
   constructor(config: DataplaneConfig, tables: DesiredTables) {
@@ -38,58 +39,60 @@ export class PolicyGroups implements Manager {
   }
 
   onUpdate(message: ToDataplane): void {
-    if (message.msg === "ActivePolicyRemove") this.#selectors.delete(policyWord(message.id));
+    if (message.msg === "ActivePolicyRemove") this.#selectors.delete(shortPolicyId(message.id));
     if (message.msg !== "ActivePolicyUpdate") return;
-    const word = policyWord(message.id);
+    const key = shortPolicyId(message.id);
     const selector = message.policy.original_selector;
-    const before = this.#selectors.get(word);
+    const before = this.#selectors.get(key);
     if (before === selector) return;
-    this.#selectors.set(word, selector);
+    this.#selectors.set(key, selector);
     if (before !== undefined) this.onSelectorChange.notify(undefined);
   }
 
-  /** The tiers that count in a direction. */
+  /** Groups each tier's policies for a direction. Omits staged policies, and tiers that are left empty. */
   group(tiers: readonly TierInfo[], direction: Direction): GroupedTier[] {
-    return tiers.flatMap(({ default_action: endsIn, egress_policies: egress, ingress_policies: ingress, name }) => {
-      const policies = (direction === "ingress" ? ingress : egress).filter((id) => !isStaged(id));
-      const selectorOf = (id: PolicyID): string | undefined => this.#selectors.get(policyWord(id));
-      return policies.length === 0 ? [] : [{ name, endsIn, groups: groupPolicies(policies, selectorOf) }];
-    });
+    return tiers.flatMap(
+      ({ default_action: defaultAction, egress_policies: egress, ingress_policies: ingress, name }) => {
+        const policies = (direction === "ingress" ? ingress : egress).filter((id) => !isStaged(id));
+        const selectorOf = (id: PolicyID): string | undefined => this.#selectors.get(shortPolicyId(id));
+        return policies.length === 0 ? [] : [{ name, defaultAction, groups: groupPolicies(policies, selectorOf) }];
+      },
+    );
   }
 
-  /** From now on the user's chain jumps to the groups of these tiers (none: it is gone), and to no others. */
-  use(user: string, layer: Layer, direction: Direction, tiers: readonly GroupedTier[]): void {
+  /** Replaces the list of group chains that an endpoint chain references. Pass no tiers to release them all. */
+  setReferences(endpointChain: string, layer: Layer, direction: Direction, tiers: readonly GroupedTier[]): void {
     const names: string[] = [];
     for (const { groups } of tiers)
-      for (const group of groups) if (group.length > 1) names.push(this.#offer(layer, direction, group));
-    for (const name of this.#byUser.get(user) ?? []) this.#release(name);
-    if (names.length === 0) this.#byUser.delete(user);
-    else this.#byUser.set(user, names);
+      for (const group of groups) if (group.length > 1) names.push(this.#retain(layer, direction, group));
+    for (const name of this.#groupsByEndpointChain.get(endpointChain) ?? []) this.#release(name);
+    if (names.length === 0) this.#groupsByEndpointChain.delete(endpointChain);
+    else this.#groupsByEndpointChain.set(endpointChain, names);
   }
 
-  /** Behind all who use groups. */
+  /** Removes unused group chains. Must run after the workload and host endpoint managers. */
   completeDeferredWork(): void {
     for (const name of this.#unused)
-      if (this.#uses.get(name) === 0) {
-        this.#uses.delete(name);
-        for (const table of this.#tables.values()) table.withdrawChain(name);
+      if (this.#refCounts.get(name) === 0) {
+        this.#refCounts.delete(name);
+        for (const table of this.#tables.values()) table.unregisterChain(name);
       }
     this.#unused.clear();
   }
 
-  #offer(layer: Layer, direction: Direction, group: PolicyGroup): string {
+  #retain(layer: Layer, direction: Direction, group: PolicyGroup): string {
     const name = layered(layer, groupChain(direction, group));
-    const count = this.#uses.get(name);
-    this.#uses.set(name, (count ?? 0) + 1);
+    const count = this.#refCounts.get(name);
+    this.#refCounts.set(name, (count ?? 0) + 1);
     if (count !== undefined) return name;
     const chain = renderGroupChain(layer, direction, group, this.#config);
-    for (const table of this.#tables.values()) table.offerChain(name, () => chain);
+    for (const table of this.#tables.values()) table.registerChain(name, () => chain);
     return name;
   }
 
   #release(name: string): void {
-    const count = (this.#uses.get(name) ?? 1) - 1;
-    this.#uses.set(name, count);
+    const count = (this.#refCounts.get(name) ?? 1) - 1;
+    this.#refCounts.set(name, count);
     if (count === 0) this.#unused.add(name);
   }
 }

@@ -2,22 +2,23 @@ import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
-import { policyWord } from "../render/names.ts";
+import { shortPolicyId } from "../render/names.ts";
 import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import type { RenderGuard } from "./render-guard.ts";
 
-/** A policy or a profile: its chains, and the sets that its rules look up. */
+/** The chains of a policy or profile, and the IP sets that its rules reference. */
 interface Owner {
   readonly chains: readonly PolicyChain[];
   readonly setIds: ReadonlySet<string>;
 }
 
 /**
- * Policies and profiles: offers the chain of each direction and layer; what no endpoint refers to is never rendered.
+ * Registers the chains of policies and profiles for each direction and layer. A chain is rendered only if an endpoint
+ * references it.
  *
- * Invariant: `#users` names, for each set, exactly the owners whose `setIds` hold it.
+ * Invariant: `#ownersBySet` is the inverse index of the owners' `setIds`.
  */
 export class PolicyManager implements Manager {
   readonly #config: DataplaneConfig;
@@ -25,7 +26,7 @@ export class PolicyManager implements Manager {
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
   readonly #owners = new Map<string, Owner>();
-  readonly #users = new Map<string, Set<string>>();
+  readonly #ownersBySet = new Map<string, Set<string>>();
   readonly #stale = new Set<string>();
 
   constructor(config: DataplaneConfig, tables: DesiredTables, ipSets: IpSetsManager, guard: RenderGuard) {
@@ -34,7 +35,7 @@ export class PolicyManager implements Manager {
     this.#tables = tables;
     this.#ipSets = ipSets;
     ipSets.onShapeChange.add((id) => {
-      for (const owner of this.#users.get(id) ?? []) this.#stale.add(owner);
+      for (const owner of this.#ownersBySet.get(id) ?? []) this.#stale.add(owner);
     });
   }
 
@@ -42,11 +43,11 @@ export class PolicyManager implements Manager {
     switch (message.msg) {
       case "ActivePolicyUpdate": {
         const { inbound_rules, outbound_rules } = message.policy;
-        this.#put(ownerOf(message.id), policyChains(message.id, message.policy), inbound_rules, outbound_rules);
+        this.#put(ownerKey(message.id), policyChains(message.id, message.policy), inbound_rules, outbound_rules);
         return;
       }
       case "ActivePolicyRemove":
-        this.#remove(ownerOf(message.id));
+        this.#remove(ownerKey(message.id));
         return;
       case "ActiveProfileUpdate": {
         const { inbound_rules, outbound_rules } = message.profile;
@@ -62,40 +63,40 @@ export class PolicyManager implements Manager {
   }
 
   completeDeferredWork(): void {
-    for (const key of this.#stale) this.#offer(key, this.#owners.get(key)?.chains ?? []);
+    for (const key of this.#stale) this.#register(key, this.#owners.get(key)?.chains ?? []);
     this.#stale.clear();
   }
 
   #put(key: string, chains: readonly PolicyChain[], ...rules: readonly (readonly DataplaneRule[])[]): void {
     this.#remove(key, new Set(chains.map(({ layer, name }) => layered(layer, name))));
-    const owner: Owner = { chains, setIds: setsOf(rules) };
+    const owner: Owner = { chains, setIds: referencedSetIds(rules) };
     this.#owners.set(key, owner);
     for (const id of owner.setIds) {
-      const users = this.#users.get(id) ?? new Set();
-      this.#users.set(id, users.add(key));
+      const ownerKeys = this.#ownersBySet.get(id) ?? new Set();
+      this.#ownersBySet.set(id, ownerKeys.add(key));
     }
     this.#stale.add(key);
   }
 
-  #remove(key: string, kept: ReadonlySet<string> = new Set()): void {
+  #remove(key: string, retainedChains: ReadonlySet<string> = new Set()): void {
     const owner = this.#owners.get(key);
     if (owner === undefined) return;
     this.#owners.delete(key);
     for (const id of owner.setIds) {
-      const users = this.#users.get(id);
-      users?.delete(key);
-      if (users?.size === 0) this.#users.delete(id);
+      const ownerKeys = this.#ownersBySet.get(id);
+      ownerKeys?.delete(key);
+      if (ownerKeys?.size === 0) this.#ownersBySet.delete(id);
     }
     for (const { layer, name } of owner.chains) {
-      const full = layered(layer, name);
-      if (!kept.has(full)) for (const table of this.#tables.values()) table.withdrawChain(full);
+      const fullName = layered(layer, name);
+      if (!retainedChains.has(fullName)) for (const table of this.#tables.values()) table.unregisterChain(fullName);
     }
   }
 
-  #offer(object: string, chains: readonly PolicyChain[]): void {
+  #register(object: string, chains: readonly PolicyChain[]): void {
     for (const [family, table] of this.#tables)
       for (const chain of chains)
-        table.offerChain(layered(chain.layer, chain.name), () =>
+        table.registerChain(layered(chain.layer, chain.name), () =>
           this.#guard.render({ ...chain, object, family }, () =>
             renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family)),
           ),
@@ -103,11 +104,11 @@ export class PolicyManager implements Manager {
   }
 }
 
-function ownerOf(id: PolicyID): string {
-  return `policy ${policyWord(id)}`;
+function ownerKey(id: PolicyID): string {
+  return `policy ${shortPolicyId(id)}`;
 }
 
-function setsOf(lists: readonly (readonly DataplaneRule[])[]): Set<string> {
+function referencedSetIds(lists: readonly (readonly DataplaneRule[])[]): Set<string> {
   const ids = new Set<string>();
   const addAll = (field: readonly string[] | undefined): void => {
     if (field !== undefined) for (const id of field) ids.add(id);

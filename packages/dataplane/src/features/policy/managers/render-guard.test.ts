@@ -8,7 +8,7 @@ import { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import { Interfaces } from "../../../kernel/interfaces.ts";
 import { testConfig } from "../../../testing/config.ts";
 import { policy, policyId, rule, tier, workload } from "../../../testing/messages.ts";
-import { WORLD } from "../../../testing/small-world.ts";
+import { INITIAL_MESSAGES } from "../../../testing/single-pod-fixture.ts";
 import { RenderGuard } from "./render-guard.ts";
 import { RulesetManagers } from "./ruleset-managers.ts";
 
@@ -35,7 +35,7 @@ describe("RenderGuard", () => {
         for (const { name, rules } of table.state().chains.values())
           chains.set(
             `${table.family} ${name}`,
-            rules.map((each) => formatRule(each, table.family)),
+            rules.map((rendered) => formatRule(rendered, table.family)),
           );
       return chains;
     };
@@ -67,9 +67,9 @@ describe("RenderGuard", () => {
     },
   ];
   for (const { bad, chain, fault, good, object } of CASES)
-    it(`drops only the traffic of an object with ${fault}, names it once, and recovers`, () => {
+    it(`drops only the traffic of an object with ${fault}, logs it once, and recovers`, () => {
       const { render, reported } = setUp();
-      const before = render(...WORLD, valid, VICTIM, good);
+      const before = render(...INITIAL_MESSAGES, valid, VICTIM, good);
       const changed = [...render(bad)].filter(([name, rules]) => !isDeepStrictEqual(rules, before.get(name)));
       assert.deepEqual(
         changed.map(([, rules]) => rules),
@@ -84,7 +84,7 @@ describe("RenderGuard", () => {
     const target = { object: "host endpoint h", layer: "filter", name: "c", failsafeChain: "failsafe" } as const;
     const { rules } = new RenderGuard().render(target, () => assert.fail("bug"));
     assert.deepEqual(
-      rules.map((each) => formatRule(each, "ip")),
+      rules.map((rendered) => formatRule(rendered, "ip")),
       ["jump filter-failsafe", FALLBACK],
     );
   });

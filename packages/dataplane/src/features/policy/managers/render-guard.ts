@@ -10,11 +10,11 @@ interface GuardedChain {
   /** Names the object in the log, for example "policy np/default/web". */
   readonly object: string;
   readonly layer: Layer;
-  /** Without the layer. */
+  /** The chain name without the layer prefix. */
   readonly name: string;
-  /** Omit it for a chain that is the same in both families. */
+  /** The chain's IP family. Omit it for a chain that is the same in both families. */
   readonly family?: Family;
-  /** Stays ahead of the drop rule, so that a host remains reachable on its failsafe ports. */
+  /** A chain to jump to before the fallback drop rule, so that the host remains reachable on its failsafe ports. */
   readonly failsafeChain?: string | undefined;
 }
 
@@ -30,7 +30,7 @@ export class RenderGuard {
     try {
       const rendered = render();
       // Compiles each rule now, while its owner is known. The planner reuses the cached result.
-      for (const each of rendered.rules) ruleKey(each, family === 6 ? "ip6" : "ip");
+      for (const renderedRule of rendered.rules) ruleKey(renderedRule, family === 6 ? "ip6" : "ip");
       return rendered;
     } catch (error) {
       this.#errors.set(object, messageOf(error));

@@ -19,7 +19,7 @@ import { RenderGuard } from "./render-guard.ts";
 import { WorkloadChainsManager } from "./workload-chains-manager.ts";
 
 /**
- * The managers that make the nf_tables ruleset, and the tables they fill.
+ * Wires together the managers that build the desired nftables ruleset.
  *
  *     IPSet* ──────────> IpSetsManager ──shape──> PolicyManager <────────── ActivePolicy*, ActiveProfile*
  *                             │    └──shape─┐          │
@@ -28,7 +28,7 @@ import { WorkloadChainsManager } from "./workload-chains-manager.ts";
  *                             │  ^──any?── PodNetworkManager <── PodNetwork, endpoints        │
  *                             │  ^──any?── HostEndpointsManager <── HostEndpoint*, Interfaces │
  *                             v                    v   v                                      v
- *                         ┌───────────────────── DesiredTable (one a family) ─────────────────────┐
+ *                         ┌───────────────────── DesiredTable (one per family) ─────────────────────┐
  */
 export class RulesetManagers implements Manager {
   readonly tables: DesiredTables;
@@ -92,15 +92,15 @@ export class RulesetManagers implements Manager {
     for (const manager of this.#managers) manager.onUpdate?.(message);
   }
 
-  /** True when `completeDeferredWork` has more to do, once the tables as they are now are in the kernel. */
-  get hasLeftovers(): boolean {
-    return this.ipSets.hasLeftovers;
+  /** Whether `completeDeferredWork()` must run again after the next write, to delete deferred IP set elements. */
+  get hasDeferredRemovals(): boolean {
+    return this.ipSets.hasDeferredRemovals;
   }
 
-  /** After it, the tables are settled and can be read. */
+  /** Runs every manager's deferred work and renders the tables. Call it before reading the tables. */
   completeDeferredWork(): void {
     for (const manager of this.#managers) manager.completeDeferredWork();
-    for (const table of this.allTables) table.settle();
+    for (const table of this.allTables) table.renderPending();
     this.#guard.report(this.#log);
   }
 }

@@ -1,16 +1,16 @@
 import { type Cidr, compareCidrs, containsCidr, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 
-/** The networks that no other one of the list contains: the kernel refuses overlapping members of a set. */
+/** Drops invalid CIDRs and CIDRs that another entry contains, because the kernel rejects overlapping set elements. */
 export function withoutOverlaps(texts: readonly string[]): string[] {
   const cidrs: Cidr[] = [];
   for (const text of texts) {
     const cidr = parseCidr(text);
     if (cidr !== undefined) cidrs.push(maskCidr(cidr));
   }
-  const kept: Cidr[] = [];
+  const disjoint: Cidr[] = [];
   for (const cidr of cidrs.sort(compareCidrs)) {
-    const last = kept.at(-1);
-    if (last === undefined || !containsCidr(last, cidr)) kept.push(cidr);
+    const last = disjoint.at(-1);
+    if (last === undefined || !containsCidr(last, cidr)) disjoint.push(cidr);
   }
-  return kept.map(formatCidr);
+  return disjoint.map(formatCidr);
 }

@@ -31,9 +31,9 @@ const DISPATCHES = [
   ["ingress", CHAIN.toWorkload, "out"],
 ] as const;
 
-/** The chains of workload endpoints, and the maps that lead from interface names to them. */
+/** Maintains the workload endpoint chains and the verdict maps that dispatch packets to them. */
 export class WorkloadChainsManager implements Manager {
-  /** Whether any workload is down by its owner's wish. Told when it changes. */
+  /** Fires when the host gains its first admin-down workload or loses its last. */
   readonly onAdminDownChange: Listeners<boolean> = new Listeners();
   readonly #config: DataplaneConfig;
   readonly #guard: RenderGuard;
@@ -41,12 +41,12 @@ export class WorkloadChainsManager implements Manager {
   readonly #endpoints: WorkloadEndpoints;
   readonly #groups: PolicyGroups;
   readonly #dirty = new Set<string>();
-  /** Invariant: exactly the interfaces whose chains are offered. */
-  readonly #offered = new Set<string>();
-  /** Invariant: the interfaces whose endpoints are down by their owner's wish. */
-  readonly #down = new Set<string>();
+  /** Names of the interfaces whose endpoint chains are registered. */
+  readonly #registered = new Set<string>();
+  /** Names of the interfaces whose endpoints are administratively down. */
+  readonly #adminDown = new Set<string>();
   #dispatchStale = true;
-  /** The dispatch maps contain addresses, which can change while the interface name stays the same. */
+  /** Whether the dispatch maps contain bridged pod addresses, which can change while the interface name does not. */
   #hasBridged = false;
 
   constructor(
@@ -62,47 +62,47 @@ export class WorkloadChainsManager implements Manager {
     this.#endpoints = endpoints;
     this.#groups = groups;
     groups.onSelectorChange.add(() => {
-      for (const name of this.#offered) this.#dirty.add(name);
+      for (const name of this.#registered) this.#dirty.add(name);
     });
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
   }
 
   completeDeferredWork(): void {
-    this.#updateDown();
+    this.#updateAdminDown();
     for (const name of this.#dirty) {
       const workload = this.#endpoints.ownerOf(name);
       if (workload !== undefined) {
-        if (!this.#offered.has(name) || this.#hasBridged || workload.attachment?.kind === "bridged")
+        if (!this.#registered.has(name) || this.#hasBridged || workload.attachment?.kind === "bridged")
           this.#dispatchStale = true;
-        this.#offered.add(name);
-        this.#offer(name, workload);
-      } else if (this.#offered.delete(name)) {
+        this.#registered.add(name);
+        this.#register(name, workload);
+      } else if (this.#registered.delete(name)) {
         this.#dispatchStale = true;
-        this.#withdraw(name);
+        this.#unregister(name);
       }
     }
-    if (this.#dispatchStale) this.#offerDispatch();
-    if (this.#config.allowSpoofedSources && (this.#dirty.size > 0 || this.#dispatchStale)) this.#offerSpoofing();
+    if (this.#dispatchStale) this.#registerDispatch();
+    if (this.#config.allowSpoofedSources && (this.#dirty.size > 0 || this.#dispatchStale)) this.#registerRpfSkip();
     this.#dispatchStale = false;
     this.#dirty.clear();
   }
 
-  #updateDown(): void {
-    const before = this.#down.size;
+  #updateAdminDown(): void {
+    const before = this.#adminDown.size;
     let changed = false;
     for (const name of this.#dirty) {
       const workload = this.#endpoints.ownerOf(name);
       const down = workload !== undefined && workload.endpoint.state !== "active";
-      changed = (down ? !this.#down.has(name) : this.#down.delete(name)) || changed;
-      if (down) this.#down.add(name);
+      changed = (down ? !this.#adminDown.has(name) : this.#adminDown.delete(name)) || changed;
+      if (down) this.#adminDown.add(name);
     }
     if (!changed) return;
-    const chain = adminDownChain([...this.#down].sort(compareStrings), this.#config);
-    for (const table of this.#tables.values()) table.offerChain(chain.name, () => chain);
-    if (before > 0 !== this.#down.size > 0) this.onAdminDownChange.notify(this.#down.size > 0);
+    const chain = adminDownChain([...this.#adminDown].sort(compareStrings), this.#config);
+    for (const table of this.#tables.values()) table.registerChain(chain.name, () => chain);
+    if (before > 0 !== this.#adminDown.size > 0) this.onAdminDownChange.notify(this.#adminDown.size > 0);
   }
 
-  #offer(name: string, workload: LocalWorkload): void {
+  #register(name: string, workload: LocalWorkload): void {
     const { endpoint } = workload;
     const owner = { object: describeWorkload(workload), layer: LAYER } as const;
     for (const direction of DIRECTIONS) {
@@ -111,14 +111,14 @@ export class WorkloadChainsManager implements Manager {
       const { connections } = qosLimits(endpoint.qos_controls, direction);
       const limitName = connectionLimitChain(direction, name);
       for (const table of this.#tables.values())
-        if (connections === undefined) table.withdrawChain(layered(LAYER, limitName));
+        if (connections === undefined) table.unregisterChain(layered(LAYER, limitName));
         else
-          table.offerChain(layered(LAYER, limitName), () =>
+          table.registerChain(layered(LAYER, limitName), () =>
             this.#guard.render({ ...owner, name: limitName }, () =>
               renderConnectionLimit(name, direction, connections, this.#config),
             ),
           );
-      this.#groups.use(chainName, LAYER, direction, tiers);
+      this.#groups.setReferences(chainName, LAYER, direction, tiers);
       const render = (family: Family): ChainState =>
         this.#guard.render({ ...owner, name: chainName, family }, () =>
           renderEndpointChain(
@@ -140,26 +140,26 @@ export class WorkloadChainsManager implements Manager {
       // Only the chain of a bridged pod depends on the family. Otherwise both tables share one object.
       let shared: ChainState | undefined;
       for (const [family, table] of this.#tables)
-        table.offerChain(layered(LAYER, chainName), () =>
+        table.registerChain(layered(LAYER, chainName), () =>
           workload.attachment?.kind === "bridged" ? render(family) : (shared ??= render(family)),
         );
     }
   }
 
-  #withdraw(name: string): void {
+  #unregister(name: string): void {
     for (const direction of DIRECTIONS) {
       const chainName = endpointChain("workload", direction, name);
-      this.#groups.use(chainName, LAYER, direction, []);
+      this.#groups.setReferences(chainName, LAYER, direction, []);
       for (const table of this.#tables.values()) {
-        table.withdrawChain(layered(LAYER, chainName));
-        table.withdrawChain(layered(LAYER, connectionLimitChain(direction, name)));
+        table.unregisterChain(layered(LAYER, chainName));
+        table.unregisterChain(layered(LAYER, connectionLimitChain(direction, name)));
       }
     }
   }
 
-  #offerDispatch(): void {
+  #registerDispatch(): void {
     const bridged = this.#endpoints.bridged();
-    const names = [...this.#offered].sort(compareStrings);
+    const names = [...this.#registered].sort(compareStrings);
     for (const [direction, dispatch, side] of DISPATCHES) {
       const chainOf = (name: string): string => endpointChain("workload", direction, name);
       const byInterface = new Map(names.map((name) => [name, chainOf(name)]));
@@ -170,20 +170,20 @@ export class WorkloadChainsManager implements Manager {
           ),
         );
         const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress }, this.#config, family);
-        table.offerChain(chain.name, () => chain);
-        for (const map of maps) table.offerMap(map);
+        table.registerChain(chain.name, () => chain);
+        for (const map of maps) table.registerMap(map);
       }
     }
     this.#hasBridged = bridged.length > 0;
   }
 
-  #offerSpoofing(): void {
+  #registerRpfSkip(): void {
     for (const [family, table] of this.#tables)
-      table.offerChain(layered("raw", CHAIN.rpfSkip), () => this.#rpfSkip(family));
+      table.registerChain(layered("raw", CHAIN.rpfSkip), () => this.#rpfSkip(family));
   }
 
   #rpfSkip(family: Family): ChainState {
-    const allowed = [...this.#offered].sort(compareStrings).map((interfaceName) => ({
+    const allowed = [...this.#registered].sort(compareStrings).map((interfaceName) => ({
       interfaceName,
       cidrs: (this.#endpoints.ownerOf(interfaceName)?.endpoint.allow_spoofed_source_prefixes ?? []).filter(
         (cidr) => parseCidr(cidr)?.family === family,

@@ -10,12 +10,12 @@ import { COUNTER, newFlow } from "./statements.ts";
 import type { Topology } from "./topology.ts";
 import { workloadMatches } from "./workload-match.ts";
 
-/** Id of the set of pods, of all hosts, that take part in Istio's ambient mesh. Sent while the mode is on. */
+/** ID of the cluster-wide IP set of pods in Istio's ambient mesh. The set exists only while ambient mode is enabled. */
 export const AMBIENT_SET = "all-istio-weps";
 
 /**
- * The first packet of a TCP connection between two such pods, on its way to the one that is here, gets a DSCP that tells
- * that both ends are in the mesh.
+ * Renders the rules that set a DSCP on the first packet of a TCP connection to a local pod, to signal that both ends
+ * are in the ambient mesh.
  */
 export function ambientDscpRules(
   config: DataplaneConfig,
@@ -23,7 +23,7 @@ export function ambientDscpRules(
   family: Family,
   sets: SetLookup,
 ): RuleState[] {
-  const within: DataplaneRule = {
+  const meshTraffic: DataplaneRule = {
     action: "allow",
     ip_version: "ANY",
     protocol: { name: "tcp" },
@@ -31,7 +31,7 @@ export function ambientDscpRules(
     dst_ip_set_ids: [AMBIENT_SET],
     rule_id: "",
   };
-  const matched = ruleMatch(within, family, sets);
+  const matched = ruleMatch(meshTraffic, family, sets);
   if (matched === undefined) return [];
   const { before, condition } = matchBlocks(matched.groups, config.marks);
   return [

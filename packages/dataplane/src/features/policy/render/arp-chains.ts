@@ -3,7 +3,7 @@ import { chain, commented, layered, rule } from "./layer.ts";
 import { boundedName } from "./names.ts";
 import { COUNTER, DROP, equals, match, meta, payload, verdict } from "./statements.ts";
 
-/** The table of its own that ARP needs. */
+/** Name of the dataplane's table in the `arp` family. */
 export const ARP_TABLE = "calico-arp";
 
 const LAYER = "filter";
@@ -14,24 +14,24 @@ function arpChainName(interfaceName: string): string {
 }
 
 /**
- * The host answers ARP for every address that it has a route to (proxy_arp), and so for the workload's own while that has
- * no route yet: the workload would take its address for somebody else's. Such answers go no further.
+ * Renders the chain that drops ARP replies to a workload for its own addresses. Until the workload's route exists,
+ * proxy ARP would send such replies, and the workload would detect an address conflict.
  */
 export function arpChain(interfaceName: string, addresses: readonly string[]): ChainState {
-  const own = [...addresses].sort();
+  const sorted = [...addresses].sort();
   return chain(
     LAYER,
     arpChainName(interfaceName),
-    own.length === 0
+    sorted.length === 0
       ? []
       : [
           commented(
-            "Answer for the own address of the workload",
+            "ARP reply for the address of the workload itself",
             equals(payload("arp operation"), "reply"),
             match(
               payload("arp saddr ip"),
               "==",
-              own.length === 1 ? { kind: "value", value: own[0] ?? "" } : { kind: "anonymous", elements: own },
+              sorted.length === 1 ? { kind: "value", value: sorted[0] ?? "" } : { kind: "anonymous", elements: sorted },
             ),
             COUNTER,
             verdict(DROP),
@@ -40,7 +40,7 @@ export function arpChain(interfaceName: string, addresses: readonly string[]): C
   );
 }
 
-/** ARP packets of this host, by the interface that they leave by. */
+/** Renders the base chain and verdict map that dispatch the host's ARP packets by output interface. */
 export function arpOutput(interfaceNames: readonly string[]): {
   readonly base: ChainState;
   readonly map: VerdictMapState;

@@ -6,7 +6,7 @@ import { addressesOf, type LocalWorkload, workloadKey } from "../../../core/work
  * The ruleset is the right place for this because it lasts exactly as long as the interfaces: until a reboot.
  */
 export interface BindingRecord {
-  /** See {@link endpointDigest}. */
+  /** Hash of the endpoint's ID and addresses. See {@link endpointDigest}. */
   readonly digest: string;
   readonly veth: string;
   /** The MAC address of a bridged pod. */
@@ -21,7 +21,7 @@ export function endpointDigest({ endpoint, id }: LocalWorkload): string {
     .slice(0, 32);
 }
 
-/** Returns the comment, or `undefined` if the workload's interface was not discovered. */
+/** Formats a workload's binding as a rule comment. Returns `undefined` if its interface was not discovered. */
 export function formatBindingRecord(workload: LocalWorkload): string | undefined {
   const { attachment, endpoint } = workload;
   if (attachment === undefined) return undefined;
@@ -29,7 +29,7 @@ export function formatBindingRecord(workload: LocalWorkload): string | undefined
   return `Endpoint ${endpointDigest(workload)} on ${endpoint.name}${mac}`;
 }
 
-/** Returns `undefined` for any other comment. */
+/** Parses a rule comment. Returns `undefined` if the comment is not a binding record. */
 export function parseBindingRecord(comment: string): BindingRecord | undefined {
   const [, digest, veth, mac] =
     /^Endpoint (\w{32}) on (\S+)(?: with MAC ((?:[0-9a-f]{2}:){5}[0-9a-f]{2}))?$/.exec(comment) ?? [];

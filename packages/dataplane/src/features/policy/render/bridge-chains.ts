@@ -34,12 +34,12 @@ export const BRIDGE_TABLE = "calico-bridge";
 const NEIGHBOR_ADVERTISEMENT = 136;
 /** ICMPv6 types that cross a pod bridge regardless of policy: MLD (RFC 2710, 3810) and neighbor discovery (RFC 4861). */
 export const BRIDGED_ICMPV6: readonly number[] = [130, 131, 132, 135, NEIGHBOR_ADVERTISEMENT, 143];
-/** MLD query, router advertisement and redirect. */
+/** ICMPv6 types that only routers may send: MLD query, router advertisement and redirect. */
 const ROUTER_ICMPV6 = [130, 134, 137];
 const LINK_LOCAL = "fe80::/10";
 
 const LAYER = "filter";
-/** NF_BR_PRI_FILTER_BRIDGED. br_netfilter runs later, at priority 0. */
+/** Hook priority NF_BR_PRI_FILTER_BRIDGED. br_netfilter runs later, at priority 0. */
 const PRIORITY = -200;
 const FROM_PORT = layered(LAYER, "cali-from-port");
 const TO_PORT = layered(LAYER, "cali-to-port");
@@ -91,7 +91,7 @@ export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: re
 }
 
 function fromPodRules({ attachment, endpoint }: BridgedWorkload): RuleState[] {
-  const own = addressesOf(endpoint);
+  const podAddresses = addressesOf(endpoint);
   const ipv6Rules = [
     commented("Router message from a pod", IPV6, ...icmpv6Types(ROUTER_ICMPV6), ...DENY),
     commented(
@@ -99,11 +99,11 @@ function fromPodRules({ attachment, endpoint }: BridgedWorkload): RuleState[] {
       ...ADVERTISEMENT,
       match(payload("icmpv6 taddr"), "!=", {
         kind: "anonymous",
-        elements: [...ipv6(own), linkLocalOf(attachment.mac)],
+        elements: [...ipv6(podAddresses), linkLocalOf(attachment.mac)],
       }),
       ...DENY,
     ),
-    ...whenOneOf([IPV6], "ip6 saddr", ipv6(own), ALLOW),
+    ...whenOneOf([IPV6], "ip6 saddr", ipv6(podAddresses), ALLOW),
     ...[LINK_LOCAL, "::/128"].map((source) =>
       rule(...NEIGHBOR_DISCOVERY, inNet(payload("ip6 saddr"), source), ...ALLOW),
     ),
@@ -114,24 +114,30 @@ function fromPodRules({ attachment, endpoint }: BridgedWorkload): RuleState[] {
       match(payload("ether saddr"), "!=", { kind: "value", value: attachment.mac }),
       ...DENY,
     ),
-    ...whenOneOf([IPV4], "ip saddr", ipv4(own), ALLOW),
-    ...whenOneOf([ARP], "arp saddr ip", ipv4(own), ALLOW),
-    ...(ipv6(own).length > 0 ? ipv6Rules : []),
+    ...whenOneOf([IPV4], "ip saddr", ipv4(podAddresses), ALLOW),
+    ...whenOneOf([ARP], "arp saddr ip", ipv4(podAddresses), ALLOW),
+    ...(ipv6(podAddresses).length > 0 ? ipv6Rules : []),
   ];
 }
 
-/** Other broadcast and multicast is dropped: it has no destination address by which to select the pod's policy. */
+/**
+ * Renders the rules that admit unicast, ARP and neighbor discovery to a bridged pod. Other broadcast and multicast is
+ * dropped: it has no destination address by which to select the pod's policy.
+ */
 function toPodRules({ endpoint }: BridgedWorkload): RuleState[] {
-  const own = addressesOf(endpoint);
+  const podAddresses = addressesOf(endpoint);
   return [
-    ...whenOneOf([IPV4], "ip daddr", ipv4(own), ALLOW),
-    ...whenOneOf([IPV6], "ip6 daddr", ipv6(own), ALLOW),
+    ...whenOneOf([IPV4], "ip daddr", ipv4(podAddresses), ALLOW),
+    ...whenOneOf([IPV6], "ip6 daddr", ipv6(podAddresses), ALLOW),
     rule(ARP, ...ALLOW),
     rule(...NEIGHBOR_DISCOVERY, ...ALLOW),
   ];
 }
 
-/** The packet rate and the admin state are keyed by interface name, so for a bridged pod they are enforced here. */
+/**
+ * Renders the chains of a pod's bridge port. They also enforce the packet rate limit and admin state, which are keyed
+ * by an interface name that IP hooks do not see.
+ */
 function portChains(pod: BridgedWorkload, direction: Direction, rules: readonly RuleState[]): ChainState[] {
   const { name, qos_controls, state } = pod.endpoint;
   const { packets } = qosLimits(qos_controls, direction);
@@ -160,7 +166,7 @@ function denyClaims(addresses: readonly string[]): RuleState[] {
   ];
 }
 
-/** Returns no rule for an empty list, because nftables has no empty anonymous set. */
+/** Renders a rule that matches any listed value, or no rule for an empty list: anonymous sets cannot be empty. */
 function whenOneOf(
   protocol: readonly Statement[],
   field: PayloadField,

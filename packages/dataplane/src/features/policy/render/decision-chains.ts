@@ -4,19 +4,19 @@ import { chain, type Layer, layered, rule } from "./layer.ts";
 import { goto, setMark } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
-/** The layers that judge policy. */
+/** The layers in which policy is evaluated. */
 const LAYERS: readonly Layer[] = ["raw", "mangle", "filter"];
 
 /**
- * How a rule of a policy or profile tells the endpoint's chain what it decided. It goes to a chain that sets the mark and
- * ends, which is "set the mark and return" for whoever jumped to the policy. As all such rules share the chain, each is
- * three expressions shorter: a third less memory in the kernel, and a fifth less time for its check of all jumps, which
- * each change of a chain costs.
+ * Returns the statement that ends an Allow or Pass rule: a goto to a shared chain that sets the mark bit and returns to
+ * the policy's caller. Sharing that chain saves three expressions per rule. This cuts kernel memory by a third, and the
+ * time for the kernel's jump validation, which runs on every chain change, by a fifth.
  */
 export function decide(layer: Layer, decision: "accepted" | "passed"): Statement {
   return goto(layered(layer, CHAIN[decision]));
 }
 
+/** Renders the shared chains that set the accept and pass mark bits in each layer. */
 export function decisionChains({ marks }: DataplaneConfig): ChainState[] {
   return LAYERS.flatMap((layer) => [
     chain(layer, CHAIN.accepted, [rule(setMark(marks.accept))]),

@@ -6,13 +6,13 @@ import { addressKey, goto, RETURN, verdict } from "./statements.ts";
 import { deny } from "./verdicts.ts";
 import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
 
-/** A lookup chain and the map that it asks. They have the same name. */
+/** A dispatch chain and its verdict map. They have the same name. */
 export interface Dispatch {
   readonly chain: ChainState;
   readonly map: VerdictMapState;
 }
 
-/** Interface names and the chains (without the layer) of their endpoints. */
+/** Endpoint chain names, without the layer prefix, by interface name. */
 export type ChainByInterface = ReadonlyMap<string, string>;
 
 function dispatchMap(layer: Layer, name: string, chains: ChainByInterface): VerdictMapState {
@@ -26,7 +26,7 @@ function lookup(layer: Layer, name: string, side: PacketSide): RuleState {
   return rule({ kind: "vmap", key: interfaceOn(side), map: layered(layer, name) });
 }
 
-/** The chains of local workloads for one direction and IP family, without the layer. */
+/** Chain names of local workloads for one direction and IP family, without the layer prefix. */
 export interface WorkloadChains {
   readonly byInterface: ChainByInterface;
   /** Bridged pods by IP address, because IP hooks see the bridge and not the port. */
@@ -53,17 +53,17 @@ export function workloadDispatch(
   };
 }
 
-/** The wildcard endpoint, which stands for every interface without an endpoint of its own. */
+/** Dispatch to the wildcard host endpoint, which covers every interface that has no endpoint of its own. */
 export interface WildcardDispatch {
-  /** Its chain, without the layer. */
+  /** The wildcard endpoint's chain name, without the layer prefix. */
   readonly chain: string;
   /** Packets that meet one of these matches are exempt from the wildcard endpoint. */
   readonly except: readonly (readonly Statement[])[];
 }
 
 /**
- * To the chain of the host endpoint on the packet's interface, or to that of the wildcard endpoint. A packet that meets
- * neither goes on unjudged.
+ * Renders the chain that sends a packet to the host endpoint of its interface, or else to the wildcard endpoint. If
+ * neither exists, the packet continues without host policy.
  */
 export function hostDispatch(
   layer: Layer,

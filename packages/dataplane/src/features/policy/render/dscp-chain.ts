@@ -10,10 +10,10 @@ import type { SetLookup } from "./set-shape.ts";
 import { address, COUNTER, equals, fibType, jump, match, RETURN, verdict } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
-/** Id of the set of endpoints that have a DSCP. */
+/** ID of the IP set that contains the addresses of endpoints with a DSCP. */
 export const DSCP_SET = "dscp-src-net";
 
-/** `cali-egress-dscp`: one rule for each DSCP, with all addresses that have it. */
+/** Renders `cali-egress-dscp`, which has one rule per DSCP value and matches on source address. */
 export function dscpChain(addresses: ReadonlyMap<number, readonly string[]>, family: Family): ChainState {
   const rules = [...addresses]
     .sort(([a], [b]) => a - b)
@@ -28,18 +28,18 @@ export function dscpChain(addresses: ReadonlyMap<number, readonly string[]>, fam
   return chain("mangle", CHAIN.egressDscp, rules);
 }
 
-/** To that chain: packets of such endpoints that leave the cluster. */
+/** Renders the jump to `cali-egress-dscp` for packets that leave the cluster from an endpoint with a DSCP. */
 export function dscpRules(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
-  const leaving: DataplaneRule = {
+  const clusterEgress: DataplaneRule = {
     action: "allow",
     ip_version: "ANY",
     src_ip_set_ids: [DSCP_SET],
     not_dst_ip_set_ids: [POOL_SETS.all],
     rule_id: "",
   };
-  const matched = ruleMatch(leaving, family, sets);
+  const matched = ruleMatch(clusterEgress, family, sets);
   if (matched === undefined) return [];
   const { before, condition } = matchBlocks(matched.groups, config.marks);
-  const elsewhere = { ...equals(fibType("daddr"), "local"), op: "!=" as const };
-  return [...before, rule(...condition, ...matched.statements, elsewhere, jump(layered("mangle", CHAIN.egressDscp)))];
+  const notLocal = { ...equals(fibType("daddr"), "local"), op: "!=" as const };
+  return [...before, rule(...condition, ...matched.statements, notLocal, jump(layered("mangle", CHAIN.egressDscp)))];
 }

@@ -4,8 +4,8 @@ import { decide } from "./decision-chains.ts";
 import { flowLogRules } from "./flow-log-rule.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
 import { type Direction, profileChain } from "./names.ts";
-import { groupChain, type GroupedTier, STRIDE } from "./policy-groups.ts";
-import { commentText } from "./rule/comment.ts";
+import { groupChain, type GroupedTier, RETURN_STRIDE } from "./policy-groups.ts";
+import { sanitizeComment } from "./rule/comment.ts";
 import {
   clearMark,
   COUNTER,
@@ -23,38 +23,43 @@ import {
 } from "./statements.ts";
 import { allow, deny } from "./verdicts.ts";
 
-/** IP in IP (IANA protocol 4), which nft names differently from version to version. */
+/** The IANA protocol number of IP-in-IP. Its name differs between nft versions. */
 const IPIP_PROTOCOL = 4;
 
-/** What one chain of one endpoint is made of. */
+/** The input for rendering one chain of a workload or host endpoint. */
 export interface EndpointChainInput {
   readonly name: string;
   readonly layer: Layer;
   readonly direction: Direction;
   /**
-   * - `workload`: tw-, fw-.   - `host`: th-, fh- in filter, and th- in mangle for what was DNATed.
-   * - `forward`: thfw-, fhfw-.   - `untracked`: th-, fh- in raw.   - `pre-dnat`: fh- in mangle.
+   * The type of endpoint chain:
+   * - `workload`: `cali-tw-` and `cali-fw-`.
+   * - `host`: `cali-th-` and `cali-fh-` in filter, and `cali-th-` in mangle for DNATed packets.
+   * - `forward`: `cali-thfw-` and `cali-fhfw-`.
+   * - `untracked`: `cali-th-` and `cali-fh-` in raw.
+   * - `pre-dnat`: `cali-fh-` in mangle.
    */
   readonly kind: "workload" | "host" | "forward" | "untracked" | "pre-dnat";
-  /** An endpoint that is down by its owner's wish lets nothing through. */
+  /** False if the endpoint is administratively down, which denies all its traffic. */
   readonly adminUp: boolean;
-  /** Those with policies that count in this direction. */
+  /** The tiers that have enforced policies in this direction. */
   readonly tiers: readonly GroupedTier[];
   readonly profiles: readonly string[];
   /** For a workload: matches the packets that it sends to itself through a Service. They are always allowed. */
   readonly hairpin?: readonly Statement[] | undefined;
   /** A comment to store in the chain. See `BindingRecord`. */
   readonly bindingRecord?: string | undefined;
-  /** Jumped to behind what is established, for workloads whose connections are bounded. */
+  /** The workload's connection limit chain, if any. It runs after established flows are accepted. */
   readonly connectionLimitChain?: string;
-  /** Jumped to ahead of policy, for host endpoints. */
+  /** The failsafe port chain of a host endpoint. It runs before policy. */
   readonly failsafeChain?: string;
 }
 
-/** Rules that are the same in every endpoint chain of a layer: made once, so that comparing them costs nothing. */
+/** Rules that all endpoint chains of a layer share. They are cached so that a diff can compare them by identity. */
 interface CommonRules {
-  /** To a chain, and to a chain while nothing has decided over the packet. */
+  /** Cached unconditional jump rules, by target chain. */
   readonly jumps: Map<string, RuleState>;
+  /** Cached jump rules for packets that are neither accepted nor passed yet, by target chain. */
   readonly jumpsIfUndecided: Map<string, RuleState>;
   readonly established: RuleState;
   readonly invalid: RuleState;
@@ -66,13 +71,13 @@ interface CommonRules {
 
 const commonRules = new WeakMap<DataplaneConfig, Map<Layer, CommonRules>>();
 
-function common(layer: Layer, config: DataplaneConfig): CommonRules {
+function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
   const byLayer = commonRules.get(config) ?? new Map<Layer, CommonRules>();
   commonRules.set(config, byLayer);
-  const known = byLayer.get(layer);
-  if (known !== undefined) return known;
+  const cached = byLayer.get(layer);
+  if (cached !== undefined) return cached;
   const { accept, pass } = config.marks;
-  const made: CommonRules = {
+  const rules: CommonRules = {
     jumps: new Map(),
     jumpsIfUndecided: new Map(),
     established: rule(established(), ...allow(layer, config)),
@@ -82,11 +87,13 @@ function common(layer: Layer, config: DataplaneConfig): CommonRules {
     returnAccepted: rule(marked(accept), verdict(RETURN)),
     noProfile: commented("Drop if no profiles matched", ...deny(layer, config)),
   };
-  byLayer.set(layer, made);
-  return made;
+  byLayer.set(layer, rules);
+  return rules;
 }
 
-/** The chain that decides over the packets of one endpoint in one direction. It returns with the accept bit set, or denies. */
+/**
+ * Renders the chain that applies an endpoint's policy in one direction. Allowed packets return with the accept mark.
+ */
 export function renderEndpointChain(input: EndpointChainInput, config: DataplaneConfig): ChainState {
   if (!input.adminUp)
     return chain(input.layer, input.name, [commented("Endpoint admin down", ...deny(input.layer, config))]);
@@ -97,31 +104,33 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
     ...jumpIf(input.connectionLimitChain),
     ...jumpIf(input.failsafeChain),
     ...(input.bindingRecord === undefined ? [] : [commented(input.bindingRecord, verdict({ kind: "continue" }))]),
-    ...toItself(input),
-    common(input.layer, config).clearVerdict,
+    ...hairpinRules(input),
+    getCommonRules(input.layer, config).clearVerdict,
     ...tunnelRules(input, config),
     ...tierRules(input, config),
     ...endRules(input, config),
   ]);
 }
 
-/** Packets of a flow that was allowed once, and packets that belong to none. Raw runs ahead of conntrack. */
+/**
+ * Renders the rules that allow established and deny invalid packets. Untracked chains precede conntrack and get none.
+ */
 function conntrackRules({ kind, layer }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
   if (kind === "untracked") return [];
-  const shared = common(layer, config);
+  const shared = getCommonRules(layer, config);
   return config.DisableConntrackInvalidCheck ? [shared.established] : [shared.established, shared.invalid];
 }
 
 /**
- * No policy sees what a workload sends to its own address. Where it calls a service, and the backend that is chosen is
- * itself, the packet goes out and comes back by one interface: that is the same, and is as if policy allowed it.
+ * Renders the rule that allows hairpin traffic: packets that a workload sends to a Service and that are DNATed back to
+ * the same workload. This is consistent with traffic to the workload's own address, which never reaches policy.
  */
-function toItself({ hairpin, layer }: EndpointChainInput): RuleState[] {
+function hairpinRules({ hairpin, layer }: EndpointChainInput): RuleState[] {
   if (hairpin === undefined) return [];
-  return [commented("To itself, by a service", ...hairpin, COUNTER, decide(layer, "accepted"))];
+  return [commented("Service hairpin", ...hairpin, COUNTER, decide(layer, "accepted"))];
 }
 
-/** A workload must not put packets into the cluster's tunnels. */
+/** Renders the rules that stop a workload from injecting VXLAN or IPIP packets into the cluster's tunnels. */
 function tunnelRules({ kind, direction, layer }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
   if (kind !== "workload" || direction !== "egress") return [];
   const rules: RuleState[] = [];
@@ -146,55 +155,57 @@ function tunnelRules({ kind, direction, layer }: EndpointChainInput, config: Dat
 }
 
 /**
- * Each tier asks its policies and groups in turn. Undecided packets are what most jumps are made for: only every fifth
- * asks first whether the packet is accepted, and leaves with it if so.
+ * Renders the jumps to each tier's policies and groups, in order. Most jumps see packets that have no verdict yet, so
+ * the early return for accepted packets is added only after every fifth jump.
  *
- *     nothing is passed    jump 1, if undecided: jump 2, 3, 4, 5    accepted: return    if undecided: jump 6, 7, ...
- *     accepted: return     not passed: deny
+ *     clear the pass mark
+ *     jump 1; if undecided, jump 2, 3, 4, 5; if accepted, return
+ *     if undecided, jump 6, 7, ...; if accepted, return
+ *     if not passed, deny
  */
 function tierRules({ direction, kind, layer, tiers }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
   const { accept, pass } = config.marks;
-  const { jumps, jumpsIfUndecided, returnAccepted, untrackAccepted } = common(layer, config);
-  const leave = kind === "untracked" ? [untrackAccepted, returnAccepted] : [returnAccepted];
+  const { jumps, jumpsIfUndecided, returnAccepted, untrackAccepted } = getCommonRules(layer, config);
+  const earlyReturn = kind === "untracked" ? [untrackAccepted, returnAccepted] : [returnAccepted];
   const rules: RuleState[] = [];
-  for (const { endsIn, groups, name } of tiers) {
-    rules.push(commented(commentText(`Start of tier ${name}`), clearMark(pass)));
+  for (const { defaultAction, groups, name } of tiers) {
+    rules.push(commented(sanitizeComment(`Start of tier ${name}`), clearMark(pass)));
     for (const [i, group] of groups.entries()) {
       const target = layered(layer, groupChain(direction, group));
-      if (i > 0 && i % STRIDE === 0) rules.push(...leave);
+      if (i > 0 && i % RETURN_STRIDE === 0) rules.push(...earlyReturn);
       rules.push(i === 0 ? jumpTo(target, jumps) : jumpTo(target, jumpsIfUndecided, unmarked(accept + pass)));
     }
-    if (groups.length > 0) rules.push(...leave);
-    // Untracked and pre-DNAT policy only adds to what normal policy says: nothing ends there.
-    const ends = kind === "workload" || kind === "host" || kind === "forward";
-    if (ends && endsIn !== "Pass")
+    if (groups.length > 0) rules.push(...earlyReturn);
+    // Untracked and pre-DNAT tiers have no default deny, because normal policy still follows.
+    const hasDefaultAction = kind === "workload" || kind === "host" || kind === "forward";
+    if (hasDefaultAction && defaultAction !== "Pass")
       rules.push(
         ...flowLogRules(
           [unmarked(pass)],
           { verdict: "deny", direction, tier: name, policy: "", rule: "end of tier" },
           config,
         ),
-        commented(commentText(`End of tier ${name}`), unmarked(pass), ...deny(layer, config)),
+        commented(sanitizeComment(`End of tier ${name}`), unmarked(pass), ...deny(layer, config)),
       );
   }
   return rules;
 }
 
-/** More chains than the policies of any host; beyond it the rules are made anew. */
-const MAX_JUMPS = 16_384;
+/** Capacity of each jump rule cache, which exceeds the policy count of any realistic host. A full cache is cleared. */
+const MAX_CACHED_JUMPS = 16_384;
 
-/** Endpoints under the same policies have the same rules. */
-function jumpTo(chainName: string, known: Map<string, RuleState>, ...condition: readonly Statement[]): RuleState {
-  let made = known.get(chainName);
-  if (made === undefined) {
-    made = rule(...condition, jump(chainName));
-    if (known.size >= MAX_JUMPS) known.clear();
-    known.set(chainName, made);
+/** Returns a cached jump rule, so that endpoints with the same policies share rule objects. */
+function jumpTo(chainName: string, cache: Map<string, RuleState>, ...condition: readonly Statement[]): RuleState {
+  let jumpRule = cache.get(chainName);
+  if (jumpRule === undefined) {
+    jumpRule = rule(...condition, jump(chainName));
+    if (cache.size >= MAX_CACHED_JUMPS) cache.clear();
+    cache.set(chainName, jumpRule);
   }
-  return made;
+  return jumpRule;
 }
 
-/** What happens to a packet that no tier has decided. */
+/** Renders the rules for packets that no tier allowed or denied. */
 function endRules(input: EndpointChainInput, config: DataplaneConfig): RuleState[] {
   const { direction, kind, layer } = input;
   const { accept } = config.marks;
@@ -203,18 +214,18 @@ function endRules(input: EndpointChainInput, config: DataplaneConfig): RuleState
     case "pre-dnat":
       return [];
     case "forward":
-      // Without apply-on-forward policy, forwarded packets are none of the host endpoint's business. With it, what
-      // every tier has passed is left to the workload chains that follow.
+      // A host endpoint without apply-on-forward policy allows forwarded packets. With such policy, packets that every
+      // tier passed are left to the workload chains that follow.
       return input.tiers.length > 0 ? [] : [rule(setMark(accept), verdict(RETURN))];
     case "workload":
     case "host":
       return [
         ...input.profiles.flatMap((profile) => [
           rule(jump(layered(layer, profileChain(direction, profile)))),
-          common(layer, config).returnAccepted,
+          getCommonRules(layer, config).returnAccepted,
         ]),
         ...flowLogRules([], { verdict: "deny", direction, tier: "", policy: "", rule: "no profile" }, config),
-        common(layer, config).noProfile,
+        getCommonRules(layer, config).noProfile,
       ];
   }
 }

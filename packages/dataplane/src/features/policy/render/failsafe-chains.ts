@@ -7,20 +7,20 @@ import { ACCEPT, address, COUNTER, equals, icmpv6Types, inNet, meta, port, type 
 import { CHAIN } from "./topology.ts";
 
 /**
- * ICMPv6 without which a host has no IPv6 at all: multicast listener reports (130 to 132, 143), router and neighbour
- * discovery (133 to 136). RFC 4890, section 4.4.1.
+ * ICMPv6 types that IPv6 needs in order to work: multicast listener discovery (130 to 132, 143) and router and neighbor
+ * discovery (133 to 136). See RFC 4890, section 4.4.1.
  */
 const LINK_LOCAL_TYPES = [130, 131, 132, 133, 134, 135, 136, 143];
 
-/** Ports that stay open on host endpoints whatever the policy, so that a host can always be reached and repaired. */
+/** Renders the chains that keep failsafe ports open regardless of host endpoint policy, so the host stays reachable. */
 export function failsafeChains(layer: Layer, config: DataplaneConfig, family: Family): ChainState[] {
   const inbound = openPorts(config.FailsafeInboundHostPorts, "dst", "src", family);
   const outbound = openPorts(config.FailsafeOutboundHostPorts, "dst", "dst", family);
   if (family === 6)
     for (const rules of [inbound, outbound])
-      rules.unshift(commented("Neighbour discovery", ...icmpv6Types(LINK_LOCAL_TYPES), COUNTER, verdict(ACCEPT)));
+      rules.unshift(commented("Neighbor discovery", ...icmpv6Types(LINK_LOCAL_TYPES), COUNTER, verdict(ACCEPT)));
   if (layer === "raw") {
-    // Nothing here knows of connections yet: answers have to be named too, by the port that they come from.
+    // The raw layer runs before conntrack, so replies must be allowed explicitly, by source port.
     inbound.push(...openPorts(config.FailsafeOutboundHostPorts, "src", "src", family));
     outbound.push(...openPorts(config.FailsafeInboundHostPorts, "src", "dst", family));
   }

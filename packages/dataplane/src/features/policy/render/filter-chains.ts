@@ -36,14 +36,16 @@ const LAYER = "filter";
 
 /**
  * ICMPv6 that every workload may send to its host, whatever its policy (RFC 4861, RFC 2710, RFC 3810): multicast
- * listeners 130 to 132, router solicitation 133, neighbour solicitation 135 and advertisement 136.
+ * listeners 130 to 132, router solicitation 133, neighbor solicitation 135 and advertisement 136.
  */
-const NEIGHBOUR_DISCOVERY_TYPES = [130, 131, 132, 133, 135, 136];
+const NEIGHBOR_DISCOVERY_TYPES = [130, 131, 132, 133, 135, 136];
 
-/** To a chain of the layer. */
-const to = (name: string): ReturnType<typeof jump> => jump(layered(LAYER, name));
+/** Returns a jump to a chain in the filter layer. */
+const jumpTo = (name: string): ReturnType<typeof jump> => jump(layered(LAYER, name));
 
-/** filter-INPUT: packets for this host. Those from workloads never come back from `cali-wl-to-host`. */
+/**
+ * Renders `cali-INPUT`, which filters packets to this host. Workload packets go to `cali-wl-to-host` and do not return.
+ */
 export function inputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [];
@@ -56,21 +58,24 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
     rules.push(
       rule(marked(accept), ...allow(LAYER, config)),
       rule(clearMark(accept + pass + scratch0 + scratch1)),
-      rule(to(CHAIN.fromHost)),
+      rule(jumpTo(CHAIN.fromHost)),
       rule(marked(accept), ...allow(LAYER, config)),
     );
   return chain(LAYER, CHAIN.input, rules);
 }
 
-/** A workload's packets to its host: neighbour discovery, then its rate, its egress policy and the configured action. */
+/**
+ * Renders the workload-to-host chain. It allows neighbor discovery, then applies the packet rate limit, the workload's
+ * egress policy and `DefaultEndpointToHostAction`.
+ */
 export function workloadToHostChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const rules: RuleState[] = [];
-  if (family === 6) rules.push(rule(...icmpv6Types(NEIGHBOUR_DISCOVERY_TYPES), COUNTER, verdict(ACCEPT)));
+  if (family === 6) rules.push(rule(...icmpv6Types(NEIGHBOR_DISCOVERY_TYPES), COUNTER, verdict(ACCEPT)));
   rules.push(...hostServices(config, family));
-  if (topology.packetRates) rules.push(rule(to(CHAIN.packetRate)));
-  rules.push(rule(to(CHAIN.fromWorkload)));
-  // The endpoint's chain has ended established flows itself, unless it was told to leave them to others. Answers of a
-  // workload to its host are not for the configured action to judge.
+  if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
+  rules.push(rule(jumpTo(CHAIN.fromWorkload)));
+  // With the RETURN allow action, established flows come back from the endpoint chain. Return them here, so that
+  // DefaultEndpointToHostAction does not drop a workload's replies to its host.
   if (config.NftablesFilterAllowAction === "RETURN") rules.push(rule(established(), COUNTER, verdict(RETURN)));
   const action =
     config.DefaultEndpointToHostAction === "DROP"
@@ -80,7 +85,7 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
   return chain(LAYER, CHAIN.workloadToHost, rules);
 }
 
-/** filter-FORWARD: packets through this host, from and to workloads and others. */
+/** Renders `cali-FORWARD`, which applies workload and apply-on-forward policy to forwarded packets. */
 export function forwardChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [rule(clearMark(pass + scratch0 + scratch1))];
@@ -95,30 +100,33 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
         verdict(ACCEPT),
       ),
     );
-  // Ahead of all that lets through what is established, of a host endpoint or of the other end.
-  if (topology.adminDown) rules.push(rule(to(CHAIN.adminDown)));
-  if (topology.packetRates) rules.push(rule(to(CHAIN.packetRate)));
+  // Admin state and rate limits must precede the endpoint chains, any of which accepts established flows.
+  if (topology.adminDown) rules.push(rule(jumpTo(CHAIN.adminDown)));
+  if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
   rules.push(...flowOffloadRules(config, family));
-  if (topology.hostEndpoints) rules.push(rule(unmarked(accept), to(CHAIN.fromHostForward)));
+  if (topology.hostEndpoints) rules.push(rule(unmarked(accept), jumpTo(CHAIN.fromHostForward)));
   rules.push(
-    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, to(CHAIN.fromWorkload))),
-    ...workloadMatches("out", config, topology, family).map((match) => rule(...match, to(CHAIN.toWorkload))),
+    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, jumpTo(CHAIN.fromWorkload))),
+    ...workloadMatches("out", config, topology, family).map((match) => rule(...match, jumpTo(CHAIN.toWorkload))),
   );
-  if (topology.hostEndpoints) rules.push(rule(to(CHAIN.toHostForward)));
-  if (topology.serviceCidrs.length > 0) rules.push(rule(to(CHAIN.cidrBlock)));
+  if (topology.hostEndpoints) rules.push(rule(jumpTo(CHAIN.toHostForward)));
+  if (topology.serviceCidrs.length > 0) rules.push(rule(jumpTo(CHAIN.cidrBlock)));
   return chain(LAYER, CHAIN.forward, rules);
 }
 
-/** Closes workloads that are down by their owner's wish, both ways. */
+/** Renders the chain that denies all traffic to and from admin-down workloads. */
 export function adminDownChain(interfaces: readonly string[], config: DataplaneConfig): ChainState {
-  const closed = (name: string): RuleState[] =>
+  const denyRules = (name: string): RuleState[] =>
     (["iifname", "oifname"] as const).map((side) =>
       commented("Endpoint admin down", equals(meta(side), name), ...deny(LAYER, config)),
     );
-  return chain(LAYER, CHAIN.adminDown, interfaces.flatMap(closed));
+  return chain(LAYER, CHAIN.adminDown, interfaces.flatMap(denyRules));
 }
 
-/** Behind `cali-FORWARD`: what policy allowed goes on; the mark tells mangle that forward policy has been asked. */
+/**
+ * Renders the rules after `cali-FORWARD`. They accept packets that policy allowed, and mark the others so that
+ * mangle-POSTROUTING does not apply host policy to forwarded traffic.
+ */
 export function forwardEnd(config: DataplaneConfig, topology: Topology): RuleState[] {
   const rules = [commented("Policy explicitly accepted packet", marked(config.marks.accept), ...allow(LAYER, config))];
   if (topology.hostEndpoints) rules.push(rule(setMark(config.marks.accept)));
@@ -126,9 +134,9 @@ export function forwardEnd(config: DataplaneConfig, topology: Topology): RuleSta
 }
 
 /**
- * filter-OUTPUT: packets of this host, by host endpoint policy. What goes to local workloads is theirs to judge. DNATed
- * packets are judged in mangle, by where they really go. A packet without a flow (not tracked, or invalid) has no DNAT
- * status, and must be judged here: hence two rules.
+ * Renders `cali-OUTPUT`, which applies host endpoint policy to packets from this host, except to local workloads.
+ * DNATed packets are evaluated later, in mangle, when their output interface is known. Untracked and invalid packets
+ * have no DNAT status, so they need a separate rule.
  */
 export function outputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
@@ -139,13 +147,16 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
     ...(topology.vxlan[family] ? vxlanOutput(config, family, sets) : []),
     ...wireguardOutput(config, family),
     rule(clearMark(accept + pass + scratch0 + scratch1)),
-    rule(withoutFlow(), to(CHAIN.toHost)),
-    rule(destinationNotTranslated(), to(CHAIN.toHost)),
+    rule(withoutFlow(), jumpTo(CHAIN.toHost)),
+    rule(destinationNotTranslated(), jumpTo(CHAIN.toHost)),
     rule(marked(accept), ...allow(LAYER, config)),
   ]);
 }
 
-/** A service address that nobody has translated by now is not used: forwarding it would send it round in a loop. */
+/**
+ * Renders the chain that blocks packets to Service IPs that were not DNATed. Forwarding them would cause a routing
+ * loop.
+ */
 export function cidrBlockChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const action = config.ServiceLoopPrevention === "Reject" ? rejectStatements() : [COUNTER, verdict(DROP)];
   const cidrs = config.ServiceLoopPrevention === "Disabled" ? [] : topology.serviceCidrs;

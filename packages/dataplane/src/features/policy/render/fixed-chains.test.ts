@@ -3,30 +3,30 @@ import { describe, it } from "node:test";
 import type { BaseChain } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { testConfig } from "../../../testing/config.ts";
-import { encapsulation, hostEndpoint, tunnelEnd, workload } from "../../../testing/messages.ts";
+import { encapsulation, hostEndpoint, tunnelEndpoint, workload } from "../../../testing/messages.ts";
 import { renderRuleset } from "../render-ruleset.ts";
 
-/** The base chains of both families, where there is something to decide at each. */
+/** The expected base chains of each IP family when every hook is in use. */
 const BASE_CHAINS: Readonly<Record<string, Omit<BaseChain, "policy">>> = {
   "raw-PREROUTING": { type: "filter", hook: "prerouting", priority: -300 },
   "raw-OUTPUT": { type: "filter", hook: "output", priority: -300 },
   "mangle-PREROUTING": { type: "filter", hook: "prerouting", priority: -150 },
   "mangle-POSTROUTING": { type: "filter", hook: "postrouting", priority: -150 },
-  // Ahead of filter: host endpoint policy judges where a packet really goes.
+  // DNAT precedes filter, so that host endpoint policy sees the translated destination.
   "nat-PREROUTING": { type: "nat", hook: "prerouting", priority: -100 },
   "nat-OUTPUT": { type: "nat", hook: "output", priority: -100 },
   "filter-INPUT": { type: "filter", hook: "input", priority: 0 },
   "filter-FORWARD": { type: "filter", hook: "forward", priority: 0 },
   "filter-OUTPUT": { type: "filter", hook: "output", priority: 0 },
-  // Behind kube-proxy's at 100, whose marks for masquerade would be of no use otherwise.
+  // SNAT follows kube-proxy's chain at priority 100. Otherwise kube-proxy's masquerade marks would have no effect.
   "nat-POSTROUTING": { type: "nat", hook: "postrouting", priority: 110 },
 };
 
 const floating = (internal: string, external: string) => [{ ext_ip: external, int_ip: internal }];
-const WORLD: readonly ToDataplane[] = [
+const FIXTURE: readonly ToDataplane[] = [
   hostEndpoint("eth0", { name: "eth0" }),
   encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }),
-  tunnelEnd("oak", "10.65.0.0, 66:00:00:00:00:0a, 192.168.0.1", "fd65::, 66:00:00:00:00:0a, fd00::1"),
+  tunnelEndpoint("oak", "10.65.0.0, 66:00:00:00:00:0a, 192.168.0.1", "fd65::, 66:00:00:00:00:0a, fd00::1"),
   workload("a", {
     ipv4_nets: ["10.65.0.2/32"],
     ipv6_nets: ["fd65::2/128"],
@@ -44,20 +44,20 @@ function baseChains(messages: readonly ToDataplane[], table: string): Record<str
 
 describe("the base chains", () => {
   for (const family of ["ip", "ip6"] as const)
-    it(`hang on the hooks and at the priorities that they must have: ${family}`, () => {
-      const wanted = Object.entries(BASE_CHAINS).map(([name, base]) => [name, { ...base, policy: "accept" }]);
-      assert.deepEqual(baseChains(WORLD, `${family} calico`), Object.fromEntries(wanted));
+    it(`use the expected hooks and priorities in the ${family} table`, () => {
+      const expected = Object.entries(BASE_CHAINS).map(([name, base]) => [name, { ...base, policy: "accept" }]);
+      assert.deepEqual(baseChains(FIXTURE, `${family} calico`), Object.fromEntries(expected));
     });
 
-  it("are those of packets that come in and pass alone, on a host of plain workloads", () =>
+  it("use only the prerouting, input and forward hooks on a host with only plain workloads", () =>
     assert.deepEqual(Object.keys(baseChains([workload("a")], "ip calico")).sort(), [
       "filter-FORWARD",
       "filter-INPUT",
       "raw-PREROUTING",
     ]));
 
-  it("of ARP is one, in a table of its own", () =>
-    assert.deepEqual(baseChains(WORLD, "arp calico-arp"), {
+  it("include a single ARP chain in a separate table", () =>
+    assert.deepEqual(baseChains(FIXTURE, "arp calico-arp"), {
       "filter-OUTPUT": { type: "filter", hook: "output", priority: 0, policy: "accept" },
     }));
 });

@@ -4,15 +4,15 @@ import { chain, commented } from "./layer.ts";
 import { address, COUNTER, equals } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
-/** An address of the outside and that of the workload that has it. */
+/** A floating IP (`external`) and the workload address (`internal`) that it maps to. */
 export interface FloatingIp {
   readonly external: string;
   readonly internal: string;
 }
 
 /**
- * `cali-fip-dnat`: packets to an address of the outside go to its workload. `cali-fip-snat`: a workload that talks to
- * itself by such an address must get the answer from it, and not from its own.
+ * Renders the floating IP chains. `cali-fip-dnat` translates a floating IP to its workload's address. `cali-fip-snat`
+ * rewrites the source when a workload connects to its own floating IP, so that replies are translated too.
  */
 export function floatingIpChains(floating: readonly FloatingIp[], family: Family): ChainState[] {
   return [
@@ -32,7 +32,7 @@ export function floatingIpChains(floating: readonly FloatingIp[], family: Family
       CHAIN.floatingSnat,
       floating.map(({ external, internal }) =>
         commented(
-          "Floating IP, to itself",
+          "Floating IP hairpin",
           equals(address("dst", family), internal),
           equals(address("src", family), internal),
           COUNTER,

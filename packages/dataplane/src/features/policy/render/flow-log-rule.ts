@@ -3,15 +3,15 @@ import type { FlowSource } from "../../../api/flow-record.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { FLOW_LOG_GROUPS, formatFlowPrefix } from "./flow-prefix.ts";
 
-/** What one rule may hand up: more is still judged, and not told. */
+/** Packets per second that one rule may send to the flow log. Policy still applies to the unlogged excess. */
 const PER_SECOND = 10;
 const BURST = 50;
-/** Of each packet: the headers, with room for extension headers. */
+/** Bytes copied from each logged packet: enough for the headers, including IPv6 extension headers. */
 const SNAP_BYTES = 128;
 
 /**
- * The rule ahead of a denying or logging one that hands packets up to the flow log; none where it is switched off. It
- * decides nothing and counts nothing. A rule of its own, since a limit in the other one would let packets past it.
+ * Renders the NFLOG rule that precedes a Deny or Log rule, or nothing if flow logs are disabled. It is a separate rule
+ * because a rate limit inside a Deny rule would let excess packets through.
  */
 export function flowLogRules(
   condition: readonly Statement[],

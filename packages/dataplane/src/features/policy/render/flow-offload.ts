@@ -5,10 +5,10 @@ import { rule } from "./layer.ts";
 import { setName } from "./names.ts";
 import { address, established, inInterfaces, notInSet, outInterfaces } from "./statements.ts";
 
-/** The flow table of each family's table. */
+/** Name of the flowtable in each IP family's table. */
 const FLOW_TABLE = "calico";
 
-/** Addresses whose flows have to meet the rules, or queues behind them, packet by packet. */
+/** Returns the name of the set of addresses that are excluded from flow offload. */
 export function offloadExceptions(family: Family): string {
   return setName(family, "no-flow-offload");
 }
@@ -18,8 +18,8 @@ export function flowTable(family: Family): FlowtableState {
 }
 
 /**
- * Established flows from and to workloads are handed to the flow table. Behind the chain of endpoints that are down by
- * their owner's wish, and ahead of all else: policy lets through what is established.
+ * Renders the rules that offload established workload flows to the flowtable. They must follow the admin-down chain and
+ * precede the endpoint chains, which accept established flows.
  */
 export function flowOffloadRules(config: DataplaneConfig, family: Family): RuleState[] {
   if (!config.flowOffload) return [];

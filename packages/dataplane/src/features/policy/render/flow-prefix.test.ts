@@ -22,12 +22,12 @@ const CASES: readonly (readonly [FlowSource, string])[] = [
 
 describe("formatFlowPrefix()", () => {
   for (const [source, prefix] of CASES)
-    it(prefix, () => {
+    it(`formats and parses "${prefix}"`, () => {
       assert.equal(formatFlowPrefix(source), prefix);
       assert.deepEqual(parseFlowPrefix(prefix), source);
     });
 
-  it("fits the kernel's 127 bytes and keeps long names apart", () => {
+  it("fits the kernel's 127-byte limit and keeps truncated names distinct", () => {
     const long = (tail: string): FlowSource => ({
       ...SOURCE,
       tier: "t".repeat(253),
@@ -39,7 +39,7 @@ describe("formatFlowPrefix()", () => {
     assert.match(parseFlowPrefix(formatFlowPrefix(long("a")))?.policy ?? "", /^np\/n{40,}~[\w-]{8}$/);
   });
 
-  it("is read back by parseFlowPrefix(), whatever the names are", () => {
+  it("produces a parsable prefix for arbitrary names", () => {
     const name = fc.string({ unit: "binary", maxLength: 300 });
     fc.assert(
       fc.property(name, name, (tier, policy) => {
@@ -53,5 +53,5 @@ describe("formatFlowPrefix()", () => {
 
 describe("parseFlowPrefix()", () => {
   for (const prefix of ["", "DPI|default", "B1|D|I|t|p", "B1|X|I|t|p|r", "B1|D|X|t|p|r", "B1|D|I|t|p|r|more"])
-    it(`has nothing to say of "${prefix}"`, () => assert.equal(parseFlowPrefix(prefix), undefined));
+    it(`returns undefined for "${prefix}"`, () => assert.equal(parseFlowPrefix(prefix), undefined));
 });

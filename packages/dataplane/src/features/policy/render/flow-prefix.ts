@@ -2,44 +2,49 @@ import { createHash } from "node:crypto";
 import type { FlowSource } from "../../../api/flow-record.ts";
 import type { Direction } from "./names.ts";
 
-/** The packet log's groups: what comes to an endpoint, and what leaves it. As in the reference system. */
+/** NFLOG group numbers for endpoint ingress and egress. They are the same as Calico's. */
 export const FLOW_LOG_GROUPS: Readonly<Record<Direction, number>> = { ingress: 1, egress: 2 };
 
-const MARK = "B1";
+const FORMAT_TAG = "B1";
 const SEPARATOR = "|";
-/** The kernel keeps 127 bytes and a NUL (NF_LOG_PREFIXLEN). Tier and policy share what the other fields leave. */
+/** Length limits for tier and policy names, so that the prefix fits the kernel's 127 bytes (NF_LOG_PREFIXLEN). */
 const MAX_TIER = 40;
 const MAX_POLICY = 60;
 
 /**
- * The prefix of a log statement: mark, verdict, direction, tier, policy, rule. Names that do not fit are cut, and end
- * in `~` and a piece of their hash, so that they stay apart.
+ * Formats an NFLOG prefix as `B1|verdict|direction|tier|policy|rule`. Long names are truncated and end in `~` and a
+ * short hash, so that they stay distinct.
  */
 export function formatFlowPrefix({ direction, policy, rule, tier, verdict }: FlowSource): string {
-  const way = direction === "ingress" ? "I" : "E";
-  return [MARK, verdict === "deny" ? "D" : "L", way, cut(tier, MAX_TIER), cut(policy, MAX_POLICY), rule].join(
-    SEPARATOR,
-  );
+  const directionCode = direction === "ingress" ? "I" : "E";
+  return [
+    FORMAT_TAG,
+    verdict === "deny" ? "D" : "L",
+    directionCode,
+    truncate(tier, MAX_TIER),
+    truncate(policy, MAX_POLICY),
+    rule,
+  ].join(SEPARATOR);
 }
 
-/** `undefined` for prefixes of others. */
+/** Parses an NFLOG prefix. Returns `undefined` if `formatFlowPrefix()` did not produce it. */
 export function parseFlowPrefix(prefix: string): FlowSource | undefined {
-  const [mark, verdict, way, tier, policy, rule, ...more] = prefix.split(SEPARATOR);
-  if (mark !== MARK || tier === undefined || policy === undefined || rule === undefined || more.length > 0)
+  const [tag, verdict, directionCode, tier, policy, rule, ...extra] = prefix.split(SEPARATOR);
+  if (tag !== FORMAT_TAG || tier === undefined || policy === undefined || rule === undefined || extra.length > 0)
     return undefined;
-  if ((verdict !== "D" && verdict !== "L") || (way !== "I" && way !== "E")) return undefined;
+  if ((verdict !== "D" && verdict !== "L") || (directionCode !== "I" && directionCode !== "E")) return undefined;
   return {
     verdict: verdict === "D" ? "deny" : "log",
-    direction: way === "I" ? "ingress" : "egress",
+    direction: directionCode === "I" ? "ingress" : "egress",
     tier,
     policy,
     rule,
   };
 }
 
-function cut(name: string, most: number): string {
+function truncate(name: string, maxLength: number): string {
   const clean = name.replace(/[^ -~]|["\\|]/g, "_");
-  if (clean.length <= most && clean === name) return name;
+  if (clean.length <= maxLength && clean === name) return name;
   const hash = createHash("sha256").update(name).digest("base64url").slice(0, 8);
-  return `${clean.slice(0, most - hash.length - 1)}~${hash}`;
+  return `${clean.slice(0, maxLength - hash.length - 1)}~${hash}`;
 }

@@ -1,12 +1,12 @@
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 
 /**
- * All chains share one table, so each carries the name of the table it would have been in with iptables: chains of a
- * layer run at the same hooks and never jump into another layer.
+ * The iptables table that a chain corresponds to. All chains share one nftables table, so the layer is a prefix of the
+ * chain name. Chains never jump to another layer.
  */
 export type Layer = "raw" | "mangle" | "filter" | "nat";
 
-/** The name of a chain or map in the kernel. */
+/** Returns the full kernel name of a chain or map by adding the layer prefix. */
 export function layered(layer: Layer, name: string): string {
   return `${layer}-${name}`;
 }
@@ -23,7 +23,7 @@ export function commented(comment: string, ...statements: readonly Statement[]):
   return { statements, comment };
 }
 
-/** The base chain of a hook, without the layer. */
+/** Base chain names by netfilter hook, without the layer prefix. */
 export const HOOK_CHAIN = {
   prerouting: "PREROUTING",
   input: "INPUT",

@@ -11,7 +11,7 @@ import { allow } from "./verdicts.ts";
 
 const LAYER = "mangle";
 
-/** mangle-PREROUTING: host endpoint policy for packets by the destination they were sent to, ahead of DNAT. */
+/** Renders the mangle prerouting chain, which applies pre-DNAT host endpoint policy. */
 export function manglePreroutingChain(config: DataplaneConfig): ChainState {
   const { accept } = config.marks;
   return chain(LAYER, CHAIN.prerouting, [
@@ -23,8 +23,8 @@ export function manglePreroutingChain(config: DataplaneConfig): ChainState {
 }
 
 /**
- * mangle-POSTROUTING: the DSCP of connections within an ambient mesh, and of packets that leave the cluster; host endpoint policy for this host's DNATed packets,
- * which filter-OUTPUT has left to us.
+ * Renders the mangle postrouting chain. It sets the DSCP of ambient mesh connections and of packets that leave the
+ * cluster, and applies host endpoint policy to the host's DNATed packets, which filter-OUTPUT skips.
  */
 export function manglePostroutingChain(
   config: DataplaneConfig,

@@ -6,7 +6,7 @@ import { boundedName, endpointChain, netSetName, policyChain, profileChain, setN
 const hash = (text: string): string => createHash("sha256").update(text).digest("base64url");
 
 describe("boundedName()", () => {
-  it("joins prefix and suffix, when they fit", () => {
+  it("joins prefix and suffix when they fit", () => {
     assert.equal(boundedName("cali-tw-", "cali1234", 40), "cali-tw-cali1234");
     assert.equal(boundedName("ab-", "x".repeat(37), 40), `ab-${"x".repeat(37)}`);
   });
@@ -17,7 +17,7 @@ describe("boundedName()", () => {
     assert.equal(boundedName("ab-", "eth0:1", 100), `ab-_${hash("eth0:1")}`);
   });
 
-  it("hashes a suffix that looks like a hash: at the limit, beginning with _", () => {
+  it("hashes a maximum-length suffix that starts with an underscore, like a hash", () => {
     const suffix = `_${"x".repeat(36)}`;
     assert.equal(boundedName("ab-", suffix, 40), `ab-_${hash(suffix)}`.slice(0, 40));
     assert.equal(boundedName("ab-", "_short", 40), "ab-_short");
@@ -33,7 +33,7 @@ it("policyChain() keeps the longest name of any layer within the kernel's 255 by
   );
 });
 
-it("profileChain() and endpointChain() have the prefix of their direction", () => {
+it("profileChain() and endpointChain() choose the prefix by direction", () => {
   assert.equal(profileChain("ingress", "kns.default"), "cali-pri-kns.default");
   assert.equal(profileChain("egress", "kns.default"), "cali-pro-kns.default");
   assert.equal(endpointChain("workload", "ingress", "cali1"), "cali-tw-cali1");
@@ -42,7 +42,7 @@ it("profileChain() and endpointChain() have the prefix of their direction", () =
   assert.equal(endpointChain("forward", "egress", "eth0"), "cali-thfw-eth0");
 });
 
-it("setName() cuts at 31 characters and has no colons; netSetName() differs from every setName()", () => {
+it("setName() truncates to 31 characters and replaces colons; netSetName() does not collide with it", () => {
   const id = "s:5y5I3VdRZfDU01O--xXAPx2yxCQQqMf0M6IWug";
   assert.equal(setName(4, id), "cali40s-5y5I3VdRZfDU01O--xXAPx2");
   assert.equal(setName(4, id).length, 31);

@@ -2,16 +2,16 @@ import { createHash } from "node:crypto";
 import type { PolicyKind } from "@bulrush/model";
 import type { PolicyID } from "@bulrush/proto";
 
-/** Kernel names hold 255 bytes; "mangle-", the longest layer, takes seven of them. */
+/** Maximum chain name length: the kernel's 255 bytes minus the longest layer prefix, "mangle-". */
 const MAX_CHAIN_NAME = 248;
 
-/** Set names are as long as ipset's were, so that tools for those go on working. */
+/** Maximum set name length. It matches ipset's limit, for compatibility with existing tools. */
 const MAX_SET_NAME = 31;
 
-/** What nft's scanner takes as one bare word after a letter. */
+/** Matches the characters that nft accepts in an unquoted identifier after the first letter. */
 const BARE_WORD = /^[A-Za-z0-9/_.-]+$/;
 
-/** The reference system's short words for kinds of policy, in chain names and log prefixes. */
+/** Calico's abbreviations of policy kinds, used in chain names and log prefixes. */
 export const SHORT_KINDS: Readonly<Record<PolicyKind, string>> = {
   NetworkPolicy: "np",
   GlobalNetworkPolicy: "gnp",
@@ -23,19 +23,19 @@ export const SHORT_KINDS: Readonly<Record<PolicyKind, string>> = {
 };
 
 /**
- * `prefix` and `suffix` as one name; a suffix that is empty, too long, not printable by nft, or that could be taken for
- * a shortened one becomes `_` and as much of its hash as fits.
+ * Joins `prefix` and `suffix` into a name of at most `limit` characters. The suffix is replaced by `_` and its
+ * truncated hash if it is empty, too long, not a valid nft identifier, or could be mistaken for such a hash.
  */
 export function boundedName(prefix: string, suffix: string, limit: number = MAX_CHAIN_NAME): string {
-  const room = limit - prefix.length;
-  const readable = suffix !== "" && suffix.length <= room && BARE_WORD.test(suffix);
-  if (readable && !(suffix.startsWith("_") && suffix.length === room)) return prefix + suffix;
+  const maxSuffixLength = limit - prefix.length;
+  const readable = suffix !== "" && suffix.length <= maxSuffixLength && BARE_WORD.test(suffix);
+  if (readable && !(suffix.startsWith("_") && suffix.length === maxSuffixLength)) return prefix + suffix;
   const hash = createHash("sha256").update(suffix).digest("base64url");
   return `${prefix}_${hash}`.slice(0, limit);
 }
 
-/** A policy in one word: "np/default/allow-dns", "gnp/base". Unlike kinds and namespaces never clash. */
-export function policyWord(id: PolicyID): string {
+/** Formats a policy ID as a unique string, such as "np/default/allow-dns" or "gnp/base". */
+export function shortPolicyId(id: PolicyID): string {
   const kind = SHORT_KINDS[id.kind];
   return id.namespace === "" ? `${kind}/${id.name}` : `${kind}/${id.namespace}/${id.name}`;
 }
@@ -43,14 +43,14 @@ export function policyWord(id: PolicyID): string {
 export type Direction = "ingress" | "egress";
 
 export function policyChain(direction: Direction, id: PolicyID): string {
-  return boundedName(direction === "ingress" ? "cali-pi-" : "cali-po-", policyWord(id));
+  return boundedName(direction === "ingress" ? "cali-pi-" : "cali-po-", shortPolicyId(id));
 }
 
 export function profileChain(direction: Direction, profile: string): string {
   return boundedName(direction === "ingress" ? "cali-pri-" : "cali-pro-", profile);
 }
 
-/** Chain prefixes of one interface's endpoint: workload, host, host for forwarded packets. */
+/** Endpoint chain name prefixes for workloads, host endpoints, and traffic forwarded through host endpoints. */
 const ENDPOINT_PREFIX = {
   workload: { ingress: "cali-tw-", egress: "cali-fw-" },
   host: { ingress: "cali-fh-", egress: "cali-th-" },
@@ -61,17 +61,17 @@ export function endpointChain(kind: keyof typeof ENDPOINT_PREFIX, direction: Dir
   return boundedName(ENDPOINT_PREFIX[kind][direction], interfaceName);
 }
 
-/** The chain with the packet rate of a workload, in one direction. */
+/** Returns the name of a workload's packet rate limit chain for one direction. */
 export function packetRateChain(direction: Direction, interfaceName: string): string {
   return boundedName(direction === "ingress" ? "cali-tr-" : "cali-fr-", interfaceName);
 }
 
-/** The chain that bounds the connections of a workload, in one direction. */
+/** Returns the name of a workload's connection limit chain for one direction. */
 export function connectionLimitChain(direction: Direction, interfaceName: string): string {
   return boundedName(direction === "ingress" ? "cali-tl-" : "cali-fl-", interfaceName);
 }
 
-/** The set of an id ("s:5y5I..."): `cali40s-5y5I...`, `cali60...` for IPv6. */
+/** Returns the kernel set name for an IP set ID: "s:5y5I..." becomes `cali40s-5y5I...`, or `cali60s-...` for IPv6. */
 export function setName(family: 4 | 6, id: string): string {
   const readable = id.replaceAll(":", "-");
   const prefix = family === 4 ? "cali40" : "cali60";
@@ -79,7 +79,7 @@ export function setName(family: 4 | 6, id: string): string {
   return `${prefix}${readable}`.slice(0, MAX_SET_NAME);
 }
 
-/** The second set of an id that has single addresses and networks: it holds the networks. */
+/** Returns the name of the interval set that stores an IP set's CIDRs. */
 export function netSetName(family: 4 | 6, id: string): string {
   return `${setName(family, id)}-net`;
 }

@@ -10,23 +10,23 @@ import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { COUNTER, isPort, isProtocol, jump, outInterface, outInterfaces } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
-import { HOST_SETS, portsBesideVxlan, tunnelMasquerade } from "./tunnel-rules.ts";
+import { HOST_SETS, portRangeExcludingVxlan, tunnelMasquerade } from "./tunnel-rules.ts";
 
-/** Ids of the sets of pool networks. */
+/** IDs of the IP sets that contain IP pool CIDRs. */
 export const POOL_SETS = {
-  /** Pools whose workloads are hidden behind their host when they talk to the outside. */
+  /** IP pools with outgoing NAT enabled. */
   masquerade: "masq-ipam-pools",
-  /** All pools of workloads: to these, nobody is hidden. */
+  /** All workload IP pools. Traffic to these pools is not masqueraded. */
   all: "network-ip-pools",
 } as const;
 
-/** True when the family has something to translate on its way out. */
+/** Returns true if the IP family needs a NAT postrouting chain. */
 export function hasPostrouting(config: DataplaneConfig, topology: Topology, family: Family): boolean {
-  const isTunnelled = tunnelDevices(config, topology, family).length > 0;
-  return topology.masquerade[family] || isTunnelled || topology.floatingIps[family];
+  const isTunneled = tunnelDevices(config, topology, family).length > 0;
+  return topology.masquerade[family] || isTunneled || topology.floatingIps[family];
 }
 
-/** The devices of tunnels in which this host has an address. */
+/** Returns the names of the tunnel devices on which this host has an address. */
 function tunnelDevices(config: DataplaneConfig, topology: Topology, family: Family): string[] {
   return [
     ...(family === 4 && topology.ipip && topology.ipipAddress ? [IPIP_DEVICE] : []),
@@ -35,12 +35,12 @@ function tunnelDevices(config: DataplaneConfig, topology: Topology, family: Fami
   ];
 }
 
-/** nat-OUTPUT: what is addressed to a floating address goes to its workload. */
+/** Renders the NAT output chain, which DNATs the host's own packets to floating IPs. */
 export function natOutputChain(): ChainState {
   return chain("nat", CHAIN.output, [rule(jump(layered("nat", CHAIN.floatingDnat)))]);
 }
 
-/** nat-PREROUTING: the same, and what is for OpenStack's metadata service. No rules: nothing is to be translated. */
+/** Renders the NAT prerouting chain for floating IPs and OpenStack's metadata service. The chain may be empty. */
 export function natPreroutingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   return chain("nat", CHAIN.prerouting, [
     ...(topology.floatingIps[family] ? [rule(jump(layered("nat", CHAIN.floatingDnat)))] : []),
@@ -49,8 +49,8 @@ export function natPreroutingChain(config: DataplaneConfig, topology: Topology, 
 }
 
 /**
- * nat-POSTROUTING: workloads of masqueraded pools leave the cluster with their host's address, and the host's own
- * packets enter the tunnel with its address there.
+ * Renders the NAT postrouting chain. It applies outgoing NAT to workload traffic that leaves the cluster, and
+ * masquerades the host's own packets when they enter a tunnel.
  */
 export function natPostroutingChain(
   config: DataplaneConfig,
@@ -80,20 +80,29 @@ function natOutgoing(config: DataplaneConfig, family: Family, sets: SetLookup, h
   const matched = ruleMatch(outgoing, family, sets);
   if (matched === undefined) return [];
   const { before, condition } = matchBlocks(matched.groups, config.marks);
-  const wanted = [...condition, ...matched.statements, ...leavingBy(config.IptablesNATOutgoingInterfaceFilter)];
-  const to = (ports: DataplaneConfig["NATPortRange"], ...more: readonly Statement[]): RuleState =>
-    commented("NAT outgoing", ...wanted, ...more, COUNTER, translation(config, family, ports));
+  const matches = [
+    ...condition,
+    ...matched.statements,
+    ...matchOutInterface(config.IptablesNATOutgoingInterfaceFilter),
+  ];
+  const natRule = (ports: DataplaneConfig["NATPortRange"], ...extraMatches: readonly Statement[]): RuleState =>
+    commented("NAT outgoing", ...matches, ...extraMatches, COUNTER, translation(config, family, ports));
   const { NATPortRange } = config;
-  // Ports are chosen where there are some.
+  // The port range applies only to TCP and UDP.
   if (NATPortRange !== undefined)
-    return [...before, to(NATPortRange, isProtocol("tcp")), to(NATPortRange, isProtocol("udp")), to(undefined)];
-  if (!hasVxlan) return [...before, to(undefined)];
-  // An address of one's own leaves ports as they are: only VXLAN's is to be another.
-  const own = outgoingAddress(config, family) === undefined ? [] : [isPort("src", config.VXLANPort)];
-  return [...before, to(portsBesideVxlan(config), isProtocol("udp"), ...own), to(undefined)];
+    return [
+      ...before,
+      natRule(NATPortRange, isProtocol("tcp")),
+      natRule(NATPortRange, isProtocol("udp")),
+      natRule(undefined),
+    ];
+  if (!hasVxlan) return [...before, natRule(undefined)];
+  // SNAT to a fixed address preserves source ports, so only the VXLAN port needs remapping.
+  const portMatch = outgoingAddress(config, family) === undefined ? [] : [isPort("src", config.VXLANPort)];
+  return [...before, natRule(portRangeExcludingVxlan(config), isProtocol("udp"), ...portMatch), natRule(undefined)];
 }
 
-/** What is set is an IPv4 address. */
+/** Returns `NATOutgoingAddress`, which applies only to IPv4. */
 function outgoingAddress(config: DataplaneConfig, family: Family): string | undefined {
   return family === 4 ? config.NATOutgoingAddress : undefined;
 }
@@ -106,8 +115,8 @@ function translation(config: DataplaneConfig, family: Family, range: DataplaneCo
     : { kind: "nat", type: "snat", address, ...ports };
 }
 
-/** `eth+` stands for all names that begin so, as in the reference configuration. */
-function leavingBy(name: string): Statement[] {
+/** Matches the output interface filter. As in Calico, a trailing `+` (`eth+`) is a wildcard. */
+function matchOutInterface(name: string): Statement[] {
   if (name === "") return [];
   return [name.endsWith("+") ? outInterfaces(name.slice(0, -1)) : outInterface(name)];
 }

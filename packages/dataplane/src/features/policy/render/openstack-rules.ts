@@ -4,20 +4,20 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented } from "./layer.ts";
 import { ACCEPT, address, COUNTER, equals, marked, meta, port, verdict } from "./statements.ts";
 
-/** What virtual machines ask for their metadata, by HTTP. */
+/** The well-known address of the instance metadata service. */
 const METADATA_ADDRESS = "169.254.169.254";
 const HTTP = 80;
 const DNS = 53;
 /** Ports of DHCP (RFC 2131) and DHCPv6 (RFC 8415). */
 const DHCP = { 4: { client: 68, server: 67 }, 6: { client: 546, server: 547 } } as const;
 
-/** A virtual machine without an address asks for one, ahead of the check of its source. IPv4 only. */
+/** Renders the rule that exempts DHCPv4 requests from the anti-spoofing check, because the VM has no address yet. */
 export function dhcpRequest(config: DataplaneConfig, family: Family): RuleState[] {
   if (config.openstack === undefined || family !== 4) return [];
   const { client, server } = DHCP[4];
   return [
     commented(
-      "DHCP request of a workload without an address",
+      "DHCP request from a workload without an address",
       marked(config.marks.scratch0),
       equals(meta("l4proto"), "udp"),
       equals(address("src", 4), "0.0.0.0"),
@@ -29,7 +29,7 @@ export function dhcpRequest(config: DataplaneConfig, family: Family): RuleState[
   ];
 }
 
-/** What virtual machines may ask their host for, whatever their policy: metadata, addresses, names. */
+/** Renders the rules that let OpenStack VMs reach metadata, DHCP and DNS on their host regardless of policy. */
 export function hostServices({ openstack }: DataplaneConfig, family: Family): RuleState[] {
   if (openstack === undefined) return [];
   const { metadata } = openstack;
@@ -54,7 +54,7 @@ export function hostServices({ openstack }: DataplaneConfig, family: Family): Ru
   return rules;
 }
 
-/** The well-known address of the metadata service leads to where it listens. */
+/** Renders the DNAT rule from the well-known metadata address to the configured metadata server. */
 export function metadataTranslation({ openstack }: DataplaneConfig, family: Family): RuleState[] {
   const metadata = openstack?.metadata;
   if (metadata === undefined || family !== 4) return [];

@@ -7,13 +7,13 @@ import { CHAIN } from "./topology.ts";
 
 const LAYER = "filter";
 
-/** Maps of the interfaces whose workloads have a rate. */
+/** Names of the verdict maps from workload interfaces to their rate limit chains. */
 const MAPS: Readonly<Record<Direction, string>> = {
   ingress: layered(LAYER, "cali-to-wl-rate"),
   egress: layered(LAYER, "cali-from-wl-rate"),
 };
 
-/** Ends packets above the rate, of whatever flow. It has a chain of its own, which keeps the count when others change. */
+/** Renders a workload's packet rate limit. A separate chain preserves the limiter's state when policy changes. */
 export function renderPacketRate(interfaceName: string, direction: Direction, rate: PacketRate): ChainState {
   return chain(LAYER, packetRateChain(direction, interfaceName), [
     commented(
@@ -26,8 +26,8 @@ export function renderPacketRate(interfaceName: string, direction: Direction, ra
 }
 
 /**
- * `cali-packet-rate`: asks the rates of both ends of a packet. Ahead of policy, since that lets through what is
- * established, of one end or of a host endpoint, before it comes to the other end.
+ * Renders `cali-packet-rate`, which applies the rate limits of both the source and the destination workload. It runs
+ * before policy, because the first endpoint chain accepts established flows and the second would never see them.
  */
 export function packetRateDispatch(interfaces: Readonly<Record<Direction, Iterable<string>>>): {
   readonly chain: ChainState;

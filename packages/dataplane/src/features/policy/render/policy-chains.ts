@@ -12,7 +12,7 @@ import type { SetLookup } from "./set-shape.ts";
 export interface PolicyChain {
   readonly layer: Layer;
   readonly direction: Direction;
-  /** Without the layer. */
+  /** The chain name without the layer prefix. */
   readonly name: string;
   readonly rules: readonly DataplaneRule[];
   readonly owner: RuleOwner;
@@ -20,21 +20,21 @@ export interface PolicyChain {
 
 const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
-/** True for kinds that are evaluated for reports only: they have no chains and count for nothing here. */
+/** Returns true for a staged policy. Staged policies are only reported, never enforced, so they have no chains. */
 export function isStaged(id: PolicyID): boolean {
   return id.kind.startsWith("Staged");
 }
 
 /**
- * The layers whose endpoint chains may jump to a policy: do-not-track policy runs ahead of conntrack, pre-DNAT policy
- * ahead of NAT, and normal policy in filter and (for what was DNATed past filter's OUTPUT) in mangle.
+ * Returns the layers that evaluate a policy: raw for untracked policy, mangle for pre-DNAT policy, and for normal
+ * policy both filter and mangle (which handles the host's DNATed packets).
  */
 function policyLayers(policy: DataplanePolicy): readonly Layer[] {
   if (policy.untracked) return ["raw"];
   return policy.pre_dnat ? ["mangle"] : ["filter", "mangle"];
 }
 
-/** `cali-pi-` and `cali-po-` of one policy, for each of its layers. A staged policy has none. */
+/** Returns a policy's `cali-pi-` and `cali-po-` chains in each of its layers. A staged policy has no chains. */
 export function policyChains(id: PolicyID, policy: DataplanePolicy): PolicyChain[] {
   if (isStaged(id)) return [];
   const owner: RuleOwner = { kind: "policy", id, tier: policy.tier };
@@ -49,7 +49,7 @@ export function policyChains(id: PolicyID, policy: DataplanePolicy): PolicyChain
   );
 }
 
-/** `cali-pri-` and `cali-pro-` of one profile. Profiles follow normal policy, so they have its layers. */
+/** Returns a profile's `cali-pri-` and `cali-pro-` chains, in the same layers as normal policy. */
 export function profileChains(name: string, profile: DataplaneProfile): PolicyChain[] {
   const owner: RuleOwner = { kind: "profile", name };
   return (["filter", "mangle"] as const).flatMap((layer) =>

@@ -3,49 +3,52 @@ import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, type Layer, layered, rule } from "./layer.ts";
-import { type Direction, policyChain, policyWord } from "./names.ts";
+import { type Direction, policyChain, shortPolicyId } from "./names.ts";
 import { jump, match, meta, RETURN, unmarked, verdict } from "./statements.ts";
 
-/** Jumps between two looks at whether the packet is decided. */
-export const STRIDE = 5;
+/** The number of policy jumps between early-return checks for packets that already have a verdict. */
+export const RETURN_STRIDE = 5;
 
 /**
- * Consecutive policies of a tier that apply to the same endpoints, since their selectors are equal. A group of several
- * has a chain, which the chains of all those endpoints share.
+ * Consecutive policies of a tier that have the same selector and so apply to the same endpoints. A group of two or more
+ * policies has its own chain, which those endpoints share.
  */
 export type PolicyGroup = readonly PolicyID[];
 
-/** `policies` are those of one tier and direction that count, in order. `undefined` stands for no known selector. */
+/**
+ * Splits a tier's ordered policies into runs with equal selectors. A policy with an unknown selector is not grouped.
+ */
 export function groupPolicies(
   policies: readonly PolicyID[],
   selectorOf: (id: PolicyID) => string | undefined,
 ): PolicyGroup[] {
   const groups: PolicyID[][] = [];
-  let before: string | undefined;
+  let previousSelector: string | undefined;
   for (const id of policies) {
     const selector = selectorOf(id);
     const last = groups.at(-1);
-    if (last !== undefined && selector !== undefined && selector === before) last.push(id);
+    if (last !== undefined && selector !== undefined && selector === previousSelector) last.push(id);
     else groups.push([id]);
-    before = selector;
+    previousSelector = selector;
   }
   return groups;
 }
 
-/** The chain that stands for a group, without the layer: of its one policy, or its own, named after what is in it. */
+/** Returns a group's chain name without the layer prefix: the chain of its only policy, or a hash of its policy IDs. */
 export function groupChain(direction: Direction, group: PolicyGroup): string {
   const [only, second] = group;
   if (only !== undefined && second === undefined) return policyChain(direction, only);
   const hash = createHash("sha3-224");
-  for (const id of group) hash.update(`${policyWord(id)}\n`);
+  for (const id of group) hash.update(`${shortPolicyId(id)}\n`);
   return `${direction === "ingress" ? "cali-gi-" : "cali-go-"}${hash.digest("base64url")}`;
 }
 
 /**
- * Asks each policy in turn, as the endpoint's own chain would. Undecided packets are what most jumps are made for: only
- * every fifth asks first whether there is anything left to decide, and ends the chain if not.
+ * Renders the chain that evaluates a group's policies in order. Most jumps see packets that have no verdict yet, so the
+ * early return is added only after every fifth jump.
  *
- *     jump 1, if undecided: jump 2, 3, 4, 5    decided: return    jump 6, if undecided: jump 7, ...
+ *     jump 1; if undecided, jump 2, 3, 4, 5; if decided, return
+ *     jump 6; if undecided, jump 7, ...
  */
 export function renderGroupChain(
   layer: Layer,
@@ -57,7 +60,7 @@ export function renderGroupChain(
   const rules: RuleState[] = [];
   for (const [i, id] of group.entries()) {
     const target = jump(layered(layer, policyChain(direction, id)));
-    const isFirst = i % STRIDE === 0;
+    const isFirst = i % RETURN_STRIDE === 0;
     if (isFirst && i > 0)
       rules.push(rule(match(meta("mark"), "!=", { kind: "masked", mask: decided, value: 0 }), verdict(RETURN)));
     rules.push(isFirst ? rule(target) : rule(unmarked(decided), target));
@@ -65,10 +68,10 @@ export function renderGroupChain(
   return chain(layer, groupChain(direction, group), rules);
 }
 
-/** A tier in one direction, its policies in groups. */
+/** A tier with its policies for one direction, grouped by selector. */
 export interface GroupedTier {
   readonly name: string;
-  readonly endsIn: TierInfo["default_action"];
-  /** Not empty: tiers without a policy that counts are left out. */
+  readonly defaultAction: TierInfo["default_action"];
+  /** The tier's policy groups. Never empty, because tiers without enforced policies are omitted. */
   readonly groups: readonly PolicyGroup[];
 }

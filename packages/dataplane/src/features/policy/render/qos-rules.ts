@@ -13,13 +13,13 @@ export interface PacketRate {
   readonly burst: number;
 }
 
-/** How much of what a workload may receive (or send). Absent: without bound. */
+/** A workload's packet rate and connection limits in one direction. An absent field means unlimited. */
 export interface QosLimits {
   readonly packets?: PacketRate;
   readonly connections?: number;
 }
 
-/** What nft's own `limit` has as burst where none is said. */
+/** The default burst of nft's `limit` statement, in packets. */
 const DEFAULT_BURST = 5;
 
 export function qosLimits(controls: DataplaneWorkloadEndpoint["qos_controls"], direction: Direction): QosLimits {
@@ -33,10 +33,11 @@ export function qosLimits(controls: DataplaneWorkloadEndpoint["qos_controls"], d
 }
 
 /**
- * New connections above the number, of whatever protocol: a TCP client is told at once, others are denied. The count is
- * asked in one rule, since each rule that asks keeps a count of its own; a mark remembers the answer. What is established
- * never comes here. It is a chain of its own, since a rule that is written anew has forgotten the connections that there
- * are: so it stays while the endpoint's chain changes.
+ * Renders the chain that enforces a workload's connection limit. Excess TCP connections are reset, and other protocols
+ * are denied. Established flows never reach this chain.
+ *
+ * Each connlimit rule keeps its own count, so a single rule checks the limit and stores the result in a mark bit.
+ * Rewriting that rule would reset the count, so it lives outside the endpoint chain.
  */
 export function renderConnectionLimit(
   interfaceName: string,

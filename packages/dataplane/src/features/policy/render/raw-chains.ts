@@ -24,17 +24,17 @@ import { deny } from "./verdicts.ts";
 import { FROM_UNCLASSIFIED_VETH, isNotPodBridge, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "raw";
-const NO_ROUTE_BACK = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0);
+const RPF_FAILED = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0);
 
 /**
- * raw-PREROUTING: the first look at every packet that comes in, ahead of conntrack. A workload's packet whose source has
- * no route back through the interface it came by is forged.
+ * Renders the raw prerouting chain, which runs before conntrack. It drops workload packets that fail the reverse path
+ * check and applies untracked host endpoint policy.
  */
 export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [
     rule(clearMark(accept + pass + scratch0 + scratch1)),
-    ...(marksPlainPackets(config, family) ? [rule(jump(layered(LAYER, CHAIN.wireguardIncoming)))] : []),
+    ...(marksUnencryptedPackets(config, family) ? [rule(jump(layered(LAYER, CHAIN.wireguardIncoming)))] : []),
     ...(topology.vxlan[family] ? [vxlanUntracked(config)] : []),
     ...workloadMatches("in", config, topology, family).map((match) => rule(...match, setMark(scratch0))),
   ];
@@ -42,18 +42,18 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
   rules.push(
     ...dhcpRequest(config, family),
     commented(
-      "Source without a route back",
+      "Reverse path check failed",
       marked(scratch0),
       // The bridge table checks sources per port, and a bridge without an address has no route back.
       ...(topology.podBridges ? [isNotPodBridge("in")] : []),
-      NO_ROUTE_BACK,
+      RPF_FAILED,
       ...deny(LAYER, config),
     ),
   );
   // A ptp pod that the agent has not seen yet is recognized only by its address, so it must not use another one.
   if (topology.discoveredPods)
     rules.push(
-      commented("Spoofed source on an unknown veth", ...FROM_UNCLASSIFIED_VETH, NO_ROUTE_BACK, ...deny(LAYER, config)),
+      commented("Spoofed source on an unknown veth", ...FROM_UNCLASSIFIED_VETH, RPF_FAILED, ...deny(LAYER, config)),
     );
   if (topology.hostEndpoints)
     rules.push(
@@ -63,14 +63,14 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
   return chain(LAYER, CHAIN.prerouting, rules);
 }
 
-/** True where hosts encrypt what they send one another themselves. */
-export function marksPlainPackets(config: DataplaneConfig, family: Family): boolean {
+/** Returns true if WireGuard host encryption is enabled, which requires marking unencrypted incoming packets. */
+export function marksUnencryptedPackets(config: DataplaneConfig, family: Family): boolean {
   return config.WireguardHostEncryptionEnabled && config.wireguard[family];
 }
 
 /**
- * What comes in unencrypted, from a host that has no key yet, is judged by the way back that unencrypted packets take: the
- * kernel's check of the source looks the mark up (src_valid_mark).
+ * Renders the chain that marks unencrypted incoming packets, for example from a host that has no WireGuard key yet. The
+ * kernel's reverse path check honors the mark (src_valid_mark) and so uses the non-WireGuard route.
  */
 export function wireguardIncomingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   return chain(LAYER, CHAIN.wireguardIncoming, [
@@ -81,7 +81,7 @@ export function wireguardIncomingChain(config: DataplaneConfig, topology: Topolo
   ]);
 }
 
-/** raw-OUTPUT: do-not-track policy on packets of this host, and its tunnels' packets. */
+/** Renders the raw output chain, which applies untracked egress policy and exempts VXLAN packets from conntrack. */
 export function rawOutputChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [];
@@ -92,13 +92,13 @@ export function rawOutputChain(config: DataplaneConfig, topology: Topology, fami
   return chain(LAYER, CHAIN.output, rules);
 }
 
-/** Source networks that an interface may use although no route leads back to them. */
+/** Source CIDRs that an interface may use even though they fail the reverse path check. */
 export interface SpoofedSources {
   readonly interfaceName: string;
   readonly cidrs: readonly string[];
 }
 
-/** The exceptions, one rule for each interface and network of the family. */
+/** Renders the exemptions from the reverse path check, one rule per interface and CIDR. */
 export function rpfSkipChain(allowed: readonly SpoofedSources[], family: Family): ChainState {
   return chain(
     LAYER,

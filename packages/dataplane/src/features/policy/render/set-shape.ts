@@ -1,16 +1,15 @@
 /**
- * How the members of one IP set lie in the kernel, in one family.
+ * The kernel sets that store one IP set in one IP family.
  *
- * Single addresses go to a hash set and networks to an interval set: a commit that changes an interval set costs time in
- * proportion to the set (5 ms at 100k elements), one that changes a hash set does not (30 us). So a set of networks and
- * addresses is two kernel sets, and "is in it" means "is in either". A part without members is left out, as long as one
- * remains; the shape depends on the members of the moment alone (between two batches, on leftovers too), so that a restart
- * finds what it would make.
+ * Single addresses go in a hash set and CIDRs in an interval set, because updating an interval set takes time
+ * proportional to its size (5 ms at 100k elements, against 30 us for a hash set). A rule therefore looks an address up
+ * in both sets. An empty set is omitted unless it is the only one. Apart from deferred removals, the shape depends only
+ * on the current members, so a restarted agent renders the same ruleset.
  */
 interface SetShape {
-  /** Sets to look the address (or address, protocol, port) up in: one, or two. Never none. */
+  /** Names of the one or two kernel sets that a rule must search. */
   readonly names: readonly string[];
 }
 
-/** Finds the shape of a set by its id. The sender guarantees that it has sent the set. */
+/** Resolves an IP set ID to its kernel sets. The calculation graph sends each IP set before any rule that uses it. */
 export type SetLookup = (id: string) => SetShape;

@@ -15,22 +15,22 @@ import {
 } from "@bulrush/nftables";
 
 /**
- * Short builders for the statements that rules here are made of. Statements that stand in many rules are the same object
- * each time, so that they are compared at a glance and encoded once.
+ * Builders for nftables statements. Common statements are interned, so that they are compared by identity and encoded
+ * only once.
  */
 
-/** More kinds of one statement than any ruleset has at a time; beyond it they are made anew. */
-const MAX_SHARED = 4096;
+/** Capacity of each builder's statement cache. A full cache is cleared. */
+const MAX_CACHED = 4096;
 
-/** A builder that gives the same statement for the same argument. */
-function sharing<K, S extends Statement>(make: (argument: K) => S): (argument: K) => S {
-  const made = new Map<K, S>();
+/** Wraps a statement builder so that it returns the same object for the same argument. */
+function memoize<K, S extends Statement>(build: (argument: K) => S): (argument: K) => S {
+  const cache = new Map<K, S>();
   return (argument) => {
-    let statement = made.get(argument);
+    let statement = cache.get(argument);
     if (statement === undefined) {
-      statement = shareStatement(make(argument));
-      if (made.size >= MAX_SHARED) made.clear();
-      made.set(argument, statement);
+      statement = shareStatement(build(argument));
+      if (cache.size >= MAX_CACHED) cache.clear();
+      cache.set(argument, statement);
     }
     return statement;
   };
@@ -44,18 +44,18 @@ export const RETURN: Verdict = { kind: "return" };
 
 export const COUNTER: Statement = shareStatement({ kind: "counter" });
 
-const plainVerdict = sharing<Verdict["kind"], Statement>((kind) => ({ kind: "verdict", verdict: { kind } as Verdict }));
+const plainVerdict = memoize<Verdict["kind"], Statement>((kind) => ({ kind: "verdict", verdict: { kind } as Verdict }));
 
 export function verdict(value: Verdict): Statement {
   return "chain" in value ? { kind: "verdict", verdict: value } : plainVerdict(value.kind);
 }
 
-export const jump: (chain: string) => Statement = sharing((chain) => ({
+export const jump: (chain: string) => Statement = memoize((chain) => ({
   kind: "verdict",
   verdict: { kind: "jump", chain },
 }));
 
-export const goto: (chain: string) => Statement = sharing((chain) => ({
+export const goto: (chain: string) => Statement = memoize((chain) => ({
   kind: "verdict",
   verdict: { kind: "goto", chain },
 }));
@@ -64,15 +64,15 @@ const payloads = new Map<PayloadField, Operand>();
 const metas = new Map<MetaKey, Operand>();
 
 export function payload(field: PayloadField): Operand {
-  const known = payloads.get(field) ?? { kind: "payload", field };
-  payloads.set(field, known);
-  return known;
+  const operand = payloads.get(field) ?? { kind: "payload", field };
+  payloads.set(field, operand);
+  return operand;
 }
 
 export function meta(key: MetaKey): Operand {
-  const known = metas.get(key) ?? { kind: "meta", key };
-  metas.set(key, known);
-  return known;
+  const operand = metas.get(key) ?? { kind: "meta", key };
+  metas.set(key, operand);
+  return operand;
 }
 
 function ct(key: CtKey): Operand {
@@ -88,7 +88,7 @@ export function port(side: Side): Operand {
   return payload(side === "src" ? "th sport" : "th dport");
 }
 
-/** `addr . l4proto . port` of one side: what sets of named ports and services hold. */
+/** Returns the operand `addr . l4proto . port`, which is the key of named port and Service sets. */
 export function addressAndPort(side: Side, family: Family): Operand {
   return ADDRESS_AND_PORT[side][family];
 }
@@ -114,13 +114,13 @@ export function equals(left: Operand, value: Literal): Statement {
   return match(left, "==", { kind: "value", value });
 }
 
-/** By operand: the functions above give the same object each time. */
+/** Memoized set match builders by operand. Operands are interned, so their identity is a valid key. */
 const setMatches = new WeakMap<Operand, (name: string) => Statement>();
 
 export function inSet(left: Operand, name: string): Statement {
   let matchOf = setMatches.get(left);
   if (matchOf === undefined) {
-    matchOf = sharing((set: string) => match(left, "==", { kind: "set", name: set }));
+    matchOf = memoize((set: string) => match(left, "==", { kind: "set", name: set }));
     setMatches.set(left, matchOf);
   }
   return matchOf(name);
@@ -138,18 +138,18 @@ export function notInNet(left: Operand, cidr: string): Statement {
   return match(left, "!=", { kind: "cidr", cidr });
 }
 
-/** The packet's protocol, in the spelling of `protocolLiteral`. */
-export const isProtocol: (protocol: Literal) => Statement = sharing((protocol) => equals(meta("l4proto"), protocol));
+/** Matches the layer 4 protocol. The argument is in the form that `protocolLiteral()` returns. */
+export const isProtocol: (protocol: Literal) => Statement = memoize((protocol) => equals(meta("l4proto"), protocol));
 
-const isSourcePort = sharing((number: number) => equals(port("src"), number));
-const isDestinationPort = sharing((number: number) => equals(port("dst"), number));
+const isSourcePort = memoize((number: number) => equals(port("src"), number));
+const isDestinationPort = memoize((number: number) => equals(port("dst"), number));
 
-/** One port. */
+/** Matches a single source or destination port. */
 export function isPort(side: Side, number: number): Statement {
   return side === "src" ? isSourcePort(number) : isDestinationPort(number);
 }
 
-/** An ICMPv6 packet of one of these types. */
+/** Matches ICMPv6 packets of any listed type. */
 export function icmpv6Types(types: readonly number[]): Statement[] {
   return [
     equals(meta("l4proto"), "icmpv6"),
@@ -157,19 +157,19 @@ export function icmpv6Types(types: readonly number[]): Statement[] {
   ];
 }
 
-/** All these mark bits are set. */
-export const marked: (bits: number) => Statement = sharing((bits) =>
+/** Matches packets that have all of the mark bits set. */
+export const marked: (bits: number) => Statement = memoize((bits) =>
   match(meta("mark"), "==", { kind: "masked", mask: bits, value: bits }),
 );
 
-/** None of these mark bits is set. */
-export const unmarked: (bits: number) => Statement = sharing((bits) =>
+/** Matches packets that have none of the mark bits set. */
+export const unmarked: (bits: number) => Statement = memoize((bits) =>
   match(meta("mark"), "==", { kind: "masked", mask: bits, value: 0 }),
 );
 
-export const setMark: (bits: number) => Statement = sharing((bits) => ({ kind: "set-mark", mask: bits, value: bits }));
+export const setMark: (bits: number) => Statement = memoize((bits) => ({ kind: "set-mark", mask: bits, value: bits }));
 
-export const clearMark: (bits: number) => Statement = sharing((bits) => ({ kind: "set-mark", mask: bits, value: 0 }));
+export const clearMark: (bits: number) => Statement = memoize((bits) => ({ kind: "set-mark", mask: bits, value: 0 }));
 
 export function inInterfaces(prefix: string): Statement {
   return match(meta("iifname"), "==", { kind: "prefix", prefix });
@@ -179,50 +179,53 @@ export function outInterfaces(prefix: string): Statement {
   return match(meta("oifname"), "==", { kind: "prefix", prefix });
 }
 
-/** Leaves by this very interface. */
+/** Matches the exact output interface name. */
 export function outInterface(name: string): Statement {
   return equals(meta("oifname"), name);
 }
 
-/** What kind of address it is to this host, or (`oif`) to the interface that the packet leaves by: "local" for its own. */
+/**
+ * Returns the FIB address type operand. It is "local" for an address of this host or, with `oif`, of the output
+ * interface.
+ */
 export function fibType(side: "saddr" | "daddr", on?: "oif"): Operand {
   return { kind: "fib", result: "type", flags: on === undefined ? [side] : [side, on] };
 }
 
-/** The packet belongs to a flow that was let through before, or to one that such a flow asked for. */
+/** Matches the conntrack states `established` and `related`. */
 export function established(): Statement {
   return hasBits("state", CT_STATE.established + CT_STATE.related);
 }
 
-/** The packet is the first of a flow. */
+/** Matches the conntrack state `new`. */
 export function newFlow(): Statement {
   return hasBits("state", CT_STATE.new);
 }
 
-/** Conntrack can make nothing of the packet. */
+/** Matches the conntrack state `invalid`. */
 export function invalid(): Statement {
   return hasBits("state", CT_STATE.invalid);
 }
 
-/** The flow's destination was translated. */
+/** Matches packets of DNATed flows. */
 export function destinationTranslated(): Statement {
   return hasBits("status", CT_STATUS.dnat);
 }
 
 /**
- * The flow's destination was not translated, as a test of one bit of `ct status`. A packet without a flow has no status
- * and matches neither this nor its opposite: see {@link withoutFlow}.
+ * Matches packets of flows that were not DNATed. A packet without a conntrack entry has no `ct status` and does not
+ * match: see {@link withoutFlow}.
  */
 export function destinationNotTranslated(): Statement {
   return match(ct("status"), "==", { kind: "masked", mask: CT_STATUS.dnat, value: 0 });
 }
 
-/** Conntrack has no flow for the packet: it was told not to track it, or can make nothing of it. */
+/** Matches packets that have no conntrack entry because they are untracked or invalid. */
 export function withoutFlow(): Statement {
   return hasBits("state", CT_STATE.untracked + CT_STATE.invalid);
 }
 
-/** Any of the bits. */
+/** Matches if any of the bits is set in the conntrack field. */
 function hasBits(key: CtKey, bits: number): Statement {
   return match(ct(key), "!=", { kind: "masked", mask: bits, value: 0 });
 }

@@ -1,32 +1,32 @@
-/** Facts about the host and its neighbours that decide which of the fixed chains are there. */
+/** The host and cluster features in use, which determine the top-level chains and rules to render. */
 export interface Topology {
   /** Pods may be attached by interfaces without the workload prefix. */
   readonly discoveredPods: boolean;
   /** At least one bridge carries pods. */
   readonly podBridges: boolean;
-  /** At least one host endpoint is bound to an interface. Without one, mangle and the output hooks are not needed. */
+  /** At least one host endpoint is bound to an interface or is a wildcard. */
   readonly hostEndpoints: boolean;
-  /** At least one workload is down by its owner's wish. */
+  /** At least one workload is administratively down. */
   readonly adminDown: boolean;
-  /** At least one workload has a packet rate. */
+  /** At least one workload has a packet rate limit. */
   readonly packetRates: boolean;
-  /** Service addresses by which no packet may leave in a loop, in both families. */
+  /** IPv4 and IPv6 Service CIDRs that are subject to routing loop prevention. */
   readonly serviceCidrs: readonly string[];
-  /** There are IPIP pools. */
+  /** At least one IP pool uses IPIP. */
   readonly ipip: boolean;
-  /** The family has VXLAN pools. */
+  /** Whether any IP pool uses VXLAN, by IP family. */
   readonly vxlan: { readonly 4: boolean; readonly 6: boolean };
-  /** This host has an address in the tunnel of IPIP. */
+  /** This host has an IPIP tunnel address. */
   readonly ipipAddress: boolean;
-  /** This host has an address in the family's VXLAN tunnel. */
+  /** Whether this host has a VXLAN tunnel address, by IP family. */
   readonly tunnelAddress: { readonly 4: boolean; readonly 6: boolean };
-  /** An endpoint of this host has a DSCP for its packets of the family. */
+  /** Whether any local endpoint has a DSCP, by IP family. */
   readonly dscp: { readonly 4: boolean; readonly 6: boolean };
-  /** Pods take part in an ambient mesh. */
+  /** Istio ambient mode is enabled. */
   readonly ambient: boolean;
-  /** A workload of this host has a floating address of the family. */
+  /** Whether any local workload has a floating IP, by IP family. */
   readonly floatingIps: { readonly 4: boolean; readonly 6: boolean };
-  /** A pool of the family wants its workloads hidden behind their host. */
+  /** Whether any IP pool has outgoing NAT enabled, by IP family. */
   readonly masquerade: { readonly 4: boolean; readonly 6: boolean };
 }
 
@@ -47,10 +47,7 @@ export const EMPTY_TOPOLOGY: Topology = {
   masquerade: { 4: false, 6: false },
 };
 
-/**
- * Chains that every packet of a hook passes, by name without the layer. Dispatch chains lead on to the endpoint of the
- * packet's interface.
- */
+/** Names of the chains that belong to no single endpoint or policy, without the layer prefix. */
 export const CHAIN = {
   prerouting: "cali-PREROUTING",
   input: "cali-INPUT",

@@ -8,8 +8,8 @@ const FOLDER = new URL("../../../../testdata/render/", import.meta.url);
 
 const files = readdirSync(FOLDER).filter((name) => name.endsWith(".txt"));
 
-describe("renderRuleset() gives what the transcripts say", () => {
-  it("has transcripts to compare with", () => assert.ok(files.length > 0));
+describe("renderRuleset() matches the golden transcripts", () => {
+  it("finds at least one transcript", () => assert.ok(files.length > 0));
   for (const file of files)
     it(file, () => {
       const url = new URL(file, FOLDER);

@@ -9,34 +9,34 @@ import type { SetLookup } from "./set-shape.ts";
 import { COUNTER, equals, fibType, isPort, isProtocol, meta, outInterface, port } from "./statements.ts";
 import { allow, deny } from "./verdicts.ts";
 
-/** Ids of the sets of hosts. */
+/** IDs of the IP sets that contain host addresses. */
 export const HOST_SETS = {
-  /** All hosts of the cluster, and those outside that belong to it. */
+  /** All cluster hosts, plus `ExternalNodesCIDRList`. */
   all: "all-hosts-net",
-  /** The other hosts of the cluster that have a tunnel, and those outside that may use it. */
+  /** Remote hosts that have a VXLAN tunnel endpoint, plus `ExternalNodesCIDRList`. */
   vxlan: "all-vxlan-net",
 } as const;
 
-/** Ports for the source of masqueraded packets: none that a stranger's tunnel would take for its own. */
+/** Bounds of the source port range for masqueraded packets. */
 const LOWEST_PORT = 1024;
 const HIGHEST_PORT = 65_535;
 
-const PROTOCOL = { name: "udp" } as const;
+const UDP = { name: "udp" } as const;
 
-/** Tunnel packets between hosts. */
+/** Matches UDP packets to the VXLAN port. */
 function tunnelPackets(config: DataplaneConfig): Statement[] {
   return [equals(meta("l4proto"), "udp"), equals(port("dst"), config.VXLANPort)];
 }
 
-/** Conntrack has no use for packets that only carry others, and would hold one flow for each of theirs. */
+/** Renders the rule that exempts VXLAN packets from conntrack, which would add an outer entry for every inner flow. */
 export function vxlanUntracked(config: DataplaneConfig): RuleState {
   return rule(...tunnelPackets(config), { kind: "notrack" });
 }
 
-/** IP in IP (IANA protocol 4). */
+/** The IANA protocol number of IP-in-IP. */
 const IPIP = { number: 4 } as const;
 
-/** Packets of IP in IP to this host, which has no other use for them: from hosts of the cluster they come in. */
+/** Renders the rules that allow incoming IPIP packets from cluster hosts and deny all other IPIP packets. */
 export function ipipInput(config: DataplaneConfig, sets: SetLookup): RuleState[] {
   return [
     ...allowTunnel(
@@ -54,7 +54,7 @@ export function ipipInput(config: DataplaneConfig, sets: SetLookup): RuleState[]
   ];
 }
 
-/** Packets of IP in IP from this host to hosts of the cluster. */
+/** Renders the rules that allow IPIP packets from this host to cluster hosts. */
 export function ipipOutput(config: DataplaneConfig, sets: SetLookup): RuleState[] {
   return allowTunnel(
     { protocol: IPIP, dst_ip_set_ids: [HOST_SETS.all] },
@@ -65,12 +65,12 @@ export function ipipOutput(config: DataplaneConfig, sets: SetLookup): RuleState[
   );
 }
 
-/** Packets of the tunnel to this host: from its hosts they come in, from others they do not. */
+/** Renders the rules that allow incoming VXLAN packets from known peers and deny them from other sources. */
 export function vxlanInput(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
   const from = { ...vxlanMatch(config), src_ip_set_ids: [HOST_SETS.vxlan] };
-  const known = allowTunnel(from, `IPv${family} VXLAN packets from allowed hosts`, config, family, sets);
+  const allowRules = allowTunnel(from, `IPv${family} VXLAN packets from allowed hosts`, config, family, sets);
   return [
-    ...known,
+    ...allowRules,
     commented(
       `Drop IPv${family} VXLAN packets from non-allowed hosts`,
       ...tunnelPackets(config),
@@ -80,31 +80,36 @@ export function vxlanInput(config: DataplaneConfig, family: Family, sets: SetLoo
   ];
 }
 
-/** Packets of the tunnel from this host to its hosts. */
+/** Renders the rules that allow VXLAN packets from this host to known peers. */
 export function vxlanOutput(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
   const to = { ...vxlanMatch(config), dst_ip_set_ids: [HOST_SETS.vxlan] };
   return allowTunnel(to, `IPv${family} VXLAN packets to allowed hosts`, config, family, sets);
 }
 
 function vxlanMatch({ VXLANPort }: DataplaneConfig): Partial<DataplaneRule> {
-  return { protocol: PROTOCOL, dst_ports: [{ first: VXLANPort, last: VXLANPort }] };
+  return { protocol: UDP, dst_ports: [{ first: VXLANPort, last: VXLANPort }] };
 }
 
-/** Packets of WireGuard to this host: whoever sends them has to have a key. */
+/** Renders the rule that allows incoming WireGuard packets from any source. WireGuard authenticates the sender. */
 export function wireguardInput(config: DataplaneConfig, family: Family): RuleState[] {
   return wireguardRules("Allow incoming IPv", "daddr", config, family);
 }
 
-/** Packets of WireGuard from this host. */
+/** Renders the rule that allows WireGuard packets from this host. */
 export function wireguardOutput(config: DataplaneConfig, family: Family): RuleState[] {
   return wireguardRules("Allow outgoing IPv", "saddr", config, family);
 }
 
-function wireguardRules(what: string, side: "saddr" | "daddr", config: DataplaneConfig, family: Family): RuleState[] {
+function wireguardRules(
+  commentPrefix: string,
+  side: "saddr" | "daddr",
+  config: DataplaneConfig,
+  family: Family,
+): RuleState[] {
   if (!config.wireguard[family]) return [];
   return [
     commented(
-      `${what}${family} WireGuard packets`,
+      `${commentPrefix}${family} WireGuard packets`,
       isProtocol("udp"),
       isPort("dst", config.wireguardPort[family]),
       equals(fibType(side), "local"),
@@ -113,8 +118,8 @@ function wireguardRules(what: string, side: "saddr" | "daddr", config: Dataplane
   ];
 }
 
-/** The source is not the address of the device that the packet leaves by, and yet this host's. */
-function foreignSource(device: string): Statement[] {
+/** Matches packets that leave through the device with a source address of another local interface. */
+function otherLocalSource(device: string): Statement[] {
   return [
     outInterface(device),
     { ...equals(fibType("saddr", "oif"), "local"), op: "!=" } as Statement,
@@ -122,44 +127,50 @@ function foreignSource(device: string): Statement[] {
   ];
 }
 
-/** Lets through what matches, of which the end on this side is an address of this host. */
+/** Renders the rules that allow matching tunnel packets if their local end is an address of this host. */
 function allowTunnel(
-  wanted: Partial<DataplaneRule>,
-  what: string,
+  criteria: Partial<DataplaneRule>,
+  description: string,
   config: DataplaneConfig,
   family: Family,
   sets: SetLookup,
 ): RuleState[] {
-  const matched = ruleMatch({ action: "allow", ip_version: "ANY", rule_id: "", ...wanted }, family, sets);
+  const matched = ruleMatch({ action: "allow", ip_version: "ANY", rule_id: "", ...criteria }, family, sets);
   if (matched === undefined) return [];
   const { before, condition } = matchBlocks(matched.groups, config.marks);
-  const own = equals(fibType(wanted.src_ip_set_ids === undefined ? "saddr" : "daddr"), "local");
-  return [...before, commented(`Allow ${what}`, ...condition, ...matched.statements, own, ...allow("filter", config))];
+  const isLocal = equals(fibType(criteria.src_ip_set_ids === undefined ? "saddr" : "daddr"), "local");
+  return [
+    ...before,
+    commented(`Allow ${description}`, ...condition, ...matched.statements, isLocal, ...allow("filter", config)),
+  ];
 }
 
 /**
- * What this host itself sends into a tunnel (to a pod, by the address of another interface) gets the tunnel's address:
- * the answer has to come back by the tunnel.
+ * Renders the rules that masquerade the host's own packets to the tunnel address when they enter a tunnel with another
+ * interface's address. This makes replies return through the tunnel.
  */
 export function tunnelMasquerade(device: string, config: DataplaneConfig, hasVxlan: boolean): RuleState[] {
-  const foreign = foreignSource(device);
-  const rules = [rule(...foreign, COUNTER, { kind: "masquerade", fullyRandom: true })];
+  const matches = otherLocalSource(device);
+  const rules = [rule(...matches, COUNTER, { kind: "masquerade", fullyRandom: true })];
   if (hasVxlan)
     rules.unshift(
-      rule(...foreign, isProtocol("udp"), COUNTER, {
+      rule(...matches, isProtocol("udp"), COUNTER, {
         kind: "masquerade",
         fullyRandom: true,
-        ports: portsBesideVxlan(config),
+        ports: portRangeExcludingVxlan(config),
       }),
     );
   return rules;
 }
 
 /**
- * Ports for the source of translated UDP packets where there is VXLAN, the wider range beside its own: the answer to one from VXLAN's own port would be
- * taken for a packet of the tunnel, and neither be tracked nor come in.
+ * Returns the source port range for SNATed UDP: the larger range on either side of the VXLAN port. A reply to the VXLAN
+ * port would be mistaken for tunnel traffic, so it would be untracked and dropped.
  */
-export function portsBesideVxlan({ VXLANPort }: DataplaneConfig): { readonly first: number; readonly last: number } {
+export function portRangeExcludingVxlan({ VXLANPort }: DataplaneConfig): {
+  readonly first: number;
+  readonly last: number;
+} {
   const above = HIGHEST_PORT - VXLANPort;
   const below = VXLANPort - LOWEST_PORT;
   return above >= below
@@ -167,7 +178,7 @@ export function portsBesideVxlan({ VXLANPort }: DataplaneConfig): { readonly fir
     : { first: LOWEST_PORT, last: VXLANPort - 1 };
 }
 
-/** True for this host's own address in the tunnel of IP in IP, which the graph tells as a route. IPv4 only. */
+/** Returns true if the route update carries this host's own IPIP tunnel address. IPv4 only. */
 export function isOwnIpipAddress({ dst, tunnel_type: tunnel, types }: RouteUpdate): boolean {
   return types.includes("LOCAL_TUNNEL") && tunnel.ipip && !dst.includes(":");
 }

@@ -4,8 +4,8 @@ import type { Layer } from "./layer.ts";
 import { ACCEPT, COUNTER, DROP, RETURN, setMark, verdict } from "./statements.ts";
 
 /**
- * Lets the packet through this hook. In raw, tracking and the later hooks still come, so it is a plain accept there.
- * Where the setting says RETURN, the verdict is left to the rules after ours; the accept bit tells our own later hooks.
+ * Returns the statements that allow a packet at the current hook. If the configured allow action is RETURN, they set
+ * the accept mark for our later chains and leave the verdict to subsequent rules. The raw layer always uses accept.
  */
 export function allow(layer: Layer, config: DataplaneConfig): Statement[] {
   const action = layer === "mangle" ? config.NftablesMangleAllowAction : config.NftablesFilterAllowAction;
@@ -14,8 +14,8 @@ export function allow(layer: Layer, config: DataplaneConfig): Statement[] {
 }
 
 /**
- * Ends the packet. A rejection is answered in filter alone: the kernel knows no reject at all hooks of mangle, and in
- * raw the sender's address is not to be trusted.
+ * Returns the statements that deny a packet. The REJECT action applies only in filter: the kernel does not support
+ * reject at every mangle hook, and in raw the source address may be spoofed.
  */
 export function deny(layer: Layer, config: DataplaneConfig): Statement[] {
   if (layer !== "filter" || config.NftablesFilterDenyAction === "DROP") return [COUNTER, verdict(DROP)];

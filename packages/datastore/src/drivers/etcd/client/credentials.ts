@@ -7,41 +7,41 @@ import { DatastoreError } from "../../../api/errors.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
 
 /**
- * The name that a server at a bare address is called by in the handshake: an address may not stand there (RFC 6066,
- * section 3). What its certificate must say is the address all the same.
+ * The placeholder SNI name for an endpoint that is an IP address, which SNI does not allow (RFC 6066, section 3). The
+ * server certificate is still verified against the IP address.
  */
-const NAME_OF_ADDRESS = "address.invalid";
+const PLACEHOLDER_SERVER_NAME = "address.invalid";
 
-/** The option of gRPC that goes with {@link readCredentials}. */
-export function targetNameOf(host: string): Readonly<Record<string, string>> {
-  return isIP(host) === 0 ? {} : { "grpc.ssl_target_name_override": NAME_OF_ADDRESS };
+/** Returns the gRPC channel option that overrides the SNI name if `host` is an IP address. */
+export function serverNameOptions(host: string): Readonly<Record<string, string>> {
+  return isIP(host) === 0 ? {} : { "grpc.ssl_target_name_override": PLACEHOLDER_SERVER_NAME };
 }
 
 /**
- * TLS (1.2 or newer, as Node has it) for one new connection to `host`: the files are read now. Without a CA the
- * machine's own count.
+ * Reads the certificate files and returns TLS credentials for a new connection to `host`. Uses the default trust store
+ * if no CA is configured.
  *
- * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the file.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG if a file cannot be read or the certificates are invalid.
  */
 export async function readCredentials(config: EtcdDatastoreConfig, host: string): Promise<ChannelCredentials> {
   const [ca, key, cert] = await Promise.all([
-    textOf(config.caPem, config.caFile),
-    textOf(config.keyPem, config.keyFile),
-    textOf(config.certPem, config.certFile),
+    readPem(config.caPem, config.caFile),
+    readPem(config.keyPem, config.keyFile),
+    readPem(config.certPem, config.certFile),
   ]);
   try {
     return credentials.createSsl(ca, key, cert, {
       checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
     });
   } catch (error) {
-    throw new DatastoreError(`The certificates for etcd cannot be used: ${messageOf(error)}`, {
+    throw new DatastoreError(`Failed to load etcd TLS certificates: ${messageOf(error)}`, {
       code: "DATASTORE_BAD_CONFIG",
       cause: error,
     });
   }
 }
 
-async function textOf(pem: string | undefined, file: string | undefined): Promise<Buffer | null> {
+async function readPem(pem: string | undefined, file: string | undefined): Promise<Buffer | null> {
   if (pem !== undefined) return Buffer.from(pem);
   if (file === undefined) return null;
   try {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Endpoint, formatEndpoint, hostAndPort, readEndpoint } from "./endpoint.ts";
+import { type Endpoint, formatEndpoint, hostAndPort, parseEndpoint } from "./endpoint.ts";
 
 const ROWS: readonly (readonly [text: string, isSecureByDefault: boolean, want: Endpoint | undefined])[] = [
   ["http://a:2379", true, { host: "a", port: 2379, isSecure: false }],
@@ -23,8 +23,8 @@ const ROWS: readonly (readonly [text: string, isSecureByDefault: boolean, want: 
 ];
 
 for (const [text, isSecureByDefault, want] of ROWS) {
-  test(`readEndpoint() of "${text}"${isSecureByDefault ? " with certificates" : ""}`, () => {
-    assert.deepEqual(readEndpoint(text, isSecureByDefault), want);
+  test(`parseEndpoint() ${want === undefined ? "rejects" : "parses"} "${text}"${isSecureByDefault ? " with certificates" : ""}`, () => {
+    assert.deepEqual(parseEndpoint(text, isSecureByDefault), want);
   });
 }
 

@@ -1,4 +1,4 @@
-/** One member of an etcd cluster. */
+/** The address of an etcd cluster member. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
@@ -7,12 +7,12 @@ export interface Endpoint {
 
 const DEFAULT_PORT = 2379;
 
-/** Reads `http://HOST:PORT`, `https://HOST:PORT`, `HOST:PORT`; the port may be left out. Undefined for anything else. */
-export function readEndpoint(text: string, isSecureByDefault: boolean): Endpoint | undefined {
+/** Parses `[http[s]://]HOST[:PORT]`. The port defaults to 2379. Returns undefined for invalid input. */
+export function parseEndpoint(text: string, isSecureByDefault: boolean): Endpoint | undefined {
   const scheme = /^([a-z]+):\/\//i.exec(text)?.[1]?.toLowerCase();
   if (scheme !== undefined && scheme !== "http" && scheme !== "https") return undefined;
   const rest = scheme === undefined ? text : text.slice(scheme.length + "://".length);
-  // A scheme whose own port nobody uses here: else ":80" and no port would look the same.
+  // Parse with a custom scheme, because URL drops the default ports of http and https.
   const url = /^[^\s/?#@]+\/?$/.test(rest) && URL.canParse(`etcd://${rest}`) ? new URL(`etcd://${rest}`) : undefined;
   if (url === undefined || url.hostname === "") return undefined;
   return {
@@ -22,12 +22,12 @@ export function readEndpoint(text: string, isSecureByDefault: boolean): Endpoint
   };
 }
 
-/** `https://HOST:PORT`. */
+/** Formats an endpoint as `http[s]://HOST:PORT`. */
 export function formatEndpoint({ host, port, isSecure }: Endpoint): string {
   return `${isSecure ? "https" : "http"}://${hostAndPort({ host, port })}`;
 }
 
-/** `HOST:PORT`, an IPv6 address in brackets. */
+/** Formats an endpoint as `HOST:PORT`, with brackets around an IPv6 address. */
 export function hostAndPort({ host, port }: Pick<Endpoint, "host" | "port">): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }

@@ -13,7 +13,7 @@ const NEVER = new AbortController().signal;
 const KEY = { key: Buffer.from("k") };
 const NO_WRITE = { compare: [], success: [], failure: [] };
 
-function clientOf(
+function createClient(
   endpoints: readonly string[],
   clock = new ManualClock(),
   login: { readonly username?: string; readonly password?: string } = {},
@@ -21,7 +21,7 @@ function clientOf(
   return new EtcdClient({ config: { type: "etcdv3", endpoints, ...login }, clock, start: 0 });
 }
 
-/** An endpoint at which nobody listens. */
+/** Returns an endpoint that refuses connections. */
 async function deadEndpoint(): Promise<string> {
   const etcd = await ScriptedEtcd.start();
   etcd.stop();
@@ -35,15 +35,15 @@ function codeOf(work: Promise<unknown>): Promise<string> {
   );
 }
 
-test("call() tries a read at the next member when one is gone, and stays there", async () => {
+test("call() fails over a read to the next member and keeps using that member", async () => {
   using etcd = await ScriptedEtcd.start();
-  const client = clientOf([await deadEndpoint(), etcd.endpoint]);
+  const client = createClient([await deadEndpoint(), etcd.endpoint]);
   assert.equal((await client.call(RANGE, KEY, NEVER)).header?.revision, 1);
   assert.equal(await codeOf(client.call(TXN, NO_WRITE, NEVER)), "done");
   client.close();
 });
 
-test("call() goes past the proxy of the environment", async (t) => {
+test("call() ignores http_proxy", async (t) => {
   using etcd = await ScriptedEtcd.start();
   const before = process.env["http_proxy"];
   t.after(() => {
@@ -51,40 +51,40 @@ test("call() goes past the proxy of the environment", async (t) => {
     else process.env["http_proxy"] = before;
   });
   process.env["http_proxy"] = await deadEndpoint();
-  const client = clientOf([etcd.endpoint]);
+  const client = createClient([etcd.endpoint]);
   assert.equal(await codeOf(client.call(RANGE, KEY, NEVER)), "done");
   client.close();
 });
 
-test("call() does not try a write twice: whether it was done is not known", async () => {
+test("call() does not retry a write whose outcome is unknown", async () => {
   using etcd = await ScriptedEtcd.start();
-  const client = clientOf([await deadEndpoint(), etcd.endpoint]);
+  const client = createClient([await deadEndpoint(), etcd.endpoint]);
   assert.equal(await codeOf(client.call(TXN, NO_WRITE, NEVER)), "DATASTORE_CONNECTION_REFUSED");
   assert.equal(await codeOf(client.call(TXN, NO_WRITE, NEVER)), "done");
   client.close();
 });
 
-test("call() says so when no member is there", async () => {
-  const client = clientOf([await deadEndpoint(), await deadEndpoint()]);
+test("call() fails when no member is reachable", async () => {
+  const client = createClient([await deadEndpoint(), await deadEndpoint()]);
   assert.equal(await codeOf(client.call(RANGE, KEY, NEVER)), "DATASTORE_CONNECTION_REFUSED");
   client.close();
 });
 
-test("call() gives up a member that is silent for 10 s", async () => {
+test("call() times out when a member does not respond for 10 s", async () => {
   const clock = new ManualClock();
-  let isAsked: (() => void) | undefined;
-  const asked = new Promise<void>((resolve) => {
-    isAsked = resolve;
+  let onRequest: (() => void) | undefined;
+  const requestReceived = new Promise<void>((resolve) => {
+    onRequest = resolve;
   });
   using silent = await ScriptedEtcd.start({
     onRange: () => {
-      isAsked?.();
+      onRequest?.();
       return "silent";
     },
   });
-  const client = clientOf([silent.endpoint], clock);
+  const client = createClient([silent.endpoint], clock);
   const call = codeOf(client.call(RANGE, KEY, NEVER));
-  await asked;
+  await requestReceived;
   await clock.advance(10_000);
   assert.equal(await call, "DATASTORE_TIMEOUT");
   client.close();
@@ -92,7 +92,7 @@ test("call() gives up a member that is silent for 10 s", async () => {
 
 test("call() rejects with the signal's reason when it aborts", async () => {
   using silent = await ScriptedEtcd.start({ onRange: () => "silent" });
-  const client = clientOf([silent.endpoint]);
+  const client = createClient([silent.endpoint]);
   const abort = new AbortController();
   const call = client.call(RANGE, KEY, abort.signal);
   const reason = new Error("Enough");
@@ -101,7 +101,7 @@ test("call() rejects with the signal's reason when it aborts", async () => {
   client.close();
 });
 
-test("call() logs in once, and again when its token is no longer good", async () => {
+test("call() authenticates once, and again when its token expires", async () => {
   let logins = 0;
   let goodToken = "t1";
   using etcd = await ScriptedEtcd.start({
@@ -112,7 +112,7 @@ test("call() logs in once, and again when its token is no longer good", async ()
     onRange: (_request, token) =>
       token === goodToken ? {} : { code: status.UNAUTHENTICATED, details: "etcdserver: invalid auth token" },
   });
-  const client = clientOf([etcd.endpoint], undefined, { username: "u", password: "p" });
+  const client = createClient([etcd.endpoint], undefined, { username: "u", password: "p" });
   await Promise.all([client.call(RANGE, KEY, NEVER), client.call(RANGE, KEY, NEVER)]);
   assert.equal(logins, 1);
   goodToken = "t2";
@@ -124,7 +124,7 @@ test("call() logs in once, and again when its token is no longer good", async ()
   client.close();
 });
 
-test("call() tells a wrong password, and tries it again with the next call", async () => {
+test("call() reports a wrong password and retries authentication on the next call", async () => {
   let logins = 0;
   using etcd = await ScriptedEtcd.start({
     onAuthenticate: () => {
@@ -135,14 +135,14 @@ test("call() tells a wrong password, and tries it again with the next call", asy
       };
     },
   });
-  const client = clientOf([etcd.endpoint], undefined, { username: "u", password: "wrong" });
+  const client = createClient([etcd.endpoint], undefined, { username: "u", password: "wrong" });
   assert.equal(await codeOf(client.call(RANGE, KEY, NEVER)), "DATASTORE_UNAUTHORIZED");
   assert.equal(await codeOf(client.call(RANGE, KEY, NEVER)), "DATASTORE_UNAUTHORIZED");
   assert.equal(logins, 2);
   client.close();
 });
 
-test("call() goes without a token where nobody has to log in, and where only a user or only a password is given", async () => {
+test("call() sends no token when authentication is disabled or the credentials are incomplete", async () => {
   const tokens: (string | undefined)[] = [];
   using etcd = await ScriptedEtcd.start({
     onAuthenticate: () => ({ code: status.FAILED_PRECONDITION, details: "etcdserver: authentication is not enabled" }),
@@ -152,35 +152,35 @@ test("call() goes without a token where nobody has to log in, and where only a u
     },
   });
   for (const login of [{ username: "u", password: "p" }, { username: "u" }, { password: "p" }]) {
-    const client = clientOf([etcd.endpoint], undefined, login);
+    const client = createClient([etcd.endpoint], undefined, login);
     await client.call(RANGE, KEY, NEVER);
     client.close();
   }
   assert.deepEqual(tokens, [undefined, undefined, undefined]);
 });
 
-test("call() goes to another member when its own is given up before the request is sent, a write too", async () => {
+test("call() reconnects, even for a write, if the connection closes before the request is sent", async () => {
   using etcd = await ScriptedEtcd.start();
   const clock = new ManualClock();
-  const client = clientOf([etcd.endpoint], clock);
+  const client = createClient([etcd.endpoint], clock);
   const { member, call } = await client.openWatch(NEVER);
   call.on("error", () => {});
   call.cancel();
   const calls = [client.call(RANGE, KEY, NEVER), client.call(TXN, NO_WRITE, NEVER), client.openWatch(NEVER)];
-  // Before they have come to send anything.
-  client.giveUp(member);
+  // Close the connection before the pending calls send their requests.
+  client.failOver(member);
   const [, , watch] = (await Promise.all(calls)) as [unknown, unknown, Awaited<ReturnType<typeof client.openWatch>>];
   watch.call.on("error", () => {});
   watch.call.cancel();
   assert.notEqual(watch.member, member);
-  // Nothing is left that would time out.
+  // No timeout timer may leak.
   assert.equal(clock.pending, 0);
   client.close();
 });
 
-test("close() ends the calls to come", async () => {
+test("close() makes later calls fail", async () => {
   using etcd = await ScriptedEtcd.start();
-  const client = clientOf([etcd.endpoint]);
+  const client = createClient([etcd.endpoint]);
   await client.call(RANGE, KEY, NEVER);
   client.close();
   assert.equal(await codeOf(client.call(RANGE, KEY, NEVER)), "DATASTORE_FAILED");
@@ -191,35 +191,35 @@ function pair(name: string, bytes = 1): KeyValue {
 }
 
 test("rangePages() reads all pages at the revision of the first one", async () => {
-  const asked: string[] = [];
+  const requests: string[] = [];
   using etcd = await ScriptedEtcd.start({
     onRange: ({ key, revision, limit }) => {
-      asked.push(`${key.toString("latin1")} limit ${limit} at ${revision}`);
-      const isFirst = asked.length === 1;
+      requests.push(`${key.toString("latin1")} limit ${limit} at ${revision}`);
+      const isFirst = requests.length === 1;
       return { header: header(isFirst ? 40 : 99), kvs: isFirst ? [pair("a"), pair("b")] : [pair("c")], more: isFirst };
     },
   });
-  const client = clientOf([etcd.endpoint]);
+  const client = createClient([etcd.endpoint]);
   const pages: string[] = [];
-  for await (const { entries, header: at } of rangePages(
+  for await (const { entries, header: pageHeader } of rangePages(
     client,
     { key: "a", end: "z" },
     { signal: NEVER, pageItems: 2 },
   ))
-    pages.push(`${entries.map(({ key }) => key.toString()).join("")}@${at.revision}`);
-  assert.deepEqual(asked, ["a limit 2 at 0", "b\0 limit 2 at 40"]);
+    pages.push(`${entries.map(({ key }) => key.toString()).join("")}@${pageHeader.revision}`);
+  assert.deepEqual(requests, ["a limit 2 at 0", "b\0 limit 2 at 40"]);
   assert.deepEqual(pages, ["ab@40", "c@40"]);
   client.close();
 });
 
-test("rangePages() says that the state it reads was compacted away", async () => {
+test("rangePages() fails with DATASTORE_EXPIRED when its revision is compacted", async () => {
   using etcd = await ScriptedEtcd.start({
     onRange: ({ revision }) =>
       revision === 0
         ? { header: header(40), kvs: [pair("a")], more: true }
         : { code: status.OUT_OF_RANGE, details: "etcdserver: mvcc: required revision has been compacted" },
   });
-  const client = clientOf([etcd.endpoint]);
+  const client = createClient([etcd.endpoint]);
   const read = async (): Promise<void> => {
     for await (const page of rangePages(client, { key: "a", end: "z" }, { signal: NEVER })) assert.ok(page);
   };
@@ -227,11 +227,11 @@ test("rangePages() says that the state it reads was compacted away", async () =>
   client.close();
 });
 
-test("rangePages() does not put the states of two clusters together", async () => {
+test("rangePages() fails when the cluster ID changes between pages", async () => {
   using etcd = await ScriptedEtcd.start({
     onRange: ({ revision }) => ({ header: header(40, revision === 0 ? 1n : 2n), kvs: [pair("a")], more: true }),
   });
-  const client = clientOf([etcd.endpoint]);
+  const client = createClient([etcd.endpoint]);
   const read = async (): Promise<void> => {
     for await (const page of rangePages(client, { key: "a", end: "z" }, { signal: NEVER })) assert.ok(page);
   };
@@ -239,7 +239,7 @@ test("rangePages() does not put the states of two clusters together", async () =
   client.close();
 });
 
-test("rangePages() asks for less at once where a page is too big for a message", async () => {
+test("rangePages() reduces the page size when a response exceeds the message size limit", async () => {
   const all = ["a", "b"];
   const limits: (number | undefined)[] = [];
   using etcd = await ScriptedEtcd.start({
@@ -250,7 +250,7 @@ test("rangePages() asks for less at once where a page is too big for a message",
       return { header: header(1), kvs, more: rest.length > limit };
     },
   });
-  const client = clientOf([etcd.endpoint]);
+  const client = createClient([etcd.endpoint]);
   const names: string[] = [];
   for await (const { entries } of rangePages(client, { key: "a", end: "z" }, { signal: NEVER, pageItems: 2 }))
     names.push(...entries.map(({ key }) => key.toString()));

@@ -7,38 +7,35 @@ import { type Endpoint, formatEndpoint } from "./endpoint.ts";
 import { findEndpoints, hasCertificates, type ResolveSrv } from "./find-endpoints.ts";
 import { Member, type WatchCall } from "./member.ts";
 import type { Method } from "./rpc.ts";
-import { isClosed, isOfMember, isOfToken, rpcError } from "./rpc-error.ts";
+import { isChannelClosed, isMemberUnavailable, isTokenExpired, rpcError } from "./rpc-error.ts";
 
 export interface EtcdClientOptions {
   readonly config: EtcdDatastoreConfig;
   readonly clock: Clock;
   readonly logger?: DatastoreLogger | undefined;
-  /** 0 to 1: at which endpoint to begin, so that clients spread. Default: random. */
+  /** A number in [0, 1) that selects the first endpoint, to spread clients across members. Random by default. */
   readonly start?: number;
   readonly resolveSrv?: ResolveSrv | undefined;
 }
 
-/** A watch, and the member that it is at. */
+/** A watch stream and the etcd member that serves it. */
 export interface OpenWatch {
   readonly call: WatchCall;
   readonly member: Member;
 }
 
 /**
- * One cluster. Everything goes to one member, until that one does not answer; then to the next:
- *
- *     endpoints  a ── b ── c ── a ...      a new connection for each, with certificates read anew;
- *                     ^ member             with SRV records they are looked up again before each round
- *
- * Errors are DatastoreErrors as a driver gives them.
+ * A client for an etcd cluster. It sends all requests to one member and fails over in round-robin order when that
+ * member is unavailable. Certificates are reloaded for each connection, and SRV records are resolved again after every
+ * endpoint has been tried. Errors are DatastoreErrors.
  */
 export class EtcdClient {
   readonly #options: EtcdClientOptions;
   #endpoints: readonly Endpoint[] = [];
   /** Index of the endpoint to connect to next. */
   #next: number;
-  /** Connections made since the endpoints were looked up. */
-  #tried = 0;
+  /** Connection attempts since the endpoints were last resolved. */
+  #connectAttempts = 0;
   #member: Member | undefined;
   #connecting: Promise<Member> | undefined;
   #isClosed = false;
@@ -49,8 +46,8 @@ export class EtcdClient {
   }
 
   /**
-   * One request. A read is tried at every member, a write at one: whether it was done when the connection broke is not
-   * known.
+   * Sends a unary request. Reads fail over across all members. Writes are not retried, because a write may have been
+   * applied before the connection broke.
    */
   async call<Request extends object, Response>(
     method: Method<Request, Response>,
@@ -64,24 +61,24 @@ export class EtcdClient {
         return await member.call(method, request, signal);
       } catch (error) {
         signal.throwIfAborted();
-        const isNew = isOfToken(error) && !hasNewToken;
-        if (isNew) {
+        const shouldReauthenticate = isTokenExpired(error) && !hasNewToken;
+        if (shouldReauthenticate) {
           hasNewToken = true;
-          member.forgetToken();
+          member.clearToken();
         }
-        if (isNew || isClosed(error)) {
+        if (shouldReauthenticate || isChannelClosed(error)) {
           attempt--;
           continue;
         }
-        const isGone = isOfMember(error);
-        if (isGone) this.giveUp(member);
-        if (!isGone || !method.isRetryable || attempt >= this.#endpoints.length)
+        const isUnavailable = isMemberUnavailable(error);
+        if (isUnavailable) this.failOver(member);
+        if (!isUnavailable || !method.isRetryable || attempt >= this.#endpoints.length)
           throw rpcError(method.op, member.name, error);
       }
     }
   }
 
-  /** A stream for one watch. If it turns out to be broken, {@link giveUp} its member. */
+  /** Opens a watch stream. If the stream later breaks, pass its member to {@link failOver}. */
   async openWatch(signal: AbortSignal): Promise<OpenWatch> {
     for (;;) {
       const member = await this.#connect(signal);
@@ -89,22 +86,22 @@ export class EtcdClient {
         return { member, call: await member.openWatch(signal) };
       } catch (error) {
         signal.throwIfAborted();
-        if (isClosed(error)) continue;
-        if (isOfMember(error)) this.giveUp(member);
+        if (isChannelClosed(error)) continue;
+        if (isMemberUnavailable(error)) this.failOver(member);
         throw rpcError("Watch", member.name, error);
       }
     }
   }
 
-  /** This member does not answer: new calls go to the next. Calls that run at it end by themselves. */
-  giveUp(member: Member): void {
+  /** Disconnects from an unavailable member so that new calls use the next endpoint. In-flight calls continue. */
+  failOver(member: Member): void {
     if (this.#member !== member) return;
     this.#member = undefined;
     member.close();
-    this.#options.logger?.warn("An etcd member does not answer", { endpoint: member.name });
+    this.#options.logger?.warn("etcd member is unavailable; switching to the next endpoint", { endpoint: member.name });
   }
 
-  /** Ends what runs. */
+  /** Closes the connection. Later calls fail. */
   close(): void {
     this.#isClosed = true;
     this.#member?.close();
@@ -121,15 +118,20 @@ export class EtcdClient {
 
   async #open(): Promise<Member> {
     const { config, clock, logger, resolveSrv } = this.#options;
-    if (this.#endpoints.length === 0 || (config.discoverySrv !== undefined && this.#tried >= this.#endpoints.length)) {
+    if (
+      this.#endpoints.length === 0 ||
+      (config.discoverySrv !== undefined && this.#connectAttempts >= this.#endpoints.length)
+    ) {
       this.#endpoints = await findEndpoints(config, resolveSrv);
-      this.#tried = 0;
+      this.#connectAttempts = 0;
     }
-    const endpoint = must(this.#endpoints[this.#next++ % this.#endpoints.length], "an endpoint of etcd");
-    this.#tried++;
+    const endpoint = must(this.#endpoints[this.#next++ % this.#endpoints.length], "an etcd endpoint");
+    this.#connectAttempts++;
     const credentials = endpoint.isSecure ? await readCredentials(config, endpoint.host) : undefined;
     if (!endpoint.isSecure && hasCertificates(config))
-      logger?.warn("Certificates for etcd are set, but this endpoint is http", { endpoint: formatEndpoint(endpoint) });
+      logger?.warn("Ignoring etcd TLS certificates because the endpoint uses http", {
+        endpoint: formatEndpoint(endpoint),
+      });
     if (this.#isClosed) throw new DatastoreError("The datastore is closed", { code: "DATASTORE_FAILED" });
     const { username, password } = config;
     const login = username === undefined || password === undefined ? undefined : { username, password };

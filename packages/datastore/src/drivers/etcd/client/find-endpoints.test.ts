@@ -17,7 +17,7 @@ const resolve: ResolveSrv = (name) => {
   return found === undefined ? Promise.reject(new Error(`querySrv ENOTFOUND ${name}`)) : Promise.resolve(found);
 };
 
-test("findEndpoints() takes the endpoints that are listed, in order", async () => {
+test("findEndpoints() returns the configured endpoints in order", async () => {
   const found = await findEndpoints({ type: "etcdv3", endpoints: ["http://a:1", "b:2"] }, resolve);
   assert.deepEqual(found, [
     { host: "a", port: 1, isSecure: false },
@@ -25,7 +25,7 @@ test("findEndpoints() takes the endpoints that are listed, in order", async () =
   ]);
 });
 
-test("findEndpoints() takes the secure SRV records first", async () => {
+test("findEndpoints() returns TLS SRV records first", async () => {
   const found = await findEndpoints({ type: "etcdv3", discoverySrv: "both.example" }, resolve);
   assert.deepEqual(found, [
     { host: "s1.both.example", port: 2379, isSecure: true },
@@ -33,7 +33,7 @@ test("findEndpoints() takes the secure SRV records first", async () => {
   ]);
 });
 
-test("findEndpoints() takes only secure SRV records where there are certificates", async () => {
+test("findEndpoints() ignores plaintext SRV records when certificates are configured", async () => {
   const config = { type: "etcdv3", caFile: "/ca" } as const;
   const found = await findEndpoints({ ...config, discoverySrv: "both.example" }, resolve);
   assert.deepEqual(found, [{ host: "s1.both.example", port: 2379, isSecure: true }]);
@@ -43,9 +43,9 @@ test("findEndpoints() takes only secure SRV records where there are certificates
   );
 });
 
-test("findEndpoints() says which domain has no records", async () => {
+test("findEndpoints() reports the domain when it has no SRV records", async () => {
   await assert.rejects(
     findEndpoints({ type: "etcdv3", discoverySrv: "none.example" }, resolve),
-    /No SRV record of none\.example names an etcd: querySrv ENOTFOUND _etcd-client-ssl\._tcp\.none\.example/,
+    /No etcd SRV records for none\.example: querySrv ENOTFOUND _etcd-client-ssl\._tcp\.none\.example/,
   );
 });

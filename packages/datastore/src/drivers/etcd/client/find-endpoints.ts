@@ -2,23 +2,22 @@ import { resolveSrv } from "node:dns/promises";
 import { messageOf } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
-import { type Endpoint, readEndpoint } from "./endpoint.ts";
+import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 
-/** Looks SRV records up; rejects with `code` ENOTFOUND or ENODATA where there are none. */
+/** Resolves DNS SRV records. Rejects with `code` ENOTFOUND or ENODATA if no records exist. */
 export type ResolveSrv = (name: string) => Promise<readonly { readonly name: string; readonly port: number }[]>;
 
-/** True where the config has something of TLS in it. */
+/** Returns true if any TLS key, certificate or CA is configured. */
 export function hasCertificates(config: EtcdDatastoreConfig): boolean {
   const { keyFile, certFile, caFile, keyPem, certPem, caPem } = config;
   return [keyFile, certFile, caFile, keyPem, certPem, caPem].some((entry) => entry !== undefined);
 }
 
 /**
- * The endpoints of a config, as etcd's own tools find them: those listed, or those of the SRV records, the secure ones
- * first. Where there are certificates, records without TLS do not count: whoever can forge them would be sent a
- * password in the clear.
+ * Returns the configured etcd endpoints, or discovers them from SRV records with TLS endpoints first. If certificates
+ * are configured, plaintext records are ignored so that a forged record cannot expose the password.
  *
- * @throws DatastoreError DATASTORE_CONNECTION_REFUSED if the records name none.
+ * @throws DatastoreError DATASTORE_CONNECTION_REFUSED if discovery finds no endpoints.
  */
 export async function findEndpoints(
   config: EtcdDatastoreConfig,
@@ -27,7 +26,7 @@ export async function findEndpoints(
   const { endpoints = [], discoverySrv } = config;
   const isSecure = hasCertificates(config);
   if (discoverySrv === undefined)
-    return endpoints.map((text) => readEndpoint(text, isSecure)).filter((endpoint) => endpoint !== undefined);
+    return endpoints.map((text) => parseEndpoint(text, isSecure)).filter((endpoint) => endpoint !== undefined);
   const found: Endpoint[] = [];
   const errors: string[] = [];
   for (const [service, secure] of [["_etcd-client-ssl", true] as const, ["_etcd-client", false] as const]) {
@@ -40,9 +39,9 @@ export async function findEndpoints(
     }
   }
   if (found.length > 0) return found;
-  throw new DatastoreError(`No SRV record of ${discoverySrv} names an etcd: ${errors.join("; ") || "none found"}`, {
+  throw new DatastoreError(`No etcd SRV records for ${discoverySrv}: ${errors.join("; ") || "none found"}`, {
     code: "DATASTORE_CONNECTION_REFUSED",
-    op: "Find etcd",
+    op: "Discover etcd endpoints",
     data: { domain: discoverySrv },
   });
 }

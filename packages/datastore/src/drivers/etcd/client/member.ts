@@ -8,27 +8,27 @@ import {
 } from "@grpc/grpc-js";
 import { abortable, type Clock } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
-import { targetNameOf } from "./credentials.ts";
+import { serverNameOptions } from "./credentials.ts";
 import { type Endpoint, formatEndpoint, hostAndPort } from "./endpoint.ts";
 import { AUTHENTICATE, type Method, STATUS, WATCH } from "./rpc.ts";
 import { detailsOf } from "./rpc-error.ts";
 
-/** How long an answer may take, connecting and logging in included. */
+/** The timeout of each unary request, including the time to connect. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
 const MAX_MESSAGE_BYTES: number = 64 << 20;
 
 const OPTIONS: ClientOptions = {
   "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
-  // A ping after 30 s without a byte; 10 s later the connection is dead. etcd allows one every 5 s.
+  // Send a keepalive ping every 30 s and drop the connection after 10 s without a reply. etcd allows a ping every 5 s.
   "grpc.keepalive_time_ms": 30_000,
   "grpc.keepalive_timeout_ms": 10_000,
   "grpc.keepalive_permit_without_calls": 0,
-  // Which member comes next is for us to say; a new connection is not to inherit the waiting times of an old one.
+  // EtcdClient handles retries and failover. A new connection must not inherit the backoff of an old subchannel.
   "grpc.enable_retries": 0,
   "grpc.use_local_subchannel_pool": 1,
   "grpc.service_config_disable_resolution": 1,
-  // `http_proxy` of a host is for what is outside of it.
+  // The host's `http_proxy` is intended for external traffic, not for etcd.
   "grpc.enable_http_proxy": 0,
 };
 
@@ -39,20 +39,20 @@ export interface Login {
 
 export interface MemberOptions {
   readonly endpoint: Endpoint;
-  /** Where the endpoint is secure. */
+  /** TLS credentials, set for https endpoints. */
   readonly credentials: ChannelCredentials | undefined;
   readonly login: Login | undefined;
   readonly clock: Clock;
 }
 
-/** For what several callers wait for; its own time limit ends it. */
+/** A signal that never aborts, for requests shared by several callers. The request timeout still applies. */
 const NEVER = new AbortController().signal;
 
 export type WatchCall = ClientDuplexStream<Buffer, Buffer>;
 
-/** A connection to one member of a cluster, which may break and come back. */
+/** A gRPC channel to one etcd member. The channel reconnects automatically. */
 export class Member {
-  /** For messages: `https://HOST:PORT`. */
+  /** The endpoint URL, for logs and errors. */
   readonly name: string;
   readonly #client: Client;
   readonly #login: Login | undefined;
@@ -65,13 +65,13 @@ export class Member {
     const channel = endpoint.isSecure ? credentials : undefined;
     this.#client = new Client(`dns:///${hostAndPort(endpoint)}`, channel ?? grpcCredentials.createInsecure(), {
       ...OPTIONS,
-      ...targetNameOf(endpoint.host),
+      ...serverNameOptions(endpoint.host),
     });
     this.#login = login;
     this.#clock = clock;
   }
 
-  /** Rejects with gRPC's own errors, DATASTORE_TIMEOUT, DATASTORE_MALFORMED, or the reason of the signal. */
+  /** Sends a unary request. Rejects with a gRPC error, DATASTORE_TIMEOUT, DATASTORE_MALFORMED or the abort reason. */
   async call<Request extends object, Response>(
     method: Method<Request, Response>,
     request: Request,
@@ -80,20 +80,20 @@ export class Member {
     return this.#send(method, request, await this.#metadata(signal), signal);
   }
 
-  /** A stream of watch requests and responses, both as bytes. It ends with `cancel`. */
+  /** Opens a bidirectional stream of encoded watch messages. Call `cancel` on the stream to end it. */
   async openWatch(signal: AbortSignal): Promise<WatchCall> {
     const metadata = await this.#metadata(signal);
-    return this.#client.makeBidiStreamRequest(WATCH.path, asIs, asIs, metadata, {});
+    return this.#client.makeBidiStreamRequest(WATCH.path, identity, identity, metadata, {});
   }
 
-  /** The next call logs in again. */
-  forgetToken(): void {
+  /** Discards the auth token so that the next call authenticates again. */
+  clearToken(): void {
     this.#token = undefined;
   }
 
   /**
-   * True if this server answers a progress request only after all events up to the revision that it names. Servers
-   * before 3.4.25 and 3.5.8 may name one whose events are still to come.
+   * Returns true if the server sends a progress response only after all events up to its revision. Before 3.4.25 and
+   * 3.5.8, etcd could send the progress response ahead of those events.
    */
   isProgressSafe(): Promise<boolean> {
     this.#isProgressSafe ??= this.call(STATUS, {}, NEVER).then(
@@ -106,24 +106,24 @@ export class Member {
     return this.#isProgressSafe;
   }
 
-  /** Calls that run may go on to their end; no new ones begin. */
+  /** Closes the channel to new calls. In-flight calls may complete. */
   close(): void {
     this.#client.close();
   }
 
   async #metadata(signal: AbortSignal): Promise<Metadata> {
     const metadata = new Metadata();
-    // A member that is cut off from the others says so at once, and ends its watches.
+    // Require a leader, so that a partitioned member fails requests immediately and cancels its watches.
     metadata.set("hasleader", "true");
-    const token = await this.#tokenOf(signal);
+    const token = await this.#getToken(signal);
     if (token !== undefined) metadata.set("token", token);
     return metadata;
   }
 
-  async #tokenOf(signal: AbortSignal): Promise<string | undefined> {
+  async #getToken(signal: AbortSignal): Promise<string | undefined> {
     if (this.#login === undefined) return undefined;
-    // Everybody waits for the same one, so it does not end with the first who asked.
-    this.#token ??= this.#logIn(this.#login, NEVER);
+    // All callers share one authentication request, so the first caller's signal must not abort it.
+    this.#token ??= this.#authenticate(this.#login, NEVER);
     const token = this.#token;
     try {
       return await abortable(token, signal);
@@ -133,12 +133,12 @@ export class Member {
     }
   }
 
-  async #logIn({ username, password }: Login, signal: AbortSignal): Promise<string | undefined> {
+  async #authenticate({ username, password }: Login, signal: AbortSignal): Promise<string | undefined> {
     try {
       const { token } = await this.#send(AUTHENTICATE, { name: username, password }, new Metadata(), signal);
       return token;
     } catch (error) {
-      // Everybody may do everything there.
+      // No token is needed when the cluster has authentication disabled.
       if (detailsOf(error).includes("authentication is not enabled")) return undefined;
       throw error;
     }
@@ -152,19 +152,27 @@ export class Member {
   ): Promise<Response> {
     signal.throwIfAborted();
     const bytes = await new Promise<Buffer>((resolve, reject) => {
-      let isLate = false;
+      let timedOut = false;
       const message = method.request.encode(request);
-      // Throws if the member was closed meanwhile: nothing may be left waiting then.
-      const call = this.#client.makeUnaryRequest(method.path, asIs, asIs, message, metadata, {}, (error, answer) => {
-        cancelTimer();
-        signal.removeEventListener("abort", onAbort);
-        if (error === null) resolve(answer ?? Buffer.alloc(0));
-        else if (signal.aborted) reject(signal.reason);
-        else reject(isLate ? timeout(method.op, this.name) : error);
-      });
+      // This call throws if the channel is closed, so register the timer and abort listener only afterward.
+      const call = this.#client.makeUnaryRequest(
+        method.path,
+        identity,
+        identity,
+        message,
+        metadata,
+        {},
+        (error, response) => {
+          cancelTimer();
+          signal.removeEventListener("abort", onAbort);
+          if (error === null) resolve(response ?? Buffer.alloc(0));
+          else if (signal.aborted) reject(signal.reason);
+          else reject(timedOut ? timeoutError(method.op, this.name) : error);
+        },
+      );
       const onAbort = (): void => call.cancel();
       const cancelTimer = this.#clock.after(REQUEST_TIMEOUT_MS, () => {
-        isLate = true;
+        timedOut = true;
         call.cancel();
       });
       signal.addEventListener("abort", onAbort, { once: true });
@@ -173,12 +181,12 @@ export class Member {
   }
 }
 
-function asIs(bytes: Buffer): Buffer {
+function identity(bytes: Buffer): Buffer {
   return bytes;
 }
 
-function timeout(op: string, endpoint: string): DatastoreError {
-  return new DatastoreError(`${op} at ${endpoint}: no answer in ${REQUEST_TIMEOUT_MS / 1000} s`, {
+function timeoutError(op: string, endpoint: string): DatastoreError {
+  return new DatastoreError(`${op} at ${endpoint}: timed out after ${REQUEST_TIMEOUT_MS / 1000} s`, {
     code: "DATASTORE_TIMEOUT",
     op,
     data: { endpoint },

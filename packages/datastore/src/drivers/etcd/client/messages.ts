@@ -5,7 +5,7 @@ export interface ResponseHeader {
   readonly revision: number;
 }
 
-/** mvccpb.KeyValue. */
+/** A stored etcd entry (mvccpb.KeyValue). */
 export interface KeyValue {
   readonly key: Buffer;
   readonly create_revision: number;
@@ -15,10 +15,10 @@ export interface KeyValue {
 
 export interface RangeRequest {
   readonly key: Buffer;
-  /** The first key that is not meant; absent: only `key`. */
+  /** The exclusive end of the key range. If absent, only `key` is read. */
   readonly range_end?: Buffer | undefined;
   readonly limit?: number;
-  /** The state at this revision; absent: the newest. */
+  /** The revision to read at. Defaults to the latest revision. */
   readonly revision?: number | undefined;
   readonly keys_only?: boolean;
   readonly count_only?: boolean;
@@ -34,7 +34,7 @@ export interface RangeResponse {
 interface PutRequest {
   readonly key: Buffer;
   readonly value: Buffer;
-  /** Until when it lives. A put without one makes it live on. */
+  /** The ID of the lease that expires the key. A put without a lease makes the key permanent. */
   readonly lease?: bigint | undefined;
 }
 
@@ -48,10 +48,10 @@ export interface RequestOp {
   readonly request_delete_range?: DeleteRangeRequest;
 }
 
-/** Compare.CompareResult. */
+/** Values of etcd's Compare.CompareResult enum. */
 export const COMPARE_EQUAL = 0;
 export const COMPARE_GREATER = 1;
-/** Compare.CompareTarget. */
+/** Values of etcd's Compare.CompareTarget enum. */
 export const TARGET_VERSION = 0;
 export const TARGET_MOD = 2;
 
@@ -59,7 +59,7 @@ export interface Compare {
   readonly result: number;
   readonly target: number;
   readonly key: Buffer;
-  /** Times that the key was written since it was created; 0: it is not there. */
+  /** The number of writes to the key since its creation. 0 means that the key does not exist. */
   readonly version?: number;
   readonly mod_revision?: number;
 }
@@ -84,9 +84,9 @@ interface WatchCreateRequest {
   readonly key: Buffer;
   readonly range_end?: Buffer | undefined;
   readonly start_revision: number;
-  /** Ask for a word from time to time while nothing happens. */
+  /** Requests periodic progress notifications while the watch is idle. */
   readonly progress_notify: boolean;
-  /** Allow a big answer to come in pieces. */
+  /** Allows the server to split a large response into fragments. */
   readonly fragment: boolean;
 }
 
@@ -95,7 +95,7 @@ export interface WatchRequest {
   readonly progress_request?: object;
 }
 
-/** mvccpb.Event.EventType. The only other value is 0, PUT. */
+/** The DELETE value of mvccpb.Event.EventType. The only other value is PUT (0). */
 export const EVENT_DELETE = 1;
 
 export interface Event {
@@ -103,7 +103,7 @@ export interface Event {
   readonly kv: KeyValue | undefined;
 }
 
-/** The watch that an answer to a progress request names: all of the stream. */
+/** The watch ID in a response to a progress request, which applies to all watches on the stream. */
 export const ALL_WATCHES = -1;
 
 export interface WatchResponse {
@@ -111,22 +111,22 @@ export interface WatchResponse {
   readonly watch_id: number;
   readonly created: boolean;
   readonly canceled: boolean;
-  /** Not 0: what the watch was to begin with is compacted up to here. */
+  /** The compaction revision if the watch's start revision has been compacted, otherwise 0. */
   readonly compact_revision: number;
   readonly cancel_reason: string;
-  /** More of the same answer follows. */
+  /** True if more fragments of this response follow. */
   readonly fragment: boolean;
   readonly events: readonly Event[];
 }
 
 export interface LeaseGrantRequest {
-  /** Seconds. */
+  /** The lease duration in seconds. */
   readonly TTL: number;
 }
 
 export interface LeaseGrantResponse {
   readonly header: ResponseHeader | undefined;
-  /** An int64 that is never negative, and random. */
+  /** The lease ID, a non-negative int64 chosen by the server. */
   readonly ID: bigint;
   readonly error: string;
 }

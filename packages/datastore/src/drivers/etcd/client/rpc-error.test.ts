@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Metadata, status } from "@grpc/grpc-js";
 import { DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
-import { isOfMember, isOfToken, rpcError } from "./rpc-error.ts";
+import { isMemberUnavailable, isTokenExpired, rpcError } from "./rpc-error.ts";
 
 function serviceError(code: status, details: string): Error {
   return Object.assign(new Error(`${code} ${details}`), { code, details, metadata: new Metadata() });
 }
 
-// The texts are those of etcd's api/v3rpc/rpctypes/error.go.
+// The messages come from etcd's api/v3rpc/rpctypes/error.go.
 const ROWS: readonly (readonly [status, string, DatastoreErrorCode])[] = [
   [status.OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted", "DATASTORE_EXPIRED"],
   [status.OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision", "DATASTORE_REVISION_TOO_LARGE"],
@@ -29,27 +29,27 @@ const ROWS: readonly (readonly [status, string, DatastoreErrorCode])[] = [
 ];
 
 for (const [code, details, want] of ROWS) {
-  test(`rpcError() makes ${want} of "${details}"`, () => {
+  test(`rpcError() maps "${details}" to ${want}`, () => {
     const error = rpcError("Read", "http://a:1", serviceError(code, details));
     assert.equal(error.code, want);
     assert.equal(error.message, `Read at http://a:1: ${details}`);
   });
 }
 
-test("rpcError() leaves an error of this package alone", () => {
-  const own = new DatastoreError("x", { code: "DATASTORE_MALFORMED" });
-  assert.equal(rpcError("Read", "a", own), own);
+test("rpcError() returns a DatastoreError unchanged", () => {
+  const error = new DatastoreError("x", { code: "DATASTORE_MALFORMED" });
+  assert.equal(rpcError("Read", "a", error), error);
 });
 
-test("isOfMember() tells who is gone from who refuses", () => {
-  assert.ok(isOfMember(serviceError(status.UNAVAILABLE, "gone")));
-  assert.ok(isOfMember(new DatastoreError("late", { code: "DATASTORE_TIMEOUT" })));
-  assert.ok(!isOfMember(serviceError(status.PERMISSION_DENIED, "no")));
-  assert.ok(!isOfMember(serviceError(status.OUT_OF_RANGE, "compacted")));
+test("isMemberUnavailable() distinguishes an unavailable member from a rejected request", () => {
+  assert.ok(isMemberUnavailable(serviceError(status.UNAVAILABLE, "gone")));
+  assert.ok(isMemberUnavailable(new DatastoreError("late", { code: "DATASTORE_TIMEOUT" })));
+  assert.ok(!isMemberUnavailable(serviceError(status.PERMISSION_DENIED, "no")));
+  assert.ok(!isMemberUnavailable(serviceError(status.OUT_OF_RANGE, "compacted")));
 });
 
-test("isOfToken() tells a token that is no longer good from a password that never was", () => {
-  assert.ok(isOfToken(serviceError(status.UNAUTHENTICATED, "etcdserver: invalid auth token")));
-  assert.ok(isOfToken(serviceError(status.INVALID_ARGUMENT, "etcdserver: revision of auth store is old")));
-  assert.ok(!isOfToken(serviceError(status.INVALID_ARGUMENT, "etcdserver: authentication failed")));
+test("isTokenExpired() distinguishes an expired token from a wrong password", () => {
+  assert.ok(isTokenExpired(serviceError(status.UNAUTHENTICATED, "etcdserver: invalid auth token")));
+  assert.ok(isTokenExpired(serviceError(status.INVALID_ARGUMENT, "etcdserver: revision of auth store is old")));
+  assert.ok(!isTokenExpired(serviceError(status.INVALID_ARGUMENT, "etcdserver: authentication failed")));
 });

@@ -3,14 +3,14 @@ import { messageOf } from "@bulrush/base";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 
 /**
- * What etcd says in an error, where the code of gRPC alone does not tell. The texts are those of etcd's
+ * Maps etcd error messages to codes, for cases where the gRPC status is ambiguous. The messages come from etcd's
  * api/v3rpc/rpctypes/error.go.
  */
-const BY_TEXT: readonly (readonly [text: string, code: DatastoreErrorCode])[] = [
+const CODES_BY_MESSAGE: readonly (readonly [text: string, code: DatastoreErrorCode])[] = [
   ["required revision has been compacted", "DATASTORE_EXPIRED"],
   ["required revision is a future revision", "DATASTORE_REVISION_TOO_LARGE"],
   ["request is too large", "DATASTORE_INVALID"],
-  // Of the server, whose gRPC is that of Go; ours writes it in upper case.
+  // Matches only the server's size limit error (grpc-go). The client's error (grpc-js) capitalizes "Received".
   ["grpc: received message larger than max", "DATASTORE_INVALID"],
   ["authentication failed", "DATASTORE_UNAUTHORIZED"],
   ["user name is empty", "DATASTORE_UNAUTHORIZED"],
@@ -20,7 +20,7 @@ const BY_TEXT: readonly (readonly [text: string, code: DatastoreErrorCode])[] = 
   ["too many requests", "DATASTORE_TOO_MANY_REQUESTS"],
 ];
 
-const BY_STATUS: Readonly<Partial<Record<number, DatastoreErrorCode>>> = {
+const CODES_BY_STATUS: Readonly<Partial<Record<number, DatastoreErrorCode>>> = {
   [status.DEADLINE_EXCEEDED]: "DATASTORE_TIMEOUT",
   [status.PERMISSION_DENIED]: "DATASTORE_UNAUTHORIZED",
   [status.UNAUTHENTICATED]: "DATASTORE_UNAUTHORIZED",
@@ -32,42 +32,42 @@ function isServiceError(error: unknown): error is ServiceError {
   return error instanceof Error && "code" in error && typeof error.code === "number" && "details" in error;
 }
 
-/** The status of gRPC, or undefined for an error of another kind. */
+/** Returns the gRPC status code, or undefined if the error is not a gRPC error. */
 export function statusOf(error: unknown): number | undefined {
   return isServiceError(error) ? error.code : undefined;
 }
 
-/** What the server (or gRPC itself) says, without the code that gRPC puts before it. */
+/** Returns the error message without the gRPC status prefix. */
 export function detailsOf(error: unknown): string {
   return isServiceError(error) ? error.details : messageOf(error);
 }
 
-/** The code of this package for a text of etcd, if it has one of its own. */
-export function codeOfText(text: string): DatastoreErrorCode | undefined {
-  return BY_TEXT.find(([known]) => text.includes(known))?.[1];
+/** Returns the datastore error code for a known etcd error message, or undefined. */
+export function codeForMessage(text: string): DatastoreErrorCode | undefined {
+  return CODES_BY_MESSAGE.find(([substring]) => text.includes(substring))?.[1];
 }
 
-/** An error of a call, as one of this package. One of this package comes back as it is. */
+/** Wraps an RPC failure in a DatastoreError. Returns an existing DatastoreError unchanged. */
 export function rpcError(op: string, endpoint: string, error: unknown): DatastoreError {
   if (error instanceof DatastoreError) return error;
   const details = detailsOf(error);
-  const code = codeOfText(details) ?? BY_STATUS[statusOf(error) ?? -1] ?? "DATASTORE_FAILED";
+  const code = codeForMessage(details) ?? CODES_BY_STATUS[statusOf(error) ?? -1] ?? "DATASTORE_FAILED";
   return new DatastoreError(`${op} at ${endpoint}: ${details}`, { code, op, cause: error, data: { endpoint } });
 }
 
-/** True if another member may do better: this one is not there, has no leader, or does not answer. */
-export function isOfMember(error: unknown): boolean {
+/** Returns true if the etcd member is unreachable, has no leader or timed out, so that failover may help. */
+export function isMemberUnavailable(error: unknown): boolean {
   const code = statusOf(error);
   if (code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED) return true;
   return datastoreCodeOf(error) === "DATASTORE_TIMEOUT";
 }
 
-/** True if nothing was sent because the connection was closed before: somebody else gave the member up. */
-export function isClosed(error: unknown): boolean {
+/** Returns true if the request was never sent because a concurrent failover had closed the channel. */
+export function isChannelClosed(error: unknown): boolean {
   return statusOf(error) === undefined && detailsOf(error) === "Channel has been shut down";
 }
 
-/** True if the token is no longer good: a new one may be. */
-export function isOfToken(error: unknown): boolean {
+/** Returns true if etcd rejected the auth token, so that authenticating again may help. */
+export function isTokenExpired(error: unknown): boolean {
   return /invalid auth token|revision of auth store is old/.test(detailsOf(error));
 }

@@ -66,16 +66,18 @@ const { root } = protobuf.parse(
 
 interface Codec<Message> {
   encode(message: Message): Buffer;
-  /** @throws DatastoreError DATASTORE_MALFORMED. */
+  /** Decodes a protobuf message. Throws DATASTORE_MALFORMED if the bytes are invalid. */
   decode(bytes: Buffer): Message;
 }
 
 /** A gRPC method of etcd. */
 export interface Method<Request, Response> {
   readonly path: string;
-  /** Names the operation in errors. */
+  /** The operation name used in error messages, such as "Read". */
   readonly op: string;
-  /** Safe to repeat at another member. A duplicate lease is harmless, because it expires unused. */
+  /**
+   * Whether the request is safe to retry on another member. A duplicate lease is harmless, because it expires unused.
+   */
   readonly isRetryable: boolean;
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
@@ -88,12 +90,12 @@ export const STATUS: Method<object, etcd.StatusResponse> = method("Maintenance",
 export const LEASE_GRANT: Method<etcd.LeaseGrantRequest, etcd.LeaseGrantResponse> = method(
   "Lease",
   "LeaseGrant",
-  "Get a lease",
+  "Grant lease",
 );
 export const AUTHENTICATE: Method<etcd.AuthenticateRequest, etcd.AuthenticateResponse> = method(
   "Auth",
   "Authenticate",
-  "Log in",
+  "Authenticate",
 );
 
 function method<Request, Response>(service: string, name: string, op: string): Method<Request, Response> {
@@ -115,7 +117,7 @@ function codec<Message>(name: string): Codec<Message> {
   };
 }
 
-/** Replaces the library's Long objects and nulls, in place. */
+/** Converts protobufjs Long objects to numbers or bigints, and nulls to undefined, in place. */
 function toNative(value: unknown): unknown {
   if (value === null) return undefined;
   if (typeof value !== "object" || value instanceof Uint8Array) return value;

@@ -18,14 +18,14 @@ import {
 } from "../client/messages.ts";
 import { AUTHENTICATE, type Method, RANGE, STATUS, TXN, WATCH } from "../client/rpc.ts";
 
-/** What a script answers: a response, a refusal, or nothing ever. */
+/** A scripted RPC outcome: a response, a gRPC error, or "silent" to never respond. */
 type Scripted<T> = T | Partial<StatusObject> | "silent";
 
-/** One watch stream, as its server sees it. */
+/** The server side of a watch stream. */
 export interface ScriptedWatch {
-  /** All requests on it so far. */
+  /** The requests received on this stream so far. */
   readonly requests: WatchRequest[];
-  /** Resolves when there are so many. */
+  /** Resolves once `count` requests have been received. */
   received(count: number): Promise<void>;
   send(response: Partial<WatchResponse>): void;
   end(): void;
@@ -33,7 +33,7 @@ export interface ScriptedWatch {
 
 export interface Script {
   version?: string;
-  /** `token`: what the caller carries. */
+  /** Handles a Range request. `token` is the caller's auth token. */
   onRange?: (request: RangeRequest, token: string | undefined) => Scripted<Partial<RangeResponse>>;
   onTxn?: (request: TxnRequest) => Scripted<Partial<TxnResponse>>;
   onAuthenticate?: (request: AuthenticateRequest) => Scripted<{ readonly token: string }>;
@@ -56,7 +56,7 @@ const EMPTY_WATCH: WatchResponse = {
   events: [],
 };
 
-/** An etcd in this process that says what a test tells it to: for what a real one does only once in a while. */
+/** An in-process fake etcd with scripted responses, for conditions that are hard to trigger in a real etcd. */
 export class ScriptedEtcd {
   /** Watch streams in the order in which they were opened. */
   readonly watches: ScriptedWatch[] = [];
@@ -81,10 +81,10 @@ export class ScriptedEtcd {
       path,
       requestStream: stream,
       responseStream: stream,
-      requestSerialize: asIs,
-      requestDeserialize: asIs,
-      responseSerialize: asIs,
-      responseDeserialize: asIs,
+      requestSerialize: identity,
+      requestDeserialize: identity,
+      responseSerialize: identity,
+      responseDeserialize: identity,
     });
     const service = {
       range: define(RANGE.path, false),
@@ -126,7 +126,7 @@ export class ScriptedEtcd {
     return etcd;
   }
 
-  /** The watch stream of this number, when it has been opened and has asked for its watch. */
+  /** Waits for the watch stream at `index` to receive its create request, and returns the stream. */
   async watch(index: number): Promise<ScriptedWatch> {
     for (;;) {
       const watch = this.watches[index];
@@ -175,28 +175,28 @@ export class ScriptedEtcd {
   }
 }
 
-function asIs(bytes: Buffer): Buffer {
+function identity(bytes: Buffer): Buffer {
   return bytes;
 }
 
 const SILENT = Symbol("silent");
 
-/** Refusals travel as what they are. */
+/** Converts a scripted outcome to fields that can be spread over the default response. */
 function asObject<T>(scripted: Scripted<T> | undefined): object {
   return scripted === "silent" ? { [SILENT]: true } : ((scripted ?? {}) as object);
 }
 
 function unary<Request, Response extends object>(
   { request, response }: Method<Request, Response>,
-  answer: (request: Request, token: string | undefined) => Response,
+  handler: (request: Request, token: string | undefined) => Response,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, callback) => {
     const token = call.metadata.get("token")[0];
-    const made = answer(request.decode(call.request), typeof token === "string" ? token : undefined);
-    if (SILENT in made) return;
-    if ("code" in made) {
-      const { code, details } = made as unknown as Partial<StatusObject>;
+    const result = handler(request.decode(call.request), typeof token === "string" ? token : undefined);
+    if (SILENT in result) return;
+    if ("code" in result) {
+      const { code, details } = result as unknown as Partial<StatusObject>;
       callback({ code: code ?? status.UNKNOWN, details: details ?? "", metadata: new Metadata() });
-    } else callback(null, response.encode(made));
+    } else callback(null, response.encode(result));
   };
 }

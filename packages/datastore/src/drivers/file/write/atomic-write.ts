@@ -3,47 +3,47 @@ import { promises as fs } from "node:fs";
 import { dirname, join } from "node:path";
 import { hasCode } from "@bulrush/base";
 
-/** How the names of a writer's own files begin; a dot keeps readers away from them. */
-const OWN_PREFIX = ".bulrush";
-const TEMPORARY_PREFIX = `${OWN_PREFIX}-`;
+/** The name prefix of the writer's lock and temporary files. Readers skip names that start with a dot. */
+const INTERNAL_PREFIX = ".bulrush";
+const TEMPORARY_PREFIX = `${INTERNAL_PREFIX}-`;
 const TEMPORARY_SUFFIX = ".tmp";
-/** Such a file belongs to somebody who waits for the lock. */
+/** The name prefix of the temporary files that a process creates while acquiring the lock. */
 export const LOCK_CANDIDATE_PREFIX: string = `${TEMPORARY_PREFIX}lock-`;
 
 export function isTemporary(name: string): boolean {
   return name.startsWith(TEMPORARY_PREFIX) && name.endsWith(TEMPORARY_SUFFIX);
 }
 
-/** A lock or a half-written file: whatever happens to it changes nothing that a reader sees. */
-export function isOwnFile(name: string): boolean {
-  return name.startsWith(OWN_PREFIX);
+/** Returns true for the writer's lock and temporary files, which never affect the datastore contents. */
+export function isInternalFile(name: string): boolean {
+  return name.startsWith(INTERNAL_PREFIX);
 }
 
-/** A file whose new contents are on the disk, and not in its place yet. */
-export interface Prepared {
-  /** Puts it in its place, at once for every reader. `syncDirectory` makes that last. */
+/** A temporary file that has been written and synced but not yet renamed to its target. */
+export interface PreparedFile {
+  /** Atomically renames the temporary file to its target. Call `syncDirectory` to make the rename durable. */
   commit(): Promise<void>;
-  /** Removes it. Never rejects. */
+  /** Removes the temporary file. Never rejects. */
   discard(): Promise<void>;
 }
 
 /**
- * Writes `text` beside `path` and waits until the disk has it. A file that is there lends its mode and, where that is
- * allowed, its owner.
+ * Writes `text` to a temporary file next to `path` and syncs it to disk. If `path` exists, copies its mode and, if
+ * permitted, its owner.
  */
-export async function prepareFile(path: string, text: string): Promise<Prepared> {
+export async function prepareFile(path: string, text: string): Promise<PreparedFile> {
   const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${randomBytes(8).toString("hex")}${TEMPORARY_SUFFIX}`);
   const discard = (): Promise<void> => fs.rm(temporary, { force: true }).catch(() => {});
   try {
-    const before = await fs.stat(path).catch(ignoreMissing);
+    const existing = await fs.stat(path).catch(ignoreMissing);
     const handle = await fs.open(temporary, "wx", 0o666);
     try {
       await handle.writeFile(text);
-      if (before !== undefined) {
-        await handle.chmod(before.mode & 0o7777);
-        const own = await handle.stat();
-        if (own.uid !== before.uid || own.gid !== before.gid)
-          await handle.chown(before.uid, before.gid).catch(() => {});
+      if (existing !== undefined) {
+        await handle.chmod(existing.mode & 0o7777);
+        const created = await handle.stat();
+        if (created.uid !== existing.uid || created.gid !== existing.gid)
+          await handle.chown(existing.uid, existing.gid).catch(() => {});
       }
       await handle.sync();
     } finally {
@@ -56,20 +56,20 @@ export async function prepareFile(path: string, text: string): Promise<Prepared>
   return { commit: () => fs.rename(temporary, path), discard };
 }
 
-/** Makes renames and removals in a directory last. */
+/** Syncs a directory to make its renames and removals durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await fs.open(path, "r");
   try {
     await handle.sync();
   } catch (error) {
-    // Some file systems cannot; they have no weaker promise to give either.
+    // Some file systems do not support fsync on a directory, and there is no alternative.
     if (!hasCode(error, "EINVAL") && !hasCode(error, "ENOTSUP")) throw error;
   } finally {
     await handle.close();
   }
 }
 
-/** For `catch`: undefined for what is not there. */
+/** Returns undefined for ENOENT and rethrows any other error. For use with `Promise.catch`. */
 export function ignoreMissing(error: unknown): undefined {
   if (!hasCode(error, "ENOENT")) throw error;
 }

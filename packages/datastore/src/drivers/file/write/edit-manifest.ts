@@ -7,19 +7,20 @@ import { setAt } from "./edit-node.ts";
 import { type ItemPath, locate } from "./locate.ts";
 
 const MARKER = /^---(?=[ \t\r\n]|$)/m;
-/** An end marker or a directive: the text cannot be cut at the markers alone. */
+/** Matches a YAML end marker or directive, which makes it unsafe to split the text at `---` alone. */
 const END_OR_DIRECTIVE = /^(?:\.\.\.(?:[ \t\r\n]|$)|%)/m;
 
 /**
- * The text of a manifest with one resource replaced. Every other document stays as it is, byte for byte; in the
- * resource's own one, comments stay at what does not change.
+ * Returns the manifest text with one resource replaced. Other documents are preserved byte for byte, and unchanged
+ * fields of the edited document keep their comments.
  *
- * @throws DatastoreError DATASTORE_CONFLICT if the resource is not in it any more, DATASTORE_NOT_SUPPORTED if the text has
- * YAML end markers or directives.
+ * @throws DatastoreError DATASTORE_CONFLICT if the manifest no longer contains the resource, or DATASTORE_NOT_SUPPORTED
+ * if it has YAML end markers or directives.
  */
 export function replaceInManifest(text: string, id: ResourceId, resource: Resource, file: string): string {
   const json = parseJson(text);
-  if (json !== undefined) return renderJson(setIn(json.value, found(locate(json.value, id), id, file), resource), text);
+  if (json !== undefined)
+    return renderJson(setIn(json.value, requirePath(locate(json.value, id), id, file), resource), text);
   return editYaml(text, id, file, (document, path) => {
     setAt(document, path, resource);
     return true;
@@ -27,33 +28,33 @@ export function replaceInManifest(text: string, id: ResourceId, resource: Resour
 }
 
 /**
- * The text without the resource; undefined if nothing is left but comments.
+ * Returns the manifest text with one resource removed, or undefined if only comments would remain.
  *
- * @throws DatastoreError as {@link replaceInManifest}.
+ * @throws DatastoreError with the same codes as {@link replaceInManifest}.
  */
 export function removeFromManifest(text: string, id: ResourceId, file: string): string | undefined {
   const json = parseJson(text);
   if (json !== undefined) {
-    const path = found(locate(json.value, id), id, file);
-    if (path.length === 0 || isOnly(json.value, path)) return undefined;
+    const path = requirePath(locate(json.value, id), id, file);
+    if (path.length === 0 || isOnlyItem(json.value, path)) return undefined;
     return renderJson(setIn(json.value, path, undefined), text);
   }
   const rest = editYaml(text, id, file, (document, path) => {
-    if (path.length === 0 || isOnly(document.toJS(), path)) return false;
+    if (path.length === 0 || isOnlyItem(document.toJS(), path)) return false;
     document.deleteIn(path);
     return true;
   });
-  return chunksOf(rest, file).every((chunk) => parse(chunk).contents === null) ? undefined : rest;
+  return splitDocuments(rest, file).every((chunk) => parse(chunk).contents === null) ? undefined : rest;
 }
 
-/** Lets `edit` change the document that holds the resource; false takes it out. */
+/** Applies `edit` to the YAML document that contains the resource. Removes the document if `edit` returns false. */
 function editYaml(
   text: string,
   id: ResourceId,
   file: string,
   edit: (document: Document, path: ItemPath) => boolean,
 ): string {
-  const chunks = chunksOf(text, file);
+  const chunks = splitDocuments(text, file);
   for (const [i, chunk] of chunks.entries()) {
     const document = parse(chunk);
     const value = valueIfValid(document);
@@ -63,7 +64,7 @@ function editYaml(
     chunks[i] = edit(document, path) ? renderLike(document, chunk) : "";
     return chunks.join("");
   }
-  return found(undefined, id, file) as never;
+  return requirePath(undefined, id, file) as never;
 }
 
 function valueIfValid(document: Document): unknown {
@@ -74,7 +75,7 @@ function valueIfValid(document: Document): unknown {
   }
 }
 
-/** Writes out aliases, merge keys and tags, so that an edit cannot change the meaning of another part of the document. */
+/** Expands aliases, merge keys and tags, so that an edit cannot change the meaning of another part of the document. */
 function expandAliases(document: Document, value: unknown): void {
   let isIndirect = false;
   visit(document, {
@@ -84,19 +85,19 @@ function expandAliases(document: Document, value: unknown): void {
   if (isIndirect) document.contents = document.createNode(value, { aliasDuplicateObjects: false });
 }
 
-/** The text cut before each document marker: a `---` at the beginning of a line is never anything else. */
-function chunksOf(text: string, file: string): string[] {
+/** Splits YAML text into documents. A `---` token at the start of a line is always a document marker. */
+function splitDocuments(text: string, file: string): string[] {
   if (END_OR_DIRECTIVE.test(text)) {
-    const message = `"${file}" has YAML directives or end markers (... or %): edit it by hand`;
+    const message = `Cannot edit "${file}" because it has YAML directives or end markers (% or ...); edit it manually`;
     throw new DatastoreError(message, { code: "DATASTORE_NOT_SUPPORTED", op: "Write manifests", data: { file } });
   }
   const chunks: string[] = [];
   let rest = text;
   for (;;) {
-    const at = rest.slice(1).search(MARKER) + 1;
-    if (at === 0) return [...chunks, rest];
-    chunks.push(rest.slice(0, at));
-    rest = rest.slice(at);
+    const offset = rest.slice(1).search(MARKER) + 1;
+    if (offset === 0) return [...chunks, rest];
+    chunks.push(rest.slice(0, offset));
+    rest = rest.slice(offset);
   }
 }
 
@@ -104,7 +105,7 @@ function parse(chunk: string): Document {
   return parseDocument(chunk, YAML_OPTIONS);
 }
 
-/** Written as the document was: its indentation, its spacing of braces, its line ends. */
+/** Serializes a YAML document with the indentation, brace spacing and line endings of its original text. */
 function renderLike(document: Document, chunk: string): string {
   const indent = /^( {2,8})\S/m.exec(chunk)?.[1]?.length ?? 2;
   const isFlat = /^( *)[^\s#-][^\n]*:[ \t]*\r?\n\1- /m.test(chunk);
@@ -114,8 +115,8 @@ function renderLike(document: Document, chunk: string): string {
     indentSeq: !isFlat,
     flowCollectionPadding: !/[{[][^\s\]}]/.test(chunk),
   });
-  const whole = text.endsWith("\n") ? text : `${text}\n`;
-  return chunk.includes("\r\n") ? whole.replaceAll("\n", "\r\n") : whole;
+  const terminated = text.endsWith("\n") ? text : `${text}\n`;
+  return chunk.includes("\r\n") ? terminated.replaceAll("\n", "\r\n") : terminated;
 }
 
 function parseJson(text: string): { readonly value: unknown } | undefined {
@@ -127,12 +128,12 @@ function parseJson(text: string): { readonly value: unknown } | undefined {
   }
 }
 
-/** Indented as the text was. */
+/** Serializes JSON with the indentation of the original text. */
 function renderJson(value: unknown, text: string): string {
   return JSON.stringify(value, undefined, /\n([ \t]+)"/.exec(text)?.[1]) + (text.endsWith("\n") ? "\n" : "");
 }
 
-/** Plain data with `value` at `path`; undefined takes the list entry there out. */
+/** Returns a copy of `root` with `value` at `path`. An undefined value removes the array element at that path. */
 function setIn(root: unknown, path: ItemPath, value: unknown): unknown {
   const [step, ...rest] = path;
   if (step === undefined) return value;
@@ -144,19 +145,19 @@ function setIn(root: unknown, path: ItemPath, value: unknown): unknown {
   return { ...fields, [step]: setIn(fields[step], rest, value) };
 }
 
-/** True if the lists on the way to `path` hold nothing else. */
-function isOnly(root: unknown, path: ItemPath): boolean {
-  let at = root;
+/** Returns true if every array along `path` has exactly one element. */
+function isOnlyItem(root: unknown, path: ItemPath): boolean {
+  let current = root;
   for (const step of path) {
-    if (Array.isArray(at) && at.length !== 1) return false;
-    at = (at as Record<string | number, unknown>)[step];
+    if (Array.isArray(current) && current.length !== 1) return false;
+    current = (current as Record<string | number, unknown>)[step];
   }
   return true;
 }
 
-function found(path: ItemPath | undefined, id: ResourceId, file: string): ItemPath {
+function requirePath(path: ItemPath | undefined, id: ResourceId, file: string): ItemPath {
   if (path !== undefined) return path;
   const name = id.namespace === "" ? id.name : `${id.namespace}/${id.name}`;
-  const message = `Cannot find ${id.kind} ${name} in "${file}", in which it stood`;
+  const message = `${id.kind} ${name} is no longer in "${file}"`;
   throw new DatastoreError(message, { code: "DATASTORE_CONFLICT", op: "Write manifests", data: { file } });
 }

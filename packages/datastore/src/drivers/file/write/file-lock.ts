@@ -4,56 +4,56 @@ import { dirname, join } from "node:path";
 import { Backoff, type Clock, sleep } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import { ignoreMissing, LOCK_CANDIDATE_PREFIX } from "./atomic-write.ts";
-import { isGone, type LockOwner, parseOwner, thisOwner } from "./lock-owner.ts";
+import { isStaleLock, type LockOwner, parseOwner, currentOwner } from "./lock-owner.ts";
 
-/** The name of the lock in the directory that it is for. */
+/** The name of the lock file in the manifest directory. */
 export const LOCK_NAME = ".bulrush.lock";
 
 export interface LockOptions {
   readonly clock: Clock;
-  /** How long to wait for another holder. */
+  /** How long to wait for another process to release the lock. */
   readonly timeoutMs: number;
 }
 
 export interface FileLock {
-  /** The lock of a holder that was gone had to be taken away: what it left half done may lie about. */
+  /** True if a stale lock was broken, in which case its owner may have left temporary files. */
   readonly wasAbandoned: boolean;
-  /** False once somebody took it away, who held us for gone. */
+  /** Returns false if the lock was released, or if another process considered it stale and broke it. */
   isHeld(): Promise<boolean>;
   release(): Promise<void>;
 }
 
 /**
- * Takes the lock of a directory: the file {@link LOCK_NAME}, which names its holder. It is made elsewhere and linked into
- * its place, so that it is never there without its contents.
+ * Acquires the directory's lock file, {@link LOCK_NAME}, which identifies its owner. The file is written under a
+ * temporary name and then hard-linked, so it is never visible without its contents.
  *
- * @throws DatastoreError DATASTORE_LOCKED with the holder, if that does not let go in time.
+ * @throws DatastoreError DATASTORE_LOCKED, naming the owner, if the lock is not released within the timeout.
  */
 export async function acquireLock(directory: string, { clock, timeoutMs }: LockOptions): Promise<FileLock> {
   const path = join(directory, LOCK_NAME);
-  const owner = thisOwner(randomBytes(8).toString("hex"));
+  const owner = currentOwner(randomBytes(8).toString("hex"));
   const candidate = join(directory, `${LOCK_CANDIDATE_PREFIX}${owner.token}.tmp`);
   const backoff = new Backoff({ initialMs: 5, maxMs: 200 }, Math.random);
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   let wasAbandoned = false;
   try {
     await fs.writeFile(candidate, JSON.stringify(owner), { flag: "wx" });
-    while (!(await linkOnce(candidate, path))) {
-      const holder = await holderOf(path);
+    while (!(await tryLink(candidate, path))) {
+      const holder = await readHolder(path);
       if (holder === undefined) continue;
-      if (isGone(holder.owner, owner, clock.nowMs() - holder.sinceMs)) {
-        if (await takeAway(path, holder.text, { candidate, owner, clock })) {
+      if (isStaleLock(holder.owner, owner, clock.nowMs() - holder.sinceMs)) {
+        if (await breakStaleLock(path, holder.text, { candidate, owner, clock })) {
           wasAbandoned = true;
           continue;
         }
       }
-      if (clock.monotonicMs() >= deadlineMs) throw lockedBy(path, holder);
+      if (clock.monotonicMs() >= deadlineMs) throw lockTimeoutError(path, holder);
       await sleep(clock, backoff.nextMs());
     }
   } finally {
     await fs.rm(candidate, { force: true }).catch(() => {});
   }
-  const isHeld = async (): Promise<boolean> => (await holderOf(path))?.owner?.token === owner.token;
+  const isHeld = async (): Promise<boolean> => (await readHolder(path))?.owner?.token === owner.token;
   return {
     wasAbandoned,
     isHeld,
@@ -69,7 +69,7 @@ interface Holder {
   readonly sinceMs: number;
 }
 
-async function holderOf(path: string): Promise<Holder | undefined> {
+async function readHolder(path: string): Promise<Holder | undefined> {
   const [text, stat] = await Promise.all([
     fs.readFile(path, "utf8").catch(ignoreMissing),
     fs.stat(path).catch(ignoreMissing),
@@ -79,7 +79,7 @@ async function holderOf(path: string): Promise<Holder | undefined> {
     : { text, owner: parseOwner(text), sinceMs: stat.mtimeMs };
 }
 
-async function linkOnce(from: string, to: string): Promise<boolean> {
+async function tryLink(from: string, to: string): Promise<boolean> {
   try {
     await fs.link(from, to);
     return true;
@@ -89,25 +89,27 @@ async function linkOnce(from: string, to: string): Promise<boolean> {
   }
 }
 
-interface Taker {
-  /** A file with the taker's own contents. */
+interface Contender {
+  /** The path of the temporary file that contains this process's owner record. */
   readonly candidate: string;
   readonly owner: LockOwner;
   readonly clock: Clock;
 }
 
 /**
- * Removes a file of a holder that is gone, and says whether it did. Many may try this at once, and the file may have been
- * replaced by one of a holder that lives: only who has linked the file's own guard may remove it, and contents never come
- * again, as they have a random token. The guard of somebody who ended in between is removed in the same way.
+ * Removes a stale lock file and returns true on success.
+ *
+ * Several processes may try this concurrently, and a live process may already have replaced the lock. To be safe, a
+ * process first links a guard file named after the stale lock's unique contents, and then checks the contents again. A
+ * guard left by a dead process is removed recursively in the same way.
  */
-async function takeAway(path: string, text: string, taker: Taker): Promise<boolean> {
+async function breakStaleLock(path: string, text: string, contender: Contender): Promise<boolean> {
   const name = createHash("sha256").update(text).digest("hex").slice(0, 32);
   const guard = join(dirname(path), `${LOCK_CANDIDATE_PREFIX}${name}.tmp`);
-  if (!(await linkOnce(taker.candidate, guard))) {
-    const other = await holderOf(guard);
-    if (other !== undefined && isGone(other.owner, taker.owner, taker.clock.nowMs() - other.sinceMs))
-      await takeAway(guard, other.text, taker);
+  if (!(await tryLink(contender.candidate, guard))) {
+    const other = await readHolder(guard);
+    if (other !== undefined && isStaleLock(other.owner, contender.owner, contender.clock.nowMs() - other.sinceMs))
+      await breakStaleLock(guard, other.text, contender);
     return false;
   }
   try {
@@ -119,10 +121,10 @@ async function takeAway(path: string, text: string, taker: Taker): Promise<boole
   }
 }
 
-function lockedBy(path: string, { owner, sinceMs }: Holder): DatastoreError {
-  const who = owner === undefined ? "Somebody" : `Process ${owner.pid} on ${owner.host}`;
-  const message = `${who} has been writing since ${new Date(sinceMs).toISOString()} and does not finish`;
-  return new DatastoreError(`${message}; the lock is "${path}"`, {
+function lockTimeoutError(path: string, { owner, sinceMs }: Holder): DatastoreError {
+  const holder = owner === undefined ? "an unknown process" : `process ${owner.pid} on ${owner.host}`;
+  const message = `held by ${holder} since ${new Date(sinceMs).toISOString()}`;
+  return new DatastoreError(`Timed out waiting for lock "${path}", ${message}`, {
     code: "DATASTORE_LOCKED",
     op: "Write manifests",
     data: { path, ...(owner !== undefined && { pid: owner.pid, host: owner.host }) },

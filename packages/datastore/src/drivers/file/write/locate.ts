@@ -1,16 +1,16 @@
 import type { ResourceId } from "@bulrush/convert";
-import { isObject, kindFacts, type Resource } from "@bulrush/model";
+import { isObject, lookupKind, type Resource } from "@bulrush/model";
 import { readCrd } from "../../../manifest/crd-codec.ts";
 import { itemsOf } from "../../../manifest/list-items.ts";
 import { withoutNulls } from "../../../manifest/parse.ts";
 
-/** Where an object stands in a document: [] for the whole of it, else through the `items` of lists. */
+/** The path of a resource in a document: [] for the document root, or `items` indexes for a resource in a List. */
 export type ItemPath = readonly (string | number)[];
 
-/** The place of the resource in the value of a document, or undefined. The first one, if there are several. */
+/** Returns the path of the first matching resource in a parsed document, or undefined. */
 export function locate(value: unknown, id: ResourceId, path: ItemPath = []): ItemPath | undefined {
   const items = itemsOf(value);
-  if (items === undefined) return isIt(value, id) ? path : undefined;
+  if (items === undefined) return matchesId(value, id) ? path : undefined;
   for (const [i, item] of items.entries()) {
     const found = locate(item, id, [...path, "items", i]);
     if (found !== undefined) return found;
@@ -18,18 +18,21 @@ export function locate(value: unknown, id: ResourceId, path: ItemPath = []): Ite
   return undefined;
 }
 
-/** Whatever else is wrong with it: what cannot be read can still be replaced and removed. */
-function isIt(value: unknown, id: ResourceId): boolean {
+/**
+ * Returns true if the value has the specified identity. Skips validation so that malformed resources can be replaced or
+ * removed.
+ */
+function matchesId(value: unknown, id: ResourceId): boolean {
   if (!isObject(value) || typeof value["apiVersion"] !== "string" || typeof value["kind"] !== "string") return false;
-  const facts = kindFacts(value["apiVersion"], value["kind"]);
+  const facts = lookupKind(value["apiVersion"], value["kind"]);
   if (facts?.apiVersion !== id.apiVersion || facts.kind !== id.kind || !isObject(value["metadata"])) return false;
   const { name, namespace } = withoutNulls(value).metadata as { name?: unknown; namespace?: unknown };
-  const own = facts.namespaced ? (namespace ?? "") || "default" : "";
-  return own === id.namespace && (name === id.name || readNameOf(value) === id.name);
+  const effectiveNamespace = facts.namespaced ? (namespace ?? "") || "default" : "";
+  return effectiveNamespace === id.namespace && (name === id.name || decodedName(value) === id.name);
 }
 
-/** The name as readers know it, which for a CRD's form may stand in an annotation. */
-function readNameOf(value: Record<string, unknown>): string | undefined {
+/** Returns the resource name after CRD decoding, which may take the name from the metadata annotation. */
+function decodedName(value: Record<string, unknown>): string | undefined {
   try {
     return readCrd(withoutNulls(value) as unknown as Resource).metadata.name;
   } catch {

@@ -2,46 +2,46 @@ import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { isObject } from "@bulrush/model";
 
-/** Who holds a lock: enough to tell later whether that process still lives. */
+/** Identifies the process that holds a lock, in enough detail to check whether it is still running. */
 export interface LockOwner {
   readonly pid: number;
-  /** When the process started, in clock ticks after boot: a pid is used again, the pair is not. "" if not known. */
+  /** The process start time in clock ticks since boot, used to detect PID reuse. "" if unknown. */
   readonly startTime: string;
-  /** Which boot of the machine it belongs to. "" if not known. */
+  /** The kernel's boot ID. "" if unknown. */
   readonly bootId: string;
   readonly host: string;
-  /** The pid namespace: pids of another one say nothing here. "" if not known. */
+  /** The PID namespace in which `pid` is valid. "" if unknown. */
   readonly pidNamespace: string;
-  /** Different for each taking of the lock. */
+  /** A random token that is unique to each lock acquisition. */
   readonly token: string;
 }
 
-/** This process as an owner. */
-export function thisOwner(token: string): LockOwner {
+/** Returns the lock owner record of the current process. */
+export function currentOwner(token: string): LockOwner {
   return {
     pid: process.pid,
     startTime: startTimeOf(process.pid) ?? "",
-    bootId: textOf("/proc/sys/kernel/random/boot_id"),
+    bootId: readTextOrEmpty("/proc/sys/kernel/random/boot_id"),
     host: hostname(),
     pidNamespace: pidNamespace(),
     token,
   };
 }
 
-/** The owner that a lock file names, or undefined if it does not. */
+/** Parses the contents of a lock file. Returns undefined if they are malformed. */
 export function parseOwner(text: string): LockOwner | undefined {
   try {
     const value: unknown = JSON.parse(text);
     if (!isObject(value)) return undefined;
     const { pid, startTime, bootId, host, pidNamespace: namespace, token } = value;
     if (typeof pid !== "number" || typeof token !== "string") return undefined;
-    const text_ = (field: unknown): string => (typeof field === "string" ? field : "");
+    const asString = (field: unknown): string => (typeof field === "string" ? field : "");
     return {
       pid,
-      startTime: text_(startTime),
-      bootId: text_(bootId),
-      host: text_(host),
-      pidNamespace: text_(namespace),
+      startTime: asString(startTime),
+      bootId: asString(bootId),
+      host: asString(host),
+      pidNamespace: asString(namespace),
       token,
     };
   } catch {
@@ -50,30 +50,33 @@ export function parseOwner(text: string): LockOwner | undefined {
 }
 
 /**
- * What can be said of an owner from `here`. A process of this machine and pid namespace can be looked up; one of an
- * earlier boot is gone; of any other (a container, another machine on a shared file system) nothing is known.
+ * Returns whether a lock owner is still running. An owner from a previous boot is dead. The state is unknown for an
+ * owner on another host or in another PID namespace.
  */
-function ownerState(owner: LockOwner, here: LockOwner): "alive" | "gone" | "unknown" {
-  if (owner.host !== here.host) return "unknown";
-  if (owner.bootId !== here.bootId) return "gone";
-  if (owner.pidNamespace !== here.pidNamespace) return "unknown";
+function ownerState(owner: LockOwner, current: LockOwner): "alive" | "dead" | "unknown" {
+  if (owner.host !== current.host) return "unknown";
+  if (owner.bootId !== current.bootId) return "dead";
+  if (owner.pidNamespace !== current.pidNamespace) return "unknown";
   const startTime = startTimeOf(owner.pid);
-  if (startTime === undefined) return isRunning(owner.pid) ? "alive" : "gone";
-  return owner.startTime === "" || owner.startTime === startTime ? "alive" : "gone";
+  if (startTime === undefined) return isRunning(owner.pid) ? "alive" : "dead";
+  return owner.startTime === "" || owner.startTime === startTime ? "alive" : "dead";
 }
 
-/** An owner of whom nothing is known counts as gone after so long. A lock is held for seconds at most. */
+/** The age at which a lock is stale if its owner cannot be checked. Locks are normally held for seconds at most. */
 const UNKNOWN_MAX_AGE_MS = 60_000;
 
-/** Whether an owner (undefined: it cannot be read) from so long ago is gone for good. */
-export function isGone(owner: LockOwner | undefined, here: LockOwner, ageMs: number): boolean {
-  const state = owner === undefined ? "unknown" : ownerState(owner, here);
-  return state === "gone" || (state === "unknown" && ageMs > UNKNOWN_MAX_AGE_MS);
+/** Returns true if a lock's owner is dead, or if the owner cannot be checked and the lock is over a minute old. */
+export function isStaleLock(owner: LockOwner | undefined, current: LockOwner, ageMs: number): boolean {
+  const state = owner === undefined ? "unknown" : ownerState(owner, current);
+  return state === "dead" || (state === "unknown" && ageMs > UNKNOWN_MAX_AGE_MS);
 }
 
-/** Field 22 of /proc/PID/stat (proc_pid_stat(5)); the name before it may hold spaces and parentheses. */
+/**
+ * Returns the process start time, field 22 of proc_pid_stat(5). The command name field may contain spaces and
+ * parentheses.
+ */
 function startTimeOf(pid: number): string | undefined {
-  const stat = textOf(`/proc/${pid}/stat`);
+  const stat = readTextOrEmpty(`/proc/${pid}/stat`);
   return stat === "" ? undefined : stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
 }
 
@@ -82,7 +85,7 @@ function isRunning(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    // EPERM: it is there, and somebody else's.
+    // EPERM means that the process exists but belongs to another user.
     return error instanceof Error && "code" in error && error.code === "EPERM";
   }
 }
@@ -95,7 +98,7 @@ function pidNamespace(): string {
   }
 }
 
-function textOf(path: string): string {
+function readTextOrEmpty(path: string): string {
   try {
     return readFileSync(path, "utf8").trim();
   } catch {

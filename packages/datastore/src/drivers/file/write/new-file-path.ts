@@ -1,20 +1,20 @@
 import { hash } from "node:crypto";
 import type { ResourceId } from "@bulrush/convert";
-import { CALICO_V3, kindFacts } from "@bulrush/model";
+import { CALICO_V3, lookupKind } from "@bulrush/model";
 
-/** NAME_MAX of Linux's file systems, less room for a number. */
+/** Linux's NAME_MAX (255), minus space for a numeric suffix and the file extension. */
 const MAX_NAME_BYTES = 240;
 
 /**
- * Where a new resource goes, below the directory: `networkpolicies/shop.web.yaml`, `tiers/platform.yaml`; kinds that are
- * not Calico's under their plural and group, `networkpolicies.networking.k8s.io/shop.web.yaml`.
+ * Returns the relative path for a new resource, such as `networkpolicies/shop.web.yaml` or `tiers/platform.yaml`.
+ * Non-Calico kinds include their API group: `networkpolicies.networking.k8s.io/shop.web.yaml`.
  *
- * @param turn From 1: another name, for when there is such a file already.
+ * @param attempt Starts at 1. Higher values add a numeric suffix to avoid an existing file.
  */
-export function newFilePath({ apiVersion, kind, namespace, name }: ResourceId, turn: number): string {
-  const plural = kindFacts(apiVersion, kind)?.plural ?? kind.toLowerCase();
+export function newFilePath({ apiVersion, kind, namespace, name }: ResourceId, attempt: number): string {
+  const plural = lookupKind(apiVersion, kind)?.plural ?? kind.toLowerCase();
   const group = apiVersion === CALICO_V3 || !apiVersion.includes("/") ? "" : `.${apiVersion.split("/")[0]}`;
   const full = namespace === "" ? name : `${namespace}.${name}`;
   const short = full.length <= MAX_NAME_BYTES ? full : `${full.slice(0, 200)}-${hash("sha256", full).slice(0, 16)}`;
-  return `${plural}${group}/${short}${turn > 1 ? `-${turn}` : ""}.yaml`;
+  return `${plural}${group}/${short}${attempt > 1 ? `-${attempt}` : ""}.yaml`;
 }

@@ -3,54 +3,52 @@ import { dirname, join } from "node:path";
 import { messageOf } from "@bulrush/base";
 import { DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 import { stampOf } from "../../../manifest/list-files.ts";
-import { ignoreMissing, type Prepared, prepareFile, syncDirectory } from "./atomic-write.ts";
+import { ignoreMissing, type PreparedFile, prepareFile, syncDirectory } from "./atomic-write.ts";
 
-interface Pending {
-  /** Where the bytes are: a link is followed, and stays. */
+interface PendingFile {
+  /** The path with symlinks resolved. Writing to this path preserves the symlinks. */
   readonly target: string;
-  /** Of the file that the new text was made from; undefined if there was none. */
+  /** The stat fingerprint of the file when it was read, or undefined if the file did not exist. */
   readonly stamp: string | undefined;
-  /** What the file is to hold; undefined: it is to go. */
+  /** The new file contents, or undefined to delete the file. */
   text: string | undefined;
   isChanged: boolean;
 }
 
-/** What became of the files of one flush, by path. */
-export interface Flushed {
-  /** Of the ones that were written; undefined for removed ones. */
+/** The result of a flush, by file path. */
+export interface FlushResult {
+  /** The new stat fingerprint of each written file, or undefined for a deleted file. */
   readonly stamps: ReadonlyMap<string, string | undefined>;
   readonly failures: ReadonlyMap<string, DatastoreError>;
 }
 
-/**
- * Files as they are to become. Changes pile up per file, and each file is written once.
- *
- * Invariant: an entry is the file with that stamp, as read since the last `flush`, with all changes asked for.
- */
+/** Buffers edits to manifest files so that each file is read once and written once per flush. */
 export class PendingFiles {
   readonly #directory: string;
   readonly #maxFileBytes: number;
-  readonly #pending = new Map<string, Pending>();
+  readonly #pending = new Map<string, PendingFile>();
 
   constructor(directory: string, maxFileBytes: number) {
     this.#directory = directory;
     this.#maxFileBytes = maxFileBytes;
   }
 
-  /** The file as it stands with what is pending; undefined if there is none. */
+  /** Returns the file's contents including pending edits, or undefined if the file does not exist. */
   async read(path: string): Promise<string | undefined> {
     return (await this.#entry(path)).text;
   }
 
-  /** Of the file on the disk, as it was read; undefined if there was none or it was not read yet. */
+  /** Returns the file's stat fingerprint from when it was read, or undefined if it is missing or has not been read. */
   stampOf(path: string): string | undefined {
     return this.#pending.get(path)?.stamp;
   }
 
-  /** What the file is to hold from the next flush on; undefined: nothing, it goes. */
+  /**
+   * Sets the contents to write at the next flush. Undefined deletes the file. Rejects if the size limit is exceeded.
+   */
   async set(path: string, text: string | undefined): Promise<void> {
     if (text !== undefined && Buffer.byteLength(text) > this.#maxFileBytes) {
-      const message = `"${path}" would have more than ${this.#maxFileBytes} bytes`;
+      const message = `Cannot write "${path}": the file would exceed ${this.#maxFileBytes} bytes`;
       throw new DatastoreError(message, { code: "DATASTORE_INVALID", op: "Write manifests", data: { path } });
     }
     const pending = await this.#entry(path);
@@ -59,10 +57,10 @@ export class PendingFiles {
   }
 
   /**
-   * Writes everything. A file of which somebody else made another one meanwhile is left as it is: DATASTORE_CONFLICT.
-   * `mayCommit` is asked when all bytes are on the disk, before the first file takes its place.
+   * Writes all changed files. A file that another process modified since it was read is skipped and fails with
+   * DATASTORE_CONFLICT. `mayCommit` is checked after all temporary files are synced and before the first rename.
    */
-  async flush(mayCommit: () => Promise<boolean>): Promise<Flushed> {
+  async flush(mayCommit: () => Promise<boolean>): Promise<FlushResult> {
     const failures = new Map<string, DatastoreError>();
     const stamps = new Map<string, string | undefined>();
     const entries = [...this.#pending].filter(([, { isChanged }]) => isChanged);
@@ -75,22 +73,22 @@ export class PendingFiles {
         failures.set(path, asWriteError(path, error));
       }
     };
-    const prepared = new Map<string, Prepared>();
+    const prepared = new Map<string, PreparedFile>();
     const directories = new Set<string>();
-    const prepare = async (path: string, { target, text }: Pending): Promise<void> => {
+    const prepare = async (path: string, { target, text }: PendingFile): Promise<void> => {
       if (text === undefined) return;
-      const made = await fs.mkdir(dirname(target), { recursive: true });
-      if (made !== undefined) directories.add(dirname(made));
+      const created = await fs.mkdir(dirname(target), { recursive: true });
+      if (created !== undefined) directories.add(dirname(created));
       prepared.set(path, await prepareFile(target, text));
     };
     await Promise.all(entries.map(([path, pending]) => attempt(path, () => prepare(path, pending))));
     if (!(await mayCommit())) {
-      const lost = new DatastoreError("Another writer took the lock away", { code: "DATASTORE_CONFLICT" });
-      for (const [path] of entries) failures.set(path, lost);
+      const lockLost = new DatastoreError("Lost the directory lock to another writer", { code: "DATASTORE_CONFLICT" });
+      for (const [path] of entries) failures.set(path, lockLost);
     }
     for (const [path, { target, stamp, text }] of entries) {
       await attempt(path, async () => {
-        if ((await stampAt(target)) !== stamp) throw changedMeanwhile(path);
+        if ((await stampAt(target)) !== stamp) throw concurrentEditError(path);
         if (text === undefined) await fs.rm(join(this.#directory, path), { force: true });
         else await prepared.get(path)?.commit();
         directories.add(text === undefined ? dirname(join(this.#directory, path)) : dirname(target));
@@ -102,23 +100,23 @@ export class PendingFiles {
       try {
         await syncDirectory(directory);
       } catch (error) {
-        // It cannot be said of which files the new state would outlive a loss of power.
+        // Fail every write, because it is unknown which renames would survive a power loss.
         for (const [path] of entries) failures.set(path, asWriteError(path, error));
       }
     }
     return { stamps, failures };
   }
 
-  async #entry(path: string): Promise<Pending> {
+  async #entry(path: string): Promise<PendingFile> {
     let pending = this.#pending.get(path);
     if (pending === undefined) this.#pending.set(path, (pending = await this.#open(path)));
     return pending;
   }
 
-  async #open(path: string): Promise<Pending> {
-    const at = join(this.#directory, path);
+  async #open(path: string): Promise<PendingFile> {
+    const fullPath = join(this.#directory, path);
     try {
-      const target = (await fs.realpath(at).catch(ignoreMissing)) ?? at;
+      const target = (await fs.realpath(fullPath).catch(ignoreMissing)) ?? fullPath;
       for (;;) {
         const stamp = await stampAt(target);
         if (stamp === undefined) return { target, stamp, text: undefined, isChanged: false };
@@ -131,9 +129,9 @@ export class PendingFiles {
   }
 }
 
-/** Somebody who does not take the lock (an editor, git) wrote the file: the caller reads again. */
-export function changedMeanwhile(path: string): DatastoreError {
-  const message = `"${path}" was changed by somebody else meanwhile`;
+/** Returns the conflict error for a file modified by a process that ignores the lock, such as an editor or git. */
+export function concurrentEditError(path: string): DatastoreError {
+  const message = `"${path}" was modified by another process; retry the operation`;
   return new DatastoreError(message, { code: "DATASTORE_CONFLICT", op: "Write manifests", data: { path } });
 }
 
@@ -149,7 +147,7 @@ const CODES: Readonly<Record<string, DatastoreErrorCode>> = {
   ENOENT: "DATASTORE_NOT_FOUND",
 };
 
-/** An error of the file system as one of the datastore. */
+/** Wraps a file system error in a DatastoreError whose code matches the errno. */
 export function asWriteError(path: string, cause: unknown): DatastoreError {
   if (cause instanceof DatastoreError) return cause;
   const errno = cause instanceof Error && "code" in cause ? String(cause.code) : "";

@@ -1,13 +1,13 @@
 import { hash } from "node:crypto";
 import type { ManifestResource, ResourceId, ResourceType } from "@bulrush/convert";
-import { type JsonObject, kindFacts, type Resource, type ResourceMetadata } from "@bulrush/model";
+import { type JsonObject, lookupKind, type Resource, type ResourceMetadata } from "@bulrush/model";
 import type { StoredResource } from "../../../api/writer.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 
-/** The revision of what is there without anybody having written it. */
+/** The revision of built-in resources, which exist without a manifest. */
 const BUILT_IN_REVISION = "built-in";
 
-/** A resource of a file, with a revision made from its contents. */
+/** Returns a manifest resource with a hash of its contents as the revision. */
 export function storedOf({ resource, source }: ManifestResource): StoredResource {
   const { resourceVersion: _, ...metadata } = resource.metadata;
   const revision = hash("sha256", JSON.stringify({ ...resource, metadata }), "base64url").slice(0, 16);
@@ -20,20 +20,20 @@ export function builtInStored(resource: Resource): StoredResource {
 }
 
 /**
- * What goes into the file: without what a server counts (a manifest that somebody applies elsewhere must not carry it),
- * with what the one that is replaced had and the new one does not say.
+ * Prepares a resource for writing to a manifest. Drops server-managed metadata so that the manifest can be applied
+ * elsewhere. Keeps the replaced resource's `uid` and `creationTimestamp`, and its status unless a new status is set.
  */
-export function writable(resource: Resource, replaced: Resource | undefined): Resource {
+export function prepareForWrite(resource: Resource, replaced: Resource | undefined): Resource {
   const {
     resourceVersion: _version,
     generation: _generation,
     managedFields: _fields,
-    ...own
+    ...userMetadata
   } = resource.metadata as ResourceMetadata & { readonly managedFields?: unknown };
   const { uid, creationTimestamp } = replaced?.metadata ?? {};
   const { status } = (replaced ?? {}) as JsonObject;
   const metadata = {
-    ...own,
+    ...userMetadata,
     ...(uid !== undefined && { uid }),
     ...(creationTimestamp !== undefined && { creationTimestamp }),
   };
@@ -41,21 +41,21 @@ export function writable(resource: Resource, replaced: Resource | undefined): Re
   return { apiVersion, kind, metadata, ...(status !== undefined && { status }), ...rest } as Resource;
 }
 
-/** @throws DatastoreError DATASTORE_NOT_SUPPORTED for a kind that the directory does not have. */
+/** @throws DatastoreError DATASTORE_NOT_SUPPORTED if the file datastore does not support the kind. */
 export function checkKind(type: ResourceType): void {
-  if (kindFacts(type.apiVersion, type.kind)?.apiVersion === type.apiVersion) return;
-  const message = `The directory has no kind "${type.kind}" of ${type.apiVersion}`;
+  if (lookupKind(type.apiVersion, type.kind)?.apiVersion === type.apiVersion) return;
+  const message = `The file datastore does not support kind "${type.kind}" (${type.apiVersion})`;
   throw new DatastoreError(message, { code: "DATASTORE_NOT_SUPPORTED", data: { ...type } });
 }
 
-/** @throws DatastoreError DATASTORE_CONFLICT if the revision is not that of `known`. */
-export function checkRevision(id: ResourceId, known: StoredResource, revision: string): void {
-  if (known.revision === revision) return;
-  const message = `${nameOf(id)} has revision ${known.revision}, not ${revision}: somebody changed it`;
+/** @throws DatastoreError DATASTORE_CONFLICT if `revision` differs from the stored revision. */
+export function checkRevision(id: ResourceId, existing: StoredResource, revision: string): void {
+  if (existing.revision === revision) return;
+  const message = `${nameOf(id)} has revision ${existing.revision}, not ${revision}: it was modified since it was read`;
   throw errorFor(id, "DATASTORE_CONFLICT", message);
 }
 
-/** "NetworkPolicy shop/web". */
+/** Formats a resource ID for messages, for example "NetworkPolicy shop/web". */
 export function nameOf({ kind, namespace, name }: ResourceId): string {
   return `${kind} ${namespace === "" ? "" : `${namespace}/`}${name}`;
 }

@@ -6,53 +6,53 @@ import type { StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import type { DirectoryIndex } from "./directory-index.ts";
 import { removeFromManifest, replaceInManifest } from "./edit-manifest.ts";
 import { newFilePath } from "./new-file-path.ts";
-import { changedMeanwhile, type PendingFiles } from "./pending-files.ts";
-import { builtInStored, checkKind, checkRevision, errorFor, nameOf, storedOf, writable } from "./stored.ts";
+import { concurrentEditError, type PendingFiles } from "./pending-files.ts";
+import { builtInStored, checkKind, checkRevision, errorFor, nameOf, storedOf, prepareForWrite } from "./stored.ts";
 
 const BUILT_IN_KINDS: ReadonlySet<string> = new Set(["Tier", "Profile", "ClusterInformation", "Namespace"]);
 
-export interface SessionParts {
+export interface WriteSessionOptions {
   readonly index: DirectoryIndex;
   readonly pending: PendingFiles;
   readonly maxFiles: number;
 }
 
 /**
- * The operations of a writer, on an index that is fresh. Writes change the index and `pending`; they are done when those
- * files are. Each resolves with the path of its file.
+ * Runs writer operations against an up-to-date directory index. A write updates the index and the pending files, and
+ * returns the path of the affected file. It takes effect on disk when that file is flushed.
  */
 export class WriteSession {
   readonly #index: DirectoryIndex;
   readonly #pending: PendingFiles;
   readonly #maxFiles: number;
 
-  constructor({ index, pending, maxFiles }: SessionParts) {
+  constructor({ index, pending, maxFiles }: WriteSessionOptions) {
     this.#index = index;
     this.#pending = pending;
     this.#maxFiles = maxFiles;
   }
 
-  /** @throws DatastoreError DATASTORE_MALFORMED: it is there and cannot be read. */
+  /** @throws DatastoreError DATASTORE_MALFORMED if the resource exists but cannot be parsed. */
   get(id: ResourceId): StoredResource | undefined {
     checkKind(id);
-    const standing = this.#index.find(id);
-    if (standing === undefined)
+    const location = this.#index.find(id);
+    if (location === undefined)
       return this.#builtIn(id).find(({ resource }) => resourceIdOf(resource).name === id.name);
-    if (standing.entry !== undefined) return storedOf(standing.entry);
-    const message = `${formatProblem(standing.problem)}; mend it, or delete it first`;
+    if (location.entry !== undefined) return storedOf(location.entry);
+    const message = `${formatProblem(location.problem)}; fix or delete the resource first`;
     throw errorFor(id, "DATASTORE_MALFORMED", message);
   }
 
   list(request: StoredListRequest): readonly StoredResource[] {
     checkKind(request);
-    const { onUnreadable } = request;
-    if (onUnreadable !== undefined)
-      for (const problem of this.#index.unreadable(request)) onUnreadable(formatProblem(problem));
+    const { onMalformed } = request;
+    if (onMalformed !== undefined)
+      for (const problem of this.#index.parseErrors(request)) onMalformed(formatProblem(problem));
     const stored = [...this.#index.entries()]
       .filter(({ resource }) => {
         const { apiVersion, kind, namespace } = resourceIdOf(resource);
-        const isHere = request.namespace === undefined || request.namespace === namespace;
-        return apiVersion === request.apiVersion && kind === request.kind && isHere;
+        const matchesNamespace = request.namespace === undefined || request.namespace === namespace;
+        return apiVersion === request.apiVersion && kind === request.kind && matchesNamespace;
       })
       .map(storedOf);
     return [...stored, ...this.#builtIn(request)].sort(compareStored);
@@ -61,49 +61,52 @@ export class WriteSession {
   async create(resource: Resource): Promise<string> {
     const id = resourceIdOf(resource);
     checkKind(id);
-    const standing = this.#index.find(id);
-    if (standing !== undefined)
-      throw errorFor(id, "DATASTORE_ALREADY_EXISTS", `${nameOf(id)} is in "${standing.path}" already`);
+    const location = this.#index.find(id);
+    if (location !== undefined)
+      throw errorFor(id, "DATASTORE_ALREADY_EXISTS", `${nameOf(id)} already exists in "${location.path}"`);
     if (this.#index.fileCount >= this.#maxFiles)
-      throw errorFor(id, "DATASTORE_INVALID", `The directory has ${this.#maxFiles} files: no more are read`);
-    for (let turn = 1; ; turn++) {
-      const path = newFilePath(id, turn);
+      throw errorFor(id, "DATASTORE_INVALID", `The directory is at its limit of ${this.#maxFiles} files`);
+    for (let attempt = 1; ; attempt++) {
+      const path = newFilePath(id, attempt);
       if ((await this.#pending.read(path)) !== undefined) continue;
-      return this.#put(path, formatYaml(writable(resource, undefined)));
+      return this.#put(path, formatYaml(prepareForWrite(resource, undefined)));
     }
   }
 
   async update(resource: Resource, revision: string): Promise<string> {
     const id = resourceIdOf(resource);
-    const known = this.get(id);
-    if (known === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", `${nameOf(id)} is not there`);
-    checkRevision(id, known, revision);
-    if (known.source === undefined) return this.create(resource);
-    const { file } = known.source;
-    const text = await this.#textOf(file);
-    return this.#put(file, replaceInManifest(text, id, writable(resource, known.resource), file));
+    const existing = this.get(id);
+    if (existing === undefined) throw errorFor(id, "DATASTORE_NOT_FOUND", `${nameOf(id)} does not exist`);
+    checkRevision(id, existing, revision);
+    if (existing.source === undefined) return this.create(resource);
+    const { file } = existing.source;
+    const text = await this.#readText(file);
+    return this.#put(file, replaceInManifest(text, id, prepareForWrite(resource, existing.resource), file));
   }
 
   async remove(id: ResourceId, revision: string | undefined): Promise<string> {
     checkKind(id);
-    const standing = this.#index.find(id);
-    if (standing === undefined) {
+    const location = this.#index.find(id);
+    if (location === undefined) {
       const isBuiltIn = this.get(id) !== undefined;
-      throw errorFor(id, "DATASTORE_NOT_FOUND", `${nameOf(id)} is ${isBuiltIn ? "built in" : "not there"}`);
+      throw errorFor(id, "DATASTORE_NOT_FOUND", `${nameOf(id)} ${isBuiltIn ? "is built in" : "does not exist"}`);
     }
     if (revision !== undefined) {
-      const known = this.get(id);
-      if (known !== undefined) checkRevision(id, known, revision);
+      const existing = this.get(id);
+      if (existing !== undefined) checkRevision(id, existing, revision);
     }
-    const text = await this.#textOf(standing.path);
-    return this.#put(standing.path, removeFromManifest(text, id, standing.path));
+    const text = await this.#readText(location.path);
+    return this.#put(location.path, removeFromManifest(text, id, location.path));
   }
 
-  /** The text that the index was made from: a revision that was compared must be the one that is replaced. */
-  async #textOf(path: string): Promise<string> {
+  /**
+   * Returns a file's text. Fails with a conflict if the file changed after indexing, which would invalidate the
+   * revision check.
+   */
+  async #readText(path: string): Promise<string> {
     const text = await this.#pending.read(path);
     if (text !== undefined && this.#pending.stampOf(path) === this.#index.stampOf(path)) return text;
-    throw changedMeanwhile(path);
+    throw concurrentEditError(path);
   }
 
   async #put(path: string, text: string | undefined): Promise<string> {

@@ -6,10 +6,10 @@ import { driverFixture, listAll } from "../testing/driver-fixture.ts";
 import type { StoredObject } from "../testing/fake-objects.ts";
 
 /**
- * What objects of the API server become, as the driver gives them. The conversions have tests of their own; this says
- * that nothing on the way to them changes the outcome, by list and by watch.
+ * An API object and its expected conversion. The converters have their own tests; these cases check that the driver
+ * produces the same item from a list and from a watch.
  */
-type Row = readonly [what: string, object: StoredObject, want: (item: Item | undefined) => unknown, is: unknown];
+type Row = readonly [title: string, object: StoredObject, pick: (item: Item | undefined) => unknown, expected: unknown];
 
 const CNI = "cni.projectcalico.org";
 
@@ -36,46 +36,46 @@ const ips = (item: Item | undefined): unknown => specOf(item)["ipNetworks"];
 const deleting = { deletionTimestamp: "2026-01-01T00:00:00Z" };
 
 const PODS: readonly Row[] = [
-  ["podIP", pod({ status: { podIP: "192.168.0.1" } }), ips, ["192.168.0.1/32"]],
+  ["a pod with podIP", pod({ status: { podIP: "192.168.0.1" } }), ips, ["192.168.0.1/32"]],
   [
-    "podIPs in the annotation",
+    "a pod with a podIPs annotation",
     pod({ annotations: { [`${CNI}/podIPs`]: "192.168.0.1/32,fd5f:8067::1/128" } }),
     ips,
     ["192.168.0.1/32", "fd5f:8067::1/128"],
   ],
   [
-    "status before annotation",
+    "a pod whose status overrides its annotation",
     pod({ status: { podIP: "192.168.0.2" }, annotations: { [`${CNI}/podIP`]: "192.168.0.1/32" } }),
     ips,
     ["192.168.0.2/32"],
   ],
   [
-    "terminating, blank annotation",
+    "a terminating pod with an empty annotation",
     pod({ status: { podIP: "192.168.0.2" }, annotations: { [`${CNI}/podIP`]: "" }, metadata: deleting }),
     ips,
     [],
   ],
   [
-    "terminating, no annotation",
+    "a terminating pod without an annotation",
     pod({ status: { podIP: "192.168.0.2" }, metadata: deleting }),
     ips,
     ["192.168.0.2/32"],
   ],
-  ["Succeeded", pod({ status: { phase: "Succeeded", podIP: "192.168.0.2" } }), ips, []],
-  ["Failed", pod({ status: { phase: "Failed", podIP: "192.168.0.2" } }), ips, []],
-  ["Pending with an address", pod({ status: { phase: "Pending", podIP: "192.168.0.2" } }), ips, ["192.168.0.2/32"]],
-  ["Unknown with an address", pod({ status: { phase: "Unknown", podIP: "192.168.0.2" } }), ips, ["192.168.0.2/32"]],
-  ["scheduled without an address", pod({}), ips, []],
-  ["on the host's network", pod({ spec: { hostNetwork: true } }), (item) => item, undefined],
-  ["on no node", pod({ spec: { nodeName: "" } }), (item) => item, undefined],
+  ["a Succeeded pod", pod({ status: { phase: "Succeeded", podIP: "192.168.0.2" } }), ips, []],
+  ["a Failed pod", pod({ status: { phase: "Failed", podIP: "192.168.0.2" } }), ips, []],
+  ["a Pending pod with an IP", pod({ status: { phase: "Pending", podIP: "192.168.0.2" } }), ips, ["192.168.0.2/32"]],
+  ["an Unknown pod with an IP", pod({ status: { phase: "Unknown", podIP: "192.168.0.2" } }), ips, ["192.168.0.2/32"]],
+  ["a scheduled pod without an IP", pod({}), ips, []],
+  ["a hostNetwork pod", pod({ spec: { hostNetwork: true } }), (item) => item, undefined],
+  ["an unscheduled pod", pod({ spec: { nodeName: "" } }), (item) => item, undefined],
   [
-    "the interface and the profiles",
+    "a pod with a service account",
     pod({ metadata: { name: "podA", namespace: "default" }, spec: { serviceAccountName: "test.foo" } }),
     (item) => [specOf(item)["interfaceName"], specOf(item)["profiles"]],
     ["cali7f94ce7c295", ["kns.default", "ksa.default.test.foo"]],
   ],
   [
-    "floating addresses",
+    "a pod with floating IPs",
     pod({
       status: { podIPs: [{ ip: "192.168.0.1" }, { ip: "fd5f:8067::1" }] },
       annotations: { [`${CNI}/floatingIPs`]: '["1.1.1.1","fd80:100:100::10"]' },
@@ -87,7 +87,7 @@ const PODS: readonly Row[] = [
     ],
   ],
   [
-    "bad source prefixes",
+    "a pod with invalid source prefixes",
     pod({ annotations: { [`${CNI}/allowedSourcePrefixes`]: '["gumbo"]' } }),
     (item) => [item?.value, item?.issues?.[0]?.severity],
     [undefined, "error"],
@@ -119,13 +119,13 @@ const POLICIES: readonly Row[] = [
     ["test.policy", ORCHESTRATOR, ["Ingress"], "default", 1000],
   ],
   [
-    "a bad block of addresses",
+    "an invalid ipBlock",
     policy({ podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr: "/55" } }] }] }),
     (item) => [specOf(item)["ingress"], formatPath(item?.issues?.[0]?.path ?? [])],
     [[], "spec.ingress[0].from[0].ipBlock.cidr"],
   ],
   [
-    "both types in order",
+    "both policy types",
     policy({ podSelector: {}, policyTypes: ["Egress", "Ingress"] }),
     (item) => specOf(item)["types"],
     ["Ingress", "Egress"],
@@ -148,7 +148,7 @@ const CLUSTER_POLICIES: readonly Row[] = [
 
 const NODES: readonly Row[] = [
   [
-    "the Calico fields in annotations",
+    "a node with Calico annotations",
     {
       apiVersion: "v1",
       kind: "Node",
@@ -172,8 +172,8 @@ const ALL: readonly (readonly [kind: DatastoreKind, rows: readonly Row[]])[] = [
 ];
 
 for (const [kind, rows] of ALL) {
-  for (const [what, object, want, is] of rows) {
-    test(`${kind} of ${what} is the same by list and by watch`, async (t) => {
+  for (const [title, object, pick, expected] of rows) {
+    test(`list and watch produce the same ${kind} for ${title}`, async (t) => {
       const { server, driver } = await driverFixture(t);
       const { signal } = new AbortController();
       const stream = await driver.watch({ kind, revision: String(server.objects.revision), signal });
@@ -181,7 +181,7 @@ for (const [kind, rows] of ALL) {
       const [event] = (await stream.next()) ?? [];
       const watched = event?.type === "added" ? event.item : undefined;
       const [listed] = (await listAll(driver, kind)).items;
-      assert.deepEqual(want(listed), is);
+      assert.deepEqual(pick(listed), expected);
       assert.deepEqual(watched, listed);
     });
   }
@@ -194,7 +194,7 @@ test("with usePodCIDR a node's tunnel address comes from its pod CIDR", async (t
   assert.deepEqual(specOf(item)["bgp"], { ipv4IPIPTunnelAddr: "10.1.2.1" });
 });
 
-test("the first of several interface prefixes names the interfaces", async (t) => {
+test("interface names use the first of several configured prefixes", async (t) => {
   const { server, driver } = await driverFixture(t, { interfacePrefix: "eni,veth,foo" });
   server.put(pod({ metadata: { name: "podname", namespace: "namespace" } }));
   const [item] = (await listAll(driver, "WorkloadEndpoint")).items;

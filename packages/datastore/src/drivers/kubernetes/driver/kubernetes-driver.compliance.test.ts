@@ -20,10 +20,10 @@ async function start(minor: string): Promise<ComplianceServer> {
       ),
     put: (object: StoredObject) => Promise.resolve(void server.put(object)),
     remove: (object) => Promise.resolve(server.remove(object)),
-    forgetServices: () => Promise.resolve(server.objects.compact()),
+    compactServices: () => Promise.resolve(server.objects.compact()),
     stop: () => server.stop(),
   };
 }
 
 driverCompliance("a fake server that streams lists", () => start("36"));
-driverCompliance("a fake server that does not", () => start("28"));
+driverCompliance("a fake server without streaming lists", () => start("28"));

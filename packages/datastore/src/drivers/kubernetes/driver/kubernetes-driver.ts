@@ -24,8 +24,8 @@ import { ListReader } from "./list-reader.ts";
 import { Pacer } from "../../common/pacer.ts";
 import { readObject } from "./read-object.ts";
 import { SkippedObjects } from "../../common/skipped-objects.ts";
-import { Slots } from "../../common/slots.ts";
-import { WatchLength } from "./watch-length.ts";
+import { Semaphore } from "../../common/semaphore.ts";
+import { WatchTimeouts } from "./watch-timeouts.ts";
 import {
   collectionOf,
   isCalicoKind,
@@ -39,18 +39,15 @@ import {
 
 const DEFAULT_WATCH_IDLE_MS = 90_000;
 
-/** One object's metadata is the least that a list can be asked for. */
+/** An Accept header that requests only object metadata, which keeps probe responses small. */
 const METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1, application/json";
 
 /**
- * A Kubernetes API server as a datastore: Calico's CRDs and Kubernetes' own kinds, read with get, list and watch.
+ * Lists and watches Calico CRDs and native resources on a Kubernetes API server, without caching.
  *
- *     list:  wait for the pace ─> which group ─> is it there? ─> a slot ─> stream or pages ─> objects ─> items
- *     watch: wait for the pace ─> which group ─────────────────> one watch a source ─> objects ─> events
- *
- * A kind may be made from several lists (Profile: namespaces and service accounts); its revision then has a part of
- * each. Full lists run one at a time, so that a start does not ask for everything at once; a watch that is silent for
- * too long is ended, since its connection may be half open. Nothing is cached: an item is the reader's.
+ * A kind may derive from several resource types (Profile from Namespaces and ServiceAccounts), in which case its
+ * revision has one part per type. Full lists run one at a time to limit the load at startup. A watch that is idle for
+ * too long is closed, because its connection may be half-open.
  */
 export class KubernetesDriver implements DatastoreDriver {
   readonly type = "kubernetes";
@@ -61,12 +58,12 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #random: () => number;
   readonly #conversion: ConversionOptions;
   readonly #watchIdleMs: number;
-  readonly #watchLength: WatchLength;
+  readonly #watchTimeouts: WatchTimeouts;
   readonly #discovery: Discovery;
   readonly #reader: ListReader;
-  readonly #slots = new Slots(1);
+  readonly #listSemaphore = new Semaphore(1);
   readonly #pacers = new Map<DatastoreKind, Pacer>();
-  /** Kinds of which a list has begun to come: from then on "any recent state" may not be older. */
+  /** Kinds that have returned at least one page. Later lists of these kinds must not be served from a stale cache. */
   readonly #listed = new Set<DatastoreKind>();
   readonly #skipped: SkippedObjects;
 
@@ -79,7 +76,7 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#random = context.random ?? Math.random;
     this.#conversion = { usePodCIDR: this.usePodCIDR, ...(interfacePrefix !== undefined && { interfacePrefix }) };
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
-    this.#watchLength = new WatchLength(this.#watchIdleMs, this.#random);
+    this.#watchTimeouts = new WatchTimeouts(this.#watchIdleMs, this.#random);
     this.#discovery = new Discovery(new KubeClient(transport), context.clock, config.apiGroup);
     this.#reader = new ListReader({
       transport,
@@ -90,7 +87,7 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#skipped = new SkippedObjects(() => context.onProblems?.(this.problems()));
   }
 
-  /** @throws DatastoreError DATASTORE_BAD_CONFIG. The server is asked for nothing yet. */
+  /** Loads credentials without contacting the server. Throws DATASTORE_BAD_CONFIG if the configuration is invalid. */
   static async open(config: KubernetesDatastoreConfig, context: DatastoreContext): Promise<KubernetesDriver> {
     const transport = await openTransport(config, context.clock).catch(throwAsDatastoreError);
     return new KubernetesDriver(transport, config, context);
@@ -103,13 +100,14 @@ export class KubernetesDriver implements DatastoreDriver {
     let release: (() => void) | undefined;
     try {
       const selections = selectionsOf(kind, await this.#sourcesOf(kind, signal), request);
-      if (name === undefined) release = await this.#slots.acquire(signal);
+      if (name === undefined) release = await this.#listSemaphore.acquire(signal);
       yield* this.#pages(request, selections);
       pacer.succeeded();
     } catch (error) {
       if (signal.aborted) throw error;
       pacer.failed(error);
-      // Calico's CRDs may be installed at any time; other APIs come with the server.
+      // A missing Calico CRD is reported as an empty list so that it is polled, because it may be installed at any
+      // time.
       if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND" || !isCalicoKind(kind)) throw error;
       yield { items: [], revision: "", missing: messageOf(error) };
     } finally {
@@ -129,7 +127,7 @@ export class KubernetesDriver implements DatastoreDriver {
         const part = parts[i] ?? "";
         const events = await openWatch(this.#transport, collectionOf(selection), {
           revision: part,
-          timeoutSeconds: this.#watchLength.secondsOf(collectionPath(selection.source)),
+          timeoutSeconds: this.#watchTimeouts.nextTimeoutSeconds(collectionPath(selection.source)),
           idleMs: this.#watchIdleMs,
           signal: AbortSignal.any([signal, controller.signal]),
         });
@@ -184,10 +182,10 @@ export class KubernetesDriver implements DatastoreDriver {
   async *#pages(request: ListRequest, selections: readonly Selection[]): AsyncGenerator<ListPage, void, undefined> {
     const { kind, name, signal } = request;
     const isFromStart = request.revision === "" || request.revision === "0";
-    // Any recent state does for a first list. After that an older one would take back what was read already.
+    // Only the first list may use resourceVersion 0. A stale relist would undo changes that were already delivered.
     const revision = !isFromStart ? request.revision : this.#listed.has(kind) ? "" : "0";
     const parts = splitRevision(revision, selections.length);
-    const reached: string[] = [];
+    const revisions: string[] = [];
     for (const [i, selection] of selections.entries()) {
       this.#skipped.startList(selection.source.plural);
       let last = "";
@@ -197,26 +195,29 @@ export class KubernetesDriver implements DatastoreDriver {
         this.#listed.add(kind);
         yield { items: name === undefined ? items : items.filter((item) => item.name === name), revision: "" };
       }
-      reached.push(last);
+      revisions.push(last);
     }
-    yield { items: kind === "Profile" && name === undefined ? [ALLOW_PROFILE] : [], revision: joinRevisions(reached) };
+    yield {
+      items: kind === "Profile" && name === undefined ? [ALLOW_PROFILE] : [],
+      revision: joinRevisions(revisions),
+    };
   }
 
   #itemsOf({ objects }: ObjectPage, { source }: Selection): Item[] {
     const items: Item[] = [];
     for (const object of objects) {
-      const read = readObject(object, source, this.#conversion);
-      if (read.type === "item") items.push(read.item);
-      else if (read.type === "unreadable") this.#skipped.add(source.plural, source.kind, read.message);
+      const result = readObject(object, source, this.#conversion);
+      if (result.type === "item") items.push(result.item);
+      else if (result.type === "malformed") this.#skipped.add(source.plural, source.kind, result.message);
     }
     return items;
   }
 
   #watchEnded({ selection, sawBookmark }: SourceWatch, end: WatchEnd): void {
-    this.#watchLength.ended(collectionPath(selection.source), sawBookmark, end === "completed");
+    this.#watchTimeouts.recordEnd(collectionPath(selection.source), sawBookmark, end === "completed");
     if (end !== "idle") return;
     const watch = operationName("Watch", collectionOf(selection));
-    this.#logger?.warn("A watch was silent and is replaced", { watch, idleMs: this.#watchIdleMs });
+    this.#logger?.warn("Watch idle timeout expired; restarting the watch", { watch, idleMs: this.#watchIdleMs });
   }
 
   #pacerOf(kind: DatastoreKind): Pacer {

@@ -6,7 +6,7 @@ import { toDatastoreError } from "../errors.ts";
 import { readObject } from "./read-object.ts";
 import { joinRevisions, type Selection } from "./source.ts";
 
-/** The watch of one of a kind's sources. */
+/** A watch on one of the Kubernetes resource types that a kind derives from. */
 export interface SourceWatch {
   readonly selection: Selection;
   readonly events: Watch;
@@ -21,9 +21,11 @@ interface KubernetesWatchOptions {
   readonly controller: AbortController;
   readonly conversion: ConversionOptions;
   readonly skipped: SkippedObjects;
-  /** Only this item. */
+  /** If set, only events for the item with this name are delivered. */
   readonly name: string | undefined;
-  /** Called for every watch when the first one ends; the others count as completed. Not called after `close`. */
+  /**
+   * Called for every source watch as soon as any of them ends, with "completed" for the rest. Not called after `close`.
+   */
   readonly onEnd: (watch: SourceWatch, end: WatchEnd) => void;
 }
 
@@ -53,7 +55,7 @@ export class KubernetesWatch implements WatchStream {
       }
       const [watch, result] = ready;
       if (result.done === true) {
-        for (const one of watches) onEnd(one, one === watch ? result.value : "completed");
+        for (const sourceWatch of watches) onEnd(sourceWatch, sourceWatch === watch ? result.value : "completed");
         this.close();
       } else {
         void this.#prefetch(watch);
@@ -93,14 +95,14 @@ export class KubernetesWatch implements WatchStream {
     }
     const { conversion, skipped, name } = this.#options;
     const { source } = watch.selection;
-    const read = readObject(event.object, source, conversion);
-    if (read.type === "unreadable") {
-      skipped.add(source.plural, source.kind, read.message);
+    const result = readObject(event.object, source, conversion);
+    if (result.type === "malformed") {
+      skipped.add(source.plural, source.kind, result.message);
       if (event.type === "deleted") return { type: "deleted", item: undefined, revision: "" };
-      if (read.revision === "") return undefined;
+      if (result.revision === "") return undefined;
     }
-    if (read.type !== "item") return { type: "bookmark", revision: this.#advance(watch, read.revision) };
-    const { item } = read;
+    if (result.type !== "item") return { type: "bookmark", revision: this.#advance(watch, result.revision) };
+    const { item } = result;
     const revision = this.#advance(watch, item.revision);
     if (name !== undefined && item.name !== name) return { type: "bookmark", revision };
     if (event.type !== "deleted") return { type: event.type, item, revision };
@@ -109,6 +111,6 @@ export class KubernetesWatch implements WatchStream {
 
   #advance(watch: SourceWatch, revision: string): string {
     watch.revision = revision;
-    return joinRevisions(this.#options.watches.map((one) => one.revision));
+    return joinRevisions(this.#options.watches.map((sourceWatch) => sourceWatch.revision));
   }
 }

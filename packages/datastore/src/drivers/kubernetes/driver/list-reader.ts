@@ -16,9 +16,12 @@ import { notServed, toDatastoreError } from "../errors.ts";
 import { collectionOf, type Selection } from "./source.ts";
 
 const STREAM_OPTIONS = { sendInitialEvents: true, idleMs: 30_000, timeoutSeconds: 600 };
-/** A chunk of a stream holds only a few objects, and every page has a fixed cost downstream. */
+/**
+ * Minimum objects per page of a streamed list. Network chunks hold few objects, and each page has a fixed processing
+ * cost.
+ */
 const MIN_STREAMED_PAGE_SIZE = 50;
-/** After a list has expired between two pages, the next attempt needs fewer requests. */
+/** The page size used after a continue token expires, so that the retry finishes in fewer requests. */
 const LARGE_PAGE_SIZE = 5000;
 
 interface ListReaderOptions {
@@ -34,7 +37,9 @@ interface ListReaderOptions {
  */
 export class ListReader {
   readonly #options: ListReaderOptions;
-  /** By collection path. Selects the strategy of the next attempt, and is cleared by a complete list. */
+  /**
+   * The last list failure by collection path. It selects the strategy of the next attempt and is cleared on success.
+   */
   readonly #lastFailure = new Map<string, "not-served" | "stream-failed" | "expired">();
   #mayStream: boolean;
 
@@ -43,7 +48,9 @@ export class ListReader {
     this.#mayStream = options.mayStream;
   }
 
-  /** @throws DatastoreError; DATASTORE_NOT_FOUND only if discovery does not list the resource type either. */
+  /**
+   * Lists a collection in pages. Throws DATASTORE_NOT_FOUND only if discovery does not list the resource type either.
+   */
   async *read(selection: Selection, revision: string, signal: AbortSignal): AsyncGenerator<ObjectPage> {
     const { discovery } = this.#options;
     const collection = collectionOf(selection);
@@ -66,7 +73,7 @@ export class ListReader {
         throw new DatastoreError(message, { code: "DATASTORE_FAILED", cause });
       }
       this.#lastFailure.set(path, "not-served");
-      if (selection.source.isCalico) discovery.forgetGroup();
+      if (selection.source.isCalico) discovery.resetGroup();
       throw notServed(collection);
     }
   }
@@ -88,7 +95,7 @@ export class ListReader {
   }
 }
 
-/** A failure that a paginated list may avoid. */
+/** A streaming list failure that a paginated list may avoid. */
 interface StreamFailure {
   readonly reason: string;
   readonly isUnsupported: boolean;

@@ -1,13 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { waitFor } from "@bulrush/testkit";
-import { asked, codeOf, driverFixture, listAll, SERVICES, service, tier, TIERS } from "../testing/driver-fixture.ts";
+import {
+  requestsFor,
+  codeOf,
+  driverFixture,
+  listAll,
+  SERVICES,
+  service,
+  tier,
+  TIERS,
+} from "../testing/driver-fixture.ts";
 import { type Fault, status } from "../testing/fake-api-server.ts";
 
-/** Takes requests of one list in the server's place, the first ones `times` times. */
+/** Returns a fault that intercepts the first `times` requests for the collection at `root`. */
 function faultOn(root: string, fault: Fault, times = Number.POSITIVE_INFINITY): Fault {
-  let left = times;
-  return (request, answer) => (request.path === root && left-- > 0 ? fault(request, answer) : undefined);
+  let remaining = times;
+  return (request, response) => (request.path === root && remaining-- > 0 ? fault(request, response) : undefined);
 }
 
 test("a paginated list never uses resourceVersion 0, at which the server ignores the limit", async (t) => {
@@ -15,14 +24,14 @@ test("a paginated list never uses resourceVersion 0, at which the server ignores
   await listAll(driver, "Tier");
   await listAll(driver, "Tier");
   await listAll(driver, "Tier", { revision: "1" });
-  assert.deepEqual(asked(server.requests, TIERS), [
+  assert.deepEqual(requestsFor(server.requests, TIERS), [
     "list limit=500",
     "list limit=500",
     "list limit=500 resourceVersion=1 resourceVersionMatch=NotOlderThan",
   ]);
 });
 
-test("list() streams where the server does, and takes pages where it will not", async (t) => {
+test("list() streams when supported and falls back to pagination when the server rejects streaming", async (t) => {
   const { server, driver, logged } = await driverFixture(t);
   server.minor = "36+";
   server.put(tier("a"));
@@ -33,12 +42,12 @@ test("list() streams where the server does, and takes pages where it will not", 
     ["a"],
   );
   assert.equal(listed.revision, String(server.objects.revision));
-  assert.deepEqual(asked(server.requests, TIERS), [stream]);
+  assert.deepEqual(requestsFor(server.requests, TIERS), [stream]);
   server.faults.push(
-    faultOn(SERVICES, (request, answer) => {
+    faultOn(SERVICES, (request, response) => {
       if (!request.query.has("sendInitialEvents")) return undefined;
       status(
-        answer,
+        response,
         422,
         "Invalid",
         "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled",
@@ -47,22 +56,22 @@ test("list() streams where the server does, and takes pages where it will not", 
     }),
   );
   await listAll(driver, "KubernetesService");
-  assert.deepEqual(asked(server.requests, SERVICES), [stream, "list limit=500"]);
+  assert.deepEqual(requestsFor(server.requests, SERVICES), [stream, "list limit=500"]);
   assert.ok(logged.includes("Streaming list failed; falling back to a paginated list"));
-  // The server has said no: it is not asked for streams again.
+  // After one rejection, the driver stops streaming for all kinds.
   await listAll(driver, "Tier");
-  assert.equal(asked(server.requests, TIERS).at(-1), "list limit=500");
+  assert.equal(requestsFor(server.requests, TIERS).at(-1), "list limit=500");
 });
 
-test("list() takes pages when an etcd that is too old shows in the stream", async (t) => {
+test("list() falls back to pagination when the server's etcd is too old for streaming", async (t) => {
   const { server, driver } = await driverFixture(t);
   server.minor = "36";
   server.put(tier("a"));
   server.faults.push(
-    faultOn(TIERS, (request, answer) => {
+    faultOn(TIERS, (request, response) => {
       if (!request.query.has("sendInitialEvents")) return undefined;
       const object = { kind: "Status", code: 500, message: "etcd: unknown method" };
-      answer.writeHead(200).end(`${JSON.stringify({ type: "ERROR", object })}\n`);
+      response.writeHead(200).end(`${JSON.stringify({ type: "ERROR", object })}\n`);
       return true;
     }),
   );
@@ -72,26 +81,26 @@ test("list() takes pages when an etcd that is too old shows in the stream", asyn
   );
 });
 
-/** A streamed list that begins with so many tiers and then goes wrong. */
+/** Returns a fault that streams `tiers` objects and the optional `event`, and ends without the final bookmark. */
 function brokenStream(tiers: number, event: object | undefined): Fault {
-  return (_, answer) => {
+  return (_, response) => {
     const added = Array.from({ length: tiers }, (__, i) => {
       const object = { ...tier("a"), metadata: { name: `a-${i}`, resourceVersion: "2" } };
       return `${JSON.stringify({ type: "ADDED", object })}\n`;
     });
-    answer.writeHead(200);
-    // In two pieces, so that the first one is read.
-    answer.write(added.join(""));
-    setImmediate(() => answer.end(event === undefined ? "" : `${JSON.stringify(event)}\n`));
+    response.writeHead(200);
+    // Send two chunks so that the client processes the objects before the failure.
+    response.write(added.join(""));
+    setImmediate(() => response.end(event === undefined ? "" : `${JSON.stringify(event)}\n`));
     return true;
   };
 }
 
-for (const [what, event] of [
-  ["ends before its end", undefined],
-  ["tells of a deletion", { type: "DELETED", object: tier("a") }],
+for (const [title, event] of [
+  ["ends early", undefined],
+  ["reports a deletion", { type: "DELETED", object: tier("a") }],
 ] as const) {
-  test(`list() fails as a whole when its stream ${what}, and takes pages once`, async (t) => {
+  test(`list() fails when its stream ${title}, and paginates on the next attempt only`, async (t) => {
     const { server, driver, clock } = await driverFixture(t);
     server.minor = "36";
     server.put(tier("a"));
@@ -102,15 +111,15 @@ for (const [what, event] of [
       (await listAll(driver, "Tier")).items.map(({ name }) => name),
       ["a"],
     );
-    assert.match(asked(server.requests, TIERS).at(-1) ?? "", /^list limit=500/);
+    assert.match(requestsFor(server.requests, TIERS).at(-1) ?? "", /^list limit=500/);
     await listAll(driver, "Tier");
     assert.match(
-      asked(server.requests, TIERS).at(-1) ?? "",
+      requestsFor(server.requests, TIERS).at(-1) ?? "",
       /^watch resourceVersionMatch=NotOlderThan sendInitialEvents/,
     );
   });
 
-  test(`list() takes pages at once when its stream ${what} before anything was given out`, async (t) => {
+  test(`list() falls back to pagination immediately when its stream ${title} before the first page`, async (t) => {
     const { server, driver } = await driverFixture(t);
     server.minor = "36";
     server.put(tier("a"));
@@ -119,24 +128,24 @@ for (const [what, event] of [
       (await listAll(driver, "Tier")).items.map(({ name }) => name),
       ["a"],
     );
-    assert.match(asked(server.requests, TIERS).at(-1) ?? "", /^list limit=500/);
+    assert.match(requestsFor(server.requests, TIERS).at(-1) ?? "", /^list limit=500/);
   });
 }
 
-test("list() is never streamed from a server that may not know how", async (t) => {
+test("list() does not stream from Kubernetes versions before 1.32", async (t) => {
   const { server, driver } = await driverFixture(t);
   server.minor = "31";
   await listAll(driver, "Tier");
-  assert.ok(!asked(server.requests, TIERS).some((request) => request.includes("sendInitialEvents")));
+  assert.ok(!requestsFor(server.requests, TIERS).some((request) => request.includes("sendInitialEvents")));
 });
 
-test("list() reads all pages; a state that is forgotten between two of them ends it, and then it uses larger pages", async (t) => {
+test("list() reads all pages, fails on an expired continue token and then uses larger pages", async (t) => {
   const { server, driver } = await driverFixture(t);
   for (let i = 0; i < 1200; i++) server.put(service(`s-${i}`));
   await listAll(driver, "KubernetesService");
   const all = await listAll(driver, "KubernetesService");
   assert.equal(all.items.length, 1200);
-  assert.deepEqual(asked(server.requests, SERVICES).slice(3), [
+  assert.deepEqual(requestsFor(server.requests, SERVICES).slice(3), [
     "list limit=500",
     "list limit=500 continue",
     "list limit=500 continue",
@@ -156,19 +165,19 @@ test("list() reads all pages; a state that is forgotten between two of them ends
   );
   assert.ok(pages >= 1);
   assert.equal((await listAll(driver, "KubernetesService")).items.length, 1201);
-  assert.equal(asked(server.requests, SERVICES).at(-1), "list limit=5000");
+  assert.equal(requestsFor(server.requests, SERVICES).at(-1), "list limit=5000");
   await listAll(driver, "KubernetesService");
-  assert.ok(asked(server.requests, SERVICES).at(-3) === "list limit=500");
+  assert.ok(requestsFor(server.requests, SERVICES).at(-3) === "list limit=500");
 });
 
-test("list() takes a lone 404 for a failure: only a server that says so has no such list", async (t) => {
+test("list() treats a 404 as a failure when discovery still lists the resource", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
   server.put(tier("a"));
   server.faults.push(
     faultOn(
       TIERS,
-      (_, answer) => {
-        status(answer, 404, "NotFound", "the server could not find the requested resource");
+      (_, response) => {
+        status(response, 404, "NotFound", "the server could not find the requested resource");
         return true;
       },
       1,
@@ -179,18 +188,18 @@ test("list() takes a lone 404 for a failure: only a server that says so has no s
   assert.equal((await listAll(driver, "Tier")).items.length, 1);
 });
 
-test("list() of a missing CRD asks the server only what it has, and finds the CRD soon after it is there", async (t) => {
+test("list() polls only discovery for a missing CRD and detects its installation", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
   const crd = server.served.get(TIERS);
   assert.ok(crd !== undefined);
   server.served.delete(TIERS);
-  const wanted = "The server has no tiers of crd.projectcalico.org/v1";
-  assert.deepEqual(await listAll(driver, "Tier"), { items: [], revision: "", missing: wanted, pages: 1 });
+  const expected = "The API server does not serve tiers (crd.projectcalico.org/v1)";
+  assert.deepEqual(await listAll(driver, "Tier"), { items: [], revision: "", missing: expected, pages: 1 });
   for (let i = 0; i < 5; i++) {
     await clock.advance(5000);
-    assert.equal((await listAll(driver, "Tier")).missing, wanted);
+    assert.equal((await listAll(driver, "Tier")).missing, expected);
   }
-  assert.equal(asked(server.requests, TIERS).length, 1);
+  assert.equal(requestsFor(server.requests, TIERS).length, 1);
   server.served.set(TIERS, crd);
   server.put(tier("a"));
   await clock.advance(5000);
@@ -200,58 +209,58 @@ test("list() of a missing CRD asks the server only what it has, and finds the CR
   );
 });
 
-test("full lists run one at a time; one of a single item does not wait", async (t) => {
+test("full lists run one at a time, but a single-item list does not wait", async (t) => {
   const { server, driver } = await driverFixture(t);
   let open = 0;
-  let most = 0;
-  const held: (() => void)[] = [];
-  server.faults.push((request, answer) => {
+  let maxOpen = 0;
+  const pendingResponses: (() => void)[] = [];
+  server.faults.push((request, response) => {
     if (!request.query.has("limit") || request.query.has("fieldSelector")) return undefined;
-    most = Math.max(most, ++open);
-    held.push(() => {
+    maxOpen = Math.max(maxOpen, ++open);
+    pendingResponses.push(() => {
       open--;
-      answer.end(JSON.stringify({ metadata: { resourceVersion: "5" }, items: [] }));
+      response.end(JSON.stringify({ metadata: { resourceVersion: "5" }, items: [] }));
     });
     return true;
   });
   const kinds = ["Tier", "IPPool", "KubernetesService", "GlobalNetworkSet"] as const;
   const all = Promise.all(kinds.map((kind) => listAll(driver, kind)));
   for (let i = 0; i < kinds.length; i++) {
-    await waitFor("a list is asked for", () => held.length > 0);
+    await waitFor("a list request", () => pendingResponses.length > 0);
     if (i === 0) {
       const { signal } = new AbortController();
       for await (const _ of driver.list({ kind: "Node", name: "a", revision: "0", signal }));
     }
-    held.shift()?.();
+    pendingResponses.shift()?.();
   }
   await all;
-  assert.equal(most, 1);
+  assert.equal(maxOpen, 1);
 });
 
-test("list() gives up a server that does not answer, or stops in the middle, and the next one has its turn", async (t) => {
+test("list() times out on a missing or stalled response and unblocks the next list", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
-  const silent: Fault = () => true;
-  const half: Fault = (_, answer) => {
-    answer.writeHead(200).write('{"metadata":{"resourceVersion":"1"},"items":[{"metadata":');
+  const unresponsive: Fault = () => true;
+  const stalled: Fault = (_, response) => {
+    response.writeHead(200).write('{"metadata":{"resourceVersion":"1"},"items":[{"metadata":');
     return true;
   };
-  for (const fault of [silent, half]) {
+  for (const fault of [unresponsive, stalled]) {
     server.faults.splice(0, server.faults.length, faultOn(TIERS, fault));
-    const before = asked(server.requests, TIERS).length;
+    const before = requestsFor(server.requests, TIERS).length;
     let ended = false;
     const failing = codeOf(listAll(driver, "Tier")).finally(() => (ended = true));
-    await waitFor("it is asked", () => asked(server.requests, TIERS).length > before);
+    await waitFor("the list request", () => requestsFor(server.requests, TIERS).length > before);
     const next = listAll(driver, "IPPool");
     // Advancing further would time out the next list while its request is in flight.
     for (let i = 0; i < 20 && !ended; i++) await clock.advance(10_000);
     assert.equal(await failing, "DATASTORE_TIMEOUT");
-    // Ends the backoff after the failure.
+    // Advance the clock past the backoff that follows the failed list.
     await clock.advance(10_000);
     await next;
   }
 });
 
-test("list() asks for smaller pages after an oversized response", async (t) => {
+test("list() requests smaller pages after an oversized response", async (t) => {
   const { server, driver } = await driverFixture(t);
   server.put(tier("a"));
   const oversized: Fault = (_, response) => {
@@ -260,10 +269,10 @@ test("list() asks for smaller pages after an oversized response", async (t) => {
   };
   server.faults.push(faultOn(TIERS, oversized, 1));
   assert.equal((await listAll(driver, "Tier")).items.length, 1);
-  assert.deepEqual(asked(server.requests, TIERS), ["list limit=500", "list limit=125"]);
+  assert.deepEqual(requestsFor(server.requests, TIERS), ["list limit=500", "list limit=125"]);
 });
 
-test("items retain no managedFields, and nothing unused of a Pod or Node", async (t) => {
+test("items do not retain managedFields or unused Pod and Node fields", async (t) => {
   const { server, driver } = await driverFixture(t);
   const metadata = { name: "a", namespace: "shop", managedFields: [{ manager: "UNUSED" }] };
   const conditions = [{ type: "UNUSED" }];
@@ -287,18 +296,18 @@ test("items retain no managedFields, and nothing unused of a Pod or Node", async
   }
 });
 
-test("list() fails when the answer is cut, or is no list", async (t) => {
+test("list() fails when the response is truncated or is not a list", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
-  const cut: Fault = (_, answer) => {
-    answer.writeHead(200, { "content-length": "1000" }).write('{"metadata":{},"items":[]');
-    setImmediate(() => answer.destroy());
+  const truncated: Fault = (_, response) => {
+    response.writeHead(200, { "content-length": "1000" }).write('{"metadata":{},"items":[]');
+    setImmediate(() => response.destroy());
     return true;
   };
-  const noList: Fault = (_, answer) => {
-    answer.end(JSON.stringify({ kind: "Status", status: "Success" }));
+  const noList: Fault = (_, response) => {
+    response.end(JSON.stringify({ kind: "Status", status: "Success" }));
     return true;
   };
-  server.faults.push(faultOn(TIERS, cut, 1));
+  server.faults.push(faultOn(TIERS, truncated, 1));
   assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_CONNECTION_REFUSED");
   await clock.advance(10_000);
   server.faults.splice(0, 1, faultOn(TIERS, noList, 1));
@@ -306,24 +315,24 @@ test("list() fails when the answer is cut, or is no list", async (t) => {
 });
 
 for (const items of ['"items":{}', '"items":1', '"other":[]']) {
-  test(`list() does not take an answer with ${items} for an empty list`, async (t) => {
+  test(`list() does not treat a response with ${items} as an empty list`, async (t) => {
     const { server, driver } = await driverFixture(t);
-    const answered: Fault = (_, answer) => {
-      answer.end(`{"metadata":{"resourceVersion":"9"},${items}}`);
+    const malformed: Fault = (_, response) => {
+      response.end(`{"metadata":{"resourceVersion":"9"},${items}}`);
       return true;
     };
-    server.faults.push(faultOn(TIERS, answered, 1));
+    server.faults.push(faultOn(TIERS, malformed, 1));
     assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_MALFORMED");
   });
 }
 
-test("list() waits as long as a server asks that is too busy", async (t) => {
+test("list() honors Retry-After after a 429", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
   server.faults.push(
     faultOn(
       TIERS,
-      (_, answer) => {
-        status(answer, 429, "TooManyRequests", "slow down", {}, { "retry-after": "7" });
+      (_, response) => {
+        status(response, 429, "TooManyRequests", "slow down", {}, { "retry-after": "7" });
         return true;
       },
       1,
@@ -340,13 +349,13 @@ test("list() waits as long as a server asks that is too busy", async (t) => {
   await next;
 });
 
-test("list() reads the credentials again when they are refused", async (t) => {
+test("list() reloads credentials after a 401", async (t) => {
   const { server, driver, clock } = await driverFixture(t, {});
   server.faults.push(
     faultOn(
       TIERS,
-      (_, answer) => {
-        status(answer, 401, "Unauthorized", "Unauthorized");
+      (_, response) => {
+        status(response, 401, "Unauthorized", "Unauthorized");
         return true;
       },
       1,
@@ -359,39 +368,39 @@ test("list() reads the credentials again when they are refused", async (t) => {
   assert.equal(server.requests.at(-1)?.authorization, "Bearer a-token");
 });
 
-test("list() says that nobody is there", async (t) => {
+test("list() fails with DATASTORE_CONNECTION_REFUSED when the server is down", async (t) => {
   const { server, driver } = await driverFixture(t);
   await server.stop();
   assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_CONNECTION_REFUSED");
   await server.start();
 });
 
-test("list() stops when its signal aborts, wherever it is", async (t) => {
+test("list() stops when its signal aborts during discovery or the list request", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
-  const silent: Fault = () => true;
+  const unresponsive: Fault = () => true;
   for (const root of ["/apis", TIERS]) {
-    server.faults.splice(0, server.faults.length, faultOn(root, silent));
+    server.faults.splice(0, server.faults.length, faultOn(root, unresponsive));
     const abort = new AbortController();
     const listing = listAll(driver, "Tier", { signal: abort.signal });
-    await waitFor("it is asked", () => server.requests.at(-1)?.path === root);
+    await waitFor("the request", () => server.requests.at(-1)?.path === root);
     abort.abort(new Error("enough"));
     await assert.rejects(listing, /enough/);
     server.faults.length = 0;
-    // What was asked of the server in general goes on for others, and is given up in the end.
+    // The shared discovery request outlives the aborted list, so let it time out.
     await clock.advance(120_000);
     await listAll(driver, "Tier");
   }
 });
 
-test("list() names an object that has not even a name, and goes on", async (t) => {
+test("list() reports and skips objects without a name", async (t) => {
   const { server, driver, problems } = await driverFixture(t);
   server.faults.push(
     faultOn(
       TIERS,
-      (_, answer) => {
+      (_, response) => {
         const good = { metadata: { name: "good", resourceVersion: "4" }, spec: {} };
         const items = [{ spec: {} }, { metadata: { name: "", resourceVersion: "2" } }, null, good];
-        answer.end(JSON.stringify({ metadata: { resourceVersion: "5" }, items }));
+        response.end(JSON.stringify({ metadata: { resourceVersion: "5" }, items }));
         return true;
       },
       1,
@@ -404,9 +413,9 @@ test("list() names an object that has not even a name, and goes on", async (t) =
   assert.deepEqual(
     problems().map(({ kind, message }) => `${kind ?? ""}: ${message}`),
     [
-      "Tier: An object without metadata",
-      'Tier: An object without a name or namespace: ""',
-      "Tier: An object without metadata",
+      "Tier: Object is missing metadata",
+      'Tier: Object is missing a name or namespace: ""',
+      "Tier: Object is missing metadata",
     ],
   );
   await listAll(driver, "Tier");
@@ -422,7 +431,7 @@ const GROUPS: readonly (readonly [served: readonly string[], chosen: string | un
 ];
 
 for (const [groups, chosen, want] of GROUPS) {
-  test(`with ${groups.join(" and ") || "no group"} served and ${chosen ?? "none"} chosen, tiers are those of ${want}`, async (t) => {
+  test(`uses ${want} with ${groups.join(" and ") || "no group"} served and ${chosen ?? "no group"} configured`, async (t) => {
     const { server, driver } = await driverFixture(t, chosen === undefined ? {} : { apiGroup: "projectcalico.org/v3" });
     for (const [root, collection] of [...server.served].filter(([path]) => path.includes("projectcalico"))) {
       server.served.delete(root);
@@ -440,7 +449,7 @@ for (const [groups, chosen, want] of GROUPS) {
   });
 }
 
-test("the group of Calico's kinds is looked for again while there is none", async (t) => {
+test("the Calico API group is detected again until one is served", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
   const crds = [...server.served].filter(([root]) => root.includes("projectcalico"));
   for (const [root] of crds) server.served.delete(root);
@@ -457,12 +466,12 @@ test("the group of Calico's kinds is looked for again while there is none", asyn
   );
 });
 
-test("a server that does not say what it has keeps Calico's kinds in their older group", async (t) => {
+test("the Calico API group defaults to crd.projectcalico.org/v1 when discovery is forbidden", async (t) => {
   const { server, driver } = await driverFixture(t);
   server.put(tier("a"));
   server.faults.push(
-    faultOn("/apis", (_, answer) => {
-      status(answer, 403, "Forbidden", "no");
+    faultOn("/apis", (_, response) => {
+      status(response, 403, "Forbidden", "no");
       return true;
     }),
   );

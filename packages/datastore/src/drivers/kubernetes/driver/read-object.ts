@@ -12,26 +12,27 @@ import type { Item } from "../../../api/driver.ts";
 import { readCrd } from "../../../manifest/crd-codec.ts";
 import type { Source } from "./source.ts";
 
-/** What an object of the API server is to the reader of a kind. */
-export type ReadObject =
+/** The result of converting an API server object. */
+export type ReadResult =
   | { readonly type: "item"; readonly item: Item }
-  /** It has no place in the list: a pod on no host, or on the host's network. */
+  /** The object produces no item, for example an unscheduled or hostNetwork pod. */
   | { readonly type: "hidden"; readonly revision: string }
-  /** Not even its name can be read. `revision` is "" if that cannot be read either. */
-  | { readonly type: "unreadable"; readonly message: string; readonly revision: string };
+  /** The object lacks a valid name, namespace or resourceVersion. `revision` is "" if it is unknown. */
+  | { readonly type: "malformed"; readonly message: string; readonly revision: string };
 
 /**
- * Reads an object of a list or an event. The object is the caller's no more: parts of it go into the item. Never throws.
+ * Converts an object from a list or watch to an item. Takes ownership of `raw`, which it mutates and reuses. Never
+ * throws.
  */
-export function readObject(raw: unknown, source: Source, options: ConversionOptions): ReadObject {
+export function readObject(raw: unknown, source: Source, options: ConversionOptions): ReadResult {
   const metadata = isObject(raw) ? raw["metadata"] : undefined;
   if (!isObject(raw) || !isObject(metadata))
-    return { type: "unreadable", message: "An object without metadata", revision: "" };
+    return { type: "malformed", message: "Object is missing metadata", revision: "" };
   const { name, namespace, resourceVersion: revision } = metadata;
   if (typeof revision !== "string" || revision === "")
-    return { type: "unreadable", message: `An object without a resourceVersion: ${shown(name)}`, revision: "" };
+    return { type: "malformed", message: `Object is missing a resourceVersion: ${formatName(name)}`, revision: "" };
   if (typeof name !== "string" || name === "" || (source.namespaced && typeof namespace !== "string"))
-    return { type: "unreadable", message: `An object without a name or namespace: ${shown(name)}`, revision };
+    return { type: "malformed", message: `Object is missing a name or namespace: ${formatName(name)}`, revision };
   const converted = convert(raw, metadata, name, source, options);
   if (converted === undefined) return { type: "hidden", revision };
   return { type: "item", item: { ...converted, revision } };
@@ -44,35 +45,37 @@ function convert(
   source: Source,
   options: ConversionOptions,
 ): ConvertedItem | undefined {
-  // Objects in lists of native kinds do not name their kind.
+  // List items of native kinds omit apiVersion and kind.
   raw["apiVersion"] = source.apiVersion;
   raw["kind"] = source.kind;
   if (!source.isCalico) {
-    if (isRaw(source)) raw["metadata"] = withoutManagedFields(metadata);
+    if (isPassThrough(source)) raw["metadata"] = withoutManagedFields(metadata);
     return source.convert(raw as unknown as Resource, options);
   }
   const resource = withoutNulls({ ...raw, metadata: withoutNulls(withoutManagedFields(metadata)) });
-  const odd = plainDataIssue(resource, MAX_RESOURCE_NESTING);
-  const readable = odd === undefined ? resource : { ...resource, spec: {}, status: undefined };
-  const item = source.convert(applyDefaults(readCrd(readable as unknown as Resource)), options);
+  const issue = plainDataIssue(resource, MAX_RESOURCE_NESTING);
+  const sanitized = issue === undefined ? resource : { ...resource, spec: {}, status: undefined };
+  const item = source.convert(applyDefaults(readCrd(sanitized as unknown as Resource)), options);
   if (item === undefined) return undefined;
-  // The name in the store: a policy may go by another one, which need not be alone with it.
-  if (odd === undefined) return { ...item, name };
-  return { ...item, name, value: undefined, issues: [errorAt(odd.path, odd.message)] };
+  // Key the item by its stored name, because a policy's original name may not be unique.
+  if (issue === undefined) return { ...item, name };
+  return { ...item, name, value: undefined, issues: [errorAt(issue.path, issue.message)] };
 }
 
-/** The kinds that travel as they are. What the others keep of the metadata is chosen field by field. */
-function isRaw({ kind }: Source): boolean {
+/**
+ * Returns true for kinds that are passed through whole. Converters for other kinds copy only selected metadata fields.
+ */
+function isPassThrough({ kind }: Source): boolean {
   return kind === "Service" || kind === "EndpointSlice";
 }
 
-/** Who set which field: often half of an object, and of no use here. */
+/** Removes managedFields, which is unused and often half of an object's size. */
 function withoutManagedFields(metadata: JsonObject): JsonObject {
   const { managedFields: _, ...rest } = metadata;
   return rest;
 }
 
-/** A null field is an absent one. */
+/** Removes top-level null fields, which are equivalent to absent fields. */
 function withoutNulls(object: JsonObject): JsonObject {
   for (const value of Object.values(object)) {
     if (value === null) return Object.fromEntries(Object.entries(object).filter(([, entry]) => entry !== null));
@@ -80,6 +83,6 @@ function withoutNulls(object: JsonObject): JsonObject {
   return object;
 }
 
-function shown(name: unknown): string {
+function formatName(name: unknown): string {
   return JSON.stringify(name)?.slice(0, 100) ?? "no name";
 }

@@ -10,26 +10,23 @@ import { CALICO_V3, type DatastoreKind, KINDS, type Resource } from "@bulrush/mo
 import type { Collection } from "@bulrush/kube";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
-/** One list of the API server that a kind is made from. */
+/** A Kubernetes resource type from which a datastore kind derives. */
 export interface Source {
-  /** Group and version, as in the objects. */
   readonly apiVersion: string;
   readonly kind: string;
-  /** Lower case, as in the path. */
+  /** The lowercase plural resource name used in API paths. */
   readonly plural: string;
   readonly namespaced: boolean;
-  /** One of Calico's CRDs: it may be installed later. */
+  /** True for a Calico CRD, which may be installed after startup. */
   readonly isCalico: boolean;
-  /** Undefined for an object that has no place in the list. Never throws. */
+  /** Converts an object to an item, or returns undefined if the object produces no item. Never throws. */
   readonly convert: (resource: Resource, options: ConversionOptions) => ConvertedItem | undefined;
 }
 
-/** A source, or a subset of its objects. */
+/** A resource type with optional namespace and name filters. */
 export interface Selection {
   readonly source: Source;
-  /** Only this namespace. */
   readonly namespace?: string;
-  /** Only the object of this name. */
   readonly name?: string;
 }
 
@@ -53,12 +50,12 @@ const LIVE_MIGRATION: Source = {
   }),
 };
 
-/** True for a kind that is kept in Calico's CRDs, so that its group must be known. */
+/** Returns true if the kind is stored in a Calico CRD and therefore needs API group discovery. */
 export function isCalicoKind(kind: DatastoreKind): boolean {
   return sourcesOf(kind, CALICO_V3).some(({ isCalico }) => isCalico);
 }
 
-/** What a kind is made from. `group` counts for Calico's own. */
+/** Returns the Kubernetes resource types that a kind derives from. `group` applies only to Calico CRDs. */
 export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): readonly Source[] {
   if (kind === "LiveMigration") return [LIVE_MIGRATION];
   return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): Source[] => {
@@ -70,23 +67,27 @@ export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): reado
   });
 }
 
-/** The selections for all of a kind, or for one item of it. Empty for a name that no object has. */
+/**
+ * Translates a list or watch filter into API server selections. Returns no selections if no object could have the name.
+ */
 export function selectionsOf(
   kind: DatastoreKind,
   sources: readonly Source[],
   { name, namespace }: { readonly name?: string | undefined; readonly namespace?: string | undefined },
 ): readonly Selection[] {
-  if (kind === "Profile") return name === undefined ? sources.map((source) => ({ source })) : profile(sources, name);
+  if (kind === "Profile")
+    return name === undefined ? sources.map((source) => ({ source })) : profileSelections(sources, name);
   return sources.flatMap((source): readonly Selection[] => {
-    const of = source.namespaced && namespace !== undefined && namespace !== "" ? { source, namespace } : { source };
-    if (name === undefined) return [of];
-    if (kind !== "WorkloadEndpoint") return [{ ...of, name }];
+    const selection =
+      source.namespaced && namespace !== undefined && namespace !== "" ? { source, namespace } : { source };
+    if (name === undefined) return [selection];
+    if (kind !== "WorkloadEndpoint") return [{ ...selection, name }];
     const endpoint = parseWorkloadName(name);
-    return endpoint === undefined ? [] : [{ ...of, name: endpoint.workload }];
+    return endpoint === undefined ? [] : [{ ...selection, name: endpoint.workload }];
   });
 }
 
-function profile(sources: readonly Source[], name: string): readonly Selection[] {
+function profileSelections(sources: readonly Source[], name: string): readonly Selection[] {
   const parsed = parseProfileName(name);
   if (parsed === undefined) return [];
   const { namespace, serviceAccount } = parsed;
@@ -102,14 +103,16 @@ export function collectionOf({ source: { apiVersion, plural }, ...subset }: Sele
 }
 
 /**
- * The revision of a kind that is made from several lists: theirs, with a slash between them (`12/345`). Each list goes
- * on from its own part, so that no change of one is missed because of an event of another.
+ * Joins the revisions of a kind's resource types with slashes (`12/345`). Each watch resumes from its own part, so an
+ * event of one type cannot cause events of another type to be skipped.
  */
 export function joinRevisions(parts: readonly string[]): string {
   return parts.every((part) => part === "") ? "" : parts.join("/");
 }
 
-/** The parts of a revision for `count` lists; "" and "0", from the beginning, stand for all of them. */
+/**
+ * Splits a joined revision into `count` parts. "0" applies to every part, and any other mismatch yields empty parts.
+ */
 export function splitRevision(revision: string, count: number): readonly string[] {
   const parts = revision.split("/");
   if (parts.length === count) return parts;

@@ -9,17 +9,17 @@ import type { StoredObject } from "../testing/fake-objects.ts";
 
 const V1 = "/apis/crd.projectcalico.org/v1";
 
-interface Running extends DriverFixture {
+interface SyncerFixture extends DriverFixture {
   readonly syncer: Syncer;
   readonly statuses: SyncStatus[];
   /** Paths and types of updates, oldest first. */
   readonly updates: string[];
-  /** What the updates so far come to: path to value. */
+  /** The state that results from the updates so far, as a map from path to value. */
   readonly state: Map<string, Update["value"]>;
 }
 
-/** A felix syncer on a fake API server, prepared by `prepare`. */
-async function running(t: TestContext, prepare: (fixture: DriverFixture) => void): Promise<Running> {
+/** Starts a Felix syncer against a fake API server after `prepare` has set up the server. */
+async function startSyncer(t: TestContext, prepare: (fixture: DriverFixture) => void): Promise<SyncerFixture> {
   const fixture = await driverFixture(t, { burst: 1000 });
   prepare(fixture);
   const statuses: SyncStatus[] = [];
@@ -46,14 +46,14 @@ async function running(t: TestContext, prepare: (fixture: DriverFixture) => void
   return { ...fixture, syncer, statuses, updates, state };
 }
 
-/** How often a list was read; a probe is none. */
-function listsOf(server: FakeApiServer, root: string): number {
+/** Returns the number of list requests for a collection, excluding probes. */
+function countLists(server: FakeApiServer, root: string): number {
   const lists = server.requests.filter(({ path, query }) => path === root && !query.has("watch"));
   return lists.filter(({ query }) => query.get("limit") !== "1").length;
 }
 
-/** Where the watches of a list began, oldest first. */
-function watchedFrom(server: FakeApiServer, root: string): (string | null)[] {
+/** Returns the starting resourceVersion of each watch on a collection, oldest first. */
+function watchRevisions(server: FakeApiServer, root: string): (string | null)[] {
   return server.requests
     .filter(({ path, query }) => path === root && query.has("watch"))
     .map(({ query }) => query.get("resourceVersion"));
@@ -68,8 +68,8 @@ function policy(name: string, spec: unknown): StoredObject {
   } as StoredObject;
 }
 
-test("half of the CRDs missing, one kind forbidden and one malformed object: the rest flows, and each is said in words", async (t) => {
-  const { server, syncer, statuses, state } = await running(t, ({ server: api }) => {
+test("reports missing CRDs, a forbidden kind and a malformed object while syncing everything else", async (t) => {
+  const { server, syncer, statuses, state } = await startSyncer(t, ({ server: api }) => {
     for (const plural of ["ippools", "hostendpoints", "networksets", "bgppeers", "globalnetworksets"])
       api.served.delete(`${V1}/${plural}`);
     api.forbidden.add(SERVICES);
@@ -79,14 +79,14 @@ test("half of the CRDs missing, one kind forbidden and one malformed object: the
   });
   const kinds = () => new Map(syncer.report().map((entry) => [entry.kind, entry] as const));
   await waitFor("all but one kind is in sync", () => {
-    const notYet = [...kinds().values()].filter(({ status }) => status !== "in-sync");
-    return notYet.length === 1;
+    const unsynced = [...kinds().values()].filter(({ status }) => status !== "in-sync");
+    return unsynced.length === 1;
   });
   assert.equal(statuses.includes("in-sync"), false);
   const report = kinds();
   assert.match(report.get("KubernetesService")?.reason ?? "", /^List failed: List services: services is forbidden/);
   assert.equal(report.get("KubernetesService")?.sinceMs, 1_000_000);
-  assert.equal(report.get("IPPool")?.reason, "The server has no ippools of crd.projectcalico.org/v1");
+  assert.equal(report.get("IPPool")?.reason, "The API server does not serve ippools (crd.projectcalico.org/v1)");
   assert.equal(report.get("LiveMigration")?.reason, undefined);
   assert.equal(report.get("Tier")?.reason, undefined);
   assert.deepEqual(
@@ -96,17 +96,20 @@ test("half of the CRDs missing, one kind forbidden and one malformed object: the
   server.put(tier("more"));
   await waitFor("a change arrives", () => state.has("/calico/v1/policy/tier/more/metadata"));
   assert.ok(state.has("/calico/v1/policy/GlobalNetworkPolicy//good"));
-  // Closed, not absent: what it would have stopped stays stopped.
+  // The invalid policy fails closed instead of being dropped.
   assert.ok(state.has("/calico/v1/policy/GlobalNetworkPolicy//bad"));
 });
 
-test("a CRD that is installed later is read within seconds; its reason goes away", async (t) => {
-  const { server, clock, syncer, statuses, state } = await running(t, ({ server: api }) => {
+test("syncs a CRD within seconds of its installation and clears the degraded reason", async (t) => {
+  const { server, clock, syncer, statuses, state } = await startSyncer(t, ({ server: api }) => {
     api.served.delete(TIERS);
   });
   const reason = (): string | undefined => syncer.report().find(({ kind }) => kind === "Tier")?.reason;
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
-  await waitFor("it says so", () => reason() === "The server has no tiers of crd.projectcalico.org/v1");
+  await waitFor(
+    "the missing CRD report",
+    () => reason() === "The API server does not serve tiers (crd.projectcalico.org/v1)",
+  );
   server.served.set(TIERS, {
     apiVersion: "crd.projectcalico.org/v1",
     kind: "Tier",
@@ -115,35 +118,35 @@ test("a CRD that is installed later is read within seconds; its reason goes away
   });
   server.put(tier("late"));
   await clock.advance(5000);
-  await waitFor("it is read", () => state.has("/calico/v1/policy/tier/late/metadata"));
-  await waitFor("nothing is amiss", () => reason() === undefined);
+  await waitFor("the new tier", () => state.has("/calico/v1/policy/tier/late/metadata"));
+  await waitFor("the kind to recover", () => reason() === undefined);
   assert.equal(statuses.at(-1), "in-sync");
 });
 
-test("a black-holed watch is replaced in time, and nothing is listed or deleted for it", async (t) => {
-  const { server, clock, statuses, updates, state } = await running(t, ({ server: api }) => {
+test("replaces a black-holed watch without a relist or spurious deletes", async (t) => {
+  const { server, clock, statuses, updates, state } = await startSyncer(t, ({ server: api }) => {
     api.put(service("a"));
     api.put(service("b"));
   });
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
-  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("the watch to open", () => server.watchCount(SERVICES) === 1);
   const before = updates.length;
   server.blackHole(SERVICES);
   server.remove(service("a"));
   for (let i = 0; i < 10; i++) await clock.advance(10_000);
-  await waitFor("the change is there", () => updates.length > before);
+  await waitFor("the update", () => updates.length > before);
   const path = "/calico/resources/v3/projectcalico.org/kubernetesservices/n/a";
   assert.deepEqual(updates.slice(before), [`deleted ${path}`]);
   assert.ok(state.has(path.replace(/a$/, "b")));
-  assert.equal(listsOf(server, SERVICES), 1);
+  assert.equal(countLists(server, SERVICES), 1);
 });
 
-test("an API server that goes away and comes back costs no deletes, and what changed meanwhile is told", async (t) => {
-  const { server, clock, statuses, updates } = await running(t, ({ server: api }) => {
+test("delivers only the missed changes after an API server restart", async (t) => {
+  const { server, clock, statuses, updates } = await startSyncer(t, ({ server: api }) => {
     for (let i = 0; i < 20; i++) api.put(service(`s-${i}`));
   });
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
-  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("the watch to open", () => server.watchCount(SERVICES) === 1);
   const before = updates.length;
   const { port } = server;
   await server.stop();
@@ -152,75 +155,75 @@ test("an API server that goes away and comes back costs no deletes, and what cha
   server.put(service("s-new"));
   await server.start(port);
   for (let i = 0; i < 30; i++) await clock.advance(1000);
-  await waitFor("the changes are there", () => updates.length >= before + 2);
+  await waitFor("the updates", () => updates.length >= before + 2);
   const prefix = "/calico/resources/v3/projectcalico.org/kubernetesservices/n/";
   assert.deepEqual(updates.slice(before), [`deleted ${prefix}s-3`, `new ${prefix}s-new`]);
-  // Nothing was listed again: the watch goes on where it was.
-  assert.equal(listsOf(server, SERVICES), 1);
+  // The watch resumed from its last revision, without a relist.
+  assert.equal(countLists(server, SERVICES), 1);
 });
 
-test("a history that is forgotten costs a list, and only real changes are told", async (t) => {
-  const { server, clock, statuses, updates } = await running(t, ({ server: api }) => {
+test("relists after compaction and emits only real changes", async (t) => {
+  const { server, clock, statuses, updates } = await startSyncer(t, ({ server: api }) => {
     for (let i = 0; i < 20; i++) api.put(service(`s-${i}`));
   });
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
-  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("the watch to open", () => server.watchCount(SERVICES) === 1);
   const before = updates.length;
   server.blackHole(SERVICES);
   server.remove(service("s-3"));
   server.put(service("s-new"));
   server.objects.compact();
   for (let i = 0; i < 100; i++) await clock.advance(1000);
-  await waitFor("the changes are there", () => updates.length >= before + 2);
+  await waitFor("the updates", () => updates.length >= before + 2);
   const prefix = "/calico/resources/v3/projectcalico.org/kubernetesservices/n/";
   assert.deepEqual(updates.slice(before).sort(), [`deleted ${prefix}s-3`, `new ${prefix}s-new`]);
 });
 
-test("a watch that ends after a bookmark goes on from the bookmark", async (t) => {
-  const { server, clock, statuses } = await running(t, ({ server: api }) => {
+test("resumes a watch from its last bookmark", async (t) => {
+  const { server, clock, statuses } = await startSyncer(t, ({ server: api }) => {
     api.put(service("a"));
   });
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
-  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("the watch to open", () => server.watchCount(SERVICES) === 1);
   for (let i = 0; i < 5; i++) server.put(tier(`t-${i}`));
   server.bookmark(SERVICES);
   server.endWatches(SERVICES);
-  await waitFor("ended", () => server.watchesOf(SERVICES) === 0);
+  await waitFor("the watch to end", () => server.watchCount(SERVICES) === 0);
   for (let i = 0; i < 5; i++) await clock.advance(500);
-  await waitFor("watched again", () => server.watchesOf(SERVICES) === 1);
-  assert.equal(watchedFrom(server, SERVICES).at(-1), String(server.objects.revision));
-  assert.equal(listsOf(server, SERVICES), 1);
+  await waitFor("the watch to reopen", () => server.watchCount(SERVICES) === 1);
+  assert.equal(watchRevisions(server, SERVICES).at(-1), String(server.objects.revision));
+  assert.equal(countLists(server, SERVICES), 1);
 });
 
-test("five watch errors at one revision cost a list, with growing pauses between them", async (t) => {
-  const { server, clock, statuses } = await running(t, ({ server: api }) => {
+test("relists after five watch errors at one revision, with backoff between attempts", async (t) => {
+  const { server, clock, statuses } = await startSyncer(t, ({ server: api }) => {
     api.put(service("a"));
-    api.faults.push((request, answer) => {
+    api.faults.push((request, response) => {
       if (request.path !== SERVICES || !request.query.has("watch")) return undefined;
-      status(answer, 500, "InternalError", "no");
+      status(response, 500, "InternalError", "no");
       return true;
     });
   });
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
-  const watches = (): number => watchedFrom(server, SERVICES).length;
-  // Each try must have been answered before time goes on.
-  for (let want = 1; want <= 5; want++) {
-    for (let i = 0; i < 30 && watches() < want; i++) await clock.advance(500);
-    await waitFor("it was tried", () => watches() >= want);
-    assert.equal(listsOf(server, SERVICES), 1);
+  const watches = (): number => watchRevisions(server, SERVICES).length;
+  // Wait for each watch attempt before advancing the clock further.
+  for (let attempt = 1; attempt <= 5; attempt++) {
+    for (let i = 0; i < 30 && watches() < attempt; i++) await clock.advance(500);
+    await waitFor("the watch attempt", () => watches() >= attempt);
+    assert.equal(countLists(server, SERVICES), 1);
   }
-  for (let i = 0; i < 30 && listsOf(server, SERVICES) < 2; i++) await clock.advance(500);
-  await waitFor("listed again", () => listsOf(server, SERVICES) === 2);
-  assert.equal(new Set(watchedFrom(server, SERVICES).slice(0, 5)).size, 1);
+  for (let i = 0; i < 30 && countLists(server, SERVICES) < 2; i++) await clock.advance(500);
+  await waitFor("the relist", () => countLists(server, SERVICES) === 2);
+  assert.equal(new Set(watchRevisions(server, SERVICES).slice(0, 5)).size, 1);
 });
 
-test("a native kind that the server does not have counts as empty, and is asked for once", async (t) => {
-  const { server, clock, syncer, statuses } = await running(t, () => undefined);
+test("treats an unserved native kind as empty and does not poll it", async (t) => {
+  const { server, clock, syncer, statuses } = await startSyncer(t, () => undefined);
   await waitFor("in sync", () => statuses.at(-1) === "in-sync");
   assert.deepEqual(statuses, ["wait-for-ready", "resync", "in-sync"]);
   const path = "/apis/kubevirt.io/v1/virtualmachineinstancemigrations";
   assert.equal(syncer.report().find(({ kind }) => kind === "LiveMigration")?.keys, 0);
-  assert.equal(listsOf(server, path), 1);
+  assert.equal(countLists(server, path), 1);
   await clock.advance(20_000);
-  assert.equal(listsOf(server, path), 1);
+  assert.equal(countLists(server, path), 1);
 });

@@ -7,27 +7,27 @@ import { datastoreCodeOf } from "../../../api/errors.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import type { StoredObject } from "./fake-objects.ts";
 
-/** An API server, real or not, on which the driver is tried. */
+/** A real or fake API server that the driver compliance suite runs against. */
 export interface ComplianceServer {
-  /** A driver with the rights of a reader: get, list and watch of what it needs, nothing else. */
+  /** Opens a driver with read-only RBAC permissions: get, list and watch. */
   open(options?: Partial<KubernetesDatastoreConfig>): Promise<DatastoreDriver>;
-  /** Creates an object, or replaces it; its status too. */
+  /** Creates or replaces an object, including its status. */
   put(object: StoredObject): Promise<void>;
   remove(object: Pick<StoredObject, "apiVersion" | "kind" | "metadata">): Promise<void>;
-  /** Services are forgotten up to now: older revisions of them get 410. */
-  forgetServices(): Promise<void>;
+  /** Compacts the history of Services, so that requests for older revisions fail with 410 Gone. */
+  compactServices(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** What the suite asks of a server before it begins, beside Kubernetes' own kinds and Calico's CRDs. */
+/** The faults that a server must be configured with before the compliance suite runs. */
 export interface ComplianceSetup {
-  /** A Calico CRD that is not there. */
+  /** A Calico kind whose CRD is not installed. */
   readonly missing: DatastoreKind;
-  /** A kind that the reader may neither list nor watch. */
+  /** A kind that the driver has no permission to list or watch. */
   readonly forbidden: DatastoreKind;
 }
 
-/** What every server of the suite is set up with. */
+/** The missing and forbidden kinds that the compliance suite expects. */
 export const COMPLIANCE_SETUP: ComplianceSetup = { missing: "CalicoNodeStatus", forbidden: "IPReservation" };
 
 const NAMESPACE = "compliance";
@@ -58,10 +58,9 @@ function pod(name: string, spec: object, annotations: object = {}): StoredObject
   return object("v1", "Pod", name, { spec: { containers, ...spec } }, { annotations });
 }
 
-/** The name of the kind's item that an object becomes, as this suite names its objects. */
 const nameOf = (item: ItemKey): string => item.name;
 
-/** Reads a whole list. */
+/** Collects all pages of a list. */
 async function listAll(
   driver: DatastoreDriver,
   kind: DatastoreKind,
@@ -69,14 +68,14 @@ async function listAll(
 ): Promise<{ readonly items: Item[]; readonly revision: string; readonly missing: string | undefined }> {
   const { revision = "0", ...rest } = request;
   const items: Item[] = [];
-  let reached = "";
+  let lastRevision = "";
   let missing: string | undefined;
   for await (const page of driver.list({ kind, revision, signal: AbortSignal.timeout(20_000), ...rest })) {
     items.push(...page.items);
-    reached = page.revision;
+    lastRevision = page.revision;
     missing = page.missing;
   }
-  return { items, revision: reached, missing };
+  return { items, revision: lastRevision, missing };
 }
 
 function watchFrom(driver: DatastoreDriver, kind: DatastoreKind, revision: string): Promise<WatchStream> {
@@ -85,18 +84,18 @@ function watchFrom(driver: DatastoreDriver, kind: DatastoreKind, revision: strin
 
 type Change = Exclude<WatchEvent, { readonly type: "bookmark" }>;
 
-/** The next `count` events that are no bookmarks. */
-async function changes(stream: WatchStream, count: number): Promise<Change[]> {
+/** Reads from a watch until at least `count` non-bookmark events have arrived, and returns those events. */
+async function readChanges(stream: WatchStream, count: number): Promise<Change[]> {
   const out: Change[] = [];
   while (out.length < count) {
     const events = await stream.next();
-    assert.ok(events !== undefined, "The watch ended");
+    assert.ok(events !== undefined, "The watch ended unexpectedly");
     for (const event of events) if (event.type !== "bookmark") out.push(event);
   }
   return out;
 }
 
-function shown(event: Change): string {
+function formatEvent(event: Change): string {
   return event.type === "error" ? `error ${datastoreCodeOf(event.error)}` : `${event.type} ${event.item?.name ?? "?"}`;
 }
 
@@ -107,7 +106,7 @@ function codeOf(work: Promise<unknown>): Promise<string> {
   );
 }
 
-/** What the driver must do on any API server. */
+/** Registers the tests that the Kubernetes driver must pass against both real and fake API servers. */
 export function driverCompliance(
   label: string,
   start: () => Promise<ComplianceServer>,
@@ -132,7 +131,7 @@ export function driverCompliance(
       await server.stop();
     });
 
-    void test("list() gives what is stored, and watch() goes on from it in order", async () => {
+    void test("list() returns the stored items, and watch() delivers later changes in order", async () => {
       const driver = await open();
       await server.put(service("order-a"));
       const { items, revision } = await listAll(driver, "KubernetesService", { namespace: NAMESPACE });
@@ -143,8 +142,8 @@ export function driverCompliance(
       await server.put(service("order-b"));
       await server.put(service("order-b", { changed: "yes" }));
       await server.remove(service("order-a"));
-      const events = await changes(stream, 3);
-      assert.deepEqual(events.map(shown), ["added order-b", "modified order-b", "deleted order-a"]);
+      const events = await readChanges(stream, 3);
+      assert.deepEqual(events.map(formatEvent), ["added order-b", "modified order-b", "deleted order-a"]);
       const [added, modified] = events;
       assert.ok(added?.type === "added" && modified?.type === "modified");
       assert.notEqual(added.item.revision, modified.item.revision);
@@ -152,21 +151,21 @@ export function driverCompliance(
       assert.equal(await stream.next(), undefined);
     });
 
-    void test("watch() repeats what came after the revision that it goes on from", async () => {
+    void test("watch() replays the changes after its start revision", async () => {
       const driver = await open();
       const { revision } = await listAll(driver, "KubernetesService");
       await server.put(service("resume-a"));
       await server.put(service("resume-b"));
       const first = await watchFrom(driver, "KubernetesService", revision);
-      const [added] = await changes(first, 1);
+      const [added] = await readChanges(first, 1);
       first.close();
       assert.ok(added?.type === "added");
       const second = await watchFrom(driver, "KubernetesService", added.revision ?? added.item.revision);
-      assert.deepEqual((await changes(second, 1)).map(shown), ["added resume-b"]);
+      assert.deepEqual((await readChanges(second, 1)).map(formatEvent), ["added resume-b"]);
       second.close();
     });
 
-    void test("list() and watch() of one name tell of that one only", async () => {
+    void test("list() and watch() filter by name", async () => {
       const driver = await open();
       await server.put(service("named-a"));
       await server.put(service("named-b"));
@@ -176,37 +175,37 @@ export function driverCompliance(
       const stream = await driver.watch({ kind: "KubernetesService", name: "named-b", revision, signal });
       await server.remove(service("named-a"));
       await server.remove(service("named-b"));
-      assert.deepEqual((await changes(stream, 1)).map(shown), ["deleted named-b"]);
+      assert.deepEqual((await readChanges(stream, 1)).map(formatEvent), ["deleted named-b"]);
       stream.close();
     });
 
-    void test("list() of more than a page is complete, streamed or not", async () => {
+    void test("list() returns all items of a multi-page list, streamed or paginated", async () => {
       const names = Array.from({ length: 620 }, (_, i) => `many-${String(i).padStart(3, "0")}`);
       const account = (name: string): StoredObject => object("v1", "ServiceAccount", name);
       for (let i = 0; i < names.length; i += 20)
         await Promise.all(names.slice(i, i + 20).map((name) => server.put(account(name))));
-      const wanted = names.map((name) => `ksa.${NAMESPACE}.${name}`);
+      const expected = names.map((name) => `ksa.${NAMESPACE}.${name}`);
       for (const listMode of ["auto", "paged"] as const) {
         const driver = await open({ listMode });
-        // The second list asks for the newest state, and so for pages of it.
+        // List twice, because a relist requests the latest state instead of a cached state.
         for (let round = 0; round < 2; round++) {
           const { items } = await listAll(driver, "Profile");
           const found = items.map(nameOf).filter((name) => name.includes("many-"));
-          assert.deepEqual(found.sort(), wanted, `${listMode}, list ${round + 1}`);
+          assert.deepEqual(found.sort(), expected, `${listMode}, list ${round + 1}`);
         }
       }
     });
 
-    void test("watch() and list() say when a revision is forgotten, and a new list helps", async () => {
+    void test("watch() reports a compacted revision, and a new list recovers", async () => {
       const driver = await open();
       const { revision } = await listAll(driver, "KubernetesService");
       await server.put(service("expired-a"));
       await server.put(service("expired-b"));
-      await server.forgetServices();
+      await server.compactServices();
       let code = "no error";
       try {
         const stream = await watchFrom(driver, "KubernetesService", revision);
-        const [event] = await changes(stream, 1);
+        const [event] = await readChanges(stream, 1);
         if (event?.type === "error") code = datastoreCodeOf(event.error);
         stream.close();
       } catch (error) {
@@ -217,27 +216,27 @@ export function driverCompliance(
       assert.ok(items.some((item) => item.name === "expired-a"));
     });
 
-    void test("list() says when the server has not come as far as it is asked for", async () => {
+    void test("list() rejects a revision that the server has not reached", async () => {
       const driver = await open({ listMode: "paged" });
       const code = await codeOf(listAll(driver, "KubernetesService", { revision: "4000000000" }));
       assert.equal(code, "DATASTORE_REVISION_TOO_LARGE");
     });
 
-    void test("list() of a CRD that is not there is empty and says so; probe() says that it is not found", async () => {
+    void test("list() reports a missing CRD as empty, and probe() fails with DATASTORE_NOT_FOUND", async () => {
       const driver = await open();
       const { items, revision, missing } = await listAll(driver, COMPLIANCE_SETUP.missing);
       assert.deepEqual([items, revision], [[], ""]);
-      assert.match(missing ?? "", /^The server has no caliconodestatuses of crd\.projectcalico\.org\/v1$/);
+      assert.match(missing ?? "", /^The API server does not serve caliconodestatuses \(crd\.projectcalico\.org\/v1\)$/);
       const probed = await codeOf(driver.probe(COMPLIANCE_SETUP.missing, AbortSignal.timeout(20_000)));
       assert.equal(probed, "DATASTORE_NOT_FOUND");
     });
 
-    void test("list() of a native kind that is not there fails with DATASTORE_NOT_FOUND", async () => {
+    void test("list() of an unserved native kind fails with DATASTORE_NOT_FOUND", async () => {
       const driver = await open();
       assert.equal(await codeOf(listAll(driver, "LiveMigration")), "DATASTORE_NOT_FOUND");
     });
 
-    void test("list(), watch() and probe() of a forbidden kind are refused; the others go on", async () => {
+    void test("list(), watch() and probe() of a forbidden kind fail without affecting other kinds", async () => {
       const driver = await open();
       const { forbidden } = COMPLIANCE_SETUP;
       const signal = AbortSignal.timeout(20_000);
@@ -248,7 +247,7 @@ export function driverCompliance(
       await driver.probe("Profile", signal);
     });
 
-    void test("a pod is there once it is on a node with a network of its own; a malformed one is named, the rest goes on", async () => {
+    void test("only scheduled pods without hostNetwork become endpoints, and a malformed pod does not stop the watch", async () => {
       const driver = await open();
       const { revision } = await listAll(driver, "WorkloadEndpoint");
       const stream = await watchFrom(driver, "WorkloadEndpoint", revision);
@@ -256,7 +255,7 @@ export function driverCompliance(
       await server.put(pod("on-host", { nodeName: "node-1", hostNetwork: true }));
       await server.put(pod("bad", { nodeName: "node-1" }, { "cni.projectcalico.org/podIPs": "gumbo" }));
       await server.put(pod("good", { nodeName: "node-1" }, { "cni.projectcalico.org/podIP": "10.65.0.2/32" }));
-      const [bad, good] = await changes(stream, 2);
+      const [bad, good] = await readChanges(stream, 2);
       stream.close();
       assert.ok(bad?.type === "added" && good?.type === "added");
       assert.equal(bad.item.value, undefined);
@@ -268,34 +267,34 @@ export function driverCompliance(
       assert.deepEqual(ipNetworks, ["10.65.0.2/32"]);
       const listed = (await listAll(driver, "WorkloadEndpoint", { namespace: NAMESPACE })).items;
       assert.deepEqual(listed.map(nameOf).sort(), ["node--1-k8s-bad-eth0", "node--1-k8s-good-eth0"]);
-      const one = await listAll(driver, "WorkloadEndpoint", { namespace: NAMESPACE, name: "node--1-k8s-good-eth0" });
-      assert.deepEqual(one.items.map(nameOf), ["node--1-k8s-good-eth0"]);
+      const byName = await listAll(driver, "WorkloadEndpoint", { namespace: NAMESPACE, name: "node--1-k8s-good-eth0" });
+      assert.deepEqual(byName.items.map(nameOf), ["node--1-k8s-good-eth0"]);
     });
 
-    void test("profiles come from namespaces and service accounts, and neither loses a change to the other", async () => {
+    void test("a resumed Profile watch misses no Namespace or ServiceAccount changes", async () => {
       const driver = await open();
-      await server.put(object("v1", "ServiceAccount", "both-gone"));
+      await server.put(object("v1", "ServiceAccount", "to-delete"));
       const { items, revision } = await listAll(driver, "Profile");
       const names = items.map(nameOf);
-      assert.ok(names.includes(`kns.${NAMESPACE}`) && names.includes(`ksa.${NAMESPACE}.both-gone`));
+      assert.ok(names.includes(`kns.${NAMESPACE}`) && names.includes(`ksa.${NAMESPACE}.to-delete`));
       assert.equal(names.filter((name) => name === "projectcalico-default-allow").length, 1);
       assert.match(revision, /^\d+\/\d+$/);
       const first = await watchFrom(driver, "Profile", revision);
       await server.put(object("v1", "Namespace", NAMESPACE, {}, { labels: { team: "b" } }));
-      const [event] = await changes(first, 1);
+      const [event] = await readChanges(first, 1);
       first.close();
       assert.ok(event?.type === "modified");
       assert.match(event.revision ?? "", /^\d+\/\d+$/);
-      // While nobody watches: the half that told of the namespace must not swallow this.
-      await server.remove(object("v1", "ServiceAccount", "both-gone"));
+      // Delete while no watch is open. The Namespace revision must not cause the ServiceAccount deletion to be skipped.
+      await server.remove(object("v1", "ServiceAccount", "to-delete"));
       await server.put(object("v1", "Namespace", NAMESPACE, {}, { labels: { team: "c" } }));
       const second = await watchFrom(driver, "Profile", event.revision ?? "");
-      const after = (await changes(second, 2)).map(shown);
+      const after = (await readChanges(second, 2)).map(formatEvent);
       second.close();
-      assert.deepEqual(after.sort(), [`deleted ksa.${NAMESPACE}.both-gone`, `modified kns.${NAMESPACE}`]);
+      assert.deepEqual(after.sort(), [`deleted ksa.${NAMESPACE}.to-delete`, `modified kns.${NAMESPACE}`]);
     });
 
-    void test("a policy is read as its user wrote it, under the name that it has in the store", async () => {
+    void test("a policy is keyed by its stored name and has its original metadata", async () => {
       const driver = await open();
       const stored = object(
         "crd.projectcalico.org/v1",

@@ -6,7 +6,7 @@ import type { DatastoreDriver, Item, WatchStream } from "../../../api/driver.ts"
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import { KubernetesDriver } from "../driver/kubernetes-driver.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
-import { FakeApiServer, type SeenRequest } from "./fake-api-server.ts";
+import { FakeApiServer, type RecordedRequest } from "./fake-api-server.ts";
 import type { StoredObject } from "./fake-objects.ts";
 
 export interface DriverFixture {
@@ -18,7 +18,7 @@ export interface DriverFixture {
   readonly problems: () => readonly Problem[];
 }
 
-/** A fake API server and a driver on it whose time stands still. Both end with the test. */
+/** Starts a fake API server and a driver with a manual clock. Both are closed when the test ends. */
 export async function driverFixture(
   t: TestContext,
   config: Partial<KubernetesDatastoreConfig> = {},
@@ -41,19 +41,19 @@ export async function driverFixture(
   return { server, driver, clock, logged, problems: () => driver.problems() };
 }
 
-export interface Listed {
+export interface ListResult {
   readonly items: readonly Item[];
   readonly revision: string;
   readonly missing: string | undefined;
   readonly pages: number;
 }
 
-/** Reads a whole list. */
+/** Collects all pages of a list. */
 export async function listAll(
   driver: DatastoreDriver,
   kind: DatastoreKind,
   { revision = "0", signal = new AbortController().signal }: { revision?: string; signal?: AbortSignal } = {},
-): Promise<Listed> {
+): Promise<ListResult> {
   const items: Item[] = [];
   let last = { revision: "", missing: undefined as string | undefined };
   let pages = 0;
@@ -65,7 +65,7 @@ export async function listAll(
   return { items, pages, ...last };
 }
 
-/** The code of the error that a promise rejects with. */
+/** Returns the datastore error code that a promise rejects with, or "no error". */
 export function codeOf(work: Promise<unknown>): Promise<string> {
   return work.then(
     () => "no error",
@@ -73,8 +73,8 @@ export function codeOf(work: Promise<unknown>): Promise<string> {
   );
 }
 
-/** All events of a stream, in words, as they come: `added a`, `bookmark 7`, `error CODE`, `end`. */
-export function follow(stream: WatchStream): string[] {
+/** Returns a live array that records a watch's events as `added a`, `bookmark 7`, `error CODE` or `end`. */
+export function recordEvents(stream: WatchStream): string[] {
   const seen: string[] = [];
   void (async () => {
     for (let events = await stream.next(); events !== undefined; events = await stream.next()) {
@@ -89,14 +89,14 @@ export function follow(stream: WatchStream): string[] {
   return seen;
 }
 
-/** What was asked of a list, in short: `list limit=500 resourceVersion=0`. */
-export function asked(requests: readonly SeenRequest[], root: string): string[] {
+/** Summarizes each request for a collection, for example as `list limit=500 resourceVersion=0`. */
+export function requestsFor(requests: readonly RecordedRequest[], root: string): string[] {
   return requests
     .filter(({ path }) => path === root)
     .map(({ query }) => {
       const verb = query.get("watch") === "true" ? "watch" : "list";
-      const kept = ["limit", "resourceVersion", "resourceVersionMatch", "sendInitialEvents", "fieldSelector"];
-      const parts = kept.filter((name) => query.has(name)).map((name) => `${name}=${query.get(name) ?? ""}`);
+      const parameters = ["limit", "resourceVersion", "resourceVersionMatch", "sendInitialEvents", "fieldSelector"];
+      const parts = parameters.filter((name) => query.has(name)).map((name) => `${name}=${query.get(name) ?? ""}`);
       return [verb, ...parts, ...(query.has("continue") ? ["continue"] : [])].join(" ");
     });
 }
@@ -105,7 +105,7 @@ export function tier(name: string): StoredObject {
   return { apiVersion: "crd.projectcalico.org/v1", kind: "Tier", metadata: { name }, spec: { order: 5 } };
 }
 
-/** Where the tiers are. */
+/** The API path of the Tier collection. */
 export const TIERS = "/apis/crd.projectcalico.org/v1/tiers";
 
 export const SERVICES = "/api/v1/services";

@@ -10,27 +10,27 @@ import {
   type StoredEvent,
   type StoredObject,
 } from "./fake-objects.ts";
-import { answerWrite } from "./fake-writes.ts";
+import { handleWrite } from "./fake-writes.ts";
 import { SERVER_CERTIFICATE, SERVER_KEY } from "./server-certificate.ts";
 
-/** A request as it came in. */
-export interface SeenRequest {
+/** A request received by the fake API server. */
+export interface RecordedRequest {
   readonly method: string;
   readonly path: string;
   readonly query: URLSearchParams;
   readonly authorization: string;
 }
 
-/** Takes a request in the server's place. Undefined: the server answers as always. */
-export type Fault = (request: SeenRequest, answer: ServerResponse) => true | undefined;
+/** Intercepts a request. Returns true if it handled the request, or undefined to let the server respond normally. */
+export type Fault = (request: RecordedRequest, response: ServerResponse) => true | undefined;
 
 interface OpenWatch {
   readonly root: string;
-  readonly answer: ServerResponse;
-  readonly isWanted: (object: StoredObject) => boolean;
+  readonly response: ServerResponse;
+  readonly matches: (object: StoredObject) => boolean;
 }
 
-/** A list that is being read in pages. */
+/** The state of a paginated list, identified by its continue token. */
 interface Continuation {
   readonly objects: readonly StoredObject[];
   readonly revision: number;
@@ -38,23 +38,23 @@ interface Continuation {
 }
 
 /**
- * An API server in this process, over HTTPS on 127.0.0.1: lists with pages, watches with history and bookmarks,
- * discovery, and every fault that a script asks for. It knows just what the driver may rely on, and its answers have
- * the shapes of a real one: the suite of `driver-compliance.ts` holds it to that.
+ * An in-process fake Kubernetes API server on HTTPS at 127.0.0.1. It supports paginated lists, watches with history and
+ * bookmarks, discovery and fault injection. The suite in `driver-compliance.ts` also runs against a real API server,
+ * which keeps the fake accurate.
  */
 export class FakeApiServer {
   readonly objects: FakeObjects = new FakeObjects();
   /** All requests so far, oldest first. */
-  readonly requests: SeenRequest[] = [];
-  /** Asked in this order. */
+  readonly requests: RecordedRequest[] = [];
+  /** Request interceptors, tried in order. */
   readonly faults: Fault[] = [];
-  /** Lists that are there. Take some out: no such API. */
+  /** The served collections by path. Delete an entry to simulate a missing API. */
   readonly served: Map<string, Collection> = new Map(
     COLLECTIONS.map((collection) => [`${rootOf(collection.apiVersion)}/${collection.plural}`, collection] as const),
   );
-  /** 403 for these lists, and verbs "list", "watch". */
+  /** Collection paths that return 403. Prefix a path with "list " or "watch " to forbid only that verb. */
   readonly forbidden: Set<string> = new Set();
-  /** Of /version. From 32 on the server streams lists. */
+  /** The minor version reported by /version. Streaming lists are supported from 32. */
   minor = "31";
   readonly #server: Server;
   readonly #watches = new Set<OpenWatch>();
@@ -62,8 +62,8 @@ export class FakeApiServer {
   readonly #sockets = new Set<Socket>();
 
   constructor() {
-    this.#server = createServer({ key: SERVER_KEY, cert: SERVER_CERTIFICATE }, (request, answer) => {
-      this.#serve(request, answer);
+    this.#server = createServer({ key: SERVER_KEY, cert: SERVER_CERTIFICATE }, (request, response) => {
+      this.#serve(request, response);
     });
     this.#server.on("connection", (socket: Socket) => {
       this.#sockets.add(socket);
@@ -71,11 +71,11 @@ export class FakeApiServer {
     });
     this.objects.onEvent((root, event) => {
       for (const watch of this.#watches)
-        if (watch.root === root && watch.isWanted(event.object)) send(watch.answer, event.type, event.object);
+        if (watch.root === root && watch.matches(event.object)) send(watch.response, event.type, event.object);
     });
   }
 
-  /** @param port Default: any free one. */
+  /** Starts listening on `port`, or on a free port by default. */
   async start(port = 0): Promise<void> {
     await new Promise<void>((resolve) => this.#server.listen(port, "127.0.0.1", resolve));
   }
@@ -88,7 +88,7 @@ export class FakeApiServer {
     return `https://127.0.0.1:${this.port}`;
   }
 
-  /** A kubeconfig for it. */
+  /** Returns a kubeconfig for this server, as JSON. */
   kubeconfig(token = "a-token"): string {
     const ca = Buffer.from(SERVER_CERTIFICATE).toString("base64");
     return JSON.stringify({
@@ -108,46 +108,46 @@ export class FakeApiServer {
     this.objects.remove(this.rootOf(object), object.metadata.namespace, object.metadata.name);
   }
 
-  /** The path of an object's list. */
+  /** Returns the API path of an object's collection. */
   rootOf({ apiVersion, kind }: Pick<StoredObject, "apiVersion" | "kind">): string {
     for (const [root, collection] of this.served)
       if (collection.apiVersion === apiVersion && collection.kind === kind) return root;
     throw new Error(`Not served: ${apiVersion} ${kind}`);
   }
 
-  /** How many watches of a list are open. */
-  watchesOf(root: string): number {
+  /** Returns the number of open watches on a collection. */
+  watchCount(root: string): number {
     return [...this.#watches].filter((watch) => watch.root === root).length;
   }
 
-  /** Nothing changed: tells the watches of a list up to where. */
+  /** Sends a bookmark with the current revision to the watches on a collection. */
   bookmark(root: string): void {
-    for (const watch of this.#watches) if (watch.root === root) sendBookmark(watch.answer, this.objects.revision);
+    for (const watch of this.#watches) if (watch.root === root) sendBookmark(watch.response, this.objects.revision);
   }
 
-  /** Ends the watches of a list as a server does in the end. */
+  /** Ends the watches on a collection cleanly, as a server-side timeout does. */
   endWatches(root: string): void {
-    for (const watch of this.#watches) if (watch.root === root) watch.answer.end();
+    for (const watch of this.#watches) if (watch.root === root) watch.response.end();
   }
 
-  /** Anything, to the watches of a list. */
+  /** Writes raw bytes to the watches on a collection. */
   sendToWatches(root: string, bytes: string | Buffer): void {
-    for (const watch of this.#watches) if (watch.root === root) watch.answer.write(bytes);
+    for (const watch of this.#watches) if (watch.root === root) watch.response.write(bytes);
   }
 
-  /** What the readers of a list's watches have not taken yet. */
+  /** Returns the number of bytes buffered for the watches on a collection. */
   unsentBytes(root: string): number {
     let bytes = 0;
-    for (const watch of this.#watches) if (watch.root === root) bytes += watch.answer.writableLength;
+    for (const watch of this.#watches) if (watch.root === root) bytes += watch.response.writableLength;
     return bytes;
   }
 
-  /** The watches of a list stay open, and never hear anything again. */
+  /** Stops sending events to the current watches on a collection without closing their connections. */
   blackHole(root: string): void {
     for (const watch of this.#watches) if (watch.root === root) this.#watches.delete(watch);
   }
 
-  /** Resets every connection. */
+  /** Closes every client connection with a TCP reset. */
   resetConnections(): void {
     for (const socket of this.#sockets) socket.resetAndDestroy();
   }
@@ -158,61 +158,63 @@ export class FakeApiServer {
     await closed;
   }
 
-  #serve(request: IncomingMessage, answer: ServerResponse): void {
+  #serve(request: IncomingMessage, response: ServerResponse): void {
     const url = new URL(request.url ?? "", this.url);
-    const seen: SeenRequest = {
+    const recorded: RecordedRequest = {
       method: request.method ?? "",
       path: url.pathname,
       query: url.searchParams,
       authorization: request.headers.authorization ?? "",
     };
-    this.requests.push(seen);
-    for (const fault of this.faults) if (fault(seen, answer) === true) return;
-    if (seen.method !== "GET") void this.#write(seen, request, answer);
-    else if (seen.path === "/version") json(answer, { major: "1", minor: this.minor });
-    else if (seen.path === "/apis") json(answer, { kind: "APIGroupList", groups: this.#groups() });
-    else if (!this.#discover(seen.path, answer) && !this.#get(seen.path, answer)) this.#list(seen, answer);
+    this.requests.push(recorded);
+    for (const fault of this.faults) if (fault(recorded, response) === true) return;
+    if (recorded.method !== "GET") void this.#write(recorded, request, response);
+    else if (recorded.path === "/version") sendJson(response, { major: "1", minor: this.minor });
+    else if (recorded.path === "/apis") sendJson(response, { kind: "APIGroupList", groups: this.#groups() });
+    else if (!this.#discover(recorded.path, response) && !this.#get(recorded.path, response))
+      this.#list(recorded, response);
   }
 
-  /** The list and the object that a path means. */
+  /** Resolves an object path to its collection, namespace and name. */
   #objectAt(path: string): { collection: Collection; root: string; namespace?: string; name: string } | undefined {
     const [, parent = "", name = ""] = /^(.*)\/([^/]+)$/.exec(path) ?? [];
-    const [root, namespace] = placeOf(parent);
+    const [root, namespace] = parseCollectionPath(parent);
     const collection = this.served.get(root);
     return collection && { collection, root, name, ...(namespace !== undefined && { namespace }) };
   }
 
-  #get(path: string, answer: ServerResponse): boolean {
-    const at = this.#objectAt(path);
-    if (at === undefined || this.served.has(placeOf(path)[0])) return false;
+  #get(path: string, response: ServerResponse): boolean {
+    const target = this.#objectAt(path);
+    if (target === undefined || this.served.has(parseCollectionPath(path)[0])) return false;
     const found = this.objects
-      .list(at.root)
-      .find(({ metadata }) => metadata.name === at.name && metadata.namespace === at.namespace);
-    if (found === undefined) status(answer, 404, "NotFound", `${at.collection.plural} "${at.name}" not found`);
-    else json(answer, found);
+      .list(target.root)
+      .find(({ metadata }) => metadata.name === target.name && metadata.namespace === target.namespace);
+    if (found === undefined)
+      status(response, 404, "NotFound", `${target.collection.plural} "${target.name}" not found`);
+    else sendJson(response, found);
     return true;
   }
 
-  async #write({ method, path }: SeenRequest, request: IncomingMessage, answer: ServerResponse): Promise<void> {
+  async #write({ method, path }: RecordedRequest, request: IncomingMessage, response: ServerResponse): Promise<void> {
     let text = "";
     for await (const chunk of request.setEncoding("utf8")) text += chunk as string;
     const isStatus = path.endsWith("/status");
-    const ofObject = isStatus ? path.slice(0, -"/status".length) : path;
-    const at = method === "POST" ? this.#objectAt(`${path}/-`) : this.#objectAt(ofObject);
-    if (at === undefined) {
-      answer.writeHead(404, { "content-type": "text/plain" }).end("404 page not found\n");
+    const objectPath = isStatus ? path.slice(0, -"/status".length) : path;
+    const target = method === "POST" ? this.#objectAt(`${path}/-`) : this.#objectAt(objectPath);
+    if (target === undefined) {
+      response.writeHead(404, { "content-type": "text/plain" }).end("404 page not found\n");
       return;
     }
-    const { code, reason, body } = answerWrite(this.objects, {
-      ...at,
-      namespace: at.namespace,
+    const { code, reason, body } = handleWrite(this.objects, {
+      ...target,
+      namespace: target.namespace,
       method,
-      name: method === "POST" ? undefined : at.name,
+      name: method === "POST" ? undefined : target.name,
       isStatus,
       body: JSON.parse(text) as JsonObject,
     });
-    if (reason === undefined) json(answer, body, code);
-    else status(answer, code, reason, String(body));
+    if (reason === undefined) sendJson(response, body, code);
+    else status(response, code, reason, String(body));
   }
 
   #groups(): readonly unknown[] {
@@ -220,76 +222,76 @@ export class FakeApiServer {
     return [...names].filter((name) => name !== "v1").map((name) => ({ name }));
   }
 
-  #discover(path: string, answer: ServerResponse): boolean {
+  #discover(path: string, response: ServerResponse): boolean {
     const group = [...this.served.values()].filter(({ apiVersion }) => rootOf(apiVersion) === path);
     if (group.length === 0) return false;
     const resources = group.map(({ plural, kind, namespaced }) => ({ name: plural, kind, namespaced }));
-    json(answer, { kind: "APIResourceList", resources });
+    sendJson(response, { kind: "APIResourceList", resources });
     return true;
   }
 
-  #list(request: SeenRequest, answer: ServerResponse): void {
-    const [root, namespace] = placeOf(request.path);
+  #list(request: RecordedRequest, response: ServerResponse): void {
+    const [root, namespace] = parseCollectionPath(request.path);
     const collection = this.served.get(root);
     if (collection === undefined) {
-      // What no API claims is answered in plain text.
-      answer.writeHead(404, { "content-type": "text/plain" }).end("404 page not found\n");
+      // A real API server returns a plain-text 404 for a path that no API group serves.
+      response.writeHead(404, { "content-type": "text/plain" }).end("404 page not found\n");
       return;
     }
     const { query } = request;
     const verb = query.get("watch") === "true" ? "watch" : "list";
     if (this.forbidden.has(root) || this.forbidden.has(`${verb} ${root}`)) {
       const message = `${collection.plural} is forbidden: User "u" cannot ${verb} resource "${collection.plural}"`;
-      status(answer, 403, "Forbidden", message);
+      status(response, 403, "Forbidden", message);
       return;
     }
     const name = /^metadata\.name=(.*)$/.exec(query.get("fieldSelector") ?? "")?.[1];
-    const isWanted = ({ metadata }: StoredObject): boolean =>
+    const matches = ({ metadata }: StoredObject): boolean =>
       (name === undefined || metadata.name === name) && (namespace === undefined || metadata.namespace === namespace);
     const revision = Number(query.get("resourceVersion") ?? "0");
     if (revision > this.objects.revision) {
       const details = { causes: [{ reason: "ResourceVersionTooLarge", message: "Too large resource version" }] };
       const message = `Timeout: Too large resource version: ${revision}, current: ${this.objects.revision}`;
-      status(answer, 504, "Timeout", message, details);
-    } else if (verb === "watch") this.#watch(root, query, revision, isWanted, answer);
-    else this.#page(collection, root, query, isWanted, answer);
+      status(response, 504, "Timeout", message, details);
+    } else if (verb === "watch") this.#watch(root, query, revision, matches, response);
+    else this.#page(collection, root, query, matches, response);
   }
 
   #page(
     { apiVersion, kind }: Collection,
     root: string,
     query: URLSearchParams,
-    isWanted: (object: StoredObject) => boolean,
-    answer: ServerResponse,
+    matches: (object: StoredObject) => boolean,
+    response: ServerResponse,
   ): void {
     const token = query.get("continue") ?? "";
     let list: Continuation = {
-      objects: this.objects.list(root).filter(isWanted),
+      objects: this.objects.list(root).filter(matches),
       revision: this.objects.revision,
       from: 0,
     };
     if (token !== "") {
-      const known = this.#continuations.get(token);
-      if (known === undefined || this.objects.eventsAfter(root, known.revision) === undefined) {
+      const continuation = this.#continuations.get(token);
+      if (continuation === undefined || this.objects.eventsAfter(root, continuation.revision) === undefined) {
         const message = "The provided continue parameter is too old to display a consistent list result.";
-        status(answer, 410, "Expired", message);
+        status(response, 410, "Expired", message);
         return;
       }
-      list = known;
+      list = continuation;
     }
-    // A list from the server's memory is not cut into pages.
-    const isWhole = query.get("resourceVersion") === "0" || !query.has("limit");
-    const end = isWhole ? list.objects.length : list.from + Number(query.get("limit"));
+    // A list at resourceVersion 0 is served from the watch cache, which ignores the limit.
+    const isUnpaginated = query.get("resourceVersion") === "0" || !query.has("limit");
+    const end = isUnpaginated ? list.objects.length : list.from + Number(query.get("limit"));
     const items = list.objects.slice(list.from, end);
     const metadata: Record<string, string> = { resourceVersion: String(list.revision) };
     if (end < list.objects.length) {
       metadata["continue"] = `${root}@${list.revision}+${end}`;
       this.#continuations.set(metadata["continue"], { ...list, from: end });
     }
-    // Objects of native kinds do not say their kind; those of CRDs do, and their lists have their fields in order of name.
+    // As on a real server, native list items omit their kind, and CRD lists have alphabetically ordered fields.
     const isNative = !apiVersion.includes("calico");
-    json(
-      answer,
+    sendJson(
+      response,
       isNative
         ? {
             kind: `${kind}List`,
@@ -305,17 +307,17 @@ export class FakeApiServer {
     root: string,
     query: URLSearchParams,
     revision: number,
-    isWanted: (object: StoredObject) => boolean,
-    answer: ServerResponse,
+    matches: (object: StoredObject) => boolean,
+    response: ServerResponse,
   ): void {
     const isList = query.get("sendInitialEvents") === "true";
     if (isList && Number(this.minor) < 32) {
-      status(answer, 422, "Invalid", "sendInitialEvents: Forbidden: sendInitialEvents is forbidden for watch");
+      status(response, 422, "Invalid", "sendInitialEvents: Forbidden: sendInitialEvents is forbidden for watch");
       return;
     }
     const missed: readonly StoredEvent[] | undefined = isList ? [] : this.objects.eventsAfter(root, revision);
-    answer.writeHead(200, { "content-type": "application/json" });
-    answer.flushHeaders();
+    response.writeHead(200, { "content-type": "application/json" });
+    response.flushHeaders();
     if (missed === undefined) {
       const object = {
         kind: "Status",
@@ -324,17 +326,17 @@ export class FakeApiServer {
         reason: "Expired",
         message: "too old resource version",
       };
-      answer.end(`${JSON.stringify({ type: "ERROR", object })}\n`);
+      response.end(`${JSON.stringify({ type: "ERROR", object })}\n`);
       return;
     }
     if (isList) {
-      for (const object of this.objects.list(root).filter(isWanted)) send(answer, "ADDED", object);
-      sendBookmark(answer, this.objects.revision, { "k8s.io/initial-events-end": "true" });
+      for (const object of this.objects.list(root).filter(matches)) send(response, "ADDED", object);
+      sendBookmark(response, this.objects.revision, { "k8s.io/initial-events-end": "true" });
     }
-    for (const event of missed) if (isWanted(event.object)) send(answer, event.type, event.object);
-    const watch: OpenWatch = { root, answer, isWanted };
+    for (const event of missed) if (matches(event.object)) send(response, event.type, event.object);
+    const watch: OpenWatch = { root, response, matches };
     this.#watches.add(watch);
-    answer.on("close", () => this.#watches.delete(watch));
+    response.on("close", () => this.#watches.delete(watch));
   }
 }
 
@@ -343,34 +345,34 @@ function withoutKind(object: StoredObject): unknown {
   return rest;
 }
 
-/** The path of the list, and the namespace that is asked for. */
-function placeOf(path: string): readonly [root: string, namespace: string | undefined] {
+/** Splits a request path into the cluster-wide collection path and the namespace, if any. */
+function parseCollectionPath(path: string): readonly [root: string, namespace: string | undefined] {
   const match = /^(.*)\/namespaces\/([^/]+)\/([^/]+)$/.exec(path);
   return match === null ? [path, undefined] : [`${match[1] ?? ""}/${match[3] ?? ""}`, match[2]];
 }
 
-function json(answer: ServerResponse, body: unknown, code = 200): void {
-  answer.writeHead(code, { "content-type": "application/json" }).end(JSON.stringify(body));
+function sendJson(response: ServerResponse, body: unknown, code = 200): void {
+  response.writeHead(code, { "content-type": "application/json" }).end(JSON.stringify(body));
 }
 
-/** A meta/v1 `Status` that says what is wrong. */
+/** Responds with a meta/v1 `Status` failure. */
 export function status(
-  answer: ServerResponse,
+  response: ServerResponse,
   code: number,
   reason: string,
   message: string,
   details: unknown = {},
   headers: Readonly<Record<string, string>> = {},
 ): void {
-  for (const [name, value] of Object.entries(headers)) answer.setHeader(name, value);
-  json(answer, { kind: "Status", apiVersion: "v1", status: "Failure", message, reason, details, code }, code);
+  for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
+  sendJson(response, { kind: "Status", apiVersion: "v1", status: "Failure", message, reason, details, code }, code);
 }
 
-function send(answer: ServerResponse, type: string, object: unknown): void {
-  answer.write(`${JSON.stringify({ type, object })}\n`);
+function send(response: ServerResponse, type: string, object: unknown): void {
+  response.write(`${JSON.stringify({ type, object })}\n`);
 }
 
-function sendBookmark(answer: ServerResponse, revision: number, annotations?: unknown): void {
+function sendBookmark(response: ServerResponse, revision: number, annotations?: unknown): void {
   const metadata = { resourceVersion: String(revision), creationTimestamp: null, annotations };
-  send(answer, "BOOKMARK", { kind: "Anything", apiVersion: "v1", metadata });
+  send(response, "BOOKMARK", { kind: "Anything", apiVersion: "v1", metadata });
 }

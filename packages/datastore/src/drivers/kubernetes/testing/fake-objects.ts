@@ -19,7 +19,7 @@ export interface StoredEvent {
   readonly revision: number;
 }
 
-/** A list of the server: `/api/v1/pods`. */
+/** A resource collection of the API server, such as `/api/v1/pods`. */
 export interface Collection {
   readonly apiVersion: string;
   readonly kind: string;
@@ -31,24 +31,24 @@ export function rootOf(apiVersion: string): string {
   return apiVersion === "v1" ? "/api/v1" : `/apis/${apiVersion}`;
 }
 
-/** Every list that the driver may ask for, in Calico's older group. */
+/** Every collection that the driver may request, with Calico's kinds in crd.projectcalico.org/v1. */
 export const COLLECTIONS: readonly Collection[] = KINDS.flatMap((facts): readonly Collection[] => {
   const { apiVersion, kind } = facts;
   if (apiVersion !== "projectcalico.org/v3") return [facts];
-  // Native ones have a list of their own, the last one is the other group's name.
+  // These kinds have no v1 CRD. IPAMConfiguration exists only in the v3 group, and the rest derive from other
+  // resources.
   if (["Node", "Profile", "WorkloadEndpoint", "LiveMigration", "IPAMConfiguration"].includes(kind)) return [];
   return [{ ...facts, apiVersion: "crd.projectcalico.org/v1" }];
 });
 
 /**
- * What the server stores, with one counter of revisions over all of it, and its history since the last compaction.
- *
- * Invariant: `#events` are all events with a revision above `#floor`, in order.
+ * The object store of the fake API server. It has one global revision counter and keeps all events since the last
+ * compaction, in order.
  */
 export class FakeObjects {
   readonly #objects = new Map<string, Map<string, StoredObject>>();
   #events: { readonly root: string; readonly event: StoredEvent }[] = [];
-  #floor = 0;
+  #compactedRevision = 0;
   #revision = 1;
   readonly #listeners = new Set<(root: string, event: StoredEvent) => void>();
 
@@ -56,11 +56,11 @@ export class FakeObjects {
     return this.#revision;
   }
 
-  /** Creates or replaces, and gives it a revision. */
+  /** Creates or replaces an object and assigns it the next revision. */
   put(root: string, object: StoredObject): StoredObject {
-    const known = this.#collection(root);
+    const objects = this.#collection(root);
     const id = idOf(object);
-    const before = known.get(id);
+    const before = objects.get(id);
     const revision = ++this.#revision;
     const metadata = {
       uid: `00000000-0000-4000-8000-${String(revision).padStart(12, "0")}`,
@@ -73,44 +73,44 @@ export class FakeObjects {
       resourceVersion: String(revision),
     };
     const stored: StoredObject = { ...object, metadata };
-    known.set(id, stored);
+    objects.set(id, stored);
     this.#log(root, { type: before === undefined ? "ADDED" : "MODIFIED", object: stored, revision });
     return stored;
   }
 
   remove(root: string, namespace: string | undefined, name: string): StoredObject | undefined {
-    const known = this.#collection(root);
+    const objects = this.#collection(root);
     const id = idOf({ metadata: { name, ...(namespace !== undefined && { namespace }) } });
-    const before = known.get(id);
+    const before = objects.get(id);
     if (before === undefined) return undefined;
-    known.delete(id);
+    objects.delete(id);
     const revision = ++this.#revision;
     const object = { ...before, metadata: { ...before.metadata, resourceVersion: String(revision) } };
     this.#log(root, { type: "DELETED", object, revision });
     return object;
   }
 
-  /** In order of namespace and name. */
+  /** Returns the objects of a collection, sorted by namespace and name. */
   list(root: string): readonly StoredObject[] {
     const entries = [...this.#collection(root).entries()];
     return entries.sort(([a], [b]) => (a < b ? -1 : 1)).map(([, object]) => object);
   }
 
-  /** Undefined when they are forgotten. */
+  /** Returns a collection's events after `revision`, or undefined if that revision has been compacted. */
   eventsAfter(root: string, revision: number): readonly StoredEvent[] | undefined {
-    if (revision < this.#floor) return undefined;
+    if (revision < this.#compactedRevision) return undefined;
     return this.#events
       .filter((entry) => entry.root === root && entry.event.revision > revision)
       .map(({ event }) => event);
   }
 
-  /** Forgets the history: what asks for an older revision gets 410. */
+  /** Discards the event history, so that requests for older revisions fail with 410 Gone. */
   compact(): void {
-    this.#floor = this.#revision;
+    this.#compactedRevision = this.#revision;
     this.#events = [];
   }
 
-  /** Calls back for each event, until the function that it returns is called. */
+  /** Registers an event listener and returns a function that removes it. */
   onEvent(listener: (root: string, event: StoredEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => {
@@ -119,9 +119,9 @@ export class FakeObjects {
   }
 
   #collection(root: string): Map<string, StoredObject> {
-    let known = this.#objects.get(root);
-    if (known === undefined) this.#objects.set(root, (known = new Map()));
-    return known;
+    let objects = this.#objects.get(root);
+    if (objects === undefined) this.#objects.set(root, (objects = new Map()));
+    return objects;
   }
 
   #log(root: string, event: StoredEvent): void {

@@ -1,6 +1,6 @@
 /**
- * The certificate of the fake API server, for 127.0.0.1, valid from 2020 to 2120 and its own authority. A key that is in
- * a repository protects nothing.
+ * The fake API server's self-signed certificate for 127.0.0.1, valid from 2020 to 2120. Its key is public, so use it
+ * only in tests.
  */
 export const SERVER_CERTIFICATE = `
 -----BEGIN CERTIFICATE-----

@@ -7,10 +7,10 @@ import type { DatastoreWriter, StoredResource } from "../../../api/writer.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import type { StoredObject } from "./fake-objects.ts";
 
-/** An API server, real or not, on which the writer is tried. */
+/** A real or fake API server that the writer compliance suite runs against. */
 export interface WriterServer {
   openWriter(): Promise<DatastoreWriter>;
-  /** An object as it is stored, read past the writer. */
+  /** Reads the raw stored object, bypassing the writer. */
   read(object: Pick<StoredObject, "apiVersion" | "kind" | "metadata">): Promise<StoredObject>;
   create(object: StoredObject): Promise<void>;
   stop(): Promise<void>;
@@ -40,7 +40,7 @@ function codeOf(work: Promise<unknown>): Promise<string> {
   );
 }
 
-/** Registers what the writer must do on any API server with Calico's older CRDs. */
+/** Registers the tests that the Kubernetes writer must pass against a server with the crd.projectcalico.org/v1 CRDs. */
 export function writerCompliance(
   label: string,
   start: () => Promise<WriterServer>,
@@ -64,13 +64,13 @@ export function writerCompliance(
 
     const mustGet = async (id: ResourceId): Promise<StoredResource> => {
       const stored = await writer.get(id, signal);
-      assert.ok(stored !== undefined, `${id.kind} ${id.name} is there`);
+      assert.ok(stored !== undefined, `${id.kind} ${id.name} must exist`);
       return stored;
     };
 
-    void test("create() stores it as Calico's client does, and get() gives it back as its user wrote it", async () => {
+    void test("create() stores a policy in Calico's format, and get() restores its original metadata", async () => {
       const metadata = { labels: { team: "a" }, annotations: { note: "x" } };
-      const made = await writer.create(policy("web", { metadata }), signal);
+      const created = await writer.create(policy("web", { metadata }), signal);
       const stored = await server.read({
         apiVersion: CRD,
         kind: "NetworkPolicy",
@@ -84,7 +84,7 @@ export function writerCompliance(
       });
       assert.deepEqual(stored.metadata["labels"], { "projectcalico.org/tier": "default" });
       const got = await mustGet(idOf("NetworkPolicy", "web"));
-      assert.deepEqual(got, made);
+      assert.deepEqual(got, created);
       assert.equal(got.resource.apiVersion, V3);
       assert.equal(got.revision, got.resource.metadata.resourceVersion);
       assert.deepEqual(got.resource.metadata.labels, { team: "a", "projectcalico.org/tier": "default" });
@@ -94,31 +94,31 @@ export function writerCompliance(
       assert.equal(await codeOf(writer.create(policy("web"), signal)), "DATASTORE_ALREADY_EXISTS");
     });
 
-    void test("update() replaces all but uid and creation, at the newest revision only", async () => {
-      const made = await writer.create(policy("changed", { metadata: { labels: { a: "b" } } }), signal);
+    void test("update() preserves uid and creationTimestamp and requires the current revision", async () => {
+      const created = await writer.create(policy("changed", { metadata: { labels: { a: "b" } } }), signal);
       const next = policy("changed", { spec: { selector: "a == 'b'" } });
-      const updated = await writer.update(next, made.revision, signal);
-      assert.equal(updated.resource.metadata.uid, made.resource.metadata.uid);
-      assert.equal(updated.resource.metadata.creationTimestamp, made.resource.metadata.creationTimestamp);
+      const updated = await writer.update(next, created.revision, signal);
+      assert.equal(updated.resource.metadata.uid, created.resource.metadata.uid);
+      assert.equal(updated.resource.metadata.creationTimestamp, created.resource.metadata.creationTimestamp);
       assert.deepEqual(updated.resource.metadata.labels, { "projectcalico.org/tier": "default" });
       assert.equal((updated.resource.spec as { readonly selector: unknown }).selector, "a == 'b'");
-      assert.equal(await codeOf(writer.update(next, made.revision, signal)), "DATASTORE_CONFLICT");
+      assert.equal(await codeOf(writer.update(next, created.revision, signal)), "DATASTORE_CONFLICT");
       const other = { ...next, metadata: { ...next.metadata, uid: "00000000-0000-4000-8000-ffffffffffff" } };
       assert.equal(await codeOf(writer.update(other, updated.revision, signal)), "DATASTORE_CONFLICT");
       assert.equal(await codeOf(writer.update(policy("never"), "1", signal)), "DATASTORE_NOT_FOUND");
     });
 
-    void test("delete() removes it, at the newest revision if one is named", async () => {
-      const made = await writer.create(policy("gone"), signal);
-      const updated = await writer.update(policy("gone", { spec: { order: 5 } }), made.revision, signal);
+    void test("delete() removes a resource and rejects a stale revision", async () => {
+      const created = await writer.create(policy("gone"), signal);
+      const updated = await writer.update(policy("gone", { spec: { order: 5 } }), created.revision, signal);
       const id = idOf("NetworkPolicy", "gone");
-      assert.equal(await codeOf(writer.delete(id, made.revision, signal)), "DATASTORE_CONFLICT");
+      assert.equal(await codeOf(writer.delete(id, created.revision, signal)), "DATASTORE_CONFLICT");
       await writer.delete(id, updated.revision, signal);
       assert.equal(await writer.get(id, signal), undefined);
       assert.equal(await codeOf(writer.delete(id, undefined, signal)), "DATASTORE_NOT_FOUND");
     });
 
-    void test("a policy that an older client has stored with a prefix keeps its place", async () => {
+    void test("a policy stored with the default. prefix is updated under its stored name", async () => {
       const text = JSON.stringify({ name: "old", creationTimestamp: null });
       await server.create({
         apiVersion: CRD,
@@ -131,13 +131,17 @@ export function writerCompliance(
       assert.equal(await codeOf(writer.create(policy("old"), signal)), "DATASTORE_ALREADY_EXISTS");
       const applied = await applyResource(writer, policy("old", { spec: { order: 7 } }), signal);
       assert.equal(applied.action, "configured");
-      const place = { apiVersion: CRD, kind: "NetworkPolicy", metadata: { name: "default.old", namespace: NAMESPACE } };
-      assert.equal(((await server.read(place))["spec"] as { readonly order: unknown }).order, 7);
+      const reference = {
+        apiVersion: CRD,
+        kind: "NetworkPolicy",
+        metadata: { name: "default.old", namespace: NAMESPACE },
+      };
+      assert.equal(((await server.read(reference))["spec"] as { readonly order: unknown }).order, 7);
       assert.equal(await writer.get(idOf("NetworkPolicy", "default.old"), signal), undefined);
       await writer.delete(idOf("NetworkPolicy", "old"), undefined, signal);
     });
 
-    void test("applyResource() twice changes nothing the second time", async () => {
+    void test("applyResource() is idempotent", async () => {
       const pool: Resource = { apiVersion: V3, kind: "IPPool", metadata: { name: "p" }, spec: { cidr: "10.0.0.0/16" } };
       assert.equal((await applyResource(writer, pool, signal)).action, "created");
       assert.equal((await applyResource(writer, pool, signal)).action, "unchanged");
@@ -145,7 +149,7 @@ export function writerCompliance(
       assert.equal((await applyResource(writer, policy("twice"), signal)).action, "unchanged");
     });
 
-    void test("list() gives all of a kind, or of a namespace", async () => {
+    void test("list() returns the resources of a namespace in name order", async () => {
       const names = Array.from({ length: 3 }, (_, i) => `listed-${i}`);
       for (const name of names) await writer.create(policy(name), signal);
       const found: string[] = [];
@@ -158,7 +162,7 @@ export function writerCompliance(
       assert.deepEqual(found, [...found].sort());
     });
 
-    void test("a status is written beside the rest, and stays when the rest is written", async () => {
+    void test("create() writes the status subresource, and update() preserves it", async () => {
       const status: Resource = {
         apiVersion: V3,
         kind: "CalicoNodeStatus",
@@ -166,19 +170,19 @@ export function writerCompliance(
         spec: { node: "n", classes: ["Agent"], updatePeriodSeconds: 10 },
         status: { lastUpdated: "2026-01-01T00:00:00Z" },
       };
-      const made = await writer.create(status, signal);
-      assert.deepEqual(made.resource.status, status.status);
+      const created = await writer.create(status, signal);
+      assert.deepEqual(created.resource.status, status.status);
       const { status: _, ...rest } = status;
       const updated = await writer.update(
         { ...rest, spec: { node: "n", classes: ["BGP"], updatePeriodSeconds: 10 } },
-        made.revision,
+        created.revision,
         signal,
       );
       assert.deepEqual(updated.resource.status, status.status);
       assert.deepEqual((updated.resource.spec as { readonly classes: unknown }).classes, ["BGP"]);
     });
 
-    void test("a v3 Node is written into the annotations of the Kubernetes one", async () => {
+    void test("a Calico Node is written as annotations on the Kubernetes Node", async () => {
       await server.create({ apiVersion: "v1", kind: "Node", metadata: { name: "node-1", labels: { zone: "z" } } });
       const id = idOf("Node", "node-1", "");
       const { resource, revision } = await mustGet(id);
@@ -198,7 +202,7 @@ export function writerCompliance(
       assert.equal(await codeOf(writer.delete(id, undefined, signal)), "DATASTORE_NOT_SUPPORTED");
     });
 
-    void test("Kubernetes' own kinds are written as they are", async () => {
+    void test("native Kubernetes kinds are written unchanged", async () => {
       const kubernetes: Resource = {
         apiVersion: "networking.k8s.io/v1",
         kind: "NetworkPolicy",
@@ -211,7 +215,7 @@ export function writerCompliance(
       await writer.delete(idOf("NetworkPolicy", "native", NAMESPACE, "networking.k8s.io/v1"), got.revision, signal);
     });
 
-    void test("what only a conversion makes, and what the server does not have, is refused", async () => {
+    void test("get() rejects derived kinds and unserved kinds", async () => {
       assert.equal(await codeOf(writer.get(idOf("WorkloadEndpoint", "w"), signal)), "DATASTORE_NOT_SUPPORTED");
       assert.equal(await codeOf(writer.get(idOf("Profile", "p", ""), signal)), "DATASTORE_NOT_SUPPORTED");
       assert.equal(await codeOf(writer.get(idOf("BGPFilter", "f", ""), signal)), "DATASTORE_NOT_FOUND");

@@ -29,7 +29,7 @@ writerCompliance("a fake server", async () => {
   };
 });
 
-test("legacyVersion() tells the version of a Calico before version 3", async (t) => {
+test("legacyVersion() returns the version recorded by Calico before 3.0", async (t) => {
   const server = new FakeApiServer();
   await server.start();
   const writer = await openWriter(server);
@@ -37,19 +37,19 @@ test("legacyVersion() tells the version of a Calico before version 3", async (t)
     await writer.close();
     await server.stop();
   });
-  server.faults.push((request, answer) => {
+  server.faults.push((request, response) => {
     if (request.path !== "/apis/crd.projectcalico.org/v1/globalconfigs") return undefined;
     const items = [
       { spec: { name: "ClusterGUID", value: "x" } },
       { spec: { name: "CalicoVersion", value: "v2.6.12" } },
     ];
-    answer.end(JSON.stringify({ metadata: {}, items }));
+    response.end(JSON.stringify({ metadata: {}, items }));
     return true;
   });
   assert.equal(await writer.legacyVersion(new AbortController().signal), "v2.6.12");
-  server.faults.splice(0, 1, (request, answer) => {
+  server.faults.splice(0, 1, (request, response) => {
     if (request.method === "GET") return undefined;
-    status(answer, 422, "Invalid", 'NetworkPolicy "x" is invalid: spec.order: Invalid value: "string"');
+    status(response, 422, "Invalid", 'NetworkPolicy "x" is invalid: spec.order: Invalid value: "string"');
     return true;
   });
   const pool = { apiVersion: "projectcalico.org/v3", kind: "IPPool", metadata: { name: "p" }, spec: {} };

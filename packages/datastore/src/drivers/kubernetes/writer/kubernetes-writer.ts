@@ -17,7 +17,7 @@ import {
   type Resource,
 } from "@bulrush/model";
 import type { DatastoreContext } from "../../../api/context.ts";
-import { hasNameOfUser } from "../../../api/name-of-user.ts";
+import { hasOriginalName } from "../../../api/original-name.ts";
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import { datastoreCodeOf, DatastoreError } from "../../../api/errors.ts";
@@ -30,15 +30,15 @@ import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./w
 const GLOBAL_CONFIGS = { apiVersion: "crd.projectcalico.org/v1", plural: "globalconfigs" } as const;
 
 /** A stored object and the name under which it is stored. */
-interface Found {
+interface FoundObject {
   readonly object: JsonObject;
   readonly name: string;
 }
 
 /**
- * Writes single objects of an API server. Calico's kinds are written as CRDs of the group that the server has, the v3
- * Node as annotations of the Kubernetes one, Kubernetes' own kinds as they are. Where a kind has a status subresource
- * and the resource has a status, that is a second request: the only write that can end half done.
+ * Reads and writes individual objects on a Kubernetes API server. Calico kinds are written as CRDs in the served API
+ * group, a Calico Node as annotations on the Kubernetes Node, and native kinds unchanged. A status subresource needs a
+ * second request, so a write that includes a status is not atomic.
  */
 export class KubernetesWriter implements DatastoreWriter {
   readonly type = "kubernetes";
@@ -52,7 +52,7 @@ export class KubernetesWriter implements DatastoreWriter {
     this.#usePodCIDR = config.usePodCIDR ?? false;
   }
 
-  /** @throws DatastoreError DATASTORE_BAD_CONFIG. The server is asked for nothing yet. */
+  /** Loads credentials without contacting the server. Throws DATASTORE_BAD_CONFIG if the configuration is invalid. */
   static async open(config: KubernetesDatastoreConfig, { clock }: DatastoreContext): Promise<KubernetesWriter> {
     const transport = await openTransport(config, clock).catch(throwAsDatastoreError);
     return new KubernetesWriter(new KubeClient(transport), config, clock);
@@ -61,7 +61,7 @@ export class KubernetesWriter implements DatastoreWriter {
   async get(id: ResourceId, signal: AbortSignal): Promise<StoredResource | undefined> {
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
-    return found === undefined ? undefined : this.#stored(id, found.object);
+    return found === undefined ? undefined : this.#toStored(id, found.object);
   }
 
   async *list(request: StoredListRequest, signal: AbortSignal): AsyncGenerator<readonly StoredResource[], void, void> {
@@ -70,9 +70,10 @@ export class KubernetesWriter implements DatastoreWriter {
     for await (const objects of this.#pages({ ...target, ...(target.namespaced && { namespace }) }, signal)) {
       const page: StoredResource[] = [];
       for (const object of objects) {
-        const stored = this.#stored(request, object);
+        const stored = this.#toStored(request, object);
         if (stored !== undefined) page.push(stored);
-        else request.onUnreadable?.(`${request.kind}: the server lists an object without a name or a version`);
+        else
+          request.onMalformed?.(`${request.kind}: the API server returned an object without a name or resourceVersion`);
       }
       yield page;
     }
@@ -82,20 +83,22 @@ export class KubernetesWriter implements DatastoreWriter {
     const id = resourceIdOf(resource);
     if (isCalicoNode(id)) throw notSupported(id, "created");
     const target = await this.#targetOf(id, signal);
-    // Under its other name it would be there twice.
-    if (target.isCrd && hasNameOfUser(id.kind) && (await this.#find(target, id, signal)) !== undefined)
-      throw alreadyThere(id);
+    // The API server would not detect a duplicate policy stored under the `default.` prefix.
+    if (target.isCrd && hasOriginalName(id.kind) && (await this.#find(target, id, signal)) !== undefined)
+      throw alreadyExistsError(id);
     const { resourceVersion: _, uid: __, ...metadata } = resource.metadata;
     const body = bodyOf(target, { ...resource, metadata });
-    const made = await this.#client.create(referenceTo(target, id, id.name), body, signal).catch(throwAsDatastoreError);
-    return this.#withStatus(id, target, id.name, resource, made, signal);
+    const created = await this.#client
+      .create(referenceTo(target, id, id.name), body, signal)
+      .catch(throwAsDatastoreError);
+    return this.#writeStatus(id, target, id.name, resource, created, signal);
   }
 
   async update(resource: Resource, revision: string, signal: AbortSignal): Promise<StoredResource> {
     const id = resourceIdOf(resource);
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
-    if (found === undefined) throw notThere(id);
+    if (found === undefined) throw notFoundError(id);
     const reference = referenceTo(target, id, found.name);
     if (isCalicoNode(id)) {
       const labels = metadataOf(found.object)["labels"];
@@ -104,30 +107,30 @@ export class KubernetesWriter implements DatastoreWriter {
         isObject(labels) ? (labels as Record<string, string>) : {},
       );
       const body = { metadata: { resourceVersion: revision, annotations } };
-      // With the rights of whoever reports the state of a node.
+      // Patching nodes/status can change annotations without permission to modify the Node spec.
       const written = await this.#client.patchStatus(reference, body, signal).catch(throwAsDatastoreError);
-      return this.#mustStored(id, written);
+      return this.#toStoredOrThrow(id, written);
     }
-    const known = this.#stored(id, found.object)?.resource.metadata ?? { name: id.name };
-    const { uid: _, creationTimestamp: __, ...own } = resource.metadata;
-    const { uid = known.uid } = resource.metadata;
-    if (uid !== known.uid) throw notTheSame(id);
+    const existing = this.#toStored(id, found.object)?.resource.metadata ?? { name: id.name };
+    const { uid: _, creationTimestamp: __, ...userMetadata } = resource.metadata;
+    const { uid = existing.uid } = resource.metadata;
+    if (uid !== existing.uid) throw uidMismatchError(id);
     const metadata = {
-      ...own,
+      ...userMetadata,
       resourceVersion: revision,
       ...(uid !== undefined && { uid }),
-      ...(known.creationTimestamp !== undefined && { creationTimestamp: known.creationTimestamp }),
+      ...(existing.creationTimestamp !== undefined && { creationTimestamp: existing.creationTimestamp }),
     };
     const body = bodyOf(target, { ...resource, metadata }, found.name);
     const written = await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError);
-    return this.#withStatus(id, target, found.name, resource, written, signal);
+    return this.#writeStatus(id, target, found.name, resource, written, signal);
   }
 
   async delete(id: ResourceId, revision: string | undefined, signal: AbortSignal): Promise<void> {
     if (isCalicoNode(id)) throw notSupported(id, "deleted");
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
-    if (found === undefined) throw notThere(id);
+    if (found === undefined) throw notFoundError(id);
     const { uid } = metadataOf(found.object);
     const preconditions = {
       ...(typeof uid === "string" && { uid }),
@@ -138,7 +141,7 @@ export class KubernetesWriter implements DatastoreWriter {
       .catch(throwAsDatastoreError);
   }
 
-  /** Calico before version 3 kept its settings in CRDs named GlobalConfig. */
+  /** Reads the Calico version from the GlobalConfig CRD, which Calico used before 3.0. */
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {
     const items: unknown[] = [];
     try {
@@ -173,14 +176,14 @@ export class KubernetesWriter implements DatastoreWriter {
     return writeTargetOf(type, isCalico ? await this.#discovery.calicoGroup(signal) : "crd.projectcalico.org/v1");
   }
 
-  /** A policy of the default tier may be stored under its name with a prefix. */
-  async #find(target: WriteTarget, id: ResourceId, signal: AbortSignal): Promise<Found | undefined> {
-    const names = target.isCrd && hasNameOfUser(id.kind) ? [id.name, `default.${id.name}`] : [id.name];
+  /** Finds a stored object by name. For a policy, also tries the `default.` prefix. */
+  async #find(target: WriteTarget, id: ResourceId, signal: AbortSignal): Promise<FoundObject | undefined> {
+    const names = target.isCrd && hasOriginalName(id.kind) ? [id.name, `default.${id.name}`] : [id.name];
     for (const name of names) {
       const object = await this.#read(target, id, name, signal);
       if (object === undefined) continue;
-      // It may be the prefixed name of another one.
-      if (this.#stored(id, object)?.resource.metadata.name === id.name) return { object, name };
+      // The stored name may belong to a policy with a different original name.
+      if (this.#toStored(id, object)?.resource.metadata.name === id.name) return { object, name };
     }
     return undefined;
   }
@@ -193,13 +196,16 @@ export class KubernetesWriter implements DatastoreWriter {
       if (!hasCode(error, "KUBE_NOT_FOUND")) throw toDatastoreError(error);
       const isServed = await this.#discovery.serves(target, signal);
       if (isServed !== false) return undefined;
-      this.#discovery.forgetGroup();
+      this.#discovery.resetGroup();
       throw notServed(target);
     }
   }
 
-  /** The status goes its own way: what is written beside it leaves it as it was. */
-  async #withStatus(
+  /**
+   * Writes the status subresource if needed, because writes to the main resource ignore status. Returns the stored
+   * result.
+   */
+  async #writeStatus(
     id: ResourceId,
     target: WriteTarget,
     name: string,
@@ -207,19 +213,24 @@ export class KubernetesWriter implements DatastoreWriter {
     written: unknown,
     signal: AbortSignal,
   ): Promise<StoredResource> {
-    if (!target.hasStatus || resource.status === undefined) return this.#mustStored(id, written);
+    if (!target.hasStatus || resource.status === undefined) return this.#toStoredOrThrow(id, written);
     const body = { ...(isObject(written) ? written : {}), status: resource.status };
     const reference = referenceTo(target, id, name);
-    return this.#mustStored(id, await this.#client.replaceStatus(reference, body, signal).catch(throwAsDatastoreError));
+    return this.#toStoredOrThrow(
+      id,
+      await this.#client.replaceStatus(reference, body, signal).catch(throwAsDatastoreError),
+    );
   }
 
-  #mustStored(id: ResourceId, object: unknown): StoredResource {
-    const stored = this.#stored(id, object);
+  #toStoredOrThrow(id: ResourceId, object: unknown): StoredResource {
+    const stored = this.#toStored(id, object);
     if (stored !== undefined) return stored;
-    throw new DatastoreError(`${nameOf(id)}: the server's answer is no object`, { code: "DATASTORE_MALFORMED" });
+    throw new DatastoreError(`${nameOf(id)}: the API server response is not a valid object`, {
+      code: "DATASTORE_MALFORMED",
+    });
   }
 
-  #stored({ apiVersion, kind }: ResourceType, object: unknown): StoredResource | undefined {
+  #toStored({ apiVersion, kind }: ResourceType, object: unknown): StoredResource | undefined {
     if (!isObject(object)) return undefined;
     const { managedFields: _, ...metadata } = metadataOf(object);
     const { name, resourceVersion: revision } = metadata;
@@ -235,12 +246,12 @@ export class KubernetesWriter implements DatastoreWriter {
   }
 }
 
-/** The object to send. `name`: the one in the store, where that is another. */
+/** Builds the request body for a write. `name` overrides the object name when the stored name differs. */
 function bodyOf(target: WriteTarget, resource: Resource, name?: string): Resource {
-  const { status: _, ...filled } = withWriteDefaults(resource);
-  const whole: Resource = target.hasStatus ? filled : withWriteDefaults(resource);
-  if (!target.isCrd) return { ...whole, apiVersion: target.apiVersion, kind: target.kind };
-  const stored = writeCrd({ ...whole, kind: target.kind });
+  const { status: _, ...withoutStatus } = withWriteDefaults(resource);
+  const body: Resource = target.hasStatus ? withoutStatus : withWriteDefaults(resource);
+  if (!target.isCrd) return { ...body, apiVersion: target.apiVersion, kind: target.kind };
+  const stored = writeCrd({ ...body, kind: target.kind });
   return name === undefined ? stored : { ...stored, metadata: { ...stored.metadata, name } };
 }
 
@@ -256,14 +267,16 @@ function nameOf({ kind, namespace, name }: ResourceId): string {
   return `${kind} ${namespace === "" ? "" : `${namespace}/`}${name}`;
 }
 
-function notThere(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${nameOf(id)} is not there`, { code: "DATASTORE_NOT_FOUND" });
+function notFoundError(id: ResourceId): DatastoreError {
+  return new DatastoreError(`${nameOf(id)} does not exist`, { code: "DATASTORE_NOT_FOUND" });
 }
 
-function notTheSame(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${nameOf(id)} is another one by now: its uid differs`, { code: "DATASTORE_CONFLICT" });
+function uidMismatchError(id: ResourceId): DatastoreError {
+  return new DatastoreError(`${nameOf(id)} has a different UID; it may have been deleted and recreated`, {
+    code: "DATASTORE_CONFLICT",
+  });
 }
 
-function alreadyThere(id: ResourceId): DatastoreError {
-  return new DatastoreError(`${nameOf(id)} is there already`, { code: "DATASTORE_ALREADY_EXISTS" });
+function alreadyExistsError(id: ResourceId): DatastoreError {
+  return new DatastoreError(`${nameOf(id)} already exists`, { code: "DATASTORE_ALREADY_EXISTS" });
 }

@@ -1,25 +1,25 @@
 import type { ResourceType } from "@bulrush/convert";
-import { CALICO_V3, kindFacts } from "@bulrush/model";
+import { CALICO_V3, lookupKind } from "@bulrush/model";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
-/** Where the resources of a type are stored, and how. */
+/** The API resource and storage format used to write a resource type. */
 export interface WriteTarget {
   /** Group, version and kind of the stored objects. */
   readonly apiVersion: string;
   readonly kind: string;
   readonly plural: string;
   readonly namespaced: boolean;
-  /** In Calico's older group, with the user's metadata in an annotation. */
+  /** True for crd.projectcalico.org/v1, which stores the user's metadata in an annotation. */
   readonly isCrd: boolean;
-  /** The status is written beside the rest. */
+  /** True if the status is written through the status subresource. */
   readonly hasStatus: boolean;
 }
 
-/** What only a conversion makes: it can be watched, and has no place of its own to be written to. */
+/** Kinds that derive from other resources. They can be watched but not written. */
 const DERIVED: ReadonlySet<string> = new Set(["WorkloadEndpoint", "Profile", "LiveMigration"]);
 
-/** Kinds with a status subresource, by group and version as their authors write them. */
+/** Kinds with a status subresource, as "<apiVersion> <kind>" with the apiVersion used in manifests. */
 const WITH_STATUS: ReadonlySet<string> = new Set([
   ...["CalicoNodeStatus", "IPPool", "KubeControllersConfiguration", "Tier"].map((kind) => `${CALICO_V3} ${kind}`),
   "v1 Node",
@@ -28,15 +28,15 @@ const WITH_STATUS: ReadonlySet<string> = new Set([
   "policy.networking.k8s.io/v1alpha2 ClusterNetworkPolicy",
 ]);
 
-/** The v3 Node is a view on the Kubernetes one. */
+/** Returns true for the Calico v3 Node, which is a view of the Kubernetes Node. */
 export function isCalicoNode({ apiVersion, kind }: ResourceType): boolean {
   return apiVersion === CALICO_V3 && kind === "Node";
 }
 
-/** @throws DatastoreError DATASTORE_NOT_SUPPORTED for a type that has no place in the API server. */
+/** Returns the API resource that stores a type. Throws DATASTORE_NOT_SUPPORTED for unknown and derived kinds. */
 export function writeTargetOf(type: ResourceType, group: CalicoGroupVersion): WriteTarget {
   const { apiVersion, kind } = type;
-  const facts = kindFacts(apiVersion, kind);
+  const facts = lookupKind(apiVersion, kind);
   if (facts === undefined || (apiVersion === CALICO_V3 && DERIVED.has(kind))) throw notSupported(type);
   const { namespaced } = facts;
   if (isCalicoNode(type))
@@ -49,20 +49,20 @@ export function writeTargetOf(type: ResourceType, group: CalicoGroupVersion): Wr
   return {
     apiVersion: group,
     kind: stored,
-    plural: kindFacts(CALICO_V3, stored)?.plural ?? facts.plural,
+    plural: lookupKind(CALICO_V3, stored)?.plural ?? facts.plural,
     namespaced,
     isCrd,
     hasStatus,
   };
 }
 
-/** The one kind that the groups name differently. */
+/** Returns the kind's name in the target API group. Only the IPAM configuration kind differs between groups. */
 function storedKind(kind: string, isCrd: boolean): string {
   if (kind !== "IPAMConfig" && kind !== "IPAMConfiguration") return kind;
   return isCrd ? "IPAMConfig" : "IPAMConfiguration";
 }
 
-export function notSupported({ apiVersion, kind }: ResourceType, what = "written or read by name"): DatastoreError {
-  const message = `A ${kind} of ${apiVersion} cannot be ${what} in a Kubernetes datastore`;
+export function notSupported({ apiVersion, kind }: ResourceType, action = "written or read by name"): DatastoreError {
+  const message = `${kind} (${apiVersion}) cannot be ${action} in a Kubernetes datastore`;
   return new DatastoreError(message, { code: "DATASTORE_NOT_SUPPORTED", data: { apiVersion, kind } });
 }

@@ -1,29 +1,29 @@
 import type { DataplaneRule } from "@bulrush/proto";
 
-/** nft prints (and takes) this much. */
+/** The maximum length of an nft rule comment. */
 const MAX_COMMENT = 128;
 
-/** The place of the rule in its policy, by which its counter is found, and the annotations of its author. */
+/** Formats a rule's comment from its index in the policy, which identifies its counter, and its annotations. */
 export function ruleComment(index: number, rule: DataplaneRule): string {
-  const place = placeComment(index);
+  const label = indexLabel(index);
   const annotations = rule.metadata?.annotations;
-  if (annotations === undefined || annotations.size === 0) return place;
-  const words = [place];
-  for (const [key, value] of annotations) words.push(`${key}=${value}`);
-  return commentText(words.join(" "));
+  if (annotations === undefined || annotations.size === 0) return label;
+  const parts = [label];
+  for (const [key, value] of annotations) parts.push(`${key}=${value}`);
+  return sanitizeComment(parts.join(" "));
 }
 
-/** Most comments are no more than this: each is made once. */
-const places: string[] = [];
-const MAX_PLACES = 1024;
+/** Cache of "rule N" strings, which are the entire comment of most rules. */
+const indexLabels: string[] = [];
+const MAX_CACHED_LABELS = 1024;
 
-function placeComment(index: number): string {
-  const text = places[index] ?? `rule ${index}`;
-  if (index === places.length && index < MAX_PLACES) places.push(text);
+function indexLabel(index: number): string {
+  const text = indexLabels[index] ?? `rule ${index}`;
+  if (index === indexLabels.length && index < MAX_CACHED_LABELS) indexLabels.push(text);
   return text;
 }
 
-/** What a comment may hold; all else becomes `_`. */
-export function commentText(text: string): string {
+/** Replaces characters that are unsafe in an nft comment with `_`, and truncates the text to the maximum length. */
+export function sanitizeComment(text: string): string {
   return text.replace(/[^A-Za-z0-9_ @%+=:,./-]/g, "_").slice(0, MAX_COMMENT);
 }

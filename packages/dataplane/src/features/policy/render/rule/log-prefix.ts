@@ -1,22 +1,22 @@
 import type { PolicyID } from "@bulrush/proto";
 import { SHORT_KINDS } from "../names.ts";
 
-/** The kernel keeps 127 bytes and a NUL (NF_LOG_PREFIXLEN 128); ": " is part of them. */
+/** Maximum log prefix length: the kernel's 127 bytes (NF_LOG_PREFIXLEN minus the NUL) minus the trailing ": ". */
 const MAX_PREFIX = 125;
 
-/** Whose rule logs: a policy of a tier, or a profile. */
+/** The policy or profile that a rule belongs to. */
 export type RuleOwner =
   | { readonly kind: "policy"; readonly id: PolicyID; readonly tier: string }
   | { readonly kind: "profile"; readonly name: string };
 
 /**
- * The text in front of a logged packet: `%t` is the tier, `%k` the kind of policy, `%n` its name, `%p` its namespace and
- * name. Any other `%` stands for itself; there is no escape, so `%%t` is a `%` and the tier. Ends in ": ",
- * but for a template of nothing: that gives nothing.
+ * Expands the `LogPrefix` template: `%t` is the tier, `%k` the policy kind, `%n` the name, and `%p` the namespace and
+ * name. Any other `%` is literal and there is no escape, so `%%t` is `%` followed by the tier. The result ends in ": "
+ * unless the template is empty.
  */
 export function logPrefix(template: string, owner: RuleOwner): string {
   if (template === "") return "";
-  const words =
+  const values =
     owner.kind === "policy"
       ? {
           t: owner.tier,
@@ -25,11 +25,11 @@ export function logPrefix(template: string, owner: RuleOwner): string {
           p: owner.id.namespace === "" ? owner.id.name : `${owner.id.namespace}/${owner.id.name}`,
         }
       : { t: "", k: "pro", n: owner.name, p: owner.name };
-  const text = template.replace(/%([tknp])/g, (_whole, word: "t" | "k" | "n" | "p") => words[word]);
+  const text = template.replace(/%([tknp])/g, (_whole, placeholder: "t" | "k" | "n" | "p") => values[placeholder]);
   return `${printable(text).slice(0, MAX_PREFIX)}: `;
 }
 
-/** Quotes, line ends and what is not ASCII would break the line of text that nft prints. */
+/** Replaces quotes, backslashes, and control and non-ASCII characters, which would corrupt nft's text output. */
 function printable(text: string): string {
   return text.replace(/[^ -~]|["\\]/g, "_");
 }

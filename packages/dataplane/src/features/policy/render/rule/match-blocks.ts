@@ -3,7 +3,7 @@ import type { MarkBits } from "../../../../config/dataplane-config.ts";
 import { rule } from "../layer.ts";
 import { clearMark, marked, setMark, unmarked } from "../statements.ts";
 
-/** Rules that go ahead of the one that acts, and what that one must ask first. */
+/** Rules that evaluate OR conditions into a mark bit (`before`), and the match that tests that bit (`condition`). */
 export interface MatchBlocks {
   readonly before: readonly RuleState[];
   readonly condition: readonly Statement[];
@@ -12,19 +12,20 @@ export interface MatchBlocks {
 const NO_BLOCKS: MatchBlocks = { before: [], condition: [] };
 
 /**
- * A rule is an AND of matches; an OR inside it takes several rules and a bit of the mark to remember the outcome.
+ * Renders the OR conditions of a policy rule. An nftables rule is an AND of matches, so each OR group takes several
+ * rules and stores its result in a mark bit.
  *
- *     scratch0: the packet matches every group so far       scratch1: it matches the group at hand
+ *     scratch0: the packet matches every group so far       scratch1: the packet matches the current group
  *
  *     group 1      clear scratch0 and scratch1
  *                  each alternative:  matches -> set scratch0
  *     group 2...   clear scratch1
  *                  each alternative:  matches -> set scratch1
  *                  scratch1 not set -> clear scratch0
- *     then         the rule itself:   scratch0 set, other matches -> act
+ *     final rule   scratch0 set and remaining matches -> action
  *
- * Why not one rule for each combination of alternatives: that is a product, not a sum, and the packet would be counted
- * and logged in several places.
+ * One rule per combination of alternatives would multiply the rule count, and would count and log a packet in several
+ * rules.
  */
 export function matchBlocks(groups: readonly (readonly (readonly Statement[])[])[], marks: MarkBits): MatchBlocks {
   if (groups.length === 0) return NO_BLOCKS;

@@ -27,7 +27,7 @@ it("mergePorts() covers the same ports, ascending and without overlaps", () => {
   );
 });
 
-it("portBlocks() keeps all ports in order, with 15 slots a block at most; a range takes two", () => {
+it("portBlocks() preserves order and uses at most 15 slots per block, counting a range as two", () => {
   fc.assert(
     fc.property(ranges, (list) => {
       const blocks = portBlocks(list);

@@ -3,12 +3,12 @@ import type { Right, Statement } from "@bulrush/nftables";
 import type { PortRange } from "@bulrush/proto";
 import type { SetLookup } from "../set-shape.ts";
 import { addressAndPort, inSet, isPort, match, notInSet, port, type Side } from "../statements.ts";
-import { anyOf, EVERY, type FieldMatch } from "./net-match.ts";
+import { anyOf, ALWAYS, type FieldMatch } from "./net-match.ts";
 
-/** Slots of one block of ports; a range takes two. */
+/** Capacity of one block of ports. A single port takes one slot and a range takes two. */
 const BLOCK_SLOTS = 15;
 
-/** Splits ports into blocks, in the order given. */
+/** Splits ports into blocks of at most 15 slots, preserving their order. */
 export function portBlocks(ports: readonly PortRange[]): PortRange[][] {
   const blocks: PortRange[][] = [];
   let slots = BLOCK_SLOTS;
@@ -26,7 +26,7 @@ export function portBlocks(ports: readonly PortRange[]): PortRange[][] {
   return blocks;
 }
 
-/** Ports without doubles and overlaps, ascending: the kernel refuses overlapping ranges in an anonymous set. */
+/** Sorts port ranges and merges overlaps, because the kernel rejects overlapping ranges in an anonymous set. */
 export function mergePorts(ports: readonly PortRange[]): PortRange[] {
   const merged: PortRange[] = [];
   for (const range of ports.toSorted((a, b) => a.first - b.first || a.last - b.last)) {
@@ -47,7 +47,7 @@ function blockOperand(block: readonly PortRange[]): Right {
   return { kind: "anonymous", elements: block.map((range) => (range.first === range.last ? range.first : range)) };
 }
 
-/** Numeric ports and sets of named ports of one side: one of all of them must hold. */
+/** Matches packets whose source or destination port is any of the numeric or named ports. */
 export function matchPorts(
   side: Side,
   ports: readonly PortRange[] | undefined,
@@ -55,7 +55,7 @@ export function matchPorts(
   family: Family,
   sets: SetLookup,
 ): FieldMatch {
-  if (ports === undefined && namedSetIds === undefined) return EVERY;
+  if (ports === undefined && namedSetIds === undefined) return ALWAYS;
   const [only] = ports ?? [];
   if (ports?.length === 1 && only !== undefined && only.first === only.last && (namedSetIds?.length ?? 0) === 0)
     return { kind: "all", statements: [isPort(side, only.first)] };
@@ -64,10 +64,10 @@ export function matchPorts(
   ]);
   for (const id of namedSetIds ?? [])
     for (const name of sets(id).names) alternatives.push([inSet(addressAndPort(side, family), name)]);
-  return alternatives.length === 0 ? EVERY : anyOf(alternatives);
+  return alternatives.length === 0 ? ALWAYS : anyOf(alternatives);
 }
 
-/** None of the ports, and in none of the sets. */
+/** Matches packets whose source or destination port is none of the numeric or named ports. */
 export function matchNoPorts(
   side: Side,
   ports: readonly PortRange[] | undefined,
@@ -82,7 +82,7 @@ export function matchNoPorts(
   ];
 }
 
-/** Protocols whose first four bytes are the ports. */
+/** Matches TCP, UDP and SCTP, whose headers start with the source and destination ports. */
 export function hasPorts(): Statement {
   return match({ kind: "meta", key: "l4proto" }, "==", { kind: "anonymous", elements: ["tcp", "udp", "sctp"] });
 }

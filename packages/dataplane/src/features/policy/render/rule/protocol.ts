@@ -11,7 +11,7 @@ const NAMES: ReadonlyMap<number, string> = new Map([
   [136, "udplite"],
 ]);
 
-/** One spelling for a protocol, whether it came by name or by number. */
+/** Returns the canonical nft literal for a protocol specified by name or number. */
 export function protocolLiteral(protocol: RuleProtocol): Literal {
   if ("number" in protocol) return NAMES.get(protocol.number) ?? protocol.number;
   return protocol.name.toLowerCase();

@@ -13,7 +13,7 @@ const config = testConfig({ LogActionRateLimit: "5/minute" });
 
 function context(family: Family): RuleContext {
   const owner = { kind: "profile", name: "p" } as const;
-  // A set of both parts for ids that begin with "two", of one for others.
+  // IP set IDs that start with "two" resolve to a hash set and an interval set, and other IDs to a single set.
   const sets = (id: string): { names: string[] } => ({ names: id.startsWith("two") ? [id, `${id}-net`] : [id] });
   return { layer: "filter", direction: "ingress", family, config, sets, owner };
 }
@@ -67,30 +67,49 @@ const anyRule: fc.Arbitrary<DataplaneRule> = fc
   )
   .map((fields) => rule(fields.action, fields));
 
-it("renderRules() makes of any rule, in either family, what the kernel can be told", () => {
+it("renderRules() produces encodable nftables rules for any policy rule in either IP family", () => {
   fc.assert(
-    fc.property(anyRule, fc.constantFrom<Family[]>(4, 6), (one, family) => {
-      for (const rendered of renderRules([one], context(family)))
+    fc.property(anyRule, fc.constantFrom<Family[]>(4, 6), (policyRule, family) => {
+      for (const rendered of renderRules([policyRule], context(family)))
         assert.notEqual(ruleKey(rendered, family === 4 ? "ip" : "ip6"), "");
     }),
     { numRuns: 1000 },
   );
 });
 
-const NAMES = { name: "icmp" };
-const icmpCases: readonly [what: string, fields: Partial<DataplaneRule>, family: Family, groups: number | undefined][] =
+const ICMP_BY_NAME = { name: "icmp" };
+const icmpCases: readonly [
+  title: string,
+  fields: Partial<DataplaneRule>,
+  family: Family,
+  groups: number | undefined,
+][] = [
+  ["an ICMP type with the native ICMP protocol", { protocol: ICMP_BY_NAME, icmp: { type: 8 } }, 4, 0],
   [
-    ["a type of the family's own protocol", { protocol: NAMES, icmp: { type: 8 } }, 4, 0],
-    ["a type of the other family's protocol", { protocol: NAMES, icmp: { type: 8 } }, 6, undefined],
-    ["a type of the other family's number", { protocol: { number: 58 }, icmp: { type: 128 } }, 4, undefined],
-    ["a type of a protocol without types", { protocol: { name: "tcp" }, icmp: { type: 8 } }, 4, undefined],
-    ["a type without a protocol", { icmp: { type: 8 } }, 4, 0],
-    ["an excluded type of a protocol without types", { protocol: { name: "tcp" }, not_icmp: { type: 8 } }, 4, 0],
-    ["an excluded type of the other family's number", { protocol: { number: 58 }, not_icmp: { type: 8 } }, 4, 0],
-    ["an excluded type without a protocol", { not_icmp: { type: 8 } }, 6, 1],
-    ["a type beside an excluded one", { icmp: { type: 8 }, not_icmp: { type: 8, code: 1 } }, 4, 0],
-  ];
-for (const [what, fields, family, groups] of icmpCases)
-  it(`ruleMatch() of ${what}, IPv${family}: ${groups === undefined ? "no packet" : `${groups} alternatives`}`, () => {
+    "an ICMP type with the other family's ICMP protocol name",
+    { protocol: ICMP_BY_NAME, icmp: { type: 8 } },
+    6,
+    undefined,
+  ],
+  [
+    "an ICMP type with the other family's ICMP protocol number",
+    { protocol: { number: 58 }, icmp: { type: 128 } },
+    4,
+    undefined,
+  ],
+  ["an ICMP type with TCP", { protocol: { name: "tcp" }, icmp: { type: 8 } }, 4, undefined],
+  ["an ICMP type without a protocol", { icmp: { type: 8 } }, 4, 0],
+  ["an excluded ICMP type with TCP", { protocol: { name: "tcp" }, not_icmp: { type: 8 } }, 4, 0],
+  [
+    "an excluded ICMP type with the other family's ICMP protocol number",
+    { protocol: { number: 58 }, not_icmp: { type: 8 } },
+    4,
+    0,
+  ],
+  ["an excluded ICMP type without a protocol", { not_icmp: { type: 8 } }, 6, 1],
+  ["an ICMP type with an excluded code", { icmp: { type: 8 }, not_icmp: { type: 8, code: 1 } }, 4, 0],
+];
+for (const [title, fields, family, groups] of icmpCases)
+  it(`ruleMatch() returns ${groups === undefined ? "no match" : `${groups} OR groups`} for ${title} in IPv${family}`, () => {
     assert.equal(ruleMatch(rule("allow", fields), family, context(family).sets)?.groups.length, groups);
   });

@@ -6,7 +6,7 @@ import type { DataplaneConfig } from "../../../../config/dataplane-config.ts";
 import { decide } from "../decision-chains.ts";
 import { flowLogRules } from "../flow-log-rule.ts";
 import type { Layer } from "../layer.ts";
-import { type Direction, policyWord } from "../names.ts";
+import { type Direction, shortPolicyId } from "../names.ts";
 import type { SetLookup } from "../set-shape.ts";
 import { COUNTER } from "../statements.ts";
 import { deny } from "../verdicts.ts";
@@ -15,7 +15,7 @@ import { logPrefix, type RuleOwner } from "./log-prefix.ts";
 import { matchBlocks } from "./match-blocks.ts";
 import { ruleMatch } from "./rule-match.ts";
 
-/** What a rule is rendered for. */
+/** The chain, IP family and configuration for which a policy rule is rendered. */
 export interface RuleContext {
   readonly layer: Layer;
   readonly direction: Direction;
@@ -26,8 +26,8 @@ export interface RuleContext {
 }
 
 /**
- * One rule of a policy or profile. Allow and pass leave a mark for the endpoint's chain, which looks at it;
- * deny ends the packet; log goes on. Nothing when the rule cannot match in this family.
+ * Appends the nftables rules for one policy or profile rule to `out`. Allow and Pass set a mark for the endpoint chain,
+ * Deny drops or rejects, and Log continues. Appends nothing if the rule cannot match in this IP family.
  */
 function renderRule(rule: DataplaneRule, index: number, context: RuleContext, out: RuleState[]): void {
   const matched = ruleMatch(rule, context.family, context.sets);
@@ -36,12 +36,12 @@ function renderRule(rule: DataplaneRule, index: number, context: RuleContext, ou
   const matches = condition.length === 0 ? matched.statements : [...condition, ...matched.statements];
   if (before.length > 0) out.push(...before);
   const { action } = rule;
-  if (action === "deny" || action === "log") out.push(...logged(action, index, matches, context));
+  if (action === "deny" || action === "log") out.push(...renderFlowLog(action, index, matches, context));
   out.push({ statements: matches.concat(actionStatements(rule, context)), comment: ruleComment(index, rule) });
 }
 
-/** Deny and log rules are told to the flow log, where there is one. */
-function logged(
+/** Renders the flow log rule for a Deny or Log rule, if flow logs are enabled. */
+function renderFlowLog(
   action: "deny" | "log",
   index: number,
   matches: readonly Statement[],
@@ -51,13 +51,13 @@ function logged(
     verdict: action,
     direction,
     tier: owner.kind === "policy" ? owner.tier : "",
-    policy: owner.kind === "policy" ? policyWord(owner.id) : `profile ${owner.name}`,
+    policy: owner.kind === "policy" ? shortPolicyId(owner.id) : `profile ${owner.name}`,
     rule: `rule ${index}`,
   };
   return flowLogRules(matches, source, config);
 }
 
-/** All rules of one direction, in order. */
+/** Renders the ingress or egress rules of a policy or profile, in order. */
 export function renderRules(rules: readonly DataplaneRule[], context: RuleContext): RuleState[] {
   const out: RuleState[] = [];
   for (let index = 0; index < rules.length; index++) {

@@ -9,26 +9,27 @@ import { hasPorts, matchNoPorts, matchPorts } from "./port-match.ts";
 import { protocolLiteral } from "./protocol.ts";
 import { matchNoSets, matchSet } from "./set-match.ts";
 
-/** All that a rule asks of a packet of one family: every statement must hold, and of each group one alternative. */
+/** A policy rule's conditions for one IP family. Every statement, and one alternative of each group, must match. */
 export interface RuleMatch {
   readonly statements: readonly Statement[];
   readonly groups: readonly (readonly (readonly Statement[])[])[];
 }
 
-/** The same while it is put together. */
+/** A mutable `RuleMatch` under construction. */
 interface Draft extends RuleMatch {
   readonly statements: Statement[];
   readonly groups: (readonly (readonly Statement[])[])[];
 }
 
 /**
- * The kernel takes 128 expressions a rule (NFT_RULE_MAXEXPRS of nf_tables_api.c), and refuses the batch that has a longer
- * one. A statement is four expressions at most (address, protocol and port, looked up together), and what acts at the
- * end of the rule takes a few more.
+ * Maximum number of match statements per nftables rule. The kernel rejects a transaction if a rule has more than 128
+ * expressions (NFT_RULE_MAXEXPRS in nf_tables_api.c). A statement takes up to four, and the action a few more.
  */
 const MAX_STATEMENTS = 24;
 
-/** `undefined`: the rule cannot match in this family and is left out. */
+/**
+ * Converts a policy rule's criteria to nftables matches. Returns `undefined` if no packet of the IP family can match.
+ */
 export function ruleMatch(rule: DataplaneRule, family: Family, sets: SetLookup): RuleMatch | undefined {
   if (rule.ip_version !== "ANY" && rule.ip_version !== family) return undefined;
   const draft: Draft = { statements: [], groups: [] };
@@ -38,12 +39,12 @@ export function ruleMatch(rule: DataplaneRule, family: Family, sets: SetLookup):
   return draft;
 }
 
-/** What is too much for one rule goes into groups of one alternative each, which is the same AND. */
+/** Moves statements that exceed the per-rule limit into single-alternative groups, which preserves the AND. */
 function splitLong({ groups, statements }: Draft): void {
   while (statements.length > MAX_STATEMENTS) groups.push([statements.splice(-MAX_STATEMENTS)]);
 }
 
-/** False when a field cannot match. */
+/** Adds a rule's positive match criteria. Returns false if a criterion can never match. */
 function addFields(draft: Draft, rule: DataplaneRule, family: Family, sets: SetLookup): boolean {
   return (
     add(draft, matchNets("src", rule.src_net, family)) &&
@@ -80,7 +81,7 @@ function add({ groups, statements }: Draft, field: FieldMatch): boolean {
   return true;
 }
 
-/** Every set of the list must hold the operand: one field a set, since each may be two kernel sets. */
+/** Requires the operand to be in every listed IP set. Each IP set is a separate OR over its kernel sets. */
 function addSets(draft: Draft, operand: Operand, ids: readonly string[] | undefined, sets: SetLookup): boolean {
   if (ids === undefined) return true;
   for (const id of ids) if (!add(draft, matchSet(operand, sets(id).names))) return false;
@@ -88,18 +89,23 @@ function addSets(draft: Draft, operand: Operand, ids: readonly string[] | undefi
 }
 
 /**
- * The protocol, where one is asked for. Without one, a port or an ICMP type would be compared with the bytes of
- * whatever protocol the packet has: then the protocols that have such a field are asked for.
+ * Adds a rule's protocol matches. A rule with ports or an ICMP type but no protocol is restricted to protocols that
+ * have those fields. Otherwise it would compare unrelated header bytes.
  */
 function addProtocol(rule: DataplaneRule, family: Family, statements: Statement[]): void {
   if (rule.protocol !== undefined) statements.push(isProtocol(protocolLiteral(rule.protocol)));
   else if (rule.icmp !== undefined) statements.push(isProtocol(family === 4 ? "icmp" : "icmpv6"));
-  else if (isSet(rule.src_ports) || isSet(rule.dst_ports) || isSet(rule.not_src_ports) || isSet(rule.not_dst_ports))
+  else if (
+    isNonEmpty(rule.src_ports) ||
+    isNonEmpty(rule.dst_ports) ||
+    isNonEmpty(rule.not_src_ports) ||
+    isNonEmpty(rule.not_dst_ports)
+  )
     statements.push(hasPorts());
   if (rule.not_protocol !== undefined)
     statements.push(match(meta("l4proto"), "!=", { kind: "value", value: protocolLiteral(rule.not_protocol) }));
 }
 
-function isSet(list: readonly unknown[] | undefined): boolean {
+function isNonEmpty(list: readonly unknown[] | undefined): boolean {
   return list !== undefined && list.length > 0;
 }

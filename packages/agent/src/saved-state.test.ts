@@ -1,0 +1,178 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { Update } from "@bulrush/model";
+import type { ToDataplane } from "@bulrush/proto";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
+import { EXIT_RESTART } from "./agent.ts";
+import { type AgentRig, agentRig, readyFlag, setting, update } from "./testing/agent-rig.ts";
+
+const root = tempDirectory();
+
+const newDirectory = (): string => mkdtempSync(join(root, "d"));
+
+const pod = (name: string, address = "10.0.0.1"): Update =>
+  update(
+    { type: "WorkloadEndpoint", hostname: "h", orchestrator: "k8s", workload: `shop/${name}`, endpoint: "eth0" },
+    {
+      state: "active",
+      name: `cali${name}`,
+      profile_ids: [],
+      ipv4_nets: [`${address}/32`],
+      ipv6_nets: [],
+      labels: new Map([["app", name]]),
+    },
+  );
+function vxlanPool(): Update {
+  const cidr = "10.0.0.0/16";
+  return update(
+    { type: "IPPool", cidr },
+    {
+      cidr,
+      ipip: "",
+      ipip_mode: "",
+      vxlan_mode: "always",
+      masquerade: true,
+      ipam: true,
+      disabled: false,
+      disableBGPExport: false,
+      assignment_mode: "Automatic",
+      allowed_uses: [],
+    },
+  );
+}
+const deletionOf = (original: Update): Update => ({ ...original, value: undefined, type: "deleted" });
+
+/** Runs an agent that syncs `contents`, saves its state in `directory` and stops. */
+async function saveState(directory: string, ...contents: readonly Update[]): Promise<void> {
+  const rig = agentRig({}, undefined, { stateDirectory: directory });
+  await rig.started;
+  await rig.sync([readyFlag(), ...contents]);
+  await rig.agent.stop();
+}
+
+async function startOn(directory: string, hasRules: boolean): Promise<AgentRig> {
+  const rig = agentRig({}, undefined, { stateDirectory: directory, hasRules: () => hasRules });
+  rig.report = { connected: false, detail: "not connected to Typha, retrying" };
+  await rig.started;
+  return rig;
+}
+
+const workloads = (messages: readonly ToDataplane[]): string[] =>
+  messages.flatMap((message) => {
+    if (message.msg === "WorkloadEndpointUpdate") return [`+${message.id.workload}`];
+    return message.msg === "WorkloadEndpointRemove" ? [`-${message.id.workload}`] : [];
+  });
+const graphRow = (rig: AgentRig): string => /^CalculationGraph.*$/m.exec(rig.health.summary().text)?.[0] ?? "";
+
+test("enforces the saved state immediately when the kernel has no rules, and reports it in readiness", async () => {
+  const directory = newDirectory();
+  await saveState(directory, pod("a"), pod("b", "10.0.0.2"));
+  const rig = await startOn(directory, false);
+  await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  assert.deepEqual(workloads(rig.dataplane.sent), ["+shop/a", "+shop/b"]);
+  assert.match(graphRow(rig), /NOT READY +enforcing the state saved at 1970-\S+, not connected to Typha, retrying/);
+  assert.equal(rig.restored?.updates.length, 3);
+  await rig.agent.stop();
+});
+
+test("applies and saves only the differences from the restored state", async () => {
+  const directory = newDirectory();
+  await saveState(directory, pod("a"), pod("b", "10.0.0.2"));
+  const rig = await startOn(directory, false);
+  await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  rig.dataplane.sent.length = 0;
+  await rig.sync([deletionOf(pod("a")), pod("c", "10.0.0.3")]);
+  await rig.clock.advance(100);
+  assert.deepEqual(workloads(rig.dataplane.sent).toSorted(), ["+shop/c", "-shop/a"]);
+  assert.match(graphRow(rig), / ready +in-sync/);
+  await rig.agent.stop();
+  const third = await startOn(directory, false);
+  await waitFor(() => third.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  assert.deepEqual(workloads(third.dataplane.sent), ["+shop/b", "+shop/c"]);
+  await third.agent.stop();
+});
+
+test("waits ten seconds for the source before using the saved state when the kernel has rules", async () => {
+  const directory = newDirectory();
+  await saveState(directory, pod("a"));
+  const disconnected = await startOn(directory, true);
+  await disconnected.clock.advance(9_900);
+  assert.deepEqual(disconnected.dataplane.starts, []);
+  await disconnected.clock.advance(200);
+  await waitFor(() => disconnected.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  assert.deepEqual(workloads(disconnected.dataplane.sent), ["+shop/a"]);
+  await disconnected.agent.stop();
+
+  const connected = await startOn(directory, true);
+  await connected.sync([deletionOf(pod("a")), pod("b")]);
+  await waitFor(() => connected.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  assert.deepEqual(workloads(connected.dataplane.sent), ["+shop/b"]);
+  await connected.clock.advance(20_000);
+  assert.equal(connected.dataplane.starts.length, 1);
+  await connected.agent.stop();
+});
+
+test("rebuilds the graph from the saved state when a graph setting changes", async () => {
+  const rig = agentRig({}, undefined, { stateDirectory: newDirectory() });
+  await rig.started;
+  await rig.sync([readyFlag(), pod("a")]);
+  await rig.source.onUpdates([pod("b", "10.0.0.2")]);
+  await rig.source.onSequence(3);
+  await rig.clock.advance(100);
+  rig.dataplane.sent.length = 0;
+  rig.dataplane.marks.length = 0;
+  await rig.source.onUpdates([setting("RouteSource", "WorkloadIPs"), deletionOf(pod("a"))]);
+  await rig.clock.advance(100);
+  rig.dataplane.sent.length = 0;
+  await waitFor(() => rig.dataplane.starts.length === 2);
+  await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  assert.deepEqual(workloads(rig.dataplane.sent), ["+shop/b"]);
+  assert.deepEqual(rig.requests, []);
+  assert.deepEqual(rig.dataplane.marks, [3]);
+  await rig.source.onUpdates([pod("c", "10.0.0.3")]);
+  await rig.clock.advance(100);
+  assert.deepEqual(workloads(rig.dataplane.sent), ["+shop/b", "+shop/c"]);
+  await rig.agent.stop();
+});
+
+for (const [title, others] of [
+  ["", []],
+  [" together with graph settings", [setting("RouteSource", "WorkloadIPs"), vxlanPool()]],
+] as const)
+  test(`exits with 129 when WorkloadSourceSpoofing changes${title}, and accepts the rejected endpoint after the restart`, async () => {
+    const directory = newDirectory();
+    const value = { ...(pod("a").value as object), allow_spoofed_source_ips: ["192.168.0.0/16"] };
+    const contents = [readyFlag(), { ...pod("a"), value } as unknown as Update];
+    const rig = agentRig({}, undefined, { stateDirectory: directory });
+    await rig.started;
+    await rig.sync([...contents, setting("WorkloadSourceSpoofing", "Disabled")]);
+    await rig.clock.advance(100);
+    assert.deepEqual(workloads(rig.dataplane.sent), []);
+    const changed = [setting("WorkloadSourceSpoofing", "Any"), ...others];
+    await rig.source.onUpdates(changed);
+    await rig.clock.advance(100);
+    await waitFor(() => rig.requests.length > 0);
+    assert.equal(rig.requests[0]?.exitCode, EXIT_RESTART);
+    await rig.agent.stop();
+
+    const next = await startOn(directory, true);
+    await next.sync([...contents, ...changed]);
+    await waitFor(() => next.dataplane.sent.some(({ msg }) => msg === "InSync"));
+    assert.deepEqual([workloads(next.dataplane.sent), next.requests], [["+shop/a"], []]);
+    await next.agent.stop();
+  });
+
+test("exits with 129 when a graph setting changes and the state cannot be saved", async () => {
+  const file = join(newDirectory(), "file");
+  writeFileSync(file, "");
+  const rig = agentRig({}, undefined, { stateDirectory: join(file, "state") });
+  await rig.started;
+  await rig.sync([readyFlag(), pod("a")]);
+  await rig.source.onUpdates([setting("RouteSource", "WorkloadIPs")]);
+  await rig.clock.advance(100);
+  await waitFor(() => rig.requests.length > 0);
+  assert.deepEqual(rig.requests, [{ reason: "config changed", exitCode: EXIT_RESTART }]);
+  await rig.agent.stop();
+});

@@ -1,0 +1,78 @@
+import { assert } from "@bulrush/base";
+import type { PendingIpSets } from "../sequencer/pending-ip-sets.ts";
+import { ActiveIpSet } from "./active-ip-set.ts";
+import type { IpSetSpec } from "./ip-set-spec.ts";
+import type { MemberIndex } from "./member-index.ts";
+import type { ServiceIndex } from "./service-index.ts";
+
+interface Entry {
+  readonly spec: IpSetSpec;
+  count: number;
+  set: ActiveIpSet | undefined;
+}
+
+/**
+ * Reference-counts the IP sets that active policies and profiles use. Sets are created and removed only on `flush`, so
+ * a set that loses its last reference and gains another between flushes is not rebuilt.
+ *
+ * Invariant: after a flush, an IP set exists exactly when it has more `retain` calls than `release` calls.
+ */
+export class IpSetRegistry {
+  readonly #entries = new Map<string, Entry>();
+  readonly #dirty = new Set<Entry>();
+  readonly #pending: PendingIpSets;
+  readonly #members: MemberIndex;
+  readonly #services: ServiceIndex;
+  readonly #suppressOverlaps: boolean;
+
+  constructor(pending: PendingIpSets, members: MemberIndex, services: ServiceIndex, suppressOverlaps: boolean) {
+    this.#pending = pending;
+    this.#members = members;
+    this.#services = services;
+    this.#suppressOverlaps = suppressOverlaps;
+  }
+
+  retain(spec: IpSetSpec): void {
+    let entry = this.#entries.get(spec.id);
+    if (entry === undefined) this.#entries.set(spec.id, (entry = { spec, count: 0, set: undefined }));
+    if (entry.count++ === 0) this.#dirty.add(entry);
+  }
+
+  release(id: string): void {
+    const entry = this.#entries.get(id);
+    assert(entry !== undefined && entry.count > 0, () => `IP set ${id} was released more often than retained`);
+    if (--entry.count === 0) this.#dirty.add(entry);
+  }
+
+  /** Returns the definition of an IP set, or `undefined` if the set is not in use. */
+  specOf(id: string): IpSetSpec | undefined {
+    return this.#entries.get(id)?.spec;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  /** Creates newly referenced IP sets and removes unreferenced sets. */
+  flush(): void {
+    const fromSelectors: ActiveIpSet[] = [];
+    for (const entry of this.#dirty) {
+      const { spec } = entry;
+      if (entry.count > 0 && entry.set === undefined) {
+        const set = new ActiveIpSet(spec, this.#pending, this.#suppressOverlaps);
+        entry.set = set;
+        this.#pending.onSetAdded(set);
+        if (spec.kind === "service") this.#services.addSet(set);
+        else fromSelectors.push(set);
+      } else if (entry.count === 0) {
+        this.#entries.delete(spec.id);
+        if (entry.set === undefined) continue;
+        if (spec.kind === "service") this.#services.removeSet(entry.set);
+        else this.#members.removeSet(entry.set);
+        this.#pending.onSetRemoved(entry.set);
+      }
+    }
+    this.#dirty.clear();
+    this.#members.addSets(fromSelectors);
+  }
+}

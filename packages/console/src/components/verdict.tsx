@@ -1,0 +1,145 @@
+import type { ExplainStep, FlowVerdict, HostVerdict, Outcome, SideVerdict } from "@bulrush/explain";
+import type { JSX } from "preact";
+import { routeHash } from "../data/use-route.ts";
+import type { FlowInput } from "../graph/messages.ts";
+
+/** Renders a flow's verdict and the evaluation steps that led to it. */
+export function Verdict({ flow, verdict }: { readonly flow: FlowInput; readonly verdict: FlowVerdict }): JSX.Element {
+  return (
+    <section>
+      <h2>
+        <VerdictTag verdict={verdict.verdict} /> {flow.from} → {flow.to}{" "}
+        <span class="dim">
+          {flow.protocol} {flow.port}, IPv{verdict.ipVersion}
+        </span>
+      </h2>
+      {(verdict.notes ?? []).map((note) => (
+        <p key={note} class="notice">
+          {note}
+        </p>
+      ))}
+      {verdict.staged !== undefined && (
+        <p class="notice">
+          If the staged policies were enforced: <VerdictTag verdict={verdict.staged} />
+        </p>
+      )}
+      <div class="columns">
+        <Side title={`Egress of ${flow.from}`} endpoint={flow.from} side={verdict.egress} />
+        <Side title={`Ingress of ${flow.to}`} endpoint={flow.to} side={verdict.ingress} />
+      </div>
+      {(verdict.hosts ?? []).map((host) => (
+        <HostSide key={`${host.endpoint} ${host.direction} ${host.stage}`} host={host} />
+      ))}
+    </section>
+  );
+}
+
+function Side({ title, endpoint, side }: { readonly title: string; readonly endpoint: string; readonly side: SideVerdict | undefined }): JSX.Element {
+  return (
+    <article>
+      <h3>{title}</h3>
+      {side === undefined ? (
+        <p class="dim">Not evaluated: {endpoint} is not an endpoint of this cluster.</p>
+      ) : (
+        <>
+          <p>
+            <VerdictTag verdict={side.verdict} /> <DecidedBy by={side} />
+          </p>
+          <p>{side.why}</p>
+          {side.next !== undefined && (
+            <p class="dim">
+              Without this match: <OutcomeText outcome={side.next} />
+            </p>
+          )}
+          {side.staged !== undefined && (
+            <p class="dim">
+              With the staged policies: <OutcomeText outcome={side.staged} />
+            </p>
+          )}
+          <Steps steps={side.steps} />
+          {side.unselected !== undefined && side.unselected.length > 0 && (
+            <details>
+              <summary>
+                {side.unselected.length === 1 ? "A policy that does" : `${side.unselected.length} policies that do`} not apply
+              </summary>
+              <ul>
+                {side.unselected.map(({ policy, why }) => (
+                  <li key={policy}>
+                    <PolicyLink policy={policy} />: {why}
+                  </li>
+                ))}
+              </ul>
+            </details>
+          )}
+        </>
+      )}
+    </article>
+  );
+}
+
+function HostSide({ host }: { readonly host: HostVerdict }): JSX.Element {
+  return (
+    <article>
+      <h3>
+        Host endpoint {host.endpoint}, {host.direction}, {host.stage}
+      </h3>
+      <p>
+        <VerdictTag verdict={host.verdict} /> <DecidedBy by={host} />
+      </p>
+      <p>{host.why}</p>
+      <Steps steps={host.steps} />
+    </article>
+  );
+}
+
+function Steps({ steps }: { readonly steps: readonly ExplainStep[] }): JSX.Element {
+  return (
+    <ol class="steps">
+      {steps.map((step, i) => (
+        <li key={i} class={step.outcome}>
+          <span class="name">
+            {step.policy === "" ? (step.tier === "" ? "end of evaluation" : `end of tier ${step.tier}`) : <PolicyLink policy={step.policy} />}
+            {step.rule === null ? "" : `, rule ${step.rule}`}
+          </span>{" "}
+          <span class={`tag ${toneOf(step)}`}>{step.action === "none" ? step.outcome : `${step.outcome}: ${step.action}`}</span>
+          <div class="dim small">{step.why}</div>
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function DecidedBy({ by }: { readonly by: Pick<SideVerdict, "tier" | "policy" | "rule"> }): JSX.Element {
+  const { tier, policy, rule } = by;
+  if (policy === "") return <>{tier === "" ? "" : `by the default action of tier ${tier}`}</>;
+  return (
+    <>
+      by <PolicyLink policy={policy} />
+      {rule === null ? "" : `, rule ${rule}`}
+      {tier === "" ? "" : ` (tier ${tier})`}
+    </>
+  );
+}
+
+function OutcomeText({ outcome }: { readonly outcome: Outcome }): JSX.Element {
+  return (
+    <>
+      <VerdictTag verdict={outcome.verdict} /> <DecidedBy by={outcome} />: {outcome.why}
+    </>
+  );
+}
+
+function PolicyLink({ policy }: { readonly policy: string }): JSX.Element {
+  if (policy.startsWith("profile/")) return <>{policy}</>;
+  return <a href={routeHash("policies", new URLSearchParams({ policy }))}>{policy}</a>;
+}
+
+function VerdictTag({ verdict }: { readonly verdict: "allow" | "deny" | "none" }): JSX.Element {
+  const tone = verdict === "allow" ? "good" : verdict === "deny" ? "bad" : "";
+  return <span class={`tag ${tone}`}>{verdict === "none" ? "no verdict" : verdict}</span>;
+}
+
+function toneOf({ outcome, action }: ExplainStep): string {
+  if (outcome === "not-matched" || outcome === "omitted" || outcome === "skipped") return "";
+  return action === "allow" ? "good" : action === "deny" ? "bad" : "";
+}

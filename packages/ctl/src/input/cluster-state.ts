@@ -1,0 +1,73 @@
+import { systemClock } from "@bulrush/base";
+import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
+import type { ManifestResource, Problem } from "@bulrush/convert";
+import type { Update } from "@bulrush/model";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { inputError, usageError } from "../errors.ts";
+import { affectsEnforcement, FILE_OPTION, readManifestPaths, reportProblems } from "./manifests.ts";
+
+/** The cluster state that flows are evaluated against, from manifests or a datastore. */
+export interface ClusterState {
+  /** The v1 key-value pairs that the Felix syncer produces. */
+  readonly updates: readonly Update[];
+  /** The source resources. Empty if the state came from a datastore. */
+  readonly resources: readonly ManifestResource[];
+  /** Problems in the manifests. Empty for a datastore, because agents enforce the same fail-closed fallbacks. */
+  readonly problems: readonly Problem[];
+}
+
+const TIMEOUT_MS = 600_000;
+
+/** Options that select the source of the cluster state: -f PATH (repeatable) or --live. */
+export const STATE_OPTIONS: readonly OptionSpec[] = [
+  { ...FILE_OPTION, doc: `${FILE_OPTION.doc} Can be repeated.` },
+  { name: "live", doc: "Read the configured datastore instead of manifests." },
+];
+
+/** Reads the cluster state from -f or --live. Throws CTL_USAGE unless exactly one of the two is set. */
+export async function readClusterState(args: Arguments, io: CommandIo): Promise<ClusterState> {
+  if (!args.has("live")) {
+    if (!args.has("file")) throw usageError("Specify -f PATH to read manifests, or --live to read the datastore");
+    return readManifestPaths(args.all("file"), io);
+  }
+  if (args.has("file")) throw usageError("-f and --live are mutually exclusive");
+  return readLiveState(io);
+}
+
+/** Reads a snapshot of the configured datastore through the Felix syncer. Throws CTL_INPUT after ten minutes. */
+export async function readLiveState(io: CommandIo): Promise<ClusterState> {
+  const clock = systemClock({ keepAlive: true });
+  const driver = await openDatastore(datastoreConfigFromEnvironment(io.env), { clock });
+  const updatesByPath = new Map<string, Update>();
+  const inSync = Promise.withResolvers<void>();
+  const syncer = felixSyncer({
+    driver,
+    clock,
+    callbacks: {
+      onUpdates(updates) {
+        for (const update of updates) {
+          if (update.value === undefined) updatesByPath.delete(update.path);
+          else updatesByPath.set(update.path, update);
+        }
+      },
+      onStatusUpdated(status) {
+        if (status === "in-sync") inSync.resolve();
+      },
+    },
+  });
+  const cancel = clock.after(TIMEOUT_MS, () => {
+    const reasons = syncer.report().flatMap(({ kind, reason }) => (reason === undefined ? [] : [`${kind}: ${reason}`]));
+    inSync.reject(inputError(`Timed out reading the datastore after ${TIMEOUT_MS / 1000} s. ${reasons.join("; ")}`));
+  });
+  try {
+    syncer.start();
+    await inSync.promise;
+    await reportProblems(syncer.problems().filter(affectsEnforcement), io);
+    return { updates: [...updatesByPath.values()], resources: [], problems: [] };
+  } finally {
+    cancel();
+    await syncer.stop();
+    await driver.close();
+  }
+}

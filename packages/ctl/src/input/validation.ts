@@ -1,0 +1,96 @@
+import { type ManifestResource, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import { formatPath } from "@bulrush/model";
+import { lint } from "../lint/lint.ts";
+import type { ManifestInput } from "./manifests.ts";
+
+/** A validation error or warning, as printed in JSON output. */
+interface Diagnostic {
+  /** Dotted path of the field, or "" for the whole resource. */
+  readonly path: string;
+  readonly message: string;
+  /** Warning code, as listed in the README. */
+  readonly code?: string;
+}
+
+/** The validation result for one resource. */
+export interface ValidationResult {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+  /** Whether the resource has no errors. Warnings do not make a resource invalid. */
+  readonly valid: boolean;
+  readonly errors: readonly Diagnostic[];
+  readonly warnings: readonly Diagnostic[];
+  /** Path of the manifest file, or "-" for standard input. */
+  readonly file: string;
+  /** One-based line of the resource, or 0 if unknown. */
+  readonly line: number;
+}
+
+export interface ValidationReport {
+  /** One result per resource in input order, then one per unattributed problem, such as a malformed file. */
+  readonly validations: readonly ValidationResult[];
+  /** All errors and warnings as a flat list, for text output. */
+  readonly problems: readonly Problem[];
+}
+
+/** Groups the problems found by loading and conversion by resource, and adds lint warnings for valid resources. */
+export function validateManifests({ resources, updates, problems }: ManifestInput): ValidationReport {
+  const bySource = Map.groupBy(problems, ({ source }) => source);
+  // Field errors carry the field's line instead of the resource's position, so match them by resource name.
+  const byName = Map.groupBy(
+    problems.filter(({ path }) => path?.length),
+    ({ source, kind, namespace, name }) => resourceKey(source, kind, namespace, name),
+  );
+  const unattributed = new Set(problems);
+  const byEntry = new Map<ManifestResource, Problem[]>();
+  for (const entry of resources) {
+    // Each resource has a single position object, so object identity identifies the resource.
+    const { kind, metadata } = entry.resource;
+    const named = byName.get(resourceKey(entry.source, kind, metadata.namespace, metadata.name)) ?? [];
+    const found = [...new Set([...(bySource.get(entry.source) ?? []), ...named])];
+    for (const problem of found) unattributed.delete(problem);
+    byEntry.set(entry, found);
+  }
+  const validResources = resources.filter((entry) => !byEntry.get(entry)?.some(({ severity }) => severity === "error"));
+  for (const { entry, ...warning } of lint(validResources, updates))
+    byEntry
+      .get(entry)
+      ?.push(problemOf(resourceIdOf(entry.resource), { ...warning, severity: "warning" }, entry.source));
+  const validations = [...byEntry].map(([{ resource, source }, resourceProblems]) => {
+    const { kind, metadata } = resource;
+    return toValidationResult(
+      { kind, namespace: metadata.namespace ?? "", name: metadata.name },
+      resourceProblems,
+      source,
+    );
+  });
+  for (const problem of unattributed) {
+    const { kind = "", namespace = "", name = "" } = problem;
+    validations.push(toValidationResult({ kind, namespace, name }, [problem], problem.source));
+  }
+  return { validations, problems: [...[...byEntry.values()].flat(), ...unattributed] };
+}
+
+/** Returns a map key that identifies a resource by file, document, kind, namespace and name. */
+function resourceKey(source: Problem["source"], kind = "", namespace = "", name = ""): string {
+  return JSON.stringify([source?.file, source?.document, kind, namespace, name]);
+}
+
+function toValidationResult(
+  subject: Pick<ValidationResult, "kind" | "namespace" | "name">,
+  problems: readonly Problem[],
+  source: Problem["source"],
+): ValidationResult {
+  const withSeverity = (severity: Problem["severity"]): Diagnostic[] =>
+    problems
+      .filter((problem) => problem.severity === severity)
+      .map(({ path = [], message, code }) => ({
+        path: formatPath(path),
+        message,
+        ...(code !== undefined && { code }),
+      }));
+  const errors = withSeverity("error");
+  const position = { file: source?.file ?? "", line: source?.line ?? 0 };
+  return { ...subject, valid: errors.length === 0, errors, warnings: withSeverity("warning"), ...position };
+}

@@ -1,0 +1,119 @@
+import { convertResources, type ManifestResource } from "@bulrush/convert";
+import type { HostEndpoint, NetworkSet, ProfileLabels, Resource, Tier, Update, WorkloadEndpoint } from "@bulrush/model";
+import { MemberIndex } from "./member-index.ts";
+
+type Labels = ReadonlyMap<string, string>;
+
+/** A workload endpoint, host endpoint or network set that a selector can match. */
+interface Member {
+  readonly kind: "workload" | "host" | "set";
+  /** Labels of the endpoint or network set, including labels inherited from profiles. */
+  readonly labels: Labels;
+  readonly ports: readonly { readonly name: string; readonly protocol: string }[];
+}
+
+/** The endpoints, network sets and tiers that policies are linted against. */
+export interface LintInventory {
+  /** Endpoints and network sets. Includes every pod without hostNetwork, even if it is unscheduled or completed. */
+  readonly members: readonly Member[];
+  readonly hostNetwork: readonly Member[];
+  /** Whether the manifests contain any pod or endpoint. Selector matches are checked only if they do. */
+  readonly hasEndpoints: boolean;
+  /** Whether every pod's Namespace is in the manifests, so that namespace selectors can be checked. */
+  readonly hasAllNamespaces: boolean;
+  readonly tiers: ReadonlyMap<string, Tier>;
+  /** Whether the manifests define any Tier. */
+  readonly definesTiers: boolean;
+  /** Returns the indexes in `members` that a selector matches, or undefined for an invalid selector. */
+  select(selector: string): ReadonlySet<number> | undefined;
+  /** Returns whether a selector matches any host-network pod. */
+  matchesHostNetwork(selector: string): boolean;
+}
+
+/** Collects and indexes the endpoints, network sets and tiers in the manifests. */
+export function buildInventory(resources: readonly ManifestResource[], updates: readonly Update[]): LintInventory {
+  const profiles = new Map<string, ProfileLabels>();
+  const tiers = new Map<string, Tier>();
+  for (const { key, value } of updates) {
+    if (key.type === "ProfileLabels") profiles.set(key.name, value as ProfileLabels);
+    else if (key.type === "Tier") tiers.set(key.name, value as Tier);
+  }
+  const members: Member[] = [];
+  const add = (list: Member[], { key, value }: Update): void => {
+    if (value === undefined) return;
+    if (key.type === "WorkloadEndpoint") list.push(endpoint("workload", value as WorkloadEndpoint, profiles));
+    else if (key.type === "HostEndpoint") list.push(endpoint("host", value as HostEndpoint, profiles));
+    else if (key.type === "NetworkSet") {
+      const { labels, profile_ids = [] } = value as NetworkSet;
+      list.push({ kind: "set", labels: withInherited(labels, profile_ids, profiles), ports: [] });
+    }
+  };
+  const pods = resources
+    .map(({ resource }) => resource)
+    .filter(({ apiVersion, kind }) => apiVersion === "v1" && kind === "Pod");
+  const isKubernetesPod = ({ key }: Update): boolean => key.type === "WorkloadEndpoint" && key.orchestrator === "k8s";
+  for (const update of updates) if (pods.length === 0 || !isKubernetesPod(update)) add(members, update);
+  const hostNetwork: Member[] = [];
+  for (const [list, isHostNetwork] of [
+    [members, false],
+    [hostNetwork, true],
+  ] as const) {
+    const runningPods = pods.filter((pod) => isOnHostNetwork(pod) === isHostNetwork).map(asRunning);
+    for (const update of convertResources(runningPods).updates) if (isKubernetesPod(update)) add(list, update);
+  }
+  const namespaces = new Set(
+    resources.flatMap(({ resource }) => (resource.kind === "Namespace" ? [resource.metadata.name] : [])),
+  );
+  const index = new MemberIndex(members.map(({ labels }) => labels));
+  const hostNetworkIndex = new MemberIndex(hostNetwork.map(({ labels }) => labels));
+  return {
+    members,
+    hostNetwork,
+    hasEndpoints: hostNetwork.length > 0 || members.some(({ kind }) => kind !== "set"),
+    hasAllNamespaces: pods.every(
+      ({ metadata: { namespace = "default" } }) => namespace === "default" || namespaces.has(namespace),
+    ),
+    tiers,
+    definesTiers: resources.some(({ resource }) => resource.kind === "Tier"),
+    select: (selector) => index.select(selector),
+    matchesHostNetwork: (selector) => (hostNetworkIndex.select(selector)?.size ?? 0) > 0,
+  };
+}
+
+function endpoint(
+  kind: "workload" | "host",
+  { labels, profile_ids, ports = [] }: WorkloadEndpoint | HostEndpoint,
+  profiles: ReadonlyMap<string, Labels>,
+): Member {
+  return {
+    kind,
+    labels: withInherited(labels, profile_ids, profiles),
+    ports: ports.map(({ name, protocol }) => ({ name, protocol: String(protocol).toLowerCase() })),
+  };
+}
+
+function withInherited(
+  ownLabels: Labels,
+  profileIds: readonly string[],
+  profiles: ReadonlyMap<string, Labels>,
+): Labels {
+  const all = new Map<string, string>();
+  for (const id of profileIds) for (const [name, value] of profiles.get(id) ?? []) all.set(name, value);
+  for (const [name, value] of ownLabels) all.set(name, value);
+  return all;
+}
+
+function isOnHostNetwork({ spec }: Resource): boolean {
+  return (spec as { readonly hostNetwork?: unknown } | undefined)?.hostNetwork === true;
+}
+
+/** Returns a copy of a pod that is scheduled and running, so that any pod manifest converts to an endpoint. */
+function asRunning(pod: Resource): Resource {
+  const { name, namespace, labels } = pod.metadata;
+  return {
+    ...pod,
+    metadata: { name, ...(namespace !== undefined && { namespace }), ...(labels !== undefined && { labels }) },
+    spec: { ...(pod.spec as object), nodeName: "node", hostNetwork: false },
+    status: { phase: "Running", podIP: "192.0.2.1" },
+  };
+}

@@ -1,0 +1,37 @@
+manifests: [common-recipes.yaml]
+tests:
+  - { from: [deny-app/other, guest/any, 203.0.113.7], to: deny-app/web, port: 80, expect: deny }
+  - { from: guest/any, to: deny-app/other, port: 80, expect: allow }
+  - { from: deny-app/web, to: guest/any, port: 80, expect: allow }
+  - { from: limit/front, to: limit/api, port: 80, expect: allow }
+  - { from: [limit/other, guest/any], to: limit/api, port: 80, expect: deny }
+  - { from: [guest/any, 203.0.113.7], to: allow-all/web, port: 80, expect: allow }
+  - { from: [deny-all/a, guest/any, 203.0.113.7], to: deny-all/b, port: 80, expect: deny }
+  - { from: deny-all/b, to: guest/any, port: 80, expect: allow }
+  - { from: own-only/b, to: own-only/a, port: 80, expect: allow }
+  - { from: [guest/any, 203.0.113.7], to: own-only/a, port: 80, expect: deny }
+  - { from: [guest/any, prod/any], to: all-spaces/web, port: 80, expect: allow }
+  - { from: 203.0.113.7, to: all-spaces/web, port: 80, expect: deny }
+  - { from: [prod/any, prod/monitor], to: one-space/web, port: 80, expect: allow }
+  - { from: [guest/any, one-space/own, 203.0.113.7], to: one-space/web, port: 80, expect: deny }
+  - { from: prod/monitor, to: both-at-once/web, port: 80, expect: allow }
+  - { from: [prod/any, guest/monitor, both-at-once/monitor], to: both-at-once/web, port: 80, expect: deny }
+  - { from: [prod/any, prod/monitor, either/monitor, 203.0.113.7], to: either/web, port: 80, expect: allow }
+  - { from: [guest/monitor, either/own, 203.0.113.200], to: either/web, port: 80, expect: deny }
+  - { from: [203.0.113.7, guest/any], to: outside/web, port: 80, expect: allow }
+  - { from: 203.0.113.7, to: outside/other, port: 80, expect: deny }
+  - { from: one-port/monitor, to: one-port/api, port: 5000, expect: allow }
+  - { from: one-port/monitor, to: one-port/api, port: 8000, expect: deny }
+  - { from: [one-port/other, guest/monitor], to: one-port/api, port: 5000, expect: deny }
+  - { from: [many/search, many/api, many/stock], to: many/db, port: 80, expect: allow }
+  - { from: many/front, to: many/db, port: 80, expect: deny }
+  - { from: no-egress/shut, to: [no-egress/other, guest/any, 8.8.8.8], ports: [53, 80], expect: deny }
+  - { from: no-egress/names, to: [guest/any, 8.8.8.8], port: 53, expect: allow }
+  - { from: no-egress/names, to: [guest/any, 8.8.8.8], port: 53, protocol: udp, expect: allow }
+  - { from: no-egress/names, to: [guest/any, 8.8.8.8], port: 80, expect: deny }
+  - { from: guest/any, to: no-egress/shut, port: 80, expect: allow }
+  - { from: [no-egress-at-all/a, no-egress-at-all/b], to: [guest/any, 8.8.8.8], port: 80, expect: deny }
+  - { from: guest/any, to: no-egress-at-all/a, port: 80, expect: allow }
+  - { from: no-outside/a, to: [guest/any, no-outside/b], port: 80, expect: allow }
+  - { from: no-outside/a, to: 8.8.8.8, port: 80, expect: deny }
+  - { from: no-outside/a, to: 8.8.8.8, port: 53, protocol: udp, expect: allow }

@@ -1,4 +1,0 @@
-manifests: [long-names-of-labels.yaml]
-tests:
-  - { from: x/p, to: y/server, port: 80, expect: allow }
-  - { from: y/p, to: y/server, port: 80, expect: deny }

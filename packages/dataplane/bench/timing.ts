@@ -1,0 +1,28 @@
+import type { BenchRow } from "@bulrush/testkit/bench";
+
+export interface BenchOptions {
+  readonly quick: boolean;
+  /** This machine's run time relative to the machine on which the Calico baselines were measured. */
+  readonly scale: number;
+  readonly print: (row: BenchRow) => void;
+}
+
+export interface Timing {
+  readonly wallMs: number;
+  /** User and system CPU time. */
+  readonly cpuMs: number;
+}
+
+export function percentile(values: readonly number[], fraction: number): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))] ?? Number.NaN;
+}
+
+export async function measureTime(work: () => Promise<void> | void): Promise<Timing> {
+  const cpu = process.cpuUsage();
+  const startMs = performance.now();
+  await work();
+  const wallMs = performance.now() - startMs;
+  const { system, user } = process.cpuUsage(cpu);
+  return { wallMs, cpuMs: (system + user) / 1000 };
+}

@@ -1,0 +1,200 @@
+import type { Family } from "@bulrush/ip";
+import type { Flow } from "@bulrush/netlink";
+import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
+import { protocolLiteral } from "../policy/render/rule/protocol.ts";
+import { address, addressKey, COUNTER, DROP, equals, inSet, meta, port, verdict } from "../policy/render/statements.ts";
+
+/**
+ * How long a terminated flow's packets are blocked. This covers packets in flight and several retransmissions. It is
+ * kept short because policy may later allow the same ports, or another pod may reuse the address.
+ */
+const BLOCK_MS = 60_000;
+/** Maximum number of blocked flows per IP family. */
+const MAX_FLOWS = 10_000;
+/** Set elements per transaction (two per flow), chosen to fit in the smallest netlink send buffer. */
+const BATCH_ELEMENTS = 2000;
+
+/** Matches the rule comment that stores the blocklist's expiry time, in Unix milliseconds. */
+const EXPIRY_COMMENT = /^until (\d{1,15})$/;
+const TABLE_NAME = "calico-blocklist";
+const HOOKS = ["forward", "input"] as const;
+/** Name of an empty marker chain whose presence means that a flow recheck is pending. */
+const RECHECK_MARKER_CHAIN = "recheck-pending";
+/** Hook priority of the blocklist chains: after DNAT and before policy. */
+const PRIORITY = -5;
+
+/**
+ * Blocks both directions of terminated flows for one minute, in a temporary nftables table.
+ *
+ * Deleting the conntrack entry is not enough. With nf_conntrack_tcp_loose, a packet from the peer that may open
+ * connections would recreate the entry, and the denied peer's packets would pass as replies. Blocked TCP packets are
+ * rejected with a reset. Packets from host processes are not blocked, but the replies to them are.
+ *
+ * The table also persists state across restarts: a rule comment stores the expiry time (Unix ms), and a marker chain
+ * records that a flow recheck is pending.
+ *
+ *     add() ──write()──> table calico-blocklist ──1 min──> write() deletes the table
+ *     markRecheckDue() ──> marker chain ──clearRecheckDue()──> write() deletes the chain
+ *
+ * More than 1,000 flows take several transactions, so some flows are briefly unblocked during a write.
+ * Invariants: `#expiries` maps each set element to its expiry time (monotonic ms). `#flows` maps the elements that this
+ * process added to their flows.
+ */
+export class FlowBlocklist {
+  readonly #expiries: Readonly<Record<Family, Map<string, number>>> = { 4: new Map(), 6: new Map() };
+  readonly #flows = new Map<string, Flow>();
+  readonly #changed = new Set<Family>();
+  #isRecheckDue = false;
+
+  /** Monotonic time in milliseconds at which the next blocklist entry expires and {@link write} must be called. */
+  get nextExpiryMs(): number | undefined {
+    let next: number | undefined;
+    for (const family of [4, 6] as const)
+      for (const untilMs of this.#expiries[family].values()) next = Math.min(next ?? untilMs, untilMs);
+    return next;
+  }
+
+  /** True from {@link markRecheckDue}, in this or a previous run, until {@link clearRecheckDue}. */
+  get isRecheckDue(): boolean {
+    return this.#isRecheckDue;
+  }
+
+  /**
+   * Marks a flow recheck as pending. Returns the operations that persist the marker. Include them in the transaction
+   * that restores the rules, so that a restart cannot lose the recheck.
+   */
+  markRecheckDue(): readonly NftOperation[] {
+    this.#isRecheckDue = true;
+    const table = tableOf(4);
+    return new Transaction().addTable(table).addChain(table, RECHECK_MARKER_CHAIN).operations;
+  }
+
+  /** Marks the flow recheck as done. The next {@link write} removes the marker from the kernel. */
+  clearRecheckDue(): void {
+    if (!this.#isRecheckDue) return;
+    this.#isRecheckDue = false;
+    this.#changed.add(4);
+  }
+
+  /** Loads the previous run's blocklist from the kernel and keeps its expiry time. Throws an NftError. */
+  adopt(nft: NftConnection, now: ClockReading): void {
+    for (const family of [4, 6] as const) {
+      const table = nft.readTable(tableOf(family).family, TABLE_NAME);
+      if (table === undefined) continue;
+      this.#isRecheckDue ||= table.chains.has(RECHECK_MARKER_CHAIN);
+      const expiresAtMs = Number(EXPIRY_COMMENT.exec(table.chains.get(HOOKS[0])?.rules[0]?.comment ?? "")?.[1] ?? 0);
+      // Cap the remaining time, because the wall clock may have been set back.
+      const untilMs = now.monotonicMs + Math.min(Math.max(expiresAtMs - now.unixMs, 0), BLOCK_MS);
+      const elements = table.sets.get(shapeOf(family).name)?.elements ?? new Set<string>();
+      for (const element of elements) this.#expiries[family].set(element, untilMs);
+      // A table that contains only the marker chain needs no rewrite.
+      if (elements.size > 0 || !this.#isRecheckDue) this.#changed.add(family);
+    }
+  }
+
+  /** Adds flows to the blocklist, ignoring flows without ports. Returns how many exceeded the size limit. */
+  add(flows: readonly Flow[], nowMs: number): number {
+    let overflow = 0;
+    for (const flow of flows) {
+      const { family, original, protocol, reply } = flow;
+      const elements = this.#expiries[family];
+      if (original.sourcePort === undefined || reply.sourcePort === undefined) continue;
+      const name = protocolLiteral({ number: protocol });
+      const client = [original.source, original.sourcePort];
+      const server = [reply.source, reply.sourcePort];
+      const both = [
+        [name, ...client, ...server],
+        [name, ...server, ...client],
+      ].map((fields) => fields.join(" . "));
+      if (elements.size >= 2 * MAX_FLOWS && !both.every((element) => elements.has(element))) {
+        overflow++;
+        continue;
+      }
+      for (const element of both) {
+        elements.set(element, nowMs + BLOCK_MS);
+        this.#flows.set(element, flow);
+      }
+      this.#changed.add(family);
+    }
+    return overflow;
+  }
+
+  /** True if the blocklist has flows that {@link unblockAllowed} can reevaluate. */
+  get hasBlockedFlows(): boolean {
+    return this.#flows.size > 0;
+  }
+
+  /** Unblocks flows that are no longer denied, as of the next {@link write}. Keeps entries from a previous run. */
+  unblockAllowed(isDenied: (flow: Flow) => boolean): void {
+    for (const [element, flow] of this.#flows) {
+      if (isDenied(flow)) continue;
+      this.#flows.delete(element);
+      this.#expiries[flow.family].delete(element);
+      this.#changed.add(flow.family);
+    }
+  }
+
+  /** Removes expired entries and writes the changed blocklist tables to the kernel. Throws an NftError. */
+  write(nft: NftConnection, now: ClockReading): void {
+    for (const family of [4, 6] as const) {
+      const elements = this.#expiries[family];
+      let lastMs = now.monotonicMs;
+      for (const [element, untilMs] of elements) {
+        lastMs = Math.max(lastMs, untilMs);
+        if (untilMs > now.monotonicMs) continue;
+        elements.delete(element);
+        this.#flows.delete(element);
+        this.#changed.add(family);
+      }
+      if (!this.#changed.has(family)) continue;
+      const expiresAtMs = Math.ceil(now.unixMs + lastMs - now.monotonicMs);
+      const all = [...elements.keys()];
+      nft.run(replaceTable(family, all.slice(0, BATCH_ELEMENTS), expiresAtMs, this.#isRecheckDue && family === 4));
+      for (let i = BATCH_ELEMENTS; i < all.length; i += BATCH_ELEMENTS)
+        nft.run(new Transaction().addElements(tableOf(family), shapeOf(family), all.slice(i, i + BATCH_ELEMENTS)));
+      this.#changed.delete(family);
+    }
+  }
+}
+
+/** The current time on the monotonic clock and the wall clock. */
+export interface ClockReading {
+  readonly monotonicMs: number;
+  readonly unixMs: number;
+}
+
+function tableOf(family: Family): TableRef {
+  return { family: family === 4 ? "ip" : "ip6", name: TABLE_NAME };
+}
+
+function shapeOf(family: Family): SetShape {
+  const key = ["inet_proto", addressKey(family), "inet_service", addressKey(family), "inet_service"] as const;
+  return { name: "blocked-flows", key, interval: false };
+}
+
+/** Returns a transaction that recreates the blocklist table with `elements`, or deletes it if it would be empty. */
+function replaceTable(family: Family, elements: readonly string[], expiresAtMs: number, isDue: boolean): Transaction {
+  const table = tableOf(family);
+  const transaction = new Transaction().addTable(table).deleteTable(table);
+  if (elements.length === 0 && !isDue) return transaction;
+  transaction.addTable(table);
+  if (isDue) transaction.addChain(table, RECHECK_MARKER_CHAIN);
+  if (elements.length === 0) return transaction;
+  const set = shapeOf(family);
+  transaction.addSet(table, set).addElements(table, set, elements);
+  const isBlocked = inSet(
+    {
+      kind: "concat",
+      parts: [meta("l4proto"), address("src", family), port("src"), address("dst", family), port("dst")],
+    },
+    set.name,
+  );
+  const reset = [equals(meta("l4proto"), "tcp"), isBlocked, COUNTER, { kind: "reject", with: "tcp-reset" }] as const;
+  const comment = `until ${expiresAtMs}`;
+  for (const hook of HOOKS)
+    transaction
+      .addChain(table, hook, { type: "filter", hook, priority: PRIORITY, policy: "accept" })
+      .addRule(table, hook, { statements: reset, comment })
+      .addRule(table, hook, { statements: [isBlocked, COUNTER, verdict(DROP)], comment });
+  return transaction;
+}

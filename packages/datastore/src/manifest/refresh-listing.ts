@@ -1,0 +1,54 @@
+import { type BigIntStats, promises as fs } from "node:fs";
+import { basename, dirname, relative } from "node:path";
+import { hasCode } from "@bulrush/base";
+import pMap from "p-map";
+import { compareBytes } from "./compare-bytes.ts";
+import { FILE_CONCURRENCY, type ManifestFile, type DirectoryListing, isManifestName, stampOf } from "./list-files.ts";
+
+/**
+ * Updates a directory listing by checking only the specified paths, so the number of stat calls depends on the number
+ * of changes. Returns undefined if a full listing is needed: a directory changed, an untracked entry disappeared, or a
+ * path could not be accessed.
+ *
+ * @param hinted Absolute paths for which a file event was received.
+ * @param pending Additional absolute paths to check, which may already be absent from the listing.
+ */
+export async function refreshListing(
+  root: string,
+  listing: DirectoryListing,
+  hinted: ReadonlySet<string>,
+  pending: Iterable<string>,
+): Promise<DirectoryListing | undefined> {
+  if (listing.inaccessible.length > 0 || listing.problems.length > 0) return undefined;
+  const filesByPath = new Map(listing.files.map((file) => [file.absolute, file]));
+  const stats = new Map<string, BigIntStats | undefined>();
+  let isComplete = true;
+  await pMap(
+    [...new Set([...hinted, ...pending])],
+    async (path) => {
+      const stat = await fs.stat(path, { bigint: true }).catch((error: unknown) => {
+        if (!hasCode(error, "ENOENT")) isComplete = false;
+        return undefined;
+      });
+      stats.set(path, stat);
+    },
+    { concurrency: FILE_CONCURRENCY },
+  );
+  const added: ManifestFile[] = [];
+  for (const [absolute, stat] of stats) {
+    const isManifest = isManifestName(basename(absolute)) && listing.directories.has(dirname(absolute));
+    if (listing.directories.has(absolute) || stat?.isDirectory() === true) isComplete = false;
+    else if (stat === undefined) isComplete &&= filesByPath.delete(absolute) || !hinted.has(absolute);
+    else if (stat.isFile() && isManifest) {
+      const path = relative(root, absolute);
+      const file = { path, absolute, stamp: stampOf(stat), bytes: Number(stat.size) };
+      if (!filesByPath.has(absolute)) added.push(file);
+      filesByPath.set(absolute, file);
+    } else if (filesByPath.has(absolute)) isComplete = false;
+  }
+  if (!isComplete) return undefined;
+  const files = [...filesByPath.values()];
+  // Modified files keep their position, so only additions require sorting.
+  if (added.length > 0) files.sort((a, b) => compareBytes(a.path, b.path));
+  return { ...listing, files };
+}

@@ -1,0 +1,64 @@
+import { type ConverterOptions, converterOf, passThrough, type Converter } from "@bulrush/convert";
+import type { DatastoreKind, SyncerType } from "@bulrush/model";
+import type { DatastoreDriver } from "../api/driver.ts";
+
+/** A resource kind that a syncer watches, with its converter. */
+export interface SyncerKind {
+  readonly kind: DatastoreKind;
+  readonly convert: Converter;
+  /** Restricts the watch to the item with this name. */
+  readonly name?: string;
+}
+
+const FELIX: readonly DatastoreKind[] = [
+  "ClusterInformation",
+  "FelixConfiguration",
+  "GlobalNetworkPolicy",
+  "StagedGlobalNetworkPolicy",
+  "GlobalNetworkSet",
+  "IPPool",
+  "Node",
+  "Profile",
+  "WorkloadEndpoint",
+  "NetworkPolicy",
+  "StagedNetworkPolicy",
+  "StagedKubernetesNetworkPolicy",
+  "NetworkSet",
+  "Tier",
+  "HostEndpoint",
+  "BGPConfiguration",
+  "BGPPeer",
+  "LiveMigration",
+];
+
+/** Native kinds, which are not synced from etcd. With etcd, a controller copies Kubernetes data into Calico kinds. */
+const FELIX_KUBERNETES: readonly DatastoreKind[] = [
+  "KubernetesNetworkPolicy",
+  "KubernetesClusterNetworkPolicy",
+  "KubernetesEndpointSlice",
+  "KubernetesService",
+];
+
+/** Returns the resource kinds that a syncer type watches on the specified datastore. */
+export function kindsOf(
+  type: SyncerType,
+  driver: DatastoreDriver["type"],
+  options: ConverterOptions,
+): readonly SyncerKind[] {
+  const converted = (kind: DatastoreKind): SyncerKind => ({ kind, convert: converterOf(kind, options) });
+  const rawNode: SyncerKind = { kind: "Node", convert: passThrough };
+  switch (type) {
+    case "felix": {
+      const kinds = [...FELIX, ...(driver === "etcdv3" ? [] : FELIX_KUBERNETES)];
+      return [...kinds, ...(options.usePodCIDR ? [] : ["IPAMBlock" as const])].map(converted);
+    }
+    case "bgp": {
+      const kinds = (["IPPool", "BGPConfiguration", "BGPPeer", "BGPFilter"] as const).map(converted);
+      return [...kinds, rawNode, ...(options.usePodCIDR ? [] : [converted("BlockAffinity")])];
+    }
+    case "tunnel-ip-allocation":
+      return [converted("IPPool"), { ...rawNode, ...(options.nodeName && { name: options.nodeName }) }];
+    case "node-status":
+      return [converted("CalicoNodeStatus")];
+  }
+}

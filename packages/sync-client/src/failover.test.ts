@@ -1,0 +1,261 @@
+import assert from "node:assert/strict";
+import { createServer, type AddressInfo, type Socket } from "node:net";
+import { test, type TestContext } from "node:test";
+import { BucketDigests, bucketCountFor, bucketOf, hashValue, type KV, type ServerMessage } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
+import { formatServerAddress, type ServerAddress } from "./server-address.ts";
+import {
+  deltaOf,
+  type Fixture,
+  IN_SYNC,
+  kv,
+  acceptReconnect,
+  snapshotOf,
+  startClient,
+  sync,
+  welcome,
+} from "./testing/fixture.ts";
+import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
+
+interface MoveFixture extends Fixture {
+  readonly server: ScriptedServer;
+  readonly other: ScriptedServer;
+  /** The connection to `server`, in sync at sequence 10 with a=1 and b=1. */
+  readonly peer: Peer;
+}
+
+/** Starts two servers and a client synced to the first. The second is discoverable unless `isSingleServer` is set. */
+async function startFixture(t: TestContext, { isSingleServer = false } = {}): Promise<MoveFixture> {
+  const [server, other] = [await ScriptedServer.start(), await ScriptedServer.start()];
+  const servers: ServerAddress[] = [server.address];
+  const fixture = startClient([], { servers: () => Promise.resolve(servers), staleLeaveMs: 10_000 });
+  t.after(async () => {
+    await fixture.client.stop();
+    await server.close();
+    await other.close();
+  });
+  const peer = await sync(fixture, server);
+  if (!isSingleServer) servers.push(other.address);
+  return { ...fixture, server, other, peer };
+}
+
+function goodbye(...peers: readonly ScriptedServer[]): ServerMessage {
+  const names = peers.map(({ address }) => formatServerAddress(address));
+  return { type: "goodbye", code: "rebalancing", reason: "200 streams", retryAfterMs: 60_000, peers: names };
+}
+
+function stalePing(sinceMs: number): ServerMessage {
+  return { type: "ping", sentAtMs: sinceMs + 130_000, upstreamAgeMs: 130_000, sequence: 10, staleSinceMs: sinceMs };
+}
+
+function digestsOf(kvs: readonly KV[]): string {
+  const digests = new BucketDigests(bucketCountFor(kvs.length));
+  for (const { path, value } of kvs) digests.add(path, hashValue(path, value));
+  return digests.encode();
+}
+
+test("sends bucket digests to a new server and applies its partial snapshot", async (t) => {
+  const { client, recorder, server, peer, clock } = await startFixture(t, { isSingleServer: true });
+  const kvs = Array.from({ length: 40 }, (_, i) => kv(`k${i}`));
+  peer.send(deltaOf(10, 11, ...kvs));
+  await waitFor("all KVs are received", () => client.state().serverSequence === 11);
+  await waitFor("all KVs are delivered", () => recorder.state.size === 42 && recorder.calls.at(-1) === "#");
+  recorder.take();
+  peer.socket.destroy();
+  const second = await acceptReconnect({ client, recorder, clock }, server);
+  const hello = await second.next("hello");
+  assert.deepEqual(hello.resume, { epoch: "e1", sequence: 11 });
+  const clientKVs = [kv("a"), kv("b"), ...kvs];
+  assert.equal(hello.digests, digestsOf(clientKVs));
+  const [deleted] = kvs;
+  assert.ok(deleted);
+  const bucket = bucketOf(deleted.path, 8);
+  const unchanged = clientKVs.filter(({ path }) => path !== deleted.path && bucketOf(path, 8) === bucket);
+  assert.ok(unchanged.length > 0);
+  second.send(welcome({ epoch: "e2", resume: "buckets", buckets: [bucket], sequence: 3 }), ...snapshotOf(3, unchanged));
+  await waitFor("the buckets are delivered", () => recorder.calls.includes("#"));
+  assert.deepEqual(recorder.take(), ["resync", "#"], "nothing is removed before the server is in sync");
+  second.send(IN_SYNC);
+  await waitFor("the server is in sync", () => recorder.calls.includes("in-sync"));
+  assert.deepEqual(recorder.take(), ["-k0", "in-sync"]);
+  assert.deepEqual([client.state().counts.bucketResumes, client.state().counts.synthesizedDeletes], [1, 1]);
+});
+
+const BAD_BUCKETS: readonly (readonly [string, number[], RegExp])[] = [
+  ["an out-of-range bucket", [1], /bucket index 1, but the bucket count is 1/],
+];
+for (const [name, buckets, pattern] of BAD_BUCKETS)
+  test(`reports a protocol error when the welcome lists ${name}`, async (t) => {
+    const { client, recorder, server, peer, clock } = await startFixture(t, { isSingleServer: true });
+    peer.socket.destroy();
+    const second = await acceptReconnect({ client, recorder, clock }, server);
+    assert.equal((await second.next("hello")).digests, digestsOf([kv("a"), kv("b")]));
+    second.send(welcome({ epoch: "e2", resume: "buckets", buckets }));
+    await waitFor("the protocol error is reported", () => client.state().lastError?.code === "SYNC_CLIENT_PROTOCOL");
+    assert.match(client.state().lastError?.message ?? "", pattern);
+    assert.deepEqual(recorder.take(), []);
+  });
+
+test("omits the position and digests after a protocol error to get a full snapshot", async (t) => {
+  const { client, recorder, server, peer, clock } = await startFixture(t, { isSingleServer: true });
+  peer.send(deltaOf(12, 13));
+  const second = await acceptReconnect({ client, recorder, clock }, server);
+  const hello = await second.next("hello");
+  assert.deepEqual([hello.resume, hello.digests], [undefined, undefined]);
+  second.send(welcome({ epoch: "e2" }), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
+  await waitFor("the client is in sync", () => recorder.calls.at(-1) === "#" || recorder.calls.includes("in-sync"));
+  second.socket.destroy();
+  const third = await acceptReconnect({ client, recorder, clock }, server);
+  assert.notEqual((await third.next("hello")).digests, undefined, "digests are sent again after a full snapshot");
+});
+
+test("ignores the old server's messages after sending a hello to the new server", async (t) => {
+  const { client, recorder, other, peer } = await startFixture(t);
+  peer.send(goodbye(other));
+  const next = await other.accept();
+  const hello = await next.next("hello");
+  assert.equal(hello.digests, digestsOf([kv("a"), kv("b")]));
+  peer.send(deltaOf(10, 11, kv("a", "old")));
+  for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
+  assert.equal(client.state().serverSequence, 10);
+  next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
+  next.send(deltaOf(5, 6, kv("c")));
+  await waitFor("the new server's delta is delivered", () => recorder.calls.includes("+c"));
+  assert.deepEqual(
+    recorder.take().filter((call) => call !== "#"),
+    ["+c"],
+  );
+});
+
+test("continues the old stream if no other server accepts the client", async (t) => {
+  const { client, recorder, other, peer } = await startFixture(t);
+  peer.send(goodbye(other));
+  const next = await other.accept();
+  await next.next("hello");
+  peer.send(deltaOf(10, 11, kv("c")));
+  next.send({ type: "reject", code: "too-many-connections", reason: "400", retryAfterMs: 60_000, peers: [] });
+  await waitFor("the old server's delta is delivered", () => recorder.calls.includes("+c"));
+  assert.equal(client.state().phase, "streaming");
+  assert.equal(client.state().lastError?.code, "SYNC_CLIENT_REJECTED");
+});
+
+test("completes a move if the old connection fails while dialing the new server", async (t) => {
+  const { client, recorder, other, peer } = await startFixture(t);
+  peer.send(goodbye(other));
+  const next = await other.accept();
+  peer.socket.destroy();
+  await next.next("hello");
+  next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
+  await waitFor("the new server's snapshot is received", () => client.state().serverSequence === 5);
+  await waitFor("the sequence number is delivered", () => recorder.calls.includes("#"));
+  assert.deepEqual(recorder.take(), ["#"]);
+});
+
+test("moves from a stale server to a fresh server", async (t) => {
+  const { client, clock, other, peer } = await startFixture(t);
+  peer.send(stalePing(900_000));
+  await waitFor("the client sees that the server is stale", () => client.state().staleSinceMs === 900_000);
+  // With random = 0.5, the client moves after half of the 10 s staleLeaveMs.
+  await clock.advance(4900);
+  assert.equal(other.accepted, 0);
+  await clock.advance(100);
+  const next = await other.accept();
+  await next.next("hello");
+  next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
+  await peer.closed;
+  assert.equal(client.state().staleSinceMs, undefined);
+  assert.equal(client.state().counts.moves, 1);
+});
+
+test("stays with a stale server and keeps its state until another server is more recent", async (t) => {
+  const { client, clock, recorder, other, peer } = await startFixture(t);
+  peer.send(stalePing(900_000));
+  await waitFor("the client sees that the server is stale", () => client.state().staleSinceMs === 900_000);
+  await clock.advance(5000);
+  const next = await other.accept();
+  await next.next("hello");
+  next.send(
+    welcome({ epoch: "e2", sequence: 5, staleSinceMs: 899_000 }),
+    ...snapshotOf(5, [kv("a", "older")]),
+    IN_SYNC,
+  );
+  await next.closed;
+  await waitFor("the other server is rejected as stale", () => client.state().lastError?.code === "SYNC_CLIENT_STALE");
+  assert.match(client.state().lastError?.message ?? "", /typha-1 is stale: its last datastore response, at 1970/);
+  assert.deepEqual(recorder.take(), []);
+  peer.send(deltaOf(10, 11, kv("c")));
+  await waitFor("the old server's delta is delivered", () => recorder.calls.includes("+c"));
+  // The retry delay is 30 s. With random = 0.5, jitter subtracts 25%.
+  await clock.advance(22_400);
+  assert.equal(other.accepted, 1);
+  await clock.advance(200);
+  const retry = await other.accept();
+  await retry.next("hello");
+  retry.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 6 }), ...snapshotOf(6, []), IN_SYNC);
+  await waitFor("the client has moved", () => client.state().counts.moves === 1);
+});
+
+test("rejects a stale server that would roll back the state, even when disconnected", async (t) => {
+  const { client, clock, recorder, server, peer } = await startFixture(t, { isSingleServer: true });
+  peer.send({ type: "ping", sentAtMs: 950_000, upstreamAgeMs: 1000, sequence: 10 });
+  await peer.next("pong");
+  peer.socket.destroy();
+  let second = await acceptReconnect({ client, recorder, clock }, server);
+  await second.next("hello");
+  second.send(welcome({ epoch: "e2", staleSinceMs: 948_999 }), ...snapshotOf(10, []), IN_SYNC);
+  await second.closed;
+  assert.deepEqual(recorder.take(), [], "no keys are deleted");
+  second = await acceptReconnect({ client, recorder, clock }, server);
+  await second.next("hello");
+  second.send(welcome({ epoch: "e3" }), ...snapshotOf(10, [kv("a")]), IN_SYNC);
+  await waitFor("the fresh server's snapshot is applied", () => recorder.calls.includes("-b"));
+});
+
+test("dials a second server in parallel after a host is unresponsive for one second", async (t) => {
+  const sockets: Socket[] = [];
+  const silentServer = createServer((socket) => void sockets.push(socket));
+  await new Promise<void>((resolve) => silentServer.listen(0, "127.0.0.1", resolve));
+  const server = await ScriptedServer.start();
+  const silentAddress = { host: "127.0.0.1", port: (silentServer.address() as AddressInfo).port, nodeName: "n1" };
+  const fixture = startClient([silentAddress, server.address], { nodeName: "n1" });
+  const { client, clock } = fixture;
+  t.after(async () => {
+    await client.stop();
+    for (const socket of sockets) socket.destroy();
+    silentServer.close();
+    await server.close();
+  });
+  await waitFor("the unresponsive host is dialed", () => sockets.length === 1);
+  await clock.advance(1000);
+  await sync(fixture, server);
+  assert.equal(client.state().counts.failures, 0);
+});
+
+test("ends the backoff early when the server list changes", async (t) => {
+  const server = await ScriptedServer.start();
+  let servers: ServerAddress[] = [];
+  let onChange = (): void => undefined;
+  let isSubscribed = false;
+  const source = {
+    list: () => Promise.resolve(servers),
+    subscribe: (callback: () => void) => {
+      onChange = callback;
+      isSubscribed = true;
+      return () => void (isSubscribed = false);
+    },
+  };
+  const fixture = startClient([], { servers: source, backoffInitialMs: 3_600_000, backoffMaxMs: 3_600_000 });
+  const { client, clock } = fixture;
+  t.after(async () => {
+    await client.stop();
+    await server.close();
+    assert.equal(isSubscribed, false);
+  });
+  await waitFor("the client backs off", () => client.state().phase === "waiting");
+  servers = [server.address];
+  onChange();
+  await clock.advance(499);
+  assert.equal(server.accepted, 0);
+  await clock.advance(1);
+  await sync(fixture, server);
+});

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ManualClock } from "@bulrush/testkit";
+import { SyncClientError } from "./errors.ts";
+import { formatServerAddress, parseServerAddress, type ServerAddress } from "./server-address.ts";
+import { ReconnectPolicy } from "./reconnect-policy.ts";
+
+const [A, B, C, D] = ["a:1", "b:1", "c:1", "d:1"].map((text) => parseServerAddress(text)) as [
+  ServerAddress,
+  ServerAddress,
+  ServerAddress,
+  ServerAddress,
+];
+const LOST = new SyncClientError("SYNC_CLIENT_CLOSED", "lost");
+
+function rejected(retryAfterMs: number, ...peers: readonly unknown[]): SyncClientError {
+  return new SyncClientError("SYNC_CLIENT_REJECTED", "full", { data: { retryAfterMs, peers } });
+}
+
+function createPolicy(known: readonly ServerAddress[], clock = new ManualClock()): ReconnectPolicy {
+  const random = (): number => 0.5;
+  return new ReconnectPolicy({ clock, random, backoffInitialMs: 500, backoffMaxMs: 4000, knownServers: () => known });
+}
+
+/** Returns the next selection as a string: an address, "wait MS" or "none". */
+function describeNext(policy: ReconnectPolicy, ...except: readonly ServerAddress[]): string {
+  const pick = policy.next(except);
+  if (pick.type === "server") return formatServerAddress(pick.address);
+  return pick.type === "wait" ? `wait ${pick.waitMs}` : "none";
+}
+
+test("ReconnectPolicy tries untried servers quickly and then backs off exponentially", () => {
+  const policy = createPolicy([A, B]);
+  const delays: number[] = [];
+  for (let i = 0; i < 8; i++) {
+    const pick = policy.next();
+    assert.equal(pick.type, "server");
+    if (pick.type === "server") delays.push(policy.delayAfter(pick.address, LOST, false));
+  }
+  // The delay is 75 ms while a server is untried and there have been fewer than six failures. Otherwise the backoff
+  // doubles from 500 ms, and jitter subtracts 25%.
+  assert.deepEqual(delays, [75, 375, 75, 750, 75, 1500, 3000, 3000]);
+});
+
+test("ReconnectPolicy resets the backoff after a stable stream", () => {
+  const policy = createPolicy([A]);
+  policy.next();
+  assert.equal(policy.delayAfter(A, LOST, false), 375);
+  assert.equal(policy.delayAfter(A, LOST, false), 750);
+  assert.equal(policy.delayAfter(A, LOST, true), 375);
+});
+
+test("ReconnectPolicy honors retryAfterMs up to ten minutes and prefers the suggested peers", () => {
+  const clock = new ManualClock();
+  const policy = createPolicy([A, B, C], clock);
+  policy.applyHints(A, rejected(5000, "d:1", "not an address", 7, "b:1"));
+  assert.deepEqual([describeNext(policy), describeNext(policy), describeNext(policy)], ["d:1", "b:1", "c:1"]);
+  assert.equal(describeNext(policy, B, C), "wait 5000");
+  policy.applyHints(A, rejected(3_600_000));
+  assert.equal(describeNext(policy, B, C), "wait 600000");
+  assert.equal(describeNext(policy, A, B, C, D), "none");
+});
+
+test("ReconnectPolicy takes no retry hints from errors other than a reject or goodbye", () => {
+  const policy = createPolicy([A]);
+  policy.applyHints(A, new Error("refused"));
+  assert.equal(describeNext(policy), "a:1");
+  assert.equal(policy.delayWithoutServers(), 375);
+});

@@ -1,0 +1,100 @@
+import { Backoff, type Clock } from "@bulrush/base";
+import { SyncClientError } from "./errors.ts";
+import { parseServerAddress, type ServerAddress } from "./server-address.ts";
+import { type PickResult, ServerPicker } from "./server-picker.ts";
+
+/** The maximum delay before dialing a server that has not been tried yet. */
+const NEXT_SERVER_DELAY_MS = 100;
+/** Fast retries stop after `TRIES_PER_SERVER * max(MIN_SERVERS, server count)` consecutive failures. */
+const TRIES_PER_SERVER = 2;
+const MIN_SERVERS = 3;
+/** Caps the retry delay that a server can request. */
+const MAX_RETRY_AFTER_MS = 10 * 60_000;
+
+export interface ReconnectPolicyOptions {
+  readonly clock: Clock;
+  /** Returns a random number in [0, 1), used for server selection and jitter. */
+  readonly random: () => number;
+  readonly nodeName?: string | undefined;
+  /** The initial and maximum backoff after all known servers have failed. */
+  readonly backoffInitialMs: number;
+  readonly backoffMaxMs: number;
+  /** Returns the currently discovered servers. */
+  readonly knownServers: () => readonly ServerAddress[];
+}
+
+/**
+ * Decides which server to dial next and how long to wait after a failure. It honors the servers' retry hints, tries all
+ * servers in quick succession, and then backs off exponentially.
+ *
+ * Invariant: `#consecutiveFailures` counts the failures since the last stable stream.
+ */
+export class ReconnectPolicy {
+  readonly #options: ReconnectPolicyOptions;
+  readonly #picker: ServerPicker;
+  readonly #backoff: Backoff;
+  #consecutiveFailures = 0;
+
+  constructor(options: ReconnectPolicyOptions) {
+    const { random, nodeName, backoffInitialMs, backoffMaxMs } = options;
+    this.#options = options;
+    this.#picker = new ServerPicker({ random, nodeName });
+    this.#backoff = new Backoff({ initialMs: backoffInitialMs, maxMs: backoffMaxMs }, random);
+  }
+
+  /** Selects the next server to dial, excluding the servers in `except`. */
+  next(except: readonly ServerAddress[] = []): PickResult {
+    return this.#picker.next(this.#options.knownServers(), this.#options.clock.monotonicMs(), except);
+  }
+
+  /** Records a stable stream from this server, which makes all other servers eligible again. */
+  recordSuccess(address: ServerAddress): void {
+    this.#picker.recordSuccess(address, this.#options.clock.monotonicMs());
+  }
+
+  /** Applies the retry delay and suggested peers from a server's reject or goodbye. */
+  applyHints(address: ServerAddress, error: Error): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const { retryAfterMs, peers } = retryHintsOf(error);
+    if (retryAfterMs > 0) this.#picker.pause(address, nowMs + retryAfterMs, nowMs);
+    if (peers.length > 0) this.#picker.hint(peers);
+  }
+
+  /** Records a failure and returns the delay in ms before the next dial. `wasStable` resets the backoff. */
+  delayAfter(address: ServerAddress, error: Error, wasStable: boolean): number {
+    const { clock, random, knownServers } = this.#options;
+    if (wasStable) {
+      this.#backoff.reset();
+      this.#consecutiveFailures = 0;
+      this.recordSuccess(address);
+    } else this.#consecutiveFailures++;
+    this.applyHints(address, error);
+    const triesInRound = TRIES_PER_SERVER * Math.max(MIN_SERVERS, knownServers().length);
+    if (this.#picker.hasUntried(knownServers(), clock.monotonicMs()) && this.#consecutiveFailures < triesInRound)
+      return NEXT_SERVER_DELAY_MS * (0.5 + random() / 2);
+    return this.#backoff.nextMs();
+  }
+
+  /** Returns the backoff delay in ms to use when discovery finds no server. */
+  delayWithoutServers(): number {
+    return this.#backoff.nextMs();
+  }
+}
+
+function retryHintsOf(error: Error): { readonly retryAfterMs: number; readonly peers: readonly ServerAddress[] } {
+  if (!(error instanceof SyncClientError)) return { retryAfterMs: 0, peers: [] };
+  const { retryAfterMs, peers } = error.data;
+  return {
+    retryAfterMs: typeof retryAfterMs === "number" ? Math.min(retryAfterMs, MAX_RETRY_AFTER_MS) : 0,
+    peers: Array.isArray(peers) ? peers.flatMap(parsePeer) : [],
+  };
+}
+
+function parsePeer(text: unknown): ServerAddress[] {
+  try {
+    return [parseServerAddress(String(text))];
+  } catch {
+    // Skip a malformed peer address so that the other peers remain usable.
+    return [];
+  }
+}

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { BucketDigests, bucketCountFor, hashValue } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
+import type { RestoredState } from "./options.ts";
+import { type Fixture, IN_SYNC, kv, snapshotOf, startClient, skipBackoff, welcome } from "./testing/fixture.ts";
+import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
+
+const RESTORED: RestoredState = { kvs: [kv("a"), { ...kv("b"), revision: "77" }], atMs: 900_000 };
+
+async function startRestoredClient(
+  t: TestContext,
+): Promise<Fixture & { readonly peer: Peer; readonly server: ScriptedServer }> {
+  const server = await ScriptedServer.start();
+  const fixture = startClient([server.address], {}, RESTORED);
+  t.after(async () => {
+    await fixture.client.stop();
+    await server.close();
+  });
+  return { ...fixture, peer: await server.accept(), server };
+}
+
+test("restore() includes the restored state in the first hello and does not redeliver it", async (t) => {
+  const { peer, recorder } = await startRestoredClient(t);
+  const digests = new BucketDigests();
+  for (const { path, value } of RESTORED.kvs) digests.add(path, hashValue(path, value));
+  const hello = await peer.next("hello");
+  assert.deepEqual([hello.digests, hello.revision, hello.resume], [digests.encode(bucketCountFor(2)), 77, undefined]);
+  peer.send(welcome({ resume: "buckets", buckets: [] }), ...snapshotOf(10, []), IN_SYNC);
+  await waitFor("the status is delivered", () => recorder.calls.includes("in-sync"));
+  assert.deepEqual(
+    recorder.take().filter((call) => call !== "#"),
+    ["in-sync"],
+  );
+});
+
+test("deletes restored keys that the server lacks only once the server is in sync", async (t) => {
+  const { peer, recorder } = await startRestoredClient(t);
+  await peer.next("hello");
+  peer.send(welcome(), ...snapshotOf(10, [kv("a", "2")]));
+  await waitFor("the snapshot is delivered", () => recorder.calls.includes("#"));
+  assert.deepEqual(recorder.take(), ["resync", "~a", "#"]);
+  peer.send(IN_SYNC);
+  await waitFor("the status is delivered", () => recorder.calls.includes("in-sync"));
+  assert.deepEqual(recorder.take(), ["-b", "in-sync"]);
+});
+
+test("rejects a stale server whose state is older than the restored state", async (t) => {
+  const fixture = await startRestoredClient(t);
+  await fixture.peer.next("hello");
+  fixture.peer.send(welcome({ staleSinceMs: 899_999 }), ...snapshotOf(10, []), IN_SYNC);
+  await skipBackoff(fixture);
+  assert.deepEqual(fixture.recorder.calls, []);
+  assert.equal(fixture.client.state().lastError?.code, "SYNC_CLIENT_STALE");
+});
+
+test("a client that withholds its digests after a protocol error still declares that it has state", async (t) => {
+  const server = await ScriptedServer.start();
+  const fixture = startClient([server.address], {}, { kvs: [{ ...kv("a"), revision: "opaque" }], atMs: 900_000 });
+  t.after(async () => {
+    await fixture.client.stop();
+    await server.close();
+  });
+  const peer = await server.accept();
+  await peer.next("hello");
+  peer.send(welcome(), IN_SYNC);
+  await skipBackoff(fixture);
+  const hello = await (await server.accept()).next("hello");
+  assert.deepEqual([hello.digests, hello.revision], [undefined, 0]);
+});
