@@ -1,4 +1,4 @@
 /** Compares strings by UTF-16 code units, so that the sort order does not depend on the locale. */
 export function compareStrings(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  return a === b ? 0 : a < b ? -1 : 1;
 }
