@@ -49,7 +49,8 @@ if (values.long) process.env["BULRUSH_LONG_TESTS"] = "1";
 process.env["BULRUSH_SEED"] ??= "1";
 process.env["BULRUSH_TEST_FILE_TIMEOUT"] ??= String(suite.testTimeoutSeconds + 120);
 process.env["BULRUSH_TEST_NODE"] = process.execPath;
-// run() starts each file with process.execPath and has no option for a wrapper.
+// Override process.execPath to run each test file under supervise-test.sh. The run() function of node:test has no
+// option for a wrapper command.
 process.execPath = join(import.meta.dirname, "supervise-test.sh");
 
 const interrupt = new AbortController();

@@ -10,7 +10,9 @@ import { REPOSITORY } from "../harness/paths.ts";
 const PROGRAMS: string = join(REPOSITORY, "packages/datastore/bench");
 const SIZE = { pods: 100_000, policies: 10_000 } as const;
 const QUICK_SIZE = { pods: 10_000, policies: 1000 } as const;
-/** Number of interleaved rounds. The lowest CPU time is reported, because background load only increases it. */
+/**
+ * Number of times each benchmark case runs. The lowest CPU time is reported, because background load only adds to it.
+ */
 const ROUNDS = 3;
 
 /** CPU time limit, as a multiple of the time that `JSON.parse` takes for the same data. */

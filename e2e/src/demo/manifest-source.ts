@@ -1,7 +1,7 @@
 import { copyFileSync, type FSWatcher, mkdirSync, readdirSync, renameSync, statSync, watch } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
-/** File changes less than this far apart are reported as one change. */
+/** Debounce interval. File changes that follow each other within this interval are reported as one change. */
 const DEBOUNCE_MS = 15;
 /** Interval for polling the manifests, because `fs.watch` can miss events. */
 const POLL_INTERVAL_MS = 500;

@@ -7,7 +7,9 @@ import { REPOSITORY } from "./paths.ts";
 
 export type Env = Readonly<Record<string, string>>;
 
-/** The default settings keep a test from writing to the machine's logs. */
+/**
+ * Entry points and default settings of Typha and the agent. The defaults keep tests out of the machine's system logs.
+ */
 const PROGRAMS = {
   "bulrush-typha": {
     entry: "packages/typha/bin/bulrush-typha.ts",

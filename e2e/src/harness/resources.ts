@@ -6,7 +6,7 @@ interface PodOptions {
   readonly labels: Readonly<Record<string, string>>;
   readonly node: string;
   readonly ips: readonly string[];
-  /** A lab listens on these ports inside the pod. */
+  /** Container ports on which the test harness opens listeners in the pod's network namespace. */
   readonly ports?: readonly { readonly containerPort: number; readonly protocol: string }[];
 }
 

@@ -2,7 +2,7 @@ import { decodeServerMessage, type ServerMessage } from "@bulrush/proto";
 
 /** Number of decoded frames to cache. */
 const CACHE_SIZE = 16;
-/** Smaller frames, such as pings, are not cached because they differ per client and are cheap to decode. */
+/** Minimum size of a cached frame. Smaller frames, such as pings, differ per client and are cheap to decode. */
 const MIN_CACHED_BYTES = 64;
 
 /**

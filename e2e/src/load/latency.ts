@@ -1,6 +1,6 @@
 import { createHistogram, importHistogram, type RecordableHistogram } from "node:perf_hooks";
 
-// The pinned Node.js has these functions, but the pinned @types/node does not declare them.
+// The pinned Node.js can export and import histograms, but the pinned @types/node does not declare those functions.
 declare module "perf_hooks" {
   interface Histogram {
     export(): Uint8Array;
@@ -11,7 +11,9 @@ declare module "perf_hooks" {
 /** Latency percentiles in milliseconds. They are null if there are no samples. */
 export type Percentiles = { readonly count: number } & Readonly<Record<"p50" | "p90" | "p99" | "max", number | null>>;
 
-/** Records microseconds, because a histogram holds positive integers. Clock skew can make `ms` negative. */
+/**
+ * Records a latency in microseconds, because histograms hold only positive integers. Clock skew can make `ms` negative.
+ */
 export function recordLatency(histogram: RecordableHistogram, ms: number): void {
   histogram.record(Math.max(1, Math.round(ms * 1000)));
 }

@@ -31,7 +31,7 @@ export interface LoadPlan {
   readonly dialTimeoutMs?: number;
 }
 
-/** Returns a plan with only verifying clients, at 100 new connections per second. */
+/** Returns a load plan with only full sync clients that verify their state, at 100 new connections per second. */
 export function verifyingPlan(options: Pick<LoadPlan, "servers" | "tls" | "verifying">): LoadPlan {
   return {
     ...options,

@@ -1,7 +1,7 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import type { BadBehavior } from "./load-plan.ts";
 
-/** Statistics of one or more verifying clients. */
+/** Statistics of one or more verifying clients: full sync clients whose final states are compared. */
 export interface VerifyingStats {
   readonly clients: number;
   readonly inSync: number;

@@ -35,7 +35,7 @@ export function runWorker(): void {
   });
 }
 
-/** Derives a separate sequence for each worker from BULRUSH_SEED, so that workers do not back off in step. */
+/** Returns a random generator seeded per worker from BULRUSH_SEED, so that workers use different backoff delays. */
 function randomFor(plan: LoadPlan): Random {
   return seededRandom(crc32(`${plan.namePrefix}/${testRandom()}`));
 }

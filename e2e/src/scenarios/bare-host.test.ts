@@ -11,7 +11,7 @@ const FAILSAFE = {
   outbound: [{ protocol: "udp", port: 53 } as const, { protocol: "tcp", port: 2379 } as const],
 };
 
-// The explainer must predict the verdicts that the bare-host scenario observes with real packets.
+// `explain` must predict the verdicts that the bare-host scenario observes with real packets.
 for (const { name, resources, open, egressAllowed, repliesDropped = [] } of STEPS)
   test(`explain agrees with the bare-host scenario: ${name}`, () => {
     const explainer = new Explainer({ failsafe: FAILSAFE });
@@ -25,7 +25,7 @@ for (const { name, resources, open, egressAllowed, repliesDropped = [] } of STEP
       const allowsEgress = (protocol: string, port: number): boolean => connects(bare, { address }, protocol, port);
       for (const port of TCP_PORTS) {
         const isFailsafe = port === 22 || port === 2379;
-        // The explainer evaluates only a flow's first packet, so a flow whose replies are dropped counts as allowed.
+        // `explain` evaluates only a flow's first packet, so a flow whose replies are dropped counts as allowed.
         const isOpen = open === "everything" || isFailsafe || [...open, ...repliesDropped].includes(`${peer}:${port}`);
         assert.equal(allowsIngress("tcp", port), isOpen, `${peer} to ${port}`);
       }

@@ -38,7 +38,7 @@ export const coldStart: Scenario = {
   async run({ quick, progress }) {
     const rounds = quick ? 1 : 5;
     const typha = await runWithTypha(rounds, progress);
-    // The direct mode needs the kube-apiserver binary. The Typha mode is still useful without it.
+    // Skip the rounds in which agents watch the API server directly if the kube-apiserver binary is missing.
     const direct = skipWithoutKube() === false ? await runWithoutTypha(quick ? 1 : 3, progress) : undefined;
     return { rounds, leaked: 0, enforcedMs: typha, ...(direct !== undefined && { directEnforcedMs: direct }) };
   },
@@ -127,7 +127,10 @@ function relabeledResources(): Resource[] {
   );
 }
 
-/** Reboots the host with its upstream down. Returns the milliseconds from agent start until allowed traffic flows. */
+/**
+ * Reboots the host while its agent's data source (Typha or the API server) is down. Returns the milliseconds from agent
+ * start until allowed traffic flows.
+ */
 async function rebootRound(
   cluster: LabCluster,
   workDir: string,

@@ -10,14 +10,17 @@ import { conformanceTools, installClusterTools } from "../harness/real-cluster/t
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** The suite's 50 specs, less the 3 that open SCTP sockets. Guards against a filter that selects too few. */
+/**
+ * Number of Kubernetes NetworkPolicy e2e specs that must run: all 50, minus 3 that open SCTP sockets. Checking the
+ * count detects a test filter that selects too few specs.
+ */
 const EXPECTED_SPECS = 47;
 /** Number of specs run in parallel. It can exceed the core count because specs mostly wait for connection timeouts. */
 const PARALLEL_SPECS = 4;
 
 type GinkgoReport = [{ SpecReports: { LeafNodeType: string; State: string }[] }];
 
-/** Runs the suite and returns the number of specs that passed. Throws if any fails. */
+/** Runs Kubernetes' NetworkPolicy e2e suite and returns the number of specs that passed. Throws if any spec fails. */
 async function runSuite({ controlPlane }: Cluster, tools: string): Promise<number> {
   const ginkgo = [
     `--procs=${PARALLEL_SPECS}`,

@@ -12,14 +12,14 @@ import { selectQuickCases } from "./oracle-kernel.ts";
 import type { Scenario } from "./scenario.ts";
 
 /**
- * Cluster IP of the `kubernetes` Service. The lab assigns it to the loopback device of the namespace that links the
- * hosts.
+ * Cluster IP of the `kubernetes` Service. The test assigns it to the loopback device of the namespace that routes
+ * between the hosts.
  */
 const SERVICE_ADDRESS = "10.96.0.1";
 const HOSTS = ["host-a", "host-b"] as const;
 const QUICK_CASES = 5;
 
-/** Creates a lab cluster whose agents watch the API server directly, without Typha. Does not start the agents. */
+/** Creates a test cluster whose agents watch the API server directly, without Typha. Does not start the agents. */
 export async function openDirectCluster(
   workDir: string,
 ): Promise<{ readonly cluster: LabCluster; readonly store: KubernetesStore }> {
@@ -28,7 +28,7 @@ export async function openDirectCluster(
   const cluster = await LabCluster.create({
     workDir,
     manifestDir: join(workDir, "manifests"),
-    // The lab network already exists when `openStore` is called.
+    // The test cluster's virtual network already exists when `openStore` is called.
     openStore: async () => {
       const routes = openRouteConnection();
       const device = must(routes.link("lo"), "a loopback device").index;

@@ -21,7 +21,7 @@ const EXIT_RESTART = 129;
 /** Longest tolerated pause in allowed traffic. It is generous because this scenario tests for leaks, not latency. */
 const MAX_GAP_MS = 20_000;
 const HOSTS = ["host-a", "host-b"] as const;
-/** Settings that the lab passes as environment variables, which take precedence over FelixConfiguration. */
+/** Settings that the test passes as environment variables, which take precedence over FelixConfiguration. */
 const IN_ENVIRONMENT: ReadonlySet<string> = new Set(["EndpointStatusPathPrefix", "HealthEnabled"]);
 
 type Settings = Readonly<Record<string, string>>;
@@ -43,7 +43,7 @@ class AgentLog {
     this.#offset = this.#text().length;
   }
 
-  /** Returns the settings that the agent applied by a live reload or by a graph rebuild, with their new values. */
+  /** Returns the settings that the agent applied live or by rebuilding its calculation graph, with their new values. */
   reloadedSettings(mode: "live" | "graph"): Settings {
     const message = mode === "live" ? "Reloaded settings" : "Rebuilt the calculation graph";
     const lines = this.#text().slice(this.#offset).split("\n").slice(0, -1);
@@ -79,7 +79,8 @@ function reloadModeOf({ parameter }: FieldValue): "none" | "live" | "graph" | "r
 async function expectReload({ logs, session }: Fixture, fields: readonly FieldValue[], label: string): Promise<void> {
   const expected = (mode: "live" | "graph"): string[] =>
     fields.filter((field) => reloadModeOf(field) === mode).map(({ parameter }) => parameter);
-  // A graph rebuild also applies the live settings of the same change, so accept either log message.
+  // Rebuilding the calculation graph also applies any live-reloadable settings in the same edit, so accept a setting
+  // from either the rebuild or the live reload log message.
   const missing = ({ host }: AgentLog, reloaded: Settings): string[] =>
     [...expected("live"), ...expected("graph")]
       .filter((name) => !(name in reloaded))

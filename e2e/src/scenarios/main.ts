@@ -61,7 +61,7 @@ if (values.list || values.help) {
   process.exitCode = 2;
 } else if (isInsideLab()) {
   prepareLab();
-  // This process is PID 1 of the lab, so every process of the scenario ends with it.
+  // This process is PID 1 of the scenario's PID namespace, so its exit kills all of the scenario's processes.
   labSignal().addEventListener("abort", () => process.exit(1));
   process.exit(await run(scenario));
 } else {

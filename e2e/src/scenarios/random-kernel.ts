@@ -30,7 +30,7 @@ interface Mismatch {
   readonly connects: boolean;
 }
 
-/** Compares real packets with explained verdicts for random clusters, reusing one lab for all seeds. */
+/** Compares real packets with the verdicts of `explain` for random clusters, reusing one test network for all seeds. */
 class RandomRun {
   readonly #session: LabSession;
   readonly #picker = new FlowPicker();

@@ -28,7 +28,7 @@ import { withCluster } from "../harness/real-cluster/with-cluster.ts";
 import { deployWorkloads } from "../harness/real-cluster/workloads.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** Checks every path and the kubelet's probes under each policy. Returns the number of paths checked. */
+/** Checks every network path and the kubelet's probes under each test policy. Returns the number of paths checked. */
 async function checkPolicies(cluster: Cluster, mode: ProxyMode): Promise<number> {
   await Promise.all(cluster.nodes.map((node) => node.setProxyMode(mode)));
   let paths = 0;
@@ -61,7 +61,8 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   let paths = await checkPolicies(cluster, "iptables");
   await expectQuietLogs(cluster);
 
-  // Bulrush's networking must enable the CNI gate by default, so set the value only for other plugins.
+  // `cniGate` keeps pods from starting after a reboot until policy is enforced. Enable it explicitly only for
+  // third-party CNI plugins, to verify that Bulrush networking turns it on by default.
   const gate = network === "bulrush" ? "" : " --set cniGate.enabled=true";
   const upgradeConnections = await upgradeUnderTraffic(cluster, `--set monitoring.enabled=true${gate}`);
   await startPrometheus(cluster);

@@ -23,7 +23,7 @@ export const staleTypha: Scenario = {
   summary: "A Typha that loses its datastore reports itself stale, and its clients fail over without losing data",
   needsKube: true,
   async run({ quick, seed, progress }) {
-    // Creating the lab network brings up the loopback device, which is down in a new namespace.
+    // Creating the test network brings up the loopback device, which is down in a new namespace.
     new LabNetwork();
     const clients = quick ? 15 : 300;
     const settings = { TYPHA_STALEAFTERSECS: STALE_SECS, TYPHA_SERVERPINGINTERVALSECS: "1" };

@@ -60,7 +60,7 @@ export const typhaChaosProcesses: Scenario = {
   summary: "Clients converge while Typha processes under load are killed, stopped, paused and partitioned from etcd",
   needsKube: true,
   async run({ quick, seed, steps = quick ? 2 : 60, progress }) {
-    // Creating the lab network brings up the loopback device, which is down in a new namespace.
+    // Creating the test network brings up the loopback device, which is down in a new namespace.
     new LabNetwork();
     const workDir = tempDirectory();
     const random = seededRandom(seed);
@@ -183,7 +183,8 @@ export const typhaChaosProcesses: Scenario = {
         program: join(REPOSITORY, "e2e/src/load/main.ts"),
         seconds: 86_400,
         settleSeconds: WAIT_MS / 1000,
-        // The load clients can agree with each other before the last change arrives, so compare them with the verifier.
+        // The load generator's clients can agree with each other before the last change arrives, so compare them with a
+        // reference client that starts after the last write.
         isSettled: ({ verifying }) => verifying.state === verifierState(),
         signal: abort.signal,
         onProgress: ({ verifying }) => (flaps = verifying.flaps),

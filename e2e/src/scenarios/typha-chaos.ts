@@ -16,7 +16,7 @@ export const typhaChaos: Scenario = {
   name: "typha-chaos",
   summary: "Clients converge while in-process Typhas are killed, drained, partitioned and sent bad input at random",
   async run({ quick, seed, steps = quick ? 12 : 300, progress }) {
-    // Creating the lab network brings up the loopback device, which is down in a new namespace.
+    // Creating the test network brings up the loopback device, which is down in a new namespace.
     new LabNetwork();
     const clients = quick ? 15 : 300;
     const random = seededRandom(seed);

@@ -73,7 +73,7 @@ test("sends an update to the dataplane and acknowledges it to the source", async
   rig.dataplane.sent.length = 0;
   await rig.source.onUpdates([pod("other", "web", "10.0.0.2")]);
   await rig.source.onSequence(5);
-  // Let the queued send finish, because the sequence mark is delivered after it.
+  // The dataplane receives a sequence number only after the messages that precede it, so let the queued send finish.
   await rig.clock.advance(0);
   assert.deepEqual(names(rig.dataplane.sent), ["IPSetDeltaUpdate"]);
   assert.deepEqual(rig.dataplane.marks, [4, 5]);

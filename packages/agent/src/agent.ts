@@ -22,12 +22,15 @@ import type { StateStore } from "./state/state-store.ts";
 
 /** Calico's exit code for a configuration change that needs a new process. */
 export const EXIT_RESTART = 129;
-/** How long to wait for the source before using the saved state, if the kernel already has rules. */
+/**
+ * How long the agent waits for Typha or the datastore before it uses the state saved on disk. The agent waits only if
+ * the kernel already has rules.
+ */
 const SAVED_STATE_GRACE_MS = 10_000;
 
 /**
- * Dependencies of the agent. It stops the source and dataplanes that it creates and closes `state`; the caller owns the
- * other dependencies.
+ * Dependencies of the agent. The agent closes `state` and stops the update source and dataplanes that it creates. The
+ * caller owns the other dependencies.
  */
 export interface AgentOptions {
   readonly settings: EffectiveSettings;
@@ -44,7 +47,10 @@ export interface AgentOptions {
   readonly metrics: Metrics;
   /** Receives {@link EXIT_RESTART}, or exit code 1 if the dataplane fails or the datastore stops being ready. */
   readonly shutdown: Pick<Shutdown, "request" | "signal">;
-  /** Persists the graph's input. Without it, a change that needs a new graph restarts the process. */
+  /**
+   * Saves the calculation graph's input to disk. Without this store, a change that needs a new graph restarts the
+   * process.
+   */
   readonly state?: StateStore | undefined;
   /** Returns whether the kernel has rules from a previous run. Assumed true when absent. */
   readonly hasRules?: () => boolean;
@@ -55,7 +61,7 @@ export interface AgentOptions {
  * A component that observes the agent's updates, settings and dataplane. Callbacks are synchronous and must not throw.
  */
 export interface AgentListener {
-  /** Receives the source's updates, beginning with the full contents each time a graph is built. */
+  /** Receives datastore updates, beginning with the full datastore contents each time a calculation graph is built. */
   onUpdates?(updates: readonly Update[]): void;
   /** Called after the listener has received the full contents of the datastore. */
   onInSync?(): void;
@@ -65,9 +71,9 @@ export interface AgentListener {
 }
 
 type AgentState =
-  /** The kernel has not been touched. `reason` appears in the readiness report. */
+  /** The agent has not programmed the kernel yet. `reason` explains the wait in the readiness report. */
   | { readonly phase: "waiting"; readonly reason: string }
-  /** The current graph was built for `encapsulation`. */
+  /** The dataplane has started. `encapsulation` holds the tunnel types for which the calculation graph was built. */
   | { readonly phase: "running"; readonly dataplane: LiveDataplane; readonly encapsulation: Encapsulation };
 
 /**
@@ -96,7 +102,10 @@ export class Agent {
   readonly #protectionLog: ProtectionLog;
   readonly #reloads = new SerialQueue();
   #state: AgentState = { phase: "waiting", reason: "waiting for the datastore to be in sync" };
-  /** Time at which the restored state was saved. Cleared once the source is in sync. */
+  /**
+   * Time at which the previous run saved the state that this run restored. Cleared once the agent is in sync with the
+   * datastore.
+   */
   #restored: { readonly savedAt: Date; readonly cancelGrace?: () => void } | undefined;
 
   constructor(options: AgentOptions) {
@@ -137,12 +146,15 @@ export class Agent {
     return this.dataplane?.explain(flow, (id) => this.#driver.describeIpSet(id));
   }
 
-  /** Resolves when the saved state is restored and the source is starting. */
+  /**
+   * Restores the state saved on disk and starts reading from Typha or the datastore. Does not wait for the initial
+   * sync.
+   */
   async start(): Promise<void> {
     void this.#source.start(await this.#restore());
   }
 
-  /** Stops the source and the dataplane, leaving the kernel's rules in place. */
+  /** Stops receiving datastore updates and stops the dataplane, leaving the kernel's rules in place. */
   async stop(): Promise<void> {
     this.#restored?.cancelGrace?.();
     this.#driver.stop();
@@ -184,7 +196,7 @@ export class Agent {
     }
     const change = settings.propose(probe.layers);
     const { errors, values } = change.loaded;
-    // A running agent has a last good value for every setting that it reloads.
+    // Invalid settings block only startup. A running agent falls back to each setting's last valid value.
     if (this.#state.phase === "waiting" && errors.length > 0)
       return this.#wait(`invalid settings: ${errors.map(({ message }) => message).join("; ")}`);
     if (change.reload.has("restart")) return this.#restart("config changed", { settings: change.changed });
@@ -233,7 +245,10 @@ export class Agent {
     for (const listener of [this.#health, ...this.#listeners]) listener.onSettings?.(loaded.values);
   }
 
-  /** Replaces the graph and the dataplane from the saved state, or restarts the process if there is none. */
+  /**
+   * Rebuilds the calculation graph and the dataplane from the state saved on disk. Restarts the process if that state
+   * is unavailable.
+   */
   async #rebuild(reason: string, fields: LogFields): Promise<void> {
     const { logger, shutdown, state } = this.#options;
     const isRebuilt = state?.report().saving && (await this.#driver.rebuild((onUpdates) => state.reread(onUpdates)));
@@ -243,7 +258,7 @@ export class Agent {
   }
 
   #restart(reason: string, fields: LogFields): undefined {
-    this.#options.logger.info("Restart needed", { reason, ...fields });
+    this.#options.logger.info("Restarting the agent to apply a configuration change", { reason, ...fields });
     this.#options.shutdown.request({ reason, exitCode: EXIT_RESTART });
   }
 
@@ -284,7 +299,11 @@ export class Agent {
   #rejectSpoofing(update: Update, values: FelixConfig): Update {
     if (update.key.type !== "WorkloadEndpoint" || values.WorkloadSourceSpoofing === "Any") return update;
     if (!(update.value as WorkloadEndpoint | undefined)?.allow_spoofed_source_ips?.length) return update;
-    this.#onInvalid(update, [errorAt(["allow_spoofed_source_ips"], "Requires WorkloadSourceSpoofing=Any")], "removed");
+    this.#onInvalid(
+      update,
+      [errorAt(["allow_spoofed_source_ips"], "Source IP spoofing requires WorkloadSourceSpoofing=Any")],
+      "removed",
+    );
     return { ...update, value: undefined };
   }
 
@@ -329,8 +348,8 @@ export class Agent {
       onStatus: (status) => {
         const { phase, reason, protection } = status;
         if (phase !== this.#health.dataplaneStatus?.phase) logger.info("Dataplane phase changed", { phase, reason });
-        // Sources have no disconnect event, so poll the connection here. The dataplane sends a status twice a second
-        // while it needs to know whether its input is stale.
+        // The update source (Typha or the datastore) has no disconnect event, so poll its connection on each dataplane
+        // status. The dataplane sends a status twice a second while it needs to know whether its input is stale.
         this.dataplane?.setInputStale(!this.#source.report().connected || this.#driver.status !== "in-sync");
         this.#health.onDataplaneStatus(status);
         this.#protectionLog.update(protection.problems);

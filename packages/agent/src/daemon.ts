@@ -168,8 +168,8 @@ function healthSettings({ HealthEnabled, HealthHost, HealthPort }: FelixConfig):
 }
 
 /**
- * Returns whether the agent's nftables table exists. Assumes true on error, so that the agent waits for its source
- * before it uses the saved state.
+ * Returns whether the agent's nftables table exists. Assumes true on error, so that the agent waits for Typha or the
+ * datastore before it uses the state saved on disk.
  */
 function kernelHasRules(logger: Logger): boolean {
   try {

@@ -14,7 +14,8 @@ export function sha1(text: string): Uint8Array {
 
 /** Returns the 28-byte SHA-224 digest of bytes or UTF-8 text. */
 export function sha224(data: Uint8Array | string): Uint8Array {
-  // Going through a string uses Node's buffer pool, whereas a binary digest allocates an ArrayBuffer per call.
+  // Request the digest as a string, because Buffer.from() then uses Node's buffer pool. Requesting a Buffer would
+  // allocate an ArrayBuffer per call.
   if (nodeCrypto) return Buffer.from(nodeCrypto.hash("sha224", data, "binary"), "binary");
   return nobleSha224(typeof data === "string" ? encoder.encode(data) : data);
 }

@@ -4,7 +4,10 @@ import { copyString, ipv4Address, newUpdate } from "./workload.ts";
 
 const LOCAL_PODS = 200;
 
-/** A cluster with one namespace, profile and policy per customer. 200 customers each have one pod on the local host. */
+/**
+ * A simulated multi-tenant cluster with one namespace, profile and policy per tenant ("customer"). 200 tenants each
+ * have one pod on the local host.
+ */
 export class CustomerCluster {
   readonly customers: number;
   readonly podsPerCustomer: number;
@@ -35,7 +38,7 @@ export class CustomerCluster {
     return customerPod(i, this.customerOf(i), this.isLocal(i) ? "localhost" : "remotehost", ipv4Address(i + 1));
   }
 
-  /** Returns the policy of customer `c`, which allows ingress to its pods on TCP `port`. */
+  /** Returns the policy of simulated tenant `c`, which allows ingress to the tenant's pods on TCP `port`. */
   policy(c: number, port = 8080): Update {
     const namespaceSelector = `pcns.projectcalico.org/name == 'customer-${c}'`;
     const namespace = copyString(`customer-${c}`);

@@ -9,7 +9,10 @@ function asDeletion(update: Update): Update {
   return { ...update, value: undefined, type: "deleted" };
 }
 
-/** Returns the steady-state operations for a customer cluster. Calico was measured with the same operations. */
+/**
+ * Returns the steady-state benchmark operations for the simulated multi-tenant cluster. Calico was measured with the
+ * same operations.
+ */
 export function customerOperations(cluster: CustomerCluster): Operation[] {
   const remote = cluster.remotePodsInActiveNamespaces();
   const local = cluster.localPods();
@@ -27,7 +30,8 @@ export function customerOperations(cluster: CustomerCluster): Operation[] {
   };
   const label = { targets: remote.length, set: flipped, revert: remotePod };
   const pod = { targets: remote.length, set: (target: number) => asDeletion(remotePod(target)), revert: remotePod };
-  // Every pod is in its namespace's IP set, and 5 of 9 remote pods are also in the IP set of enabled pods.
+  // Adding or deleting a pod changes 1.556 IP sets on average: every pod is in its namespace's IP set, and 5 of 9
+  // remote pods are also in a second set.
   return [
     { ...label, name: "i-label", rounds: 2, repeats: 5, expected: { deltas: 1, deltaMembers: 1 } },
     { ...pod, name: "ii-pod", rounds: 2, repeats: 5, expected: { deltas: 1.556, deltaMembers: 1.556 } },

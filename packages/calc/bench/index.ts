@@ -16,7 +16,10 @@ import { tagOperations } from "./tag-operations.ts";
 export type { CalcCase, Figure } from "./figure.ts";
 export { calcReference } from "./reference.ts";
 
-/** Expected output counts for 10,000 customers with 200 local pods, independent of the total pod count. */
+/**
+ * Expected counts of calculation graph output for 10,000 tenant namespaces with 200 local pods, independent of the
+ * total pod count.
+ */
 const CUSTOMER_OUTPUTS: Partial<Outputs> = {
   ipSets: 400,
   policies: 200,

@@ -16,7 +16,10 @@ function markerFamily(prefix: string): string[] {
   return [`${prefix}FOO_BAR`, `${prefix}BIFF_BOP`, ...NAMES.map((name) => `${prefix}calico/${name}`)];
 }
 
-/** Marker label names: 31 entries and 29 distinct names, because the first and last names appear twice. */
+/**
+ * Names of the labels that benchmark policies select endpoints by. The 31 entries hold 29 distinct names, because the
+ * first and last names appear twice.
+ */
 const MARKERS: readonly string[] = [
   "FOO_BAR",
   ...markerFamily(""),
@@ -27,7 +30,7 @@ const MARKERS: readonly string[] = [
   "yxMyMarkerLabel",
 ];
 
-/** Returns the marker label at `index`, wrapping around at the end of the list. */
+/** Returns the label name at `index` in {@link MARKERS}, wrapping around at the end of the list. */
 export function markerAt(index: number): string {
   return MARKERS[index % MARKERS.length] as string;
 }

@@ -9,7 +9,7 @@ import { emptyOutputs, type Outputs } from "./outputs.ts";
 export interface Operation {
   readonly name: string;
   readonly targets: number;
-  /** Number of passes over all targets in each repeat. */
+  /** Number of times that each target object is changed and reverted in one measurement. */
   readonly rounds: number;
   readonly repeats: number;
   /**

@@ -5,7 +5,10 @@ import { ipv4Address, profileUpdates } from "./workload.ts";
 const LOCAL_ENDPOINTS = 200;
 const NAMESPACES = 100;
 
-/** An IPv4 variant of the snapshot cluster. Its policies select marker labels and are all active on the local host. */
+/**
+ * An IPv4 variant of the cluster in Calico's snapshot benchmark. Its policies select endpoints by label and are all
+ * active on the local host.
+ */
 export class TagCluster {
   readonly remote: number;
   readonly policies: number;

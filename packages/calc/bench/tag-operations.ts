@@ -4,14 +4,16 @@ import type { Operation } from "./steady-state.ts";
 import type { TagCluster } from "./tag-cluster.ts";
 import { copyString } from "./workload.ts";
 
-/** Offset in the marker list from an endpoint's or policy's original marker label to its new marker label. */
+/** Offset added to the `markerAt` index to pick a different label when the benchmark changes an endpoint or policy. */
 const MARKER_OFFSET = 5;
 
 function asDeletion(update: Update): Update {
   return { ...update, value: undefined, type: "deleted" };
 }
 
-/** Returns the steady-state operations for a tag-policy cluster. Calico was measured with the same operations. */
+/**
+ * Returns the steady-state benchmark operations for a {@link TagCluster}. Calico was measured with the same operations.
+ */
 export function tagOperations(cluster: TagCluster): Operation[] {
   const remote = (target: number): number => target * Math.floor(cluster.remote / 2000);
   const local = cluster.localIndices();

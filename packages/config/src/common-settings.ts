@@ -70,7 +70,10 @@ export function commonSettings(defaults: { logFile: string; healthPort: number; 
   return { ...DATASTORE, LogFilePath, ...observability, ...METRICS_ACCESS };
 }
 
-/** Returns an error if only some of the TLS settings in `values`, by name, are set. */
+/**
+ * Returns an error message if some TLS settings are set and others are empty. `values` maps setting names to their
+ * values.
+ */
 export function incompleteTls(values: Readonly<Record<string, string>>): string[] {
   const names = Object.keys(values);
   const missing = names.filter((name) => values[name] === "");

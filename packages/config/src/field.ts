@@ -86,7 +86,8 @@ export function objectField<Name extends string>(
   const codecs = Object.entries<FieldCodec>(properties);
   const schemas = Object.fromEntries(codecs.map(([name, { schema }]) => [name, schema]));
   return {
-    // Pruning a misspelled field, such as the `net` of a failsafe port, would widen the setting unnoticed.
+    // The API server must keep unknown fields so that they can be rejected. If it pruned a misspelled `net` from a
+    // failsafe port, the port would silently be open to every address.
     schema: {
       type: "object",
       properties: schemas,

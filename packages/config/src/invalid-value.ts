@@ -1,10 +1,16 @@
-/** Thrown by parsers and field codecs; never leaves this package. The message is a predicate: "is not a number". */
+/**
+ * The error that setting parsers and field codecs throw; it never leaves this package. The message completes a sentence
+ * that starts with the value, such as "is not a number".
+ */
 export class InvalidValue extends Error {
   /** Path of the invalid value within a structured field. */
   readonly path: (string | number)[] = [];
 }
 
-/** Prefixes the text of a malformed resource field, so that every agent rejects it instead of seeing it as unset. */
+/**
+ * A prefix that marks the text of a malformed FelixConfiguration field. It makes every agent reject the value instead
+ * of treating the setting as unset.
+ */
 export const MALFORMED = "<malformed> ";
 
 export function invalid(problem: string): never {

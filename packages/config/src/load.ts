@@ -18,7 +18,8 @@ interface LoadOptions<Values> extends ConfigSources {
 
 export interface LoadedConfig<Values> {
   /**
-   * A value for every setting, even with `errors`, so that the process can still log and serve its health endpoints.
+   * A value for every setting. The values are present even if the configuration has errors, so that the process can
+   * still log and serve its health endpoints.
    */
   readonly values: Values;
   /** The explicitly set values, by canonical name. */
@@ -74,8 +75,9 @@ export function loadConfig<Table extends SettingsTable>(
     rejected.add(name);
     const cause = `"${chosen.text}" ${failure.message}`;
     const previous = options.lastGood?.get(name);
-    // A datastore edit reaches every node at once, so a default that was in effect counts as the last good value. Local
-    // edits are stricter: a mistyped path in new TLS settings must not leave TLS off.
+    // If an invalid value comes from the datastore, the default that was in effect counts as the last good value,
+    // because a datastore edit reaches every node at once. Local settings do not get this fallback: a mistyped path in
+    // new TLS settings must not leave TLS off.
     const keepsDefault = options.lastGood !== undefined && chosen.fromDatastore === true;
     if (previous === undefined ? keepsDefault : use(previous) === undefined)
       warnings.push(problem(`${cause}; keeping the last good value ${previous?.text ?? defaultText(setting)}`));
@@ -90,7 +92,7 @@ export function loadConfig<Table extends SettingsTable>(
   return { values, origins, rejected, warnings, errors };
 }
 
-/** Parses one value. This is the only parser: processes, validation and the CLI all call it. */
+/** Parses the text of one setting. Typha, the agent, resource validation and the CLI all use this parser. */
 export function parseSetting<T>({ type, nonZero }: Setting<T>, text: string, context: ParseContext): T | InvalidValue {
   return attempt(() => {
     if (text.startsWith(MALFORMED)) invalid("does not match the schema of its field");
@@ -112,7 +114,7 @@ export function requestsUnsupported({ noEffect, resourceDefault }: Setting, text
   return noEffect !== undefined && text !== resourceDefault && !/^(|0|none|false|off|disabled)$/i.test(text);
 }
 
-/** Returns the default as a user would write it. */
+/** Returns a setting's default value as a user would write it. */
 export function defaultText(setting: Setting): string {
   return [setting.default ?? setting.type.zero].join() || "none";
 }

@@ -18,8 +18,8 @@ export interface SettingType<T> {
 }
 
 /**
- * How a running agent applies a change: in place, by replacing the dataplane, by rebuilding the graph and the
- * dataplane, or by exiting. The kernel keeps its rules in every case.
+ * How a running agent applies a changed setting: in place, by restarting its dataplane, by rebuilding both the
+ * calculation graph and the dataplane, or by exiting. The kernel keeps its rules in every case.
  */
 export type ReloadClass = "process" | "dataplane" | "graph" | "restart";
 
@@ -34,9 +34,15 @@ export interface Setting<T = unknown> {
   readonly critical?: boolean;
   /** If true, the setting cannot be set to `none`, even if its type allows that. */
   readonly nonZero?: boolean;
-  /** How a change is applied at run time. When absent, the setting is read once, from the environment or the file. */
+  /**
+   * How a change to the setting is applied at run time. When absent, the setting is read only at startup, from the
+   * environment or the configuration file.
+   */
   readonly reload?: ReloadClass;
-  /** The FelixConfiguration field, if it does not follow from the name; `false` if there is none. */
+  /**
+   * The setting's field name in FelixConfiguration, if it cannot be derived from the setting's name. `false` means that
+   * the setting has no such field.
+   */
   readonly field?: string | false;
   /** The reason why a Calico setting is accepted but ignored. Completes the sentence "no effect, because ...". */
   readonly noEffect?: string;
@@ -46,12 +52,12 @@ export interface Setting<T = unknown> {
 
 export type SettingsTable = Readonly<Record<string, Setting>>;
 
-/** The parsed values of a table, by setting name. */
+/** The parsed values of a settings table, by setting name. */
 export type ValuesOf<Table extends SettingsTable> = {
   readonly [Name in keyof Table]: ReturnType<Table[Name]["type"]["parse"]>;
 };
 
-/** Declares settings that have the properties in `shared`. A row may override them. */
+/** Declares a group of settings that inherit the properties in `shared`. Each setting may override those properties. */
 export function settings<Values>(
   shared: Pick<Setting, "critical" | "reload">,
   rows: { readonly [Name in keyof Values]: Setting<Values[Name]> },

@@ -21,12 +21,15 @@ export interface ConfigSources extends ParseContext {
   /** The contents of the INI file, if there is one. */
   readonly fileText?: string | undefined;
   readonly fileName?: string;
-  /** Why the file could not be read. A missing file is not an error. */
+  /** The reason that the configuration file could not be read. A missing file is not an error. */
   readonly fileError?: string;
   readonly layers?: readonly ConfigLayer[];
   /** Defaults that depend on the machine, by canonical name. */
   readonly defaults?: Readonly<Record<string, string>>;
-  /** The `origins` of the last configuration that was in effect. They replace invalid values. */
+  /**
+   * The explicitly set values of the last configuration that was in effect. A setting whose new value is invalid falls
+   * back to its value in this map.
+   */
   readonly lastGood?: ReadonlyMap<string, ConfigOrigin> | undefined;
 }
 
@@ -49,7 +52,9 @@ export interface Assignment extends ConfigOrigin {
   readonly fromDatastore?: true;
 }
 
-/** Returns all assignments, highest priority first, and the problems of the file. */
+/**
+ * Returns the `name = value` pairs of all sources, highest priority first, and any problems in the configuration file.
+ */
 export function readAssignments(prefix: string, sources: ConfigSources) {
   const file = readFile(sources);
   const layers = (sources.layers ?? []).flatMap(({ name: source, values }) =>
@@ -79,8 +84,9 @@ function* readEnvironment(prefix: string, { env = {} }: ConfigSources): Iterable
 }
 
 /**
- * Recognizes the variables that Kubernetes injects for a Service whose name begins with the prefix. The value is checked
- * too, so that a mistyped `TYPHA_SERVER_PORT=5473` still causes a warning.
+ * Recognizes the environment variables that Kubernetes injects for a Service whose name begins with the settings
+ * prefix, such as `TYPHA_`. The value is checked too, so that a mistyped `TYPHA_SERVER_PORT=5473` still causes a
+ * warning.
  */
 function isServiceLink(name: string, value: string): boolean {
   if (/(^|_)SERVICE_HOST$/.test(name)) return true;

@@ -144,8 +144,8 @@ export async function changes({ print, quick, scale }: BenchOptions): Promise<vo
         unit: "ms CPU",
         reference: digits(reference),
         ratio,
-        // Chain replacement has no limit above 500 chains: there is no Calico baseline, and kernel jump validation
-        // dominates.
+        // The chain replacement benchmark has no pass/fail threshold above 500 chains. Calico has no baseline at that
+        // size, and most of the time is spent in the kernel's validation of jumps.
         ...(limit === undefined ? {} : { limit }),
       });
     }

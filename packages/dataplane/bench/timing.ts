@@ -2,7 +2,7 @@ import type { BenchRow } from "@bulrush/testkit/bench";
 
 export interface BenchOptions {
   readonly quick: boolean;
-  /** This machine's run time relative to the machine on which the Calico baselines were measured. */
+  /** How many times slower this machine is than the machine on which the Calico baselines were measured. */
   readonly scale: number;
   readonly print: (row: BenchRow) => void;
 }

@@ -87,7 +87,10 @@ const mutatedResource: fc.Arbitrary<Resource> = fc.constantFrom(...OBJECTS).chai
 
 const OPTIONS = { usePodCIDR: true };
 
-/** Asserts that an item converts to values that the wire boundary accepts, and that deleting it removes them. */
+/**
+ * Asserts that a resource converts to values that pass wire format validation, and that deleting the resource deletes
+ * those values.
+ */
 function assertConverts(item: ConvertedItem): void {
   const tracker = new KeyTracker(converterOf(item.kind, OPTIONS));
   const { updates } = tracker.set(item, "1");

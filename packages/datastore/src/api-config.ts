@@ -124,7 +124,7 @@ function readText(file: string): string {
 }
 
 function specOf(contents: string, file: string): JsonObject {
-  // Loaded on demand: an agent behind Typha imports this module but normally has no such file.
+  // Load the YAML parser on demand. An agent behind Typha imports this module but rarely has a CalicoAPIConfig file.
   const { readYamlDocument } = createRequire(import.meta.url)("@bulrush/kube/yaml") as typeof Yaml;
   const document = readYamlDocument(contents);
   if ("problem" in document) throw badConfig(file, `invalid YAML or JSON: ${document.problem} (line ${document.line})`);

@@ -30,7 +30,7 @@ export function datastoreConfigFromEnvironment(
 ): DatastoreConfig {
   const read = (name: string): string => env[`CALICO_${name}`] || env[name] || "";
   const prefixes = env["FELIX_INTERFACEPREFIX"] ?? "";
-  // Pod interface names derive from this setting, so it must pass the agent's parser.
+  // Pod interface names derive from FELIX_INTERFACEPREFIX, so validate it with the agent's configuration parser.
   const [invalid] = prefixes === "" ? [] : loadFelixConfig({ env: { FELIX_INTERFACEPREFIX: prefixes } }).errors;
   if (invalid !== undefined) throw new DatastoreError(invalid.message, { code: "DATASTORE_BAD_CONFIG" });
   const directory = env["BULRUSH_DATASTORE_DIR"] ?? "";

@@ -103,7 +103,7 @@ function isCoolingDown({ releasedAt }: BlockAttribute): boolean {
   return releasedAt !== undefined && releasedAt !== null && releasedAt !== "";
 }
 
-/** Returns the block with all addresses freed that were released at least `cooldownSeconds` ago. */
+/** Frees the addresses that were released at least `cooldownSeconds` ago, and returns the resulting IPAM block. */
 export function expireCooldowns(block: Block, cooldownSeconds: number, nowMs: number): Block {
   const expired = block.allocations.flatMap((index, ordinal) => {
     const attribute = typeof index === "number" ? block.attributes[index] : undefined;

@@ -165,7 +165,8 @@ async function assignFromBlock(
   const current = await getBlock(context, network);
   if (current === undefined || firstFree(afterCooldown(current)) === undefined) return undefined;
   let assigned: string | undefined;
-  // Write the handle first. After a crash, an overcounted handle is harmless, but an address without a handle leaks.
+  // Write the IPAMHandle before the block. After a crash between the writes, a handle that counts too many addresses is
+  // harmless, whereas an address without a handle would leak.
   await adjustHandleCount(context, owner.handle, network, 1);
   const isAssigned = await updateBlock(context, network, (newest) => {
     const parsed = afterCooldown(newest);

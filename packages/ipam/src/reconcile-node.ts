@@ -73,7 +73,7 @@ export async function reconcileTunnelAddresses(
     if (!dryRun) await writeNode(context, name, results);
     return results;
   } catch (error) {
-    // Rollback is best effort. The next run finds any remaining address through its handle.
+    // Releasing the new addresses is best effort. The next reconciliation finds leftovers through their IPAM handles.
     for (const handle of assigned) await releaseHandle(context, handle, settings).catch(() => false);
     throw error;
   }

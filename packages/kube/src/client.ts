@@ -27,8 +27,8 @@ export type ObjectReference = Required<Pick<Collection, "apiVersion" | "plural" 
 const CORE_GROUP = "core";
 
 /**
- * Discovery, reads and writes through client-node's API clients. They send their requests over a KubeTransport, because
- * the library's default opens a TLS connection per request and has no rate limit. Requests fail as the transport's do.
+ * Discovers, reads and writes resources through @kubernetes/client-node. Requests go over a KubeTransport and fail with
+ * its errors. The library's default transport opens a TLS connection per request and has no rate limit.
  *
  * Objects of every kind go through `CustomObjectsApi`, which leaves JSON unchanged. The typed clients expect their own
  * field names, and would silently drop `from` from a NetworkPolicy manifest.
@@ -40,7 +40,7 @@ export class KubeClient {
     this.transport = transport;
   }
 
-  /** Creates one of the library's API clients. `op` names its requests in errors. */
+  /** Creates a @kubernetes/client-node API client. `op` is the operation name that its error messages use. */
   makeApiClient<Api>(Class: ApiClass<Api>, op = "API request", signal?: AbortSignal): Api {
     const send = async (context: RequestContext): Promise<ResponseContext> => {
       const { pathname, search } = new URL(context.getUrl());
@@ -55,7 +55,7 @@ export class KubeClient {
       const body = new SelfDecodingBody(Promise.resolve(await readBody(op, response)));
       return new ResponseContext(response.status, { "content-type": "application/json" }, body);
     };
-    // The transport supplies the real address.
+    // This URL is a placeholder. KubeTransport supplies the API server's real address.
     const baseServer = new ServerConfiguration("https://kubernetes.invalid", {});
     return new Class(createConfiguration({ baseServer, httpApi: wrapHttpLibrary({ send }) }));
   }
@@ -124,7 +124,7 @@ export class KubeClient {
   ): Promise<unknown> {
     const op = operationName(verb, object);
     // An empty name, "." or ".." would address the whole collection or its namespace.
-    if (/^\.{0,2}$/.test(object.name)) return Promise.reject(new KubeError("KUBE_INVALID", op, "invalid name"));
+    if (/^\.{0,2}$/.test(object.name)) return Promise.reject(new KubeError("KUBE_INVALID", op, "invalid object name"));
     return this.#call(CustomObjectsApi, op, signal, (api) =>
       call(api, { ...object, ...groupVersion(object.apiVersion) }),
     );

@@ -10,8 +10,7 @@ import type { KubeSettings } from "./settings.ts";
 import { KubeTransport } from "./transport.ts";
 
 /**
- * Creates a transport, which the caller closes. Sends no request.
- *
+ * Creates a transport to the Kubernetes API server without sending a request. The caller must close the transport.
  * @throws KubeError KUBE_BAD_CONFIG, naming the file or setting.
  */
 export async function openTransport(settings: KubeSettings, clock: Clock): Promise<KubeTransport> {
@@ -24,7 +23,8 @@ async function findCredentials(settings: KubeSettings, clock: Clock): Promise<Cr
   const isExplicit = (kubeconfigInline ?? kubeconfig ?? server) !== undefined;
   const homeFiles = home === undefined ? [] : [join(home, ".kube", "config")].filter((file) => existsSync(file));
   if (!isExplicit && homeFiles.length === 0) return serviceAccountCredentials(settings);
-  // client-node adds about 75 MB of resident memory, which a pod that uses its ServiceAccount can avoid.
+  // Import lazily: @kubernetes/client-node adds about 75 MB of resident memory, and ServiceAccount credentials do not
+  // need it.
   const { kubeconfigCredentials } = await import("./kubeconfig/authenticate.ts");
   return kubeconfigCredentials(isExplicit ? settings : { ...settings, kubeconfig: homeFiles }, clock);
 }
@@ -34,7 +34,7 @@ function serviceAccountCredentials(settings: KubeSettings): CredentialSource {
   const { inCluster, token, certFile, keyFile, caFile = join(directory, "ca.crt") } = settings;
   if (inCluster === undefined) {
     const detail = "no kubeconfig, no K8S_API_ENDPOINT, and not in a pod (KUBERNETES_SERVICE_HOST is not set)";
-    throw new KubeError("KUBE_BAD_CONFIG", "Find the API server", detail);
+    throw new KubeError("KUBE_BAD_CONFIG", "Locating the API server", detail);
   }
   const { host, port } = inCluster;
   const readToken = tokenFileReader(join(directory, "token"));

@@ -17,7 +17,10 @@ export interface CredentialSource {
   invalidate?(): void;
 }
 
-/** Returns a reader of a rotating token. As in client-go, the last token stays in use while the file is missing or empty. */
+/**
+ * Returns a function that reads a rotating token file. As in client-go, the previously read token stays in use while
+ * the file is missing or empty.
+ */
 export function tokenFileReader(path: string, initialToken = ""): () => Promise<string> {
   let token = initialToken;
   return async () => {

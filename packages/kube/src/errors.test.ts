@@ -35,10 +35,10 @@ for (const [status, body, code] of CASES) {
 test("statusError() includes the operation, the server's message and the retry delay", () => {
   const body = { message: "slow down", reason: "TooManyRequests", details: { retryAfterSeconds: 3 } };
   const error = statusError("List pods", 429, body);
-  assert.equal(error.message, "List pods: slow down");
+  assert.equal(error.message, "List pods failed: slow down");
   assert.deepEqual(error.data, { status: 429, reason: "TooManyRequests", retryAfterMs: 3000 });
   assert.equal(statusError("List pods", 429, body, "7").data["retryAfterMs"], 7000);
-  assert.equal(statusError("List pods", 500, "").message, "List pods: HTTP 500");
+  assert.equal(statusError("List pods", 500, "").message, "List pods failed: HTTP 500");
   assert.ok(statusError("List pods", 500, "x".repeat(10_000)).message.length < 600);
 });
 

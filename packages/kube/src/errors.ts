@@ -18,12 +18,15 @@ export type KubeErrorCode =
   | "KUBE_UNAUTHORIZED"
   | "KUBE_UNAVAILABLE";
 
-/** A failed operation, with the message "OPERATION: reason". `data` may have `status`, `reason` and `retryAfterMs`. */
+/**
+ * A failed Kubernetes API operation, with the message "OPERATION failed: reason". `data` may have `status`, `reason`
+ * and `retryAfterMs`.
+ */
 export class KubeError extends CodedError {
   override readonly name = "KubeError";
   declare readonly code: KubeErrorCode;
   declare readonly op: string;
-  /** The message without the operation. */
+  /** The error message without its "OPERATION failed:" prefix. */
   readonly detail: string;
 
   constructor(
@@ -32,7 +35,7 @@ export class KubeError extends CodedError {
     detail: string,
     options: Pick<CodedErrorOptions, "cause" | "data"> = {},
   ) {
-    super(`${op}: ${detail}`, { ...options, code, op });
+    super(`${op} failed: ${detail}`, { ...options, code, op });
     this.detail = detail;
   }
 }

@@ -44,11 +44,11 @@ interface ListOptions {
 
 interface WatchOptions {
   readonly revision: string;
-  /** The server ends the watch after this long. */
+  /** Time in seconds after which the API server ends the watch. */
   readonly timeoutSeconds: number;
   /** Idle timeout. A watch that receives no data for this long is treated as a half-open connection. */
   readonly idleMs: number;
-  /** Starts with an event for each existing object, followed by a bookmark. */
+  /** If true, the watch starts with an event for each existing object, followed by a bookmark. */
   readonly sendInitialEvents?: boolean;
   readonly signal: AbortSignal;
 }

@@ -188,7 +188,7 @@ export class KubeTransport {
   #startTimer(op: string, timeoutMs: number, deadline: AbortController): () => void {
     return this.#clock.after(timeoutMs, () => {
       deadline.abort(new KubeError("KUBE_TIMEOUT", op, `no response for ${timeoutMs / 1000} s`));
-      // If this connection is half open, the idle pooled connections probably are too.
+      // A timeout suggests a half-open connection. The idle pooled connections are then probably half open too.
       for (const { freeSockets } of Object.values(this.#agents))
         for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
     });

@@ -21,10 +21,12 @@ function toOpenApi(schema: Schema): JsonObject {
       )
         delete result["nullable"];
       if (valibotSchema.type === "object") {
-        // If the API server pruned a match condition from a newer version, the rule would match more traffic.
+        // Preserve unknown fields. A policy rule may use a match condition that was added after this CRD was written.
+        // If the API server pruned that condition, the rule would match more traffic.
         result["x-kubernetes-preserve-unknown-fields"] = true;
         if (jsonSchema.required?.length === 0) delete result["required"];
-        // The API server omits an empty map, which would show as a difference after every apply.
+        // Omit an empty `properties` map, as the API server does. Otherwise the stored CRD would always differ from the
+        // applied CRD.
         if (Object.keys(jsonSchema.properties ?? {}).length === 0) delete result["properties"];
       }
       return result;
@@ -72,7 +74,7 @@ function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInf
     kind: "CustomResourceDefinition",
     metadata: {
       name: `${plural}.${group}`,
-      // The API server requires this annotation in Kubernetes' own groups.
+      // The API server requires the api-approved annotation on CRDs in *.k8s.io groups.
       ...(group.endsWith(".k8s.io") && {
         annotations: { "api-approved.kubernetes.io": "unapproved, for clusters without the upstream definition" },
       }),

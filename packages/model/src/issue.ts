@@ -8,7 +8,10 @@ export interface Issue {
   readonly severity: "error" | "warning";
   /** Describes the issue, without the field path. */
   readonly message: string;
-  /** Set on an error whose field is still unambiguous, such as a CIDR with host bits. It is enforced as written. */
+  /**
+   * Set if the invalid field still has an unambiguous meaning, such as a CIDR with host bits. Bulrush reports the error
+   * but enforces the field as written.
+   */
   readonly enforceable?: true;
   /** The stable identifier of a warning. */
   readonly code?: string;

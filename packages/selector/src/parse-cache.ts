@@ -2,7 +2,10 @@ import QuickLRU from "quick-lru";
 import { AUTHORED_BOUNDS, DEFAULT_BOUNDS, type SelectorBounds } from "./parser.ts";
 import { type SelectorResult, tryParseSelector } from "./selector.ts";
 
-/** The LRU cache keeps two generations of this size. With MAX_LENGTH, this limits cached text to about 4 MB. */
+/**
+ * Number of parsed selectors in each of the LRU cache's two generations. Together with MAX_LENGTH, it limits the cached
+ * text to about 4 MB.
+ */
 const GENERATION_SIZE = 2048;
 const MAX_LENGTH = 512;
 

@@ -35,7 +35,7 @@ function intersect(a: LabelRestriction, b: LabelRestriction): LabelRestriction {
   };
 }
 
-/** Returns the restriction implied by satisfying any of the alternatives, or `undefined` if there is none. */
+/** Merges one label's restrictions from the operands of an `||`. Returns `undefined` if the label is unrestricted. */
 function anyOf(alternatives: readonly LabelRestriction[]): LabelRestriction | undefined {
   const mustBePresent = alternatives.every((restriction) => restriction.mustBePresent);
   const mustBeAbsent = alternatives.every((restriction) => restriction.mustBeAbsent);

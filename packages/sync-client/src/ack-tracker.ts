@@ -1,6 +1,8 @@
 import type { Ack, ProtectionReport } from "@bulrush/proto";
 
-/** The maximum number of unacknowledged marks. Dropping the oldest is safe because acks are cumulative. */
+/**
+ * The maximum number of unacknowledged sequence numbers to track. Acks are cumulative, so the oldest can be dropped.
+ */
 const MAX_PENDING = 1024;
 
 /**
@@ -10,25 +12,25 @@ const MAX_PENDING = 1024;
  * Invariant: `#pending` is sorted by both mark and sequence number, and all entries belong to `#epoch`.
  */
 export class AckTracker {
-  /** The protection report to include in every ack, regardless of the server. */
+  /** The report of which local pods are protected by policy. Every ack includes it, even after a switch of servers. */
   protection: ProtectionReport | undefined;
   #epoch: string | undefined;
   #nextMark = 1;
   #pending: { readonly mark: number; readonly sequence: number }[] = [];
   #applied: number | undefined;
 
-  /** The last sequence number of the current epoch that the consumer has applied. */
+  /** The last sequence number of the current server's stream that the client's consumer has applied. */
   get applied(): number | undefined {
     return this.#applied;
   }
 
-  /** Returns the ack to send, or undefined if the consumer has applied nothing from the current epoch. */
+  /** Returns the ack to send, or undefined if no update from the current server's stream has been applied yet. */
   message(): Ack | undefined {
     const { applied, protection } = this;
     return applied === undefined ? undefined : { type: "ack", sequence: applied, ...(protection && { protection }) };
   }
 
-  /** Sets the epoch of the new stream. Resets the ack state if the epoch changed. */
+  /** Records the epoch (the ID of the server's cache instance) of a new stream. Resets the ack state if it changed. */
   startEpoch(epoch: string): void {
     if (epoch === this.#epoch) return;
     this.#epoch = epoch;
@@ -36,7 +38,9 @@ export class AckTracker {
     this.#applied = undefined;
   }
 
-  /** Allocates a client-side mark for a server sequence number in the current epoch. */
+  /**
+   * Maps a server sequence number to a new mark, which is a client-side number that keeps increasing across servers.
+   */
   mark(sequence: number): number {
     const mark = this.#nextMark++;
     if (this.#pending.length >= MAX_PENDING) this.#pending.splice(0, MAX_PENDING / 2);

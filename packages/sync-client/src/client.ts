@@ -20,7 +20,7 @@ import { type Ping, revisionNumber, type Welcome, type ProtectionReport } from "
 
 /** The maximum number of servers to dial concurrently. */
 const MAX_CONCURRENT_DIALS = 3;
-/** How long to wait for a connected server's welcome before dialing another server in parallel. */
+/** How long to wait for a connected server's welcome message before dialing another server in parallel. */
 const WELCOME_WAIT_MS = 5000;
 /** The minimum interval between warnings about unrecognized keys. */
 const BAD_KEY_WARNING_MS = 5 * 60_000;
@@ -53,7 +53,7 @@ type Upstream =
   | { readonly type: "none"; readonly delayMs: number }
   /** Connected. `ended` resolves at the next state transition. */
   | { readonly type: "following"; readonly link: Link; readonly ended: PromiseWithResolvers<void> }
-  /** Switching servers. The client keeps this link until another server accepts it. */
+  /** The client is switching servers. It keeps the old connection (`link`) until another server accepts the client. */
   | { readonly type: "leaving"; readonly link: Link };
 
 class Client implements SyncClient {
@@ -77,7 +77,10 @@ class Client implements SyncClient {
   readonly #abort = new AbortController();
   readonly #maxPending: number;
   #upstream: Upstream = { type: "none", delayMs: 0 };
-  /** The dial race in progress. It is separate from `#upstream` because it continues if the current link is lost. */
+  /**
+   * The parallel connection attempts in progress. They are stored outside `#upstream` because they continue if the
+   * current connection is lost.
+   */
   #race: DialRace | undefined;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
@@ -334,7 +337,7 @@ class Client implements SyncClient {
     );
   }
 
-  /** Makes `link` the active link and closes the previous link. */
+  /** Makes `link` the active server connection and closes the previous connection. */
   #activate(link: Link, welcome: Welcome): void {
     const previous = this.#link;
     previous?.close();
@@ -384,7 +387,7 @@ class Client implements SyncClient {
     this.#acks.disconnect();
     this.#staleTimer.stop();
     this.#state.recordFailure(error);
-    // These goodbye codes are routine during a rolling update or node drain, so they are not logged as warnings.
+    // Servers routinely disconnect clients to drain or rebalance, so log those disconnects at info level.
     const isPlanned = ["draining", "rebalancing"].some((code) => code === link.goodbye?.data?.["goodbye"]);
     this.#log?.[isPlanned ? "info" : "warn"]("Lost connection to sync server", {
       server: formatServerAddress(link.address),

@@ -37,7 +37,7 @@ const MAX_CLOSE_REASON = 123;
 /** WebSocket close codes (RFC 6455 section 7.4.1). */
 const CLOSE_PROTOCOL_ERROR = 1002;
 const CLOSE_GOING_AWAY = 1001;
-/** The read timeout spans at least this many ping intervals, so that a single late ping does not cause a disconnect. */
+/** Minimum read timeout, in ping intervals. It keeps a single late ping from causing a disconnect. */
 const PINGS_MISSED = 3;
 /** Caps the ping interval that a server announces, which bounds the read timeout. */
 const MAX_PING_INTERVAL_MS = 600_000;
@@ -55,7 +55,7 @@ export class Connection {
   #isLost = false;
   #isPaused = false;
   #isSuspended = false;
-  /** Messages that arrived while suspended. The socket is paused, so this is limited to data that was already read. */
+  /** Messages that arrived while the connection was suspended. The list stays short because the socket is paused. */
   readonly #deferredMessages: { readonly data: Buffer; readonly isBinary: boolean }[] = [];
   #isSecured = false;
   #cancelDial: CancelTimer | undefined;

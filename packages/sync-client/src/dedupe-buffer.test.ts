@@ -301,7 +301,7 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
         if (step.mark === undefined) return true;
         assert.ok(step.mark > lastMark);
         lastMark = step.mark;
-        // Each key must have the value that it had at the mark, or a later value.
+        // When a progress mark is delivered, each key must be at least as recent as it was when the mark was queued.
         const since = oracle.history.slice(oracle.markedAt.get(step.mark) as number);
         for (let key = 0; key <= 6; key++)
           assert.ok(since.some((state) => state.get(`k${key}`) === consumer.get(`k${key}`)));
@@ -390,7 +390,7 @@ test("a partial snapshot deletes missing keys at in-sync only in its own buckets
     buffer.startSnapshot({ buckets, count: 4 });
     const isInScope = (name: string): boolean => buckets.includes(bucketOf(name, 4));
     const keysInScope = names.filter(isInScope);
-    // Resend every key in the snapshot's buckets except the first.
+    // Resend all but one of the keys that the partial snapshot covers. The omitted key must be deleted at in-sync.
     buffer.onKVs(keysInScope.slice(1).map((name) => kv(name, 1)));
     const deletes = keysInScope.slice(0, 1).map((name) => `-${name}`);
     assert.deepEqual(drain(buffer), buckets.length === 0 ? [] : ["resync"]);
@@ -404,7 +404,7 @@ test("delays the first in-sync when a later deletion has overtaken it in the que
   buffer.startSnapshot();
   buffer.onKVs([kv("pod", 1), kv("old-deny", 1)]);
   buffer.onStatus("in-sync");
-  // The server has at least one of the two policies at all times.
+  // The server adds new-deny before it deletes old-deny, so the pod always has a deny policy.
   buffer.onKVs([kv("new-deny", 1), kv("old-deny", DELETED)]);
   assert.deepEqual(drain(buffer), ["resync", "+pod=1", "+new-deny=1", "in-sync"]);
 });

@@ -16,7 +16,7 @@ export type BufferedStep =
   | { readonly type: "updates"; readonly updates: readonly BufferedUpdate[] }
   | { readonly type: "control"; readonly status: SyncStatus | undefined; readonly mark: number | undefined };
 
-/** The buckets that a partial snapshot covers, out of `count` buckets in total. */
+/** The hash buckets of keys that a partial snapshot covers, out of `count` buckets in total. */
 export interface BucketScope {
   readonly buckets: readonly number[];
   readonly count: number;
@@ -30,7 +30,10 @@ interface PendingKV {
   /** The hash of the value, or undefined for a deletion. */
   hash: string | undefined;
   revision: string;
-  /** The control entry that precedes this KV in the queue. A KV never moves past a control entry. */
+  /**
+   * The control entry (status change or progress mark) that precedes this KV in the queue. A KV never moves past a
+   * control entry.
+   */
   readonly after: Control | undefined;
 }
 
@@ -40,7 +43,7 @@ interface Control {
   readonly key: string;
   status: SyncStatus | undefined;
   mark: number | undefined;
-  /** The number of KVs queued between this control entry and the next. */
+  /** The number of KVs queued between this control entry (status change or progress mark) and the next. */
   kvsAfter: number;
   /** Links to the adjacent control entries in the queue. */
   previous: Control | undefined;
@@ -74,11 +77,11 @@ export class DedupeBuffer {
   #keyCount = 0;
   /** An iterator over `#queue`. It is reused because a new iterator would have to skip all deleted entries again. */
   #cursor: MapIterator<[string, PendingKV | Control]> | undefined;
-  /** A control entry that the iterator has returned but that has not been delivered yet. */
+  /** A status change or progress mark that the queue iterator has returned but that has not been delivered yet. */
   #peekedControl: Control | undefined;
   #pendingKVs = 0;
   #controlNumber = 0;
-  /** The last control entry in the queue. */
+  /** The last control entry (status change or progress mark) in the queue. */
   #lastControl: Control | undefined;
   /** The sync status that the consumer will have once the queue is drained. */
   #status: SyncStatus = "wait-for-ready";
@@ -88,7 +91,10 @@ export class DedupeBuffer {
    * Undefined once the server is in sync.
    */
   #unseen: Set<string> | undefined;
-  /** A queued KV was replaced or canceled, so a prefix of the queue may be a state that the server never had. */
+  /**
+   * True if a queued KV was replaced or canceled. Delivering only part of the queue could then produce a state that the
+   * server never had.
+   */
   #isReordered = false;
   #hasDeliveredInSync = false;
 
@@ -110,12 +116,12 @@ export class DedupeBuffer {
     return this.#keyCount;
   }
 
-  /** Returns the encoded bucket digests of all existing keys, or undefined if there are no keys. */
+  /** Returns the encoded digest of each hash bucket of keys, or undefined if there are no keys. */
   digests(): string | undefined {
     return this.#keyCount === 0 ? undefined : this.#digests.encode(bucketCountFor(this.#keyCount));
   }
 
-  /** Records a value that the consumer already has as delivered. Call before connecting to a server. */
+  /** Records that the consumer already has a value, so that it is not delivered again. Call before connecting. */
   restore(path: string, value: unknown): void {
     const hash = hashValue(path, value);
     this.#updateDigests(path, hash);
@@ -167,7 +173,10 @@ export class DedupeBuffer {
     this.#tailControl().mark = mark;
   }
 
-  /** Dequeues up to `maxUpdates` updates or one control entry, and records them as delivered. Undefined if empty. */
+  /**
+   * Dequeues up to `maxUpdates` updates, or one entry with a status or progress mark, and records the result as
+   * delivered. Returns undefined if the queue is empty.
+   */
   take(maxUpdates: number): BufferedStep | undefined {
     const updates: BufferedUpdate[] = [];
     while (updates.length < maxUpdates) {
@@ -182,7 +191,8 @@ export class DedupeBuffer {
         break;
       }
       if (item.status === "in-sync" && !this.#hasDeliveredInSync) {
-        // The consumer starts to enforce at the first in-sync, so deliver the rest of a reordered queue before it.
+        // The consumer starts enforcing policy at the first in-sync status. If deduplication reordered the updates,
+        // postpone that status until the queued updates are delivered, so that the enforced state is consistent.
         if (this.#isReordered && this.#pendingKVs > 0) {
           item.status = "resync";
           this.#queueStatus(this.#status);

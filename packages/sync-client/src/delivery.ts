@@ -11,7 +11,7 @@ export interface DeliveryOptions {
   readonly callbacks: SyncClientCallbacks;
   /** Called when a KV is skipped because its path is not a recognized key. */
   onBadKey(path: string): void;
-  /** Called after each delivered batch, status or mark. */
+  /** Called after each delivery of an update batch, a sync status or a sequence number. */
   onProgress(): void;
 }
 
@@ -56,7 +56,7 @@ export class Delivery {
     while (!this.#isStopped) {
       const step = buffer.take(MAX_BATCH);
       if (step === undefined) {
-        // Clear the flag synchronously, so that a kick() in the same tick starts a new run.
+        // Mark delivery as idle synchronously, so that a kick() in the same tick restarts it.
         this.#isRunning = false;
         return;
       }

@@ -19,7 +19,7 @@ interface Fixture {
   readonly result: () => DialRaceResult | undefined;
 }
 
-/** Starts a race over these hosts. The first host is dialed immediately. */
+/** Starts staggered connection attempts to the given hosts. The first host is dialed immediately. */
 function startRace(...hosts: readonly string[]): Fixture {
   const clock = new ManualClock();
   const attempts: FakeAttempt[] = [];

@@ -14,7 +14,7 @@ export interface DialRaceOptions {
   readonly clock: Clock;
   /** The delay between connection attempts while no server responds. */
   readonly staggerMs: number;
-  /** How long to wait for a connected server's welcome before dialing another server in parallel. */
+  /** How long to wait for a connected server's welcome message before dialing another server in parallel. */
   readonly welcomeWaitMs: number;
   /** The maximum number of concurrent connection attempts. */
   readonly maxConcurrentDials: number;
@@ -63,7 +63,7 @@ export class DialRace {
     this.#start(first);
   }
 
-  /** True once the race has been won, has failed or was stopped. */
+  /** True once a connection attempt has succeeded, all attempts have failed, or dialing was stopped. */
   get isOver(): boolean {
     return this.#isOver;
   }

@@ -155,7 +155,7 @@ test("moves from a stale server to a fresh server", async (t) => {
   const { client, clock, other, peer } = await startFixture(t);
   peer.send(stalePing(900_000));
   await waitFor("the client sees that the server is stale", () => client.state().staleSinceMs === 900_000);
-  // With random = 0.5, the client moves after half of the 10 s staleLeaveMs.
+  // With random = 0.5, the client leaves the stale server after 5 s, which is half of `staleLeaveMs`.
   await clock.advance(4900);
   assert.equal(other.accepted, 0);
   await clock.advance(100);

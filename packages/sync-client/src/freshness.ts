@@ -39,7 +39,7 @@ export class Freshness {
    * recent as the client's state, or strictly more recent if the client is still connected to another server.
    */
   shouldAccept({ resume, staleSinceMs }: Welcome, hasServer: boolean): boolean {
-    // Deltas continue from the client's own position, so they cannot roll its state back.
+    // A server that resumes the stream sends only changes made after the client's state, so no rollback is possible.
     if (resume === "deltas" || staleSinceMs === undefined || this.#currentAsOfMs === undefined) return true;
     return hasServer ? staleSinceMs > this.#currentAsOfMs : staleSinceMs >= this.#currentAsOfMs;
   }

@@ -18,7 +18,9 @@ export interface LinkOptions {
   readonly hostname: string;
   readonly info: string;
   readonly clientId: string;
-  /** Called just before the hello is sent. The client's state must not change from then until the welcome. */
+  /**
+   * Called just before the hello message is sent. The client's state must then stay unchanged until the server replies.
+   */
   onHello(): void;
   /** Validates the server's welcome before any state changes. Throws to reject the server. */
   validateWelcome(welcome: Welcome): void;
@@ -76,7 +78,7 @@ export class Link {
         session.onMessage(message);
         options.onReceived(message);
       },
-      // A goodbye explains the disconnect better than the socket error that follows it.
+      // The server's goodbye message explains the disconnect better than the socket error that follows it.
       onLost: (error) => options.onLost(this.#goodbye ?? error),
     });
     this.#connection = connection;

@@ -104,9 +104,12 @@ export interface SyncClientCounts {
   readonly connects: number;
   /** Connections that began with a full snapshot. */
   readonly snapshots: number;
-  /** Connections that began with a partial snapshot of the differing buckets. */
+  /**
+   * Connections that began with a partial snapshot, which contains only the hash buckets whose digests differ between
+   * client and server.
+   */
   readonly bucketResumes: number;
-  /** Connections that resumed with deltas only. */
+  /** Connections that needed no snapshot, because the server sent only the updates that the client had missed. */
   readonly resumes: number;
   /** Switches to another server while the previous connection was still open. */
   readonly moves: number;
@@ -142,6 +145,9 @@ export interface SyncClient {
   state(): SyncClientState;
   /** Acknowledges that the consumer has applied all updates up to `sequence`. Outdated acks are ignored. */
   ack(sequence: number): void;
-  /** Sets the report that every later ack carries. A changed report is sent without waiting for a new sequence. */
+  /**
+   * Sets the report of which local pods are protected by policy. Every later ack to the server includes the report, and
+   * a changed report is sent without waiting for the next update.
+   */
   reportProtection(report: ProtectionReport): void;
 }

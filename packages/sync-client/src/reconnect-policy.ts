@@ -47,12 +47,12 @@ export class ReconnectPolicy {
     return this.#picker.next(this.#options.knownServers(), this.#options.clock.monotonicMs(), except);
   }
 
-  /** Records a stable stream from this server, which makes all other servers eligible again. */
+  /** Records that the connection to a server was stable, which makes all other servers eligible for dialing again. */
   recordSuccess(address: ServerAddress): void {
     this.#picker.recordSuccess(address, this.#options.clock.monotonicMs());
   }
 
-  /** Applies the retry delay and suggested peers from a server's reject or goodbye. */
+  /** Applies the retry delay and the alternative servers given in a server's reject or goodbye message. */
   applyHints(address: ServerAddress, error: Error): void {
     const nowMs = this.#options.clock.monotonicMs();
     const { retryAfterMs, peers } = retryHintsOf(error);

@@ -1,8 +1,8 @@
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 
-/** The maximum number of suggested peers to remember from a goodbye or reject. */
+/** The maximum number of alternative servers to remember from a server's goodbye or reject message. */
 const MAX_HINTS = 64;
-/** The history of a server that is no longer listed expires this long after its last use. */
+/** How long to keep the dial history of a server that discovery no longer lists, counted from the server's last use. */
 const FORGET_AFTER_MS = 5 * 60_000;
 
 export type PickResult =
@@ -12,7 +12,7 @@ export type PickResult =
   | { readonly type: "none" };
 
 interface DialHistory {
-  /** True if the server has been dialed since the last stable stream. */
+  /** True if the server has been dialed since the client last had a stable connection. */
   isTried: boolean;
   notBeforeMs: number;
   usedAtMs: number;
@@ -73,12 +73,12 @@ export class ServerPicker {
     this.#historyOf(address, nowMs).notBeforeMs = untilMs;
   }
 
-  /** Sets the peers suggested by a goodbye or reject, which are tried next, in order. */
+  /** Records the alternative servers suggested in a goodbye or reject message. They are dialed next, in order. */
   hint(addresses: readonly ServerAddress[]): void {
     this.#hints = addresses.slice(0, MAX_HINTS);
   }
 
-  /** Records a stable stream from this server and starts a new round that tries the other servers first. */
+  /** Records that the connection to a server was stable. The next reconnect tries all other servers first. */
   recordSuccess(address: ServerAddress, nowMs: number): void {
     this.#hints = [];
     for (const history of this.#history.values()) history.isTried = false;

@@ -194,7 +194,7 @@ class ModelClient {
 }
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
-/** The number of distinct keys, enough to fill eight buckets. */
+/** The number of distinct keys, enough for the client to divide its state into eight hash buckets. */
 const PATHS = 64;
 /** The initial contents of the datastore. */
 const INITIAL_CHANGES: readonly Change[] = Array.from({ length: PATHS }, (_, i) => ({

@@ -45,7 +45,7 @@ export interface SessionOptions {
   readonly info: string;
   readonly clientId: string;
   send(message: ClientMessage): void;
-  /** Called with a valid welcome before any state changes. Throw to reject the server. */
+  /** Called with the server's valid welcome message before the client changes any state. Throw to reject the server. */
   onBeforeWelcome(welcome: Welcome): void;
   onWelcome(welcome: Welcome): void;
   onSnapshotEnd(): void;
@@ -72,7 +72,7 @@ export class Session {
   #phase: Phase = "handshake";
   #welcome: Welcome | undefined;
   #snapshotKVs = 0;
-  /** The number of bucket digests sent in the hello, or 0 if the hello had none. */
+  /** The number of hash bucket digests that the client sent in its hello message, or 0 if it sent none. */
   #bucketCount = 0;
 
   constructor(options: SessionOptions) {
@@ -86,7 +86,8 @@ export class Session {
     const { buffer, position, needsFullSnapshot, newestRevision } = this.#stream;
     const digests = needsFullSnapshot ? undefined : buffer.digests();
     this.#bucketCount = digests === undefined ? 0 : bucketCountOf(digests);
-    // A hello with neither digests nor a revision may be answered with a cached snapshot, which would roll back our state.
+    // If the hello message has neither digests nor a revision, the server may reply with an older cached snapshot. A
+    // client that has state sends at least revision 0 in that case, so that its state is not rolled back.
     const revision = newestRevision ?? (needsFullSnapshot && buffer.keyCount > 0 ? 0 : undefined);
     const hello: Hello = {
       type: "hello",
@@ -216,7 +217,8 @@ export class Session {
 
   #onStatus(status: Status): void {
     const current = this.#stream.position?.sequence ?? 0;
-    // A status is never ahead of the stream, because the server precedes a status-only change with an empty delta.
+    // A status message never has a sequence number that the client has not reached. Even if only the status changed,
+    // the server first sends an empty delta with that number.
     if (status.sequence > current)
       throw protocolError(`Server sent a status for sequence ${status.sequence}, but the client is at ${current}`);
     this.#stream.buffer.onStatus(status.status);

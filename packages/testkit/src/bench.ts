@@ -12,9 +12,12 @@ export interface BenchRow {
   readonly floor?: number;
   /** Calico's result, scaled to this machine. */
   readonly reference?: number;
-  /** value / reference, or value / floor if there is no reference. */
+  /**
+   * The measured `value` divided by Calico's result (`reference`), or by the baseline (`floor`) if that result is
+   * absent.
+   */
   readonly ratio?: number;
-  /** Upper bound of the ratio if there is one, otherwise of the value. */
+  /** The maximum acceptable `ratio`. If the benchmark result has no ratio, the limit applies to `value`. */
   readonly limit?: number;
 }
 

@@ -12,7 +12,7 @@ interface FaultProxyOptions {
 
 /** A TCP proxy that injects network faults between clients and one server. */
 export class FaultProxy {
-  /** Destination of new connections. While it is undefined, they are reset. */
+  /** The destination to which the proxy forwards new connections. If undefined, the proxy resets new connections. */
   targetPort: number | undefined;
   /** Total bytes received from the server. */
   servedBytes = 0;
@@ -84,7 +84,7 @@ export class FaultProxy {
     this.silenceConnections();
   }
 
-  /** Resumes forwarding. Connections in a black hole have lost data, so they are reset. */
+  /** Resumes forwarding. Connections whose traffic was being discarded have lost data, so the proxy resets them. */
   restore(): void {
     if (this.#mode === "black-hole") this.resetConnections();
     this.#mode = "forward";

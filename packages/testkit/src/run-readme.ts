@@ -3,7 +3,10 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { tempDirectory } from "./files.ts";
 
-/** Runs the TypeScript blocks of a package's README, in order, as one program. `sourceDir` is its `src`. */
+/**
+ * Runs the TypeScript blocks of a package's README, in order, as one program. `sourceDir` is the package's `src`
+ * directory.
+ */
 export async function runReadme(sourceDir: string, packageName: string): Promise<void> {
   const readme = readFileSync(join(sourceDir, "../README.md"), "utf8");
   const blocks = [...readme.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code = ""]) => code);

@@ -24,13 +24,13 @@ export type Command =
   | { readonly do: "touch"; readonly t: number }
   /** Requests the server's resource usage. */
   | { readonly do: "cpu" }
-  /** Measures event loop delay until the next response. The measurement itself uses CPU. */
+  /** Makes the server measure event loop delay until it sends its next response. The measurement itself uses CPU. */
   | { readonly do: "watch" }
   /** Publishes `count` prepared update batches at a rate of `perSecond`, and responds after the last batch. */
   | { readonly do: "pace"; readonly from: number; readonly count: number; readonly perSecond: number };
 
 export interface ServerStats {
-  /** Server CPU time since the previous response, in microseconds. */
+  /** CPU microseconds that the server has used since its previous response to the benchmark driver. */
   readonly cpuUs: number;
   /** Size of the newest delta frame. */
   readonly frameBytes: number;

@@ -19,7 +19,9 @@ export interface LightClient {
 
 /** Size threshold that separates ping and status frames from the larger delta frames. */
 const SMALL_BYTES = 64;
-/** Frames of at least this size are snapshot chunks, which the client counts but does not parse. */
+/**
+ * Size threshold for recognizing a frame as a snapshot chunk. The benchmark client counts chunks without parsing them.
+ */
 const LARGE_BYTES = 16 * 1024;
 const EMPTY: Buffer = Buffer.alloc(0);
 
@@ -28,7 +30,9 @@ const secureContext = createSecureContext({ ca: credentials.ca, cert: credential
 /** Read buffer shared by all sockets. Sharing is safe because data is processed synchronously. */
 const readBuffer = Buffer.alloc(64 * 1024);
 
-/** Exits the process, because the benchmark would otherwise wait forever for the disconnected client. */
+/**
+ * Exits the process when a client is disconnected, because the benchmark would otherwise wait for that client forever.
+ */
 function onLost(): void {
   process.stderr.write("A bench connection was lost\n");
   process.exit(1);

@@ -52,7 +52,10 @@ export async function socketScale(): Promise<number> {
   return Number(await firstLine(child)) / reference("calibrationSocketMs");
 }
 
-/** Runs `work` between two calibrations, and returns its result with the mean scale factor. */
+/**
+ * Runs `work` and measures this machine's speed before and after. Returns the result and the mean factor for scaling
+ * Calico's recorded measurements to this machine.
+ */
 export async function scaled<T>(work: () => Promise<T>): Promise<{ readonly scale: number; readonly result: T }> {
   const before = await socketScale();
   const result = await work();

@@ -75,7 +75,7 @@ async function fill(): Promise<void> {
 }
 await fill();
 
-// A raw TLS server that sends the same bytes establishes the minimum cost of a fan-out (the floor).
+// As a baseline for the minimum cost of a fan-out, a raw TLS server sends the same bytes as Typha.
 const floorSockets: TLSSocket[] = [];
 const floorServer = createTlsServer({ noDelay: true, ...tlsServerOptions(readTlsMaterial(tls), 60_000) }, (socket) => {
   socket.setNoDelay(true);

@@ -11,7 +11,10 @@ import { dialControl, settle, sharedClockMs } from "./control.ts";
 import { dialLight, type LightClient } from "./light-client.ts";
 import type { SnapshotFigures } from "./snapshot.ts";
 
-/** Delay after an update. It matches the Calico measurement, which waited for Calico's 1 s snapshot cache to expire. */
+/**
+ * Delay between publishing an update and connecting the clients. The benchmark of Calico used the same delay, to let
+ * Calico's 1 s snapshot cache expire.
+ */
 const EXPIRY_MS = 1300;
 
 const [controlPath = "", ...rest] = process.argv.slice(2);
@@ -48,7 +51,7 @@ async function measure(): Promise<SnapshotFigures> {
 }
 
 const runs: SnapshotFigures[] = [];
-// Runs with several repetitions start with an unmeasured warm-up.
+// If there are several repetitions, run an unmeasured warm-up first.
 const warmUps = repetitions > 1 ? 1 : 0;
 for (let i = 0; i < warmUps + repetitions; i++) {
   await change(i + 1);

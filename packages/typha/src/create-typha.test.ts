@@ -92,7 +92,7 @@ test("createTypha() serves a directory over mutual TLS, reports client progress 
   await client.when((message) => message.type === "status" && message.status === "in-sync");
   const paths = client.messages.flatMap((message) => ("kvs" in message ? message.kvs.map((kv) => kv.path) : []));
   assert.ok(paths.includes("/calico/v1/policy/GlobalNetworkPolicy//first"), paths.join());
-  // Readiness also needs the other three streams, which sync independently.
+  // Typha is ready only when all four syncer types are in sync, and they sync independently.
   while (!health.summary().ready) await setTimeout(5, undefined, { signal: t.signal });
 
   writeFileSync(join(directory, "b.yaml"), POLICY("second", 2));
@@ -246,7 +246,7 @@ test("createTypha() computes the connection limit from replicas and nodes, and r
   let { balance } = await status();
   while (balance?.peers[0]?.streams !== 1 || !balance.peers[0].acceptsClients || balance.nodes !== 3)
     ({ balance } = await status());
-  // The limit is 1 + floor(1.2 * 3 / 1) = 4 per syncer type.
+  // The connection limit is 1 + floor(1.2 * 3 / 1) = 4 per syncer type.
   const { caches } = await fetchJson<CachesView>(first.adminPort, "/api/v1/caches");
   assert.equal(balance.limit, 4 * caches.length);
   assert.deepEqual([balance.typhas, balance.reason, balance.problem], [2, "fraction+20%", null]);

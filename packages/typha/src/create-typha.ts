@@ -29,13 +29,16 @@ export interface TyphaDependencies extends DatastoreOpeners {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly health: HealthAggregator;
-  /** Opens the Kubernetes API to count replicas. Typha closes it. Default: the upper connection limit applies. */
+  /**
+   * Opens a Kubernetes client for counting Typha replicas. Typha closes the client. If this function is absent, the
+   * connection limit is MaxConnectionsUpperLimit.
+   */
   readonly openServices?: () => Promise<DatastoreWriter>;
   /** Host or pod name, sent to clients in the welcome. */
   readonly serverName: string;
 }
 
-/** A Typha server without its process. */
+/** An embeddable Typha server. The caller handles process concerns such as signals and loading settings. */
 export interface Typha {
   /** Starts all components and returns immediately. Call once. */
   start(): void;

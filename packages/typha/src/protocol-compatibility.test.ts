@@ -1,7 +1,7 @@
 /**
  * Replays the recorded session of each protocol version into the current client and server. A session has three
- * connections: a snapshot, a resume by deltas, and a resume by digests on another server. See "Versions" in
- * proto/README.md for how to record a new version.
+ * connections: the first receives a full snapshot, the second only the deltas that it missed, and the third a partial
+ * snapshot from another server. See "Versions" in proto/README.md for how to record a new version.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";

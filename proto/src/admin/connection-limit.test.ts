@@ -23,7 +23,8 @@ const rows: readonly [
   [20, 3600, DEFAULTS, 912, "fraction+20%"],
   [0, 3600, DEFAULTS, 10_000, "lone typha"],
   [1, 3600, DEFAULTS, 10_000, "lone typha"],
-  // With two replicas, the formula first exceeds the lower limit at 84 nodes: 4 * (1 + floor(1.2 * 84)) = 404.
+  // With two replicas, the computed connection limit first exceeds the configured minimum at 84 nodes: 4 * (1 +
+  // floor(1.2 * 84)) = 404.
   [2, 83, DEFAULTS, 400, "configured lower limit"],
   [2, 84, DEFAULTS, 404, "fraction+20%"],
   [2, 0, DEFAULTS, 400, "configured lower limit"],
@@ -41,7 +42,8 @@ const rows: readonly [
   [3, 100, { ...NARROW, lower: 200 }, 101, "configured upper limit"],
   // Assuming three streams per node instead of four puts the limit below the actual mean of 400 per replica.
   [20, 2000, { ...DEFAULTS, basis: THREE, lower: 1 }, 381, "fraction+20%"],
-  // With the observed basis, the limits are 4 + floor(1.2 * 8000 / 19) and ceil(2.5) + floor(1.2 * 500 / 2).
+  // Computed from observed connection counts, the next two limits are 4 + floor(1.2 * 8000 / 19) and ceil(2.5) +
+  // floor(1.2 * 500 / 2).
   [20, 2000, { ...DEFAULTS, basis: { type: "observed", connections: 8000 } }, 509, "fraction+20%"],
   [3, 200, { ...DEFAULTS, lower: 1, basis: { type: "observed", connections: 500 } }, 303, "fraction+20%"],
   [3, 200, { ...DEFAULTS, basis: { type: "observed", connections: 500 } }, 400, "configured lower limit"],

@@ -45,7 +45,7 @@ export function connectionLimit({ typhas, nodes, basis, lower, upper }: LimitInp
 function unclampedLimit(basis: LimitBasis, nodes: number, otherReplicas: number): number {
   const share = (count: number): number => Math.floor((ALLOWANCE_TENTHS * count) / (10 * otherReplicas));
   if (basis.type === "formula") return basis.syncerTypes * (1 + share(nodes));
-  // Apply the formula with the observed mean of connections per node, which may be fractional.
+  // Compute the connection limit from the observed mean of connections per node, which may be fractional.
   const { connections = 0 } = basis;
   return Math.ceil(connections / Math.max(1, nodes)) + share(connections);
 }

@@ -54,7 +54,7 @@ test("encode() sums hashes as independent little-endian 32-bit words", () => {
   digests.add("/a", ONE_TO_16);
   assert.equal(Buffer.from(digests.encode(), "base64").toString("latin1"), ONE_TO_16);
   digests.add("/b", ALL_255);
-  // 0x04030201 + 0xffffffff = 0x04030200 modulo 2^32, and so on.
+  // Hashes are added as 32-bit words, modulo 2^32. The first word is 0x04030201 + 0xffffffff = 0x04030200.
   assert.equal(Buffer.from(digests.encode(), "base64").toString("hex"), "0002030404060708080a0b0c0c0e0f10");
   digests.remove("/a", ONE_TO_16);
   assert.equal(Buffer.from(digests.encode(), "base64").toString("latin1"), ALL_255);

@@ -2,7 +2,7 @@ import { assert } from "@bulrush/base";
 
 /** The maximum number of bucket digests in a hello message. */
 export const MAX_BUCKETS = 1024;
-/** The average bucket size that `bucketCountFor` targets. */
+/** The average number of keys per hash bucket that `bucketCountFor` targets. */
 const KEYS_PER_BUCKET = 8;
 /** A 128-bit digest consists of four 32-bit words. */
 const WORDS = 4;
@@ -68,7 +68,10 @@ export class BucketDigests {
     for (let i = 0; i < WORDS; i++) this.#words[offset + i] = (this.#words[offset + i] as number) - wordOf(hash, i);
   }
 
-  /** Returns base64 digests for a hello message, merged into `bucketCount` (a power of two up to the current count). */
+  /**
+   * Returns the base64 digests for a hello message, after merging adjacent hash buckets down to `bucketCount` buckets.
+   * `bucketCount` must be a power of two no larger than the current count.
+   */
   encode(bucketCount: number = this.bucketCount): string {
     assert(isBucketCount(bucketCount) && bucketCount <= this.bucketCount, () => `Cannot encode ${bucketCount} buckets`);
     const words = this.#fold(bucketCount);

@@ -14,9 +14,9 @@ const END = 8;
 /** Header size: a 1-byte tag and a 4-byte count. */
 const HEADER_BYTES = 5;
 const INITIAL_BYTES = 16 * 1024;
-/** The buffer is released if a large value grows it beyond this size. */
+/** The reusable serialization buffer is released if a large value grows it beyond this size. */
 const MAX_RETAINED_BYTES = 1024 * 1024;
-/** The maximum number of cached key orders per key count. */
+/** Limit of the cache of sorted object keys: the maximum number of key lists kept for each list length. */
 const MAX_ORDERS = 8;
 
 interface KeyOrder {

@@ -157,7 +157,8 @@ test("decodeMessage() stops decompressing at the body size limit", () => {
 });
 
 test("decodeMessage() rejects a window larger than any body", () => {
-  // Descriptor 0x04: checksum, a window descriptor follows. Window 2^31: exponent 21 above 2^10 (RFC 8878 3.1.1.1.2).
+  // The zstd descriptor 0x04 announces a checksum and a window descriptor. The window exponent of 21 requests 2^(10 +
+  // 21) bytes (RFC 8878 section 3.1.1.1.2).
   const frame = Buffer.from([1, 0x28, 0xb5, 0x2f, 0xfd, 0x04, 21 << 3, 1, 0, 0, 0, 0, 0, 0]);
   assert.equal(catchProto(() => decodeMessage(frame, LIMITS)).code, "PROTO_BAD_COMPRESSION");
 });
@@ -232,7 +233,7 @@ for (const [title, kv, code] of UNSENDABLE) {
   test(`encodeMessage() rejects a KV that ${title}, as clients would`, () => {
     assert.equal(catchProto(() => encodeMessage(deltaOf([kvOf(1), kv]))).code, code);
     assert.equal(catchProto(() => encodeMessage({ type: "snapshot", kvs: [kv] })).code, code);
-    // The failure must not affect the next message.
+    // An encoding failure must not affect the next message.
     assert.ok(decodeServerMessage(encodeMessage(deltaOf([kvOf(1)]))));
   });
 }
@@ -367,7 +368,8 @@ test("resource label maps are objects in memory and Maps on the wire", () => {
   const frame = encodeMessage(deltaOf([kvOf(resource, path)]));
   const decoded = decodeMessage(frame, LIMITS);
   assert.deepEqual(decoded, deltaOf([kvOf(resource, path)]));
-  // Decoding the same bytes under a non-resource path skips the conversion and reveals the wire form.
+  // The decoder converts label Maps to objects only under resource paths, so decoding the same value under another path
+  // reveals its wire form.
   const wire = decodeMessage(
     Buffer.from(frame.toString("latin1").replace("/resources/", "/sesources/"), "latin1"),
     LIMITS,

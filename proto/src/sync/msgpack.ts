@@ -3,17 +3,20 @@ import { Packr, Unpackr } from "msgpackr";
 import { ProtoError } from "./errors.ts";
 import { scanBody } from "./scan.ts";
 
-// Records are defined inline, not shared, so every body can be decoded on its own.
+// Each message body defines its own msgpackr records (object shapes), so it can be decoded without earlier messages.
 const unpackr = new Unpackr({ useRecords: true, mapsAsObjects: false, int64AsType: "number" });
 const packr = new Packr({
-  // msgpackr uses this name inside its index of record shapes. A record with such a field would corrupt the index
-  // for all later messages, so that object is written as a map.
+  // msgpackr uses the name `__keys__` in its index of record shapes. A record with that field would corrupt the index
+  // for all later messages, so such an object is written as a map.
   useRecords: (value: object) => !("__keys__" in value),
   useToJSON: false,
 });
 
 const SCRATCH_BYTES = 512 * 1024;
-/** Allocated on first use, because the browser console imports this module and has no Buffer. */
+/**
+ * Reusable encoding buffer. Allocated on first use, because the web console imports this module and browsers have no
+ * Buffer.
+ */
 let scratch: Buffer | undefined;
 
 /**
@@ -21,7 +24,7 @@ let scratch: Buffer | undefined;
  * Throws PROTO_TOO_BIG or PROTO_MALFORMED for a body that a peer would reject.
  */
 export function packBody(fields: readonly unknown[]): Uint8Array {
-  // Also releases the larger buffer that msgpackr may have allocated for the previous body.
+  // Resetting to the scratch buffer releases any larger buffer that msgpackr allocated for the previous message.
   packr.useBuffer((scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)));
   let body: Uint8Array;
   try {

@@ -17,7 +17,10 @@ export interface ProtectionReport {
   readonly omitted: number;
 }
 
-/** Problems per report, and UTF-16 code units per field. The largest report fits in a client frame. */
+/**
+ * Size limits of a node's protection report: the number of problems, and each field's length in UTF-16 code units. They
+ * ensure that every report fits in a client frame.
+ */
 export const REPORT_LIMITS = { problems: 5, kind: 64, subject: 320, message: 800, remedy: 800 } as const;
 
 /** Truncates a node's problems to {@link REPORT_LIMITS}, keeping the first of each kind ahead of the rest. */

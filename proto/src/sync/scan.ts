@@ -5,7 +5,7 @@ import { MAX_DEPTH, maxContainers } from "./limits.ts";
 const RECORD_ID_MIN = 0x40;
 const RECORD_ID_COUNT = 64;
 const MAX_RECORD_FIELDS = 256;
-/** A record definition counts as this many containers. */
+/** Weight of one msgpackr record definition toward a message's limit on containers (arrays, maps and records). */
 const DEFINITION_COST = 8;
 
 /** Extension types (MessagePack extensions as msgpackr uses them). */

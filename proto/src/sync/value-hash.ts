@@ -5,7 +5,9 @@ import { isResourcePath } from "./resource-maps.ts";
 /** SHA-256 is truncated to 16 bytes, which makes an accidental collision negligible. */
 const HASH_CHARACTERS = 16;
 
-/** The writer is created on first use, because the browser console imports this module and has no Buffer. */
+/**
+ * The CanonicalWriter is created on first use, because the web console imports this module and browsers have no Buffer.
+ */
 let writer: CanonicalWriter | undefined;
 
 /**

@@ -12,8 +12,9 @@ const PAGE_SIZE = 500;
 const REVISION = "1";
 
 /**
- * Returns a static multi-tenant datastore. Each customer has a namespace profile, an isolation policy and 25 pods. The
- * 200 local pods are spread evenly across customers. Resources are generated during listing to save memory.
+ * Returns a static multi-tenant datastore. Each simulated tenant has a namespace profile, an isolation policy and 25
+ * pods. The 200 pods on the measured node are spread evenly across tenants. Resources are generated during listing to
+ * save memory.
  */
 export function customerStore(remotePods: number): DatastoreDriver {
   const pods = remotePods + LOCAL_PODS;

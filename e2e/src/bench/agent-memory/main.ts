@@ -16,7 +16,7 @@ const AGENT = join(REPOSITORY, "packages/agent/dist/bin/bulrush-agent.js");
 const NODE_OPTIONS = "--max-semi-space-size=2";
 const READY_TIMEOUT_MS = 600_000;
 const POLL_INTERVAL_MS = 1000;
-/** Memory is steady when this many consecutive samples differ by at most STEADY_TOLERANCE. */
+/** Number of consecutive memory samples that must agree within STEADY_TOLERANCE for usage to count as steady. */
 const STEADY_SAMPLES = 10;
 const STEADY_TOLERANCE = 0.02;
 

@@ -22,7 +22,7 @@ import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
 import { type ClusterNode, type NodeProcess, stopGracefully, notReadyReason } from "./node-process.ts";
 import { TyphaView } from "./typha-view.ts";
 
-/** The API server's address, assigned to the fabric's loopback device. */
+/** The API server's address, assigned to the loopback device of the namespace that routes between the test hosts. */
 const API_ADDRESS = "10.96.0.1";
 const TIMEOUT_MS = 300_000;
 const RELIST_INTERVAL_MS = 10_000;
@@ -67,7 +67,10 @@ export class ClusterFixture {
     });
   }
 
-  /** Starts the API server and creates the named nodes, without Typhas or agents. Must run inside a lab. */
+  /**
+   * Starts the API server and creates the named nodes, without Typhas or agents. Must run in the test's private Linux
+   * namespaces.
+   */
   static async create(nodes: readonly string[]): Promise<ClusterFixture> {
     const network = new LabNetwork();
     const routes = openRouteConnection();

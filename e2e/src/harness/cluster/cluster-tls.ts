@@ -17,7 +17,7 @@ export interface ClusterTls {
   readonly client: TlsFiles;
 }
 
-/** Creates a new CA and both certificates in `directory`, which becomes a symbolic link. */
+/** Creates a CA, Typha's certificate and the agents' certificate. `directory` becomes a symbolic link to the files. */
 export function issueClusterTls(directory: string): ClusterTls {
   mkdirSync(dirname(directory), { recursive: true });
   const { authority, server, client } = issueSyncTls(`Bulrush lab CA ${basename(directory)}`);

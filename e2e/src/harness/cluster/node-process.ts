@@ -8,7 +8,7 @@ export interface ClusterNode {
   readonly network: NetNamespace;
 }
 
-/** A Typha or an agent in a node's network namespace. Nothing restarts it. */
+/** A Typha or agent process in a node's network namespace. The process is not restarted if it exits. */
 export interface NodeProcess {
   readonly name: string;
   readonly node: ClusterNode;

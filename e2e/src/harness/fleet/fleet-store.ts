@@ -5,9 +5,12 @@ export interface StoreLink {
   open(): Promise<DatastoreDriver>;
   /** Silently drops all traffic between this Typha and the datastore. */
   partition(): void;
-  /** Ends the partition. Watches that were open before this call fail and must be restarted. */
+  /**
+   * Reconnects this Typha to the datastore after a partition. Watches that were already open fail and must be
+   * restarted.
+   */
   restore(): void;
-  /** Releases the link after its Typha has stopped. */
+  /** Closes this datastore connection. Call it after the Typha that uses it has stopped. */
   close(): void;
 }
 

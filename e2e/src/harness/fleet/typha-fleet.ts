@@ -11,7 +11,7 @@ import type { FleetStore, StoreLink } from "./fleet-store.ts";
 /** Number of clients that start at the same time. */
 const CLIENT_BATCH_SIZE = 20;
 
-/** One Typha of the fleet. */
+/** One of the Typha replicas that run in the test process. */
 interface Member {
   readonly index: number;
   /** The proxy that clients connect to. Its port stays the same across Typha restarts. */

@@ -13,7 +13,10 @@ const FIRST_ADMIN_PORT = 9097;
 const FIRST_METRICS_PORT = 9193;
 const FIRST_HEALTH_PORT = 9298;
 
-/** Runs `bulrush-typha` processes on one datastore with mutual TLS. The ports are fixed, so it must run in a lab. */
+/**
+ * Runs `bulrush-typha` processes on one datastore with mutual TLS. Their ports are fixed, so the test must run in a
+ * private network namespace.
+ */
 export class TyphaProcesses {
   /** TLS settings for clients of these Typhas. */
   readonly tls: TLSParameters;
@@ -93,7 +96,7 @@ export class TyphaProcesses {
 
   /** Returns each Typha's resident memory in MB. All Typhas must be running and not frozen. */
   async residentMB(): Promise<readonly number[]> {
-    // Use Typha's own metric, because /proc is not remounted for the lab's PID namespace.
+    // Use Typha's own memory metric, because the PIDs in /proc do not match those of the test's PID namespace.
     const sizes = await this.#metrics("process_resident_memory_bytes");
     return sizes.map((bytes) => Math.round(bytes / 1e6));
   }

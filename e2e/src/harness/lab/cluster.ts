@@ -18,7 +18,10 @@ export interface ClusterOptions {
   readonly workDir: string;
   /** Directory of the manifests that define the cluster. */
   readonly manifestDir: string;
-  /** Opens the datastore after the lab network exists; the cluster stops it. By default Typha watches `manifestDir`. */
+  /**
+   * Opens Typha's datastore. Called once the test network exists; stopping the cluster also stops the datastore. If
+   * unset, Typha watches `manifestDir`.
+   */
   readonly openStore?: () => Promise<LabStore>;
   /** Additional environment variables for Typha and for the agents. */
   readonly typhaEnv?: Readonly<Record<string, string>>;
@@ -48,7 +51,10 @@ export class LabCluster {
     this.store = store;
   }
 
-  /** Creates the certificates, network and datastore, without starting Typha or agents. Must run inside a lab. */
+  /**
+   * Creates the certificates, network and datastore, without starting Typha or agents. Must run in the test's private
+   * Linux namespaces.
+   */
   static async create(options: ClusterOptions): Promise<LabCluster> {
     mkdirSync(options.workDir, { recursive: true });
     const network = new LabNetwork();
@@ -107,7 +113,7 @@ export class LabCluster {
         FELIX_HEALTHENABLED: "true",
         FELIX_STATEDIR: stateDir,
         FELIX_ADMINSOCKETPATH: join(stateDir, "agent.sock"),
-        // Disable these per-host files, because all lab hosts share one file system.
+        // Disable the endpoint status and MTU files, because all simulated hosts share one file system.
         FELIX_ENDPOINTSTATUSPATHPREFIX: "none",
         FELIX_MTUFILE: "none",
         ...this.#options.agentEnv,

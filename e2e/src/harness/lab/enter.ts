@@ -12,7 +12,10 @@ export function isInsideLab(): boolean {
   return process.env[LAB_ENV_VARIABLE] === "1";
 }
 
-/** The lab's end of a pipe to the parent process. The pipe closes when the parent exits or requests a shutdown. */
+/**
+ * File descriptor of the control pipe that the isolated test process inherits. The pipe closes when the parent process
+ * exits or requests a shutdown.
+ */
 const CONTROL_PIPE_FD = 3;
 
 /** Options of unshare(1) for a PID namespace whose processes are all killed when its PID 1 exits. */
@@ -34,7 +37,7 @@ function spawnInsideLab(args: readonly string[]): ChildProcess {
   return child;
 }
 
-/** Requests a shutdown of the lab process by closing its control pipe. */
+/** Asks a process started by {@link spawnInsideLab} to shut down, by closing its control pipe. */
 function stopLab(child: ChildProcess): void {
   controlPipeOf(child).end();
 }
@@ -43,7 +46,7 @@ function controlPipeOf(child: ChildProcess): Writable {
   return child.stdio[CONTROL_PIPE_FD] as Writable;
 }
 
-/** Re-executes the current program inside a lab ({@link spawnInsideLab}) and returns its exit code. */
+/** Re-executes the current program in private Linux namespaces ({@link spawnInsideLab}) and returns its exit code. */
 export async function runInsideLab(): Promise<number> {
   const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)]);
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => stopLab(child));
@@ -56,7 +59,7 @@ export async function runInsideLab(): Promise<number> {
   return Promise.race([failed, exited]);
 }
 
-/** Returns a signal that aborts on SIGTERM or SIGINT, or when the lab's parent process exits or requests a shutdown. */
+/** Returns a signal that aborts on SIGTERM or SIGINT, or when the parent process exits or requests a shutdown. */
 export function labSignal(): AbortSignal {
   const controller = new AbortController();
   const stop = (): void => controller.abort(new Error("stopped"));
@@ -66,7 +69,7 @@ export function labSignal(): AbortSignal {
   return controller.signal;
 }
 
-/** Mounts a private /run for the lab's sockets and namespace files. Call it first inside the lab. */
+/** Mounts a private /run for sockets and namespace files. Call it first after entering the test's mount namespace. */
 export function prepareLab(): void {
   mountTmpfs("/run");
   mkdirSync("/run/netns");

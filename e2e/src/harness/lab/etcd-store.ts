@@ -19,7 +19,7 @@ const TIMEOUT_MS = 60_000;
 const KUBERNETES_POLICY_PREFIX = "knp.default.";
 
 /**
- * A lab datastore backed by a real etcd. It converts Kubernetes resources as Calico does in etcd mode:
+ * A test datastore backed by a real etcd. It converts Kubernetes resources as Calico does in etcd mode:
  *
  *     Kubernetes NetworkPolicy   -> NetworkPolicy knp.default.NAME
  *     Namespace, ServiceAccount  -> Profile

@@ -12,10 +12,10 @@ import { LabSession } from "./session.ts";
 import { Traffic, type TrafficFlow, type TrafficKind, type TrafficReport } from "./traffic.ts";
 import { writeManifest } from "./write-manifest.ts";
 
-/** Directory for manifests, logs and agent state, in the lab's private /run. */
+/** Directory for manifests, logs and agent state, in the test's private /run. */
 export const WORK_DIR = "/run/bulrush";
 
-/** A `LabSession`, or any other object that exposes a lab network. */
+/** A `LabSession`, or any other object that exposes the test cluster's virtual network. */
 interface HasNetwork {
   readonly cluster: { readonly network: LabNetwork };
 }
@@ -68,11 +68,12 @@ export function guardedResources(): Resource[] {
   ];
 }
 
-/** Starts a lab with `guardedResources()` and waits until every agent has applied them. */
+/** Starts a test cluster with `guardedResources()` and waits until every agent has applied them. */
 export async function startGuardedSession(): Promise<LabSession> {
   const manifestDir = join(WORK_DIR, "manifests");
   const file = join(manifestDir, "world.json");
-  // The policy is added after Typha has cached a snapshot, so an agent that trusts the snapshot alone leaks.
+  // Add the NetworkPolicy only after Typha has cached a snapshot. An agent that applies that snapshot without the later
+  // deltas then lets denied traffic through, which the test detects.
   writeManifest(
     file,
     guardedResources().filter(({ kind }) => kind !== "NetworkPolicy"),

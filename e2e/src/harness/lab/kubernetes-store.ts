@@ -38,7 +38,7 @@ const SYNCED_KINDS: readonly (readonly [apiVersion: string, kind: string])[] = [
 const HTTP_UNPROCESSABLE = 422;
 
 /**
- * A lab datastore backed by a real kube-apiserver. No scheduler, kubelet or controller runs, so Pod resources must
+ * A test datastore backed by a real kube-apiserver. No scheduler, kubelet or controller runs, so Pod resources must
  * already include their node and IP addresses.
  *
  * Invariant: `#written` has every object that was written and not yet deleted, with its JSON text.

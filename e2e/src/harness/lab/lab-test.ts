@@ -1,10 +1,10 @@
 import { kernelTests } from "@bulrush/testkit";
 import { PID_NAMESPACE, prepareLab } from "./enter.ts";
 
-/** Like {@link kernelTests}, with the private /run and the PID namespace that a lab needs. */
+/** Registers tests like {@link kernelTests}, and also gives them a private /run and their own PID namespace. */
 export function labTests(file: string, define: () => void): void {
   const defineInLab = (): void => {
-    // PID 1 ignores signals that have no handler.
+    // This process is PID 1 of its namespace, so it would ignore SIGTERM and SIGINT without explicit handlers.
     for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => process.exit(1));
     prepareLab();
     define();

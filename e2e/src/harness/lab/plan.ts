@@ -26,7 +26,7 @@ export interface PodPlan {
 export interface LabPlan {
   readonly hosts: readonly HostPlan[];
   readonly pods: readonly PodPlan[];
-  /** Pods that the lab does not create, each with a human-readable reason. */
+  /** Pods that the test harness does not create, each with a human-readable reason. */
   readonly skipped: readonly { readonly pod: string; readonly reason: string }[];
 }
 
@@ -76,8 +76,8 @@ function nodeAddresses(node: Resource): Address[] {
 }
 
 /**
- * Derives the lab's hosts and pods from resources and their converted KVs. Pods come from the WorkloadEndpoint KVs, so
- * the lab and the policy engine agree on names, interfaces and addresses.
+ * Derives the hosts and pods to simulate from resources and their converted KVs. Pods come from the WorkloadEndpoint
+ * KVs, so the test network and the policy engine agree on names, interfaces and addresses.
  */
 export function planLab(resources: readonly Resource[], updates: readonly Update[]): LabPlan {
   const pods: PodPlan[] = [];

@@ -29,7 +29,7 @@ export interface RefreshResult {
 /** Deadline for a sync. On a busy machine, starting Typha and the agents can alone take a minute. */
 const DEFAULT_TIMEOUT_MS = 240_000;
 
-/** A running lab cluster, with helpers to apply manifests and compare real traffic with the expected verdicts. */
+/** A running test cluster, with helpers to apply manifests and compare real traffic with the expected verdicts. */
 export class LabSession {
   readonly cluster: LabCluster;
   readonly evaluator: FlowEvaluator = new FlowEvaluator();
@@ -56,8 +56,8 @@ export class LabSession {
   }
 
   /**
-   * Loads the manifests into the datastore, reconciles the lab's hosts, pods and agents, and waits until every agent
-   * has acknowledged applying the result.
+   * Loads the manifests into the datastore, updates the test cluster's hosts, pods and agents to match, and waits until
+   * every agent has acknowledged applying the result.
    */
   async refresh(timeoutMs: number = DEFAULT_TIMEOUT_MS): Promise<RefreshResult> {
     const manifests = await loadManifests(this.#options.manifestDir);

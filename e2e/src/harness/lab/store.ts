@@ -1,7 +1,7 @@
 import { convertResources } from "@bulrush/convert";
 import type { Resource, Update } from "@bulrush/model";
 
-/** The result of writing resources to a lab's datastore. */
+/** The result of writing resources to a test cluster's datastore. */
 export interface StoreSyncResult {
   /** The KVs that the Felix syncer should produce from the datastore. */
   readonly updates: readonly Update[];
@@ -9,7 +9,7 @@ export interface StoreSyncResult {
   readonly problems: readonly string[];
 }
 
-/** The datastore from which a lab's Typha reads resources. */
+/** The datastore from which a test cluster's Typha reads resources. */
 export interface LabStore {
   /** Environment variables that point Typha to this datastore. */
   readonly typhaEnv: Readonly<Record<string, string>>;

@@ -30,7 +30,7 @@ export interface SemanticsCase {
   readonly flows: readonly SemanticsFlow[];
   /** Whether the manifests are deliberately invalid. Problems must be reported if and only if this is true. */
   readonly reportsProblems: boolean;
-  /** Whether the test case has non-pod endpoints, which the lab cannot probe with real connections. */
+  /** Whether the test case has non-pod endpoints, which the harness cannot probe with real connections. */
   readonly explainOnly: boolean;
 }
 

@@ -38,7 +38,7 @@ function udp(port: number): { protocol: string; destination: { ports: string[] }
   return { protocol: "UDP", destination: { ports: [`${port}:${port + 99}`] } };
 }
 
-/** Returns the guard fixture's pods and policies, and network sets with randomly chosen CIDRs. */
+/** Returns the pods and policies whose verdicts must never change, and network sets with randomly chosen CIDRs. */
 export function guardResources(choices: Choices): Resource[] {
   const [deny, except, only] = PORTS;
   return [

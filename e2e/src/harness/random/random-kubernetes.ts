@@ -12,7 +12,7 @@ import { definedFields } from "./defined-fields.ts";
 import { randomLabelSelector } from "./random-selector.ts";
 import { CATCH_ALL_CIDRS, NAMESPACE_LABELS, NAMESPACES, NETS, POD_LABELS, PORT_NAMES } from "./vocabulary.ts";
 
-/** Label that excludes the guard fixture's namespace (guard.ts) from random ClusterNetworkPolicies. */
+/** Namespace label that keeps random ClusterNetworkPolicies from selecting the pods with fixed verdicts (guard.ts). */
 export const GUARDED_LABEL = "guarded";
 
 const PROTOCOLS = ["TCP", "UDP", "SCTP"] as const;
@@ -92,7 +92,7 @@ function randomClusterProtocol(choices: Choices): ClusterPolicyProtocol {
   return choices.pick([{ tcp: match }, { udp: match }, { sctp: match }]);
 }
 
-/** Generates a ClusterNetworkPolicy whose subject excludes the guard fixture's namespace. */
+/** Generates a ClusterNetworkPolicy whose subject excludes the pods with fixed verdicts (guard.ts). */
 export function randomClusterPolicy(choices: Choices, name: string): Resource {
   const unguarded = (selector: LabelSelector): LabelSelector => ({
     ...selector,

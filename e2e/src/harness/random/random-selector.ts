@@ -5,7 +5,7 @@ import { ACCOUNT_LABELS, NAMESPACE_LABELS, NAMESPACES, POD_LABELS, SERVICE_ACCOU
 
 type Vocabulary = Readonly<Record<string, readonly string[]>>;
 
-/** Generates labels from a random subset of the vocabulary's keys. */
+/** Generates labels from a random subset of the predefined label keys. */
 export function randomLabels(choices: Choices, vocabulary: Vocabulary): Record<string, string> {
   const labels: Record<string, string> = {};
   for (const [key, values] of Object.entries(vocabulary)) if (choices.chance(0.75)) labels[key] = choices.pick(values);

@@ -1,4 +1,4 @@
-/** The cluster's address plan. Every pair is IPv4, then IPv6. None of it is reachable from the machine. */
+/** An IPv4 and an IPv6 address or CIDR, in that order. Test cluster addresses are unreachable from the host machine. */
 export type DualStack = readonly [string, string];
 
 export const POD_CIDRS: DualStack = ["10.244.0.0/16", "fd00:244::/56"];

@@ -60,7 +60,7 @@ export class Cgroup {
   create(): this {
     for (const { directory, controllers } of this.#hierarchies) {
       mkdirSync(directory);
-      // A new v1 cpuset is empty and accepts no process.
+      // On cgroup v1, a new cpuset accepts no processes until it has CPUs and memory nodes, so copy the parent's.
       if (controllers.split(",").includes("cpuset"))
         for (const file of ["cpuset.cpus", "cpuset.mems"])
           writeFileSync(join(directory, file), readFileSync(join(directory, "..", file)));

@@ -41,7 +41,7 @@ export class Cluster {
   });
   readonly #environment: Record<string, string>;
   readonly #imageStore: string;
-  /** Commands that route each node's pod CIDRs to it, once `installCni()` has run. */
+  /** For each node, the shell commands that add routes to its pod CIDRs. Empty until `installCni()` has run. */
   readonly #routes = new Map<ClusterNode, string>();
 
   constructor(toolDirectories: readonly string[], imageStore: string) {

@@ -14,7 +14,7 @@ const STEPS = ["install", "install-networking", "verify", "policy", "upgrade", "
 interface Block {
   readonly step: string;
   readonly script: string;
-  /** Lines that must occur in the output. */
+  /** Lines that the documented command must print. */
   readonly output: string[];
 }
 
@@ -35,7 +35,10 @@ function readBlocks(): Block[] {
   return blocks;
 }
 
-/** Runs the blocks of one step from the repository's root and checks their documented output. `flags` are appended. */
+/**
+ * Runs the code blocks of one step of a user guide from the repository root, with `flags` appended, and checks that
+ * they print the documented output.
+ */
 export async function followGuide(cluster: Cluster, step: (typeof STEPS)[number], flags = ""): Promise<void> {
   progress(`Guide: ${step} ${flags}`);
   const prelude = `cd ${quote(REPOSITORY)}; export REGISTRY=${REGISTRY} TAG=${UPGRADE_TAG}`;

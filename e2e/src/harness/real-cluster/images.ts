@@ -21,7 +21,7 @@ import { CACHE, cached, progress, withLock } from "./cache.ts";
 import { runtimePackages } from "./tools.ts";
 import { REPOSITORY } from "../paths.ts";
 
-/** Value for `image.repository`. Nothing is ever pulled from it. */
+/** Value for the Helm chart's `image.repository`. The images are preloaded on the nodes and never pulled. */
 export const REGISTRY = "registry.example.com/bulrush";
 /** A second tag of the Typha and agent images, for upgrade tests. */
 export const UPGRADE_TAG = "upgraded";
@@ -33,7 +33,7 @@ const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 const DOCKERFILE = join(REPOSITORY, "deploy/docker/Dockerfile");
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const MAX_IMAGE_STORES = 3;
-/** A build adds about 15 intermediate images. Above this number the layer cache starts over. */
+/** Maximum number of images in buildah's layer cache before the cache is reset. Each build adds about 15. */
 const MAX_CACHED_LAYERS = 300;
 
 const run = execa({ timeout: 30 * 60_000, stdin: "ignore" });
@@ -45,7 +45,10 @@ async function buildah(builder: string, ...args: string[]): Promise<string> {
   return (await run`${CONTAINED} buildah ${storage} ${args}`).stdout;
 }
 
-/** Commits the image `name`: `from`, plus `files` (destination to source), plus `buildah config` flags. */
+/**
+ * Builds the image `name` from the base image `from`. Copies in `files`, which maps destination paths to source paths,
+ * and passes `config` to `buildah config`.
+ */
 async function assemble(
   builder: string,
   name: string,
@@ -199,7 +202,7 @@ export async function cloneImageStore(store: string, destination: string): Promi
   await run({ cwd: store })`cp --remove-destination --parents ${globSync("*/*.db", { cwd: store })} ${destination}`;
 }
 
-/** Returns an image archive, for `ctr images import`, around a static `agnhost` binary. */
+/** Packages a static `agnhost` binary as an image, and returns the path of an archive for `ctr images import`. */
 export async function buildAgnhostArchive(binary: string): Promise<string> {
   const builder = await builderDirectory();
   const directory = await cached("agnhost", [binary, AGNHOST_IMAGE], (target) =>

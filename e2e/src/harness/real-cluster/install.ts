@@ -18,13 +18,13 @@ export function skipWithoutRoot(): string | false {
   return process.getuid?.() !== 0 && "the real cluster needs root";
 }
 
-/** Adds nodes, with the CNI plugin if the network has one. */
+/** Adds nodes to the cluster. Also configures a third-party CNI plugin, unless Bulrush provides the pod network. */
 export async function addNodes(cluster: Cluster, network: Network, count: number): Promise<void> {
   await cluster.addNodes(count);
   if (network !== "bulrush") await cluster.installCni(network);
 }
 
-/** Installs Bulrush and runs `helm test`, as the guide describes. */
+/** Installs Bulrush and runs `helm test`, as the install guide describes. */
 export async function install(cluster: Cluster, network: Network): Promise<void> {
   await followGuide(cluster, network === "bulrush" ? "install-networking" : "install");
   await followGuide(cluster, "verify");

@@ -1,4 +1,6 @@
-/** Upgrade, drain, reboot and uninstall. Each expects a two-node cluster with Bulrush and the workloads running. */
+/**
+ * Test steps for upgrade, drain, reboot and uninstall. Each needs a two-node cluster running Bulrush and the test pods.
+ */
 import assert from "node:assert/strict";
 import { waitFor } from "@bulrush/testkit";
 import { progress } from "./cache.ts";
@@ -10,7 +12,10 @@ import { BULRUSH_PODS, type Network, waitForRollout } from "./install.ts";
 import { assertOutcomes, expectTraffic, listPaths, probePaths } from "./traffic.ts";
 import { createPods, isolate, type Policy, pod, setPolicy } from "./workloads.ts";
 
-/** Sets the policy and waits until every path follows it. Returns the number of paths. */
+/**
+ * Sets the server pod's NetworkPolicy and waits until it is enforced on every probed network path. Returns the number
+ * of paths.
+ */
 export async function enforce(cluster: Cluster, policy: Policy): Promise<number> {
   await setPolicy(cluster, policy);
   return await expectTraffic(cluster, policy);
@@ -58,7 +63,8 @@ export async function drainTyphaNode(cluster: Cluster): Promise<void> {
   const typha = ["--namespace=kube-system", "--selector=k8s-app=calico-typha"];
   const node = await cluster.kubectl("get", "pods", ...typha, "--output=jsonpath={.items[0].spec.nodeName}");
   progress(`Draining ${node}`);
-  // The workloads have no controller and would need --force. Bulrush's own pods must not.
+  // Delete the test pods first, because they have no controller and draining them would need --force. The drain then
+  // verifies that Bulrush's own pods can be evicted without --force.
   await cluster.kubectl("delete", "pods", `--field-selector=spec.nodeName=${node}`);
   await cluster.kubectl("drain", node, "--ignore-daemonsets", `--timeout=${DEADLINE_SECONDS}s`);
   await waitForRollout(cluster);
@@ -107,7 +113,7 @@ export async function rebootUnderTraffic(cluster: Cluster, count: number): Promi
       await expectTraffic(cluster, "allow");
       await waitForRollout(cluster);
     });
-    // While the node is down, connections are also refused or unreachable.
+    // Accept any connect failure, because a node that is down also causes "refused" and "unreachable" errors.
     attempts += assertOutcomes(results, (outcome) => outcome !== "open" && outcome !== "broken");
   }
   await cluster.kubectl("delete", "pod/dialer", "networkpolicy/dialer");
@@ -121,7 +127,10 @@ const NODE_INVENTORY = `
   shopt -s nullglob
   find /etc/cni /opt/cni /{run,var/lib,var/log}/{calico,bulrush}* ! -type d`;
 
-/** Uninstalls under a deny policy. Nothing of Bulrush may remain, and new pods must work on every path. */
+/**
+ * Uninstalls Bulrush while a deny policy is in effect. Checks that nothing is left behind and that new pods have full
+ * connectivity.
+ */
 export async function uninstall(cluster: Cluster, network: Network): Promise<void> {
   await enforce(cluster, "deny");
   await followGuide(cluster, "uninstall");

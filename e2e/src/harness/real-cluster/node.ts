@@ -37,10 +37,10 @@ const KUBELET_CONFIG = {
   cgroupDriver: "cgroupfs",
   failCgroupV1: false,
   failSwapOn: false,
-  // Fail instead of writing a machine-wide sysctl that KUBELET_SYSCTLS lacks.
+  // Make the kubelet fail instead of changing a machine-wide sysctl that is missing from KUBELET_SYSCTLS.
   protectKernelDefaults: true,
   oomScoreAdj: 0,
-  // The disk is the machine's; its usage must not evict pods or delete images.
+  // Nodes share the host machine's disk, so stop the kubelet from evicting pods or deleting images when it fills up.
   imageGCHighThresholdPercent: 100,
   evictionHard: { "nodefs.available": "0%", "imagefs.available": "0%", "nodefs.inodesFree": "0%" },
   volumePluginDir: "/var/lib/kubelet/volume-plugins",
@@ -85,7 +85,9 @@ export class ClusterNode {
     sandbox.write("kubelet.yaml", { ...KUBELET_CONFIG, authentication: { x509: { clientCAFile } } });
   }
 
-  /** Boots with an empty network namespace and an empty /run. `routes` runs before any service starts. */
+  /**
+   * Boots the node with an empty network namespace and /run. The shell commands in `routes` run before services start.
+   */
   async boot(parent: Cgroup, routes: string): Promise<void> {
     // The kubelet would stall on the previous boot's cgroups, so each boot has its own.
     const cgroup = parent.child(`${this.name}-boot-${++this.#boots}`);
@@ -123,7 +125,7 @@ export class ClusterNode {
       `--proxy-mode=${this.#proxyMode}`,
       `--cluster-cidr=${POD_CIDRS.join()}`,
       "--oom-score-adj=0",
-      // The size of the conntrack table is machine-wide.
+      // Stop kube-proxy from resizing the conntrack table, because that would affect the whole host machine.
       "--conntrack-max-per-core=0",
     ]);
     const check = this.#proxyMode === "iptables" ? "iptables -t nat -S KUBE-SERVICES" : "nft list table ip kube-proxy";

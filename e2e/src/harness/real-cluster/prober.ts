@@ -27,12 +27,13 @@ const INTERVAL_MS = 100;
 /** The payload spans several full-size packets, to expose a wrong MTU. */
 const PAYLOAD = Buffer.alloc(4096);
 
-/** Connects, waits for `hold`, and exchanges the payload. */
+/** Connects to a TCP echo server, waits for the `hold` promise, then checks that a payload is echoed back. */
 function probe(target: Target, hold?: Promise<unknown>): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
   const socket = connect(target);
   let connected = false;
-  // The kernel completes handshakes even if this process is starved. setImmediate lets us poll for that first.
+  // If this process is starved of CPU, the timeout can fire after the kernel has completed the TCP handshake.
+  // setImmediate lets Node deliver the pending connect event before the probe is reported as dropped.
   socket.once("connectionAttempt", () =>
     setTimeout(() => setImmediate(() => connected || resolve("dropped")), CONNECT_TIMEOUT_MS).unref(),
   );
@@ -47,7 +48,7 @@ function probe(target: Target, hold?: Promise<unknown>): Promise<string> {
 }
 
 async function probeTarget(target: Target, stopped: Promise<unknown> | undefined): Promise<Outcomes> {
-  // With `repeat`, the first connection stays open throughout.
+  // In `repeat` mode, the first connection stays open until probing stops, to test a long-lived connection.
   const probes = [probe(target, stopped)];
   if (stopped !== undefined)
     while (!process.stdin.readableEnded) {

@@ -75,12 +75,15 @@ export class Sandbox {
 
   /** Runs a command and returns its standard output. Throws with all output if it fails or takes over 10 minutes. */
   async run(command: readonly string[], input = ""): Promise<string> {
-    // The timeout runs inside, because nsenter does not forward signals.
+    // Run timeout(1) inside the sandbox's namespaces, because nsenter does not forward signals to the command.
     return (await execa(this.enter, ["timeout", "-v", "-k5", "10m", ...command], { cwd: this.directory, input }))
       .stdout;
   }
 
-  /** Runs a Bash script that stops at the first error. Bash would read .bashrc because Node's pipes are sockets. */
+  /**
+   * Runs a Bash script that stops at the first error. Passes --norc because Node's pipes are sockets, and Bash reads
+   * .bashrc when its standard input is a socket.
+   */
   shell(script: string): Promise<string> {
     return this.run(["bash", "--norc", "-euo", "pipefail", "-c", script]);
   }

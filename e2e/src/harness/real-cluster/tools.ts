@@ -114,7 +114,7 @@ export async function installClusterTools(): Promise<string[]> {
   const runtime = await runtimePackages();
   await install({ cwd: REPOSITORY, stderr: "inherit" })`npm run --silent setup:kube`;
   return [
-    // This directory must come first in PATH, because etcd's directory has a kube-apiserver of another version.
+    // Put the Kubernetes binaries first in PATH, because etcd's directory has a kube-apiserver of another version.
     kubernetes,
     ...[...clients, kubeBinaries().etcd].map((file) => join(file, "..")),
     join(runtime, "usr/bin"),

@@ -10,7 +10,10 @@ import { CLUSTER_WAIT } from "./deadline.ts";
 import type { Outcomes, Target } from "./prober.ts";
 import { CLUSTER_IPS, HOST_PORT, NODE_PORT, ALLOWED_EXTERNAL_HOST, type Policy, SERVER_PORT } from "./workloads.ts";
 
-/** The required outcome under each policy. Absent where Kubernetes leaves it undefined. */
+/**
+ * A connection's required outcome under each test policy. A policy is omitted if Kubernetes does not define the
+ * outcome.
+ */
 type Expectation = Partial<Record<Policy, "open" | "dropped">>;
 
 const ADMITTED: Expectation = { none: "open", deny: "dropped", allow: "open" };
@@ -129,7 +132,10 @@ export async function probePaths(paths: readonly Path[], action?: () => Promise<
   return results;
 }
 
-/** Throws, listing the offending paths, unless `accept` holds for every connection. Returns the number of connections. */
+/**
+ * Checks that `accept` returns true for every connection's outcome, and returns the number of connections. Otherwise
+ * throws an error that lists the failing network paths.
+ */
 export function assertOutcomes(
   results: readonly PathResult[],
   accept: (outcome: string, path: Path) => boolean,

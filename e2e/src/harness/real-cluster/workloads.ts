@@ -7,7 +7,10 @@ export const SERVER_PORT = 8080;
 export const HOST_PORT = 8081;
 export const NODE_PORT = 30_080;
 export const CLUSTER_IPS: DualStack = ["10.96.0.80", "fd00:96::80"];
-/** A second client outside the cluster. Unlike the control plane's own addresses, the allow policy admits it. */
+/**
+ * Addresses of an external client that the allow policy admits. The other external client, the control plane, is
+ * denied.
+ */
 export const ALLOWED_EXTERNAL_HOST: DualStack = hostAddresses(2);
 
 const ECHO_SERVER = `net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(${SERVER_PORT})`;

@@ -14,7 +14,7 @@ const QUICK_ROUNDS = 1;
 const KILLS = 6;
 const QUICK_KILLS = 1;
 
-/** Injects faults into a running lab, checks the traffic after each fault and accumulates the results. */
+/** Injects faults into a test cluster, checks the traffic after each fault and accumulates the results. */
 class ChaosRun {
   readonly #session: LabSession;
   readonly #traffic: Traffic;

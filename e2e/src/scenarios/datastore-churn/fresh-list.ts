@@ -10,7 +10,7 @@ export type ExpectedState = Readonly<Record<SyncerType, ReadonlyMap<string, stri
 /** Resource kinds that the felix syncer ignores and other syncers emit unconverted. */
 const RAW = ["BGPFilter", "CalicoNodeStatus"] as const;
 
-/** For each other syncer type, a predicate for the keys that it shares with the felix syncer. */
+/** For each syncer type except felix, a predicate for the keys that both it and the felix syncer emit. */
 const SHARED: Readonly<Record<Exclude<SyncerType, "felix">, (key: Key) => boolean>> = {
   bgp: (key) =>
     key.type === "IPPool" || (key.type === "Resource" && ["Node", "BGPConfiguration", "BGPPeer"].includes(key.kind)),

@@ -4,7 +4,7 @@ import { ChurnOracle, type ObservedUpdate } from "./oracle.ts";
 
 type UpdateTuple = readonly [type: ObservedUpdate["type"], path: string, mark?: number];
 
-/** Creates an oracle with one in-sync syncer, and a function that feeds it that syncer's updates. */
+/** Creates a consistency checker for one in-sync syncer, and a function that passes updates to the checker. */
 function createOracle(): { readonly oracle: ChurnOracle; readonly emit: (...updates: UpdateTuple[]) => void } {
   const oracle = new ChurnOracle(["s"]);
   oracle.onStatus(0, "wait-for-ready");

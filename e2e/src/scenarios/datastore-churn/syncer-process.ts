@@ -6,7 +6,8 @@ import type { MemorySample } from "../../harness/memory-growth.ts";
 import type { FromSyncers, SyncerSettings, ToSyncers } from "./messages.ts";
 
 /**
- * Runs the syncers in a child process, so that their memory can be measured, and forwards their output to the oracle.
+ * Runs the syncers in a child process, so that their memory can be measured. Forwards their output to `ChurnOracle`,
+ * which checks it against the write history.
  */
 export class SyncerProcess {
   readonly #child: ChildProcess;

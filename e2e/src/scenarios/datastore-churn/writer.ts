@@ -35,9 +35,9 @@ interface LiveObject {
 }
 
 /**
- * Changes cluster objects at random and records each change in the oracle before sending it. Requests are retried until
- * they succeed and there is no other writer, so the API server matches the oracle after each batch.
- *
+ * Changes cluster objects at random, and records each change in the write history (`ChurnOracle`) before sending it.
+ * Requests are retried until they succeed and there is no other writer, so the API server matches that history after
+ * each batch.
  * Invariant: apart from requests in flight, `#live` contains exactly this writer's objects on the API server.
  */
 export class ChurnWriter {

@@ -110,7 +110,7 @@ async function runWithGroup(
     progress("1: checking that unaffected kinds sync and problems are reported");
     latenciesMs.push(await degraded.expectUpdates("with one kind forbidden", present));
     const notInSync = new RegExp(
-      `${forbidden.kind} is not in sync: List failed: .*forbidden.*\\(DATASTORE_UNAUTHORIZED, since (\\S+)\\)`,
+      `${forbidden.kind} is not in sync: Cannot list: .*forbidden.*\\(DATASTORE_UNAUTHORIZED, since (\\S+)\\)`,
     );
     const notServed =
       /The API server does not serve \w+ \((?:crd\.)?projectcalico\.org.*\(DATASTORE_NOT_FOUND, since \S+\)/;

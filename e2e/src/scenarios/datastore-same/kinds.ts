@@ -260,7 +260,7 @@ const POLICIES: Readonly<Record<string, MakeResource>> = {
   Tier: (choices) => randomTier(choices, choices.pick(TIERS)),
 };
 
-/** Resource generators for every kind that the script writes. */
+/** Resource generators for every kind that the datastore comparison scenario writes. */
 export const GENERATORS: Readonly<Record<string, MakeResource>> = {
   ...POLICIES,
   ...BGP,

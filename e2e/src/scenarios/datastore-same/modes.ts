@@ -56,7 +56,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
 ];
 
-/** Keys that exist in only one datastore type before the script writes anything. */
+/** Keys that exist in only one datastore type before the scenario writes anything. */
 const BUILT_IN_KEYS: readonly Pick<Difference, "mode" | "paths" | "reason">[] = [
   {
     mode: "kubernetes",

@@ -28,7 +28,7 @@ const QUICK_STEPS: readonly Step[] = [
 ];
 
 async function run({ quick, progress }: ScenarioOptions): Promise<ScenarioFigures> {
-  // Create the lab network for its address, because EndpointSlices cannot contain loopback addresses.
+  // Create the virtual test network to give Typha a non-loopback address, which EndpointSlices require.
   new LabNetwork();
   const clients = quick ? 60 : 300;
   const steps = quick ? QUICK_STEPS : FULL_STEPS;

@@ -11,7 +11,7 @@ export interface SoakRow extends Partial<KernelObjects> {
   readonly threads: number;
   /** Number of open client streams (Typha only). */
   readonly streams?: number;
-  /** Number of sequences not yet sent, summed over all clients (Typha only). */
+  /** Send backlog, measured in stream sequence numbers and summed over all clients (Typha only). */
   readonly queued?: number;
   /** Size of the resume buffers for reconnecting clients, in KiB (Typha only). */
   readonly retainedKB?: number;
@@ -25,7 +25,9 @@ interface CachesResponse {
   readonly caches: readonly { readonly retained: { readonly bytes: number } }[];
 }
 
-/** Finds a child process in /proc, which lists PIDs of the namespace outside the lab. */
+/**
+ * Returns a child process's /proc directory. It must be searched for, because /proc uses the outer namespace's PIDs.
+ */
 function procDirectoryOf(pid: number): string {
   const isChild = new RegExp(`^PPid:\\s+${readlinkSync("/proc/self")}$[^]*^NSpid:.*\\s${pid}$`, "m");
   for (const entry of readdirSync("/proc"))

@@ -111,7 +111,7 @@ labTests(import.meta.filename, () => {
   before(() => {
     for (const pod of plan.pods.filter(({ host }) => host === "host-a")) {
       prober.serve(network.addPod(pod).namespace, "TCP", 80);
-      // Calico's CNI plugin adds these routes, and the agent takes them over.
+      // Add routes to the pod as Calico's CNI plugin would. The agent later takes them over.
       for (const address of pod.addresses)
         shell(`ip route add ${formatAddress(address)} dev ${pod.interfaceName} metric 1024`);
     }

@@ -11,7 +11,10 @@ import { CTL } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
 
 const TYPO = "eni,veth*";
-/** Policy denies pod1. pod2 has no endpoint yet, so only its interface prefix blocks it. */
+/**
+ * Shell script that creates two pods' networks. Policy denies pod1. pod2 has no WorkloadEndpoint yet, so its traffic is
+ * dropped only because its interface name has a workload prefix.
+ */
 const NETWORK = `
   ip link set lo up
   ip address add 192.0.2.1/32 dev lo

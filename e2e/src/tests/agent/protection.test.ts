@@ -123,7 +123,7 @@ labTests(import.meta.filename, () => {
         spec: { nodeName: "host-a", containers: [{ name: "app", image: "app" }] },
         status: { phase: "Running", podIP: "10.65.1.50" },
       };
-      // Without a refresh the lab creates no veth for the pod.
+      // Write the pod's manifest without calling `refresh()`, so that the harness creates no veth for the pod.
       writeManifest(join(MANIFESTS, "detached.json"), [pod]);
       const problem = /UnprotectedPod: .*world\/detached/;
       assert.match(await readiness(503), problem);

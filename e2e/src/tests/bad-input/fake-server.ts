@@ -7,7 +7,7 @@ import { decodeClientMessage, frameMessage, type Hello, type ServerMessage, SYNC
 import type { Identity } from "@bulrush/testkit";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 
-/** RFC 6455 section 1.3. */
+/** The GUID from which a server computes the Sec-WebSocket-Accept header (RFC 6455 section 1.3). */
 const HANDSHAKE_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
 /** The fake server's action on each connection, and the protocol stage at which the action runs. */

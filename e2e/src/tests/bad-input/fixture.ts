@@ -64,7 +64,7 @@ function edgeResources(): Resource[] {
   ];
 }
 
-/** Lab cluster that receives invalid input, with helpers to inspect its traffic, logs and metrics. */
+/** Test cluster that receives invalid input, with helpers to inspect its traffic, logs and metrics. */
 export class BadInputFixture {
   readonly session: LabSession;
   readonly manifestDir: string;

@@ -96,7 +96,7 @@ export function manifestTests(getFixture: () => BadInputFixture): void {
     ];
     for (const operation of operations) {
       operation();
-      // Typha's warning about this marker file proves that it has reread the directory since the operation.
+      // Write an invalid marker file. Typha's warning about it proves that Typha has reread the manifest directory.
       writeFileSync(fixture.file("seen.yaml"), "apiVersion: x/v1\nkind: Seen\n");
       await waitForProblems(fixture, "the directory was read", [/^seen\.yaml/]);
       rmSync(fixture.file("seen.yaml"));

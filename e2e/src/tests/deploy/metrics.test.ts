@@ -97,7 +97,7 @@ labTests(import.meta.filename, () => {
   };
 
   before(async () => {
-    // Creating the lab network brings up the loopback device.
+    // Constructing a LabNetwork brings up the loopback device of the test's network namespace.
     new LabNetwork();
     directory = tempDirectory();
     const [sync = 0, typha = 0, agent = 0] = await freePorts(3);

@@ -112,7 +112,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
           (variable) => variable.name.startsWith(prefix) && !known.includes(variable.name),
         );
         assert.deepEqual(unknown, []);
-        // The TLS files exist only in the container.
+        // Skip the settings that name TLS files, because those files exist only in a running container.
         const env = Object.fromEntries(Object.entries(envOf(container)).filter(([key]) => !key.endsWith("FILE")));
         const { warnings, errors } = loadConfig(table, { prefix, env });
         assert.deepEqual([...warnings, ...errors], []);

@@ -66,7 +66,8 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     assert.equal(items.length, 231);
   });
 
-  // Typha compares revisions to check that it has caught up with a reconnecting client's previous replica.
+  // When a client moves to another Typha replica, the new replica compares revisions to check that it is not behind the
+  // old replica.
   test("lists, events and bookmarks carry comparable revisions", async () => {
     const driver = await open({ watchIdleMs: 100 });
     await create(networkSet("compared"));

@@ -120,7 +120,7 @@ test("Pods read as protobuf match the API server's JSON", { skip: skipWithoutKub
   await t.test("in errors", async () => {
     await assert.rejects(list(AS_PROTOBUF, "4000000000"), {
       code: "KUBE_REVISION_TOO_LARGE",
-      message: /^List pods shop: Timeout/,
+      message: /^List pods shop failed: Timeout/,
     });
     await kube.restart();
     // The server responds with 429 until its watch cache is ready.

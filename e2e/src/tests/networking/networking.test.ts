@@ -13,8 +13,9 @@ import { ip, serveClientAddress, sourceSeenBy, TestNode, type TestPod } from "./
 const PLUGINS = "/usr/lib/cni";
 const RBAC = "rbac.authorization.k8s.io";
 
-// The tests run in order on one cluster. The lab routes between two subnets but not to pod CIDRs. labTests is not used
-// because it adds a PID namespace, in which the CNI plugins cannot find themselves in /proc.
+// The tests run in order on one cluster. The test network routes between two node subnets but not to pod CIDRs. The
+// labTests helper is not used because it adds a PID namespace, in which the CNI plugins cannot find themselves in
+// /proc.
 kernelTests(import.meta.filename, () => {
   const skip = skipWithoutKube() || (!existsSync(PLUGINS) && "containernetworking-plugins is not installed");
   const options = { skip, timeout: 240_000 };
@@ -108,7 +109,10 @@ kernelTests(import.meta.filename, () => {
     return Object.fromEntries(status.conditions.map((condition) => [condition.type, condition.status]));
   }
 
-  /** Checks that the dual-stack client reaches every address of `pod` without NAT, and that its node does too. */
+  /**
+   * Checks that the dual-stack client pod and its node both reach every address of `pod`, and that the client's traffic
+   * is not NATed.
+   */
   async function assertReachable(pod: TestPod): Promise<void> {
     for (const address of pod.addresses) {
       const source = client.addresses[address.includes(":") ? 1 : 0];

@@ -86,7 +86,8 @@ export class TestNode {
         `route add default via 192.168.${subnet}.1`,
         `route add ::/0 via fd00:${subnet}::1`,
       );
-      // Proxy the API server into the node's namespace, because it listens only on the lab's loopback interface.
+      // The API server listens only on loopback in the test's own network namespace, so proxy it into the node's
+      // namespace.
       createServer((client) => {
         const server = connect(port, "127.0.0.1").on("error", () => client.destroy());
         client

@@ -114,7 +114,7 @@ export function vxlanResources(options: VxlanFixtureOptions): Resource[] {
   ];
 }
 
-/** Starts the VXLAN lab cluster and waits until every agent has programmed its policy. */
+/** Starts the two-host VXLAN test cluster and waits until every agent has programmed its policy. */
 export async function startVxlanFixture(workDir: string, options: VxlanFixtureOptions): Promise<LabSession> {
   const manifestDir = join(workDir, "manifests");
   mkdirSync(manifestDir, { recursive: true });

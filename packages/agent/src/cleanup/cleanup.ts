@@ -15,7 +15,10 @@ import { findRunningAgent } from "./running-agent.ts";
 const EXIT = { clean: 0, failed: 1, badSettings: 2, agentRunning: 3 } as const;
 const DATASTORE_TIMEOUT_MS = 30_000;
 
-/** A node must be cleanable after it has left the cluster, so these errors are warnings. */
+/**
+ * Error codes that mean the datastore is unavailable. Cleanup treats them as warnings, because it must also work on a
+ * node that has left the cluster.
+ */
 const DATASTORE_UNAVAILABLE: ReadonlySet<DatastoreErrorCode> = new Set([
   "DATASTORE_BAD_CONFIG",
   "DATASTORE_CONNECTION_REFUSED",
@@ -80,7 +83,7 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   await step("tunnel addresses in the datastore", releaseTunnelAddresses);
   await step("WireGuard keys in the datastore", withdrawWireguardKeys);
   await step("status reports in the datastore", deleteStatusReports);
-  // After a failure the saved state is kept, so that the next attempt uses the same settings.
+  // If cleanup failed, keep the agent's state directory, so that the next cleanup uses the same saved settings.
   if (failures.length === 0 && existsSync(config.StateDir))
     await step(`saved state in ${config.StateDir}`, async () =>
       removePaths([...(await listStateFiles(config.StateDir)), ...lastGoodPaths(config.StateDir)]),
@@ -94,7 +97,10 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   return EXIT.clean;
 }
 
-/** Adds the settings of the previous run, if they were saved: they can change device names and the route protocol. */
+/**
+ * Loads the settings, including any that the agent's last run saved. Saved settings can change the device names and
+ * route protocol that cleanup looks for.
+ */
 function withSavedSettings({ sources }: LocalSettings): FelixConfig {
   const values = new Map([...(sources.lastGood ?? [])].map(([name, { text }]) => [name, text]));
   return loadFelixConfig({ ...sources, layers: [{ name: "saved settings", values }] }).values;
@@ -121,7 +127,7 @@ async function withdrawNetwork({ config, env, clock }: Context): Promise<string[
 }
 
 async function releaseTunnelAddresses({ config, env, clock }: Context): Promise<string[]> {
-  // Unless the agent allocates tunnel addresses, they belong to another allocator and must stay.
+  // Release tunnel addresses only if the agent is configured to allocate them. Otherwise another component owns them.
   if (config.TunnelAddresses !== "Enabled") return [];
   const datastore = datastoreOf(config, env);
   if (datastore.usePodCIDR === true) return [];

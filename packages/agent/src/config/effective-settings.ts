@@ -27,7 +27,7 @@ export class EffectiveSettings {
   readonly #logger: Logger;
   readonly #saves = new SerialQueue();
   #committed: LoadedConfig<FelixConfig> | undefined;
-  /** Messages of the current problems. Each is logged once for as long as it persists. */
+  /** Messages of the current configuration problems, kept so that a persistent problem is logged only once. */
   #logged: ReadonlySet<string> = new Set();
 
   constructor(local: LocalSettings, logger: Logger) {

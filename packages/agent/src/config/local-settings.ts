@@ -39,7 +39,7 @@ export function readLocalSettings({ env, configFile = DEFAULT_CONFIG_FILE }: Pro
   return { sources, loaded, problems: loaded.errors.map(({ message }) => message) };
 }
 
-/** Returns the path of the last good settings and of their temporary file. */
+/** Returns the paths of the file that stores the last valid settings and of the temporary file used to write it. */
 export function lastGoodPaths(stateDirectory: string): readonly [string, string] {
   return [join(stateDirectory, "settings.json"), join(stateDirectory, "settings.json.tmp")];
 }

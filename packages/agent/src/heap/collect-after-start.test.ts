@@ -21,7 +21,7 @@ test("collects garbage once, five seconds after the last in-sync event", async (
   assert.equal(collections, 1);
   await clock.advance(600_000);
   assert.equal(collections, 1);
-  // Simulate a replacement dataplane after a settings change.
+  // Simulate the new dataplane instance that the agent starts after a settings change.
   listener.onDataplane?.({ msg: "DataplaneInSync" });
   await clock.advance(5_000);
   assert.equal(collections, 2);

@@ -1,7 +1,9 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { AgentListener } from "../agent.ts";
 
-/** Debounce delay, so that the in-sync events of the source and the dataplane trigger a single garbage collection. */
+/**
+ * Debounce delay, so that only one garbage collection runs when the datastore and the dataplane both report in-sync.
+ */
 const DEBOUNCE_MS = 5_000;
 
 /**

@@ -12,7 +12,10 @@ import { GATE_PLUGIN } from "./gate.ts";
 /** File name of the CNI configuration for Bulrush's pod network. */
 export const NETWORK_CONFIG = "10-bulrush.conflist";
 
-/** File name suffix of a CNI configuration's gated copy. "-" sorts before ".", so the copy takes precedence. */
+/**
+ * File name suffix of the agent's copy of another CNI's configuration. The copy adds the plugin that blocks new pods
+ * until policy is programmed. "-" sorts before ".", so the copy takes precedence.
+ */
 const GATED_SUFFIX = `-${GATE_PLUGIN}.conflist`;
 
 interface ConfigList {
@@ -26,8 +29,8 @@ export async function firstForeignConfig(confDir: string): Promise<string | unde
 }
 
 /**
- * Writes the pod network's CNI configuration (ptp, host-local, the gate and portmap) and removes Bulrush's other
- * configurations. `mtu` is in bytes.
+ * Writes the pod network's CNI configuration and removes Bulrush's other configurations. The plugins are ptp,
+ * host-local, portmap and Bulrush's gate plugin, which blocks new pods until policy is programmed. `mtu` is in bytes.
  */
 export function writeNetworkConfig(confDir: string, networks: readonly PodNetwork[], mtu: number): Promise<void> {
   return activate(confDir, NETWORK_CONFIG, {
@@ -49,8 +52,8 @@ export async function isConfiguredFor(confDir: string, networks: readonly PodNet
 }
 
 function ipamConfig(networks: readonly PodNetwork[]): unknown {
-  // The default dataDir survives a reboot. Otherwise allocation would start over, and pods would get addresses that the
-  // datastore still attributes to other pods.
+  // Keep host-local's default dataDir, which survives a reboot. Otherwise allocation would start over, and pods would
+  // get addresses that the datastore still attributes to other pods.
   return {
     type: "host-local",
     ranges: networks.map(({ cidr }) => [{ subnet: cidr }]),
@@ -59,9 +62,9 @@ function ipamConfig(networks: readonly PodNetwork[]): unknown {
 }
 
 /**
- * Writes a copy of another CNI's configuration that ends with the gate and takes precedence over the original. Editing
- * the original would not survive CNIs that rewrite their file at boot, before the agent runs.
- *
+ * Copies another CNI's configuration and appends the gate plugin, which blocks new pods until policy is programmed. The
+ * copy takes precedence over the original. The original is not edited, because some CNIs rewrite their file at boot,
+ * before the agent runs.
  * @throws If the original is unreadable or invalid. An earlier copy then stays in place.
  */
 export async function writeGatedCopy(confDir: string, original: string): Promise<void> {
@@ -70,9 +73,13 @@ export async function writeGatedCopy(confDir: string, original: string): Promise
   try {
     list = parseConfig(await readFile(join(confDir, original), "utf8"), ext);
   } catch (cause) {
-    throw new AgentError("AGENT_CNI", `Cannot add the gate to CNI configuration ${original}: ${messageOf(cause)}`, {
-      cause,
-    });
+    throw new AgentError(
+      "AGENT_CNI",
+      `Cannot add the ${GATE_PLUGIN} plugin to CNI configuration ${original}: ${messageOf(cause)}`,
+      {
+        cause,
+      },
+    );
   }
   await activate(confDir, name + GATED_SUFFIX, { ...list, plugins: [...list.plugins, { type: GATE_PLUGIN }] });
 }
@@ -85,7 +92,7 @@ export async function removeOwnConfigs(confDir: string, keep?: string): Promise<
 
 async function activate(confDir: string, name: string, list: ConfigList): Promise<void> {
   const path = join(confDir, name);
-  // Readable only by root, because another CNI's configuration may hold credentials.
+  // Make the file readable only by root, because a copy of another CNI's configuration may hold credentials.
   if (!isCurrent(await readOwnConfig(path), list)) await ensureFile(path, `${JSON.stringify(list, null, 2)}\n`, 0o600);
   await removeOwnConfigs(confDir, name);
 }

@@ -66,7 +66,10 @@ export class CniController implements AgentListener {
   readonly #options: CniControllerOptions;
   readonly #stop = new AbortController();
   readonly #done: Promise<void>;
-  /** This node's IPAM blocks. Other nodes route by blocks, which mirror pod CIDRs only with USE_POD_CIDR. */
+  /**
+   * This node's IPAM blocks, from which other nodes compute routes. The blocks match the Node's pod CIDRs only if
+   * USE_POD_CIDR is set.
+   */
   readonly #blocks = new Set<string>();
   #config: FelixConfig;
   #node: NodeResource | undefined;
@@ -77,7 +80,10 @@ export class CniController implements AgentListener {
   #installed = false;
   #rulesApplied = false;
 
-  /** Starts immediately, because the gate should be in place before the datastore is in sync. */
+  /**
+   * Starts reconciling without waiting for the datastore, so that the CNI plugin that blocks unprotected pods is
+   * installed early.
+   */
   constructor(options: CniControllerOptions) {
     this.#options = options;
     this.#config = options.config;
@@ -185,8 +191,8 @@ export class CniController implements AgentListener {
     const { CNIConfDir, CNIGateFile } = this.#config;
     const original = await firstForeignConfig(CNIConfDir);
     if (original === undefined) {
-      // Keep the gated copy of the configuration, so that a CNI that deletes its file at shutdown is still gated at the
-      // next boot.
+      // Some CNIs delete their configuration at shutdown. Keep the agent's copy, so that new pods still wait for policy
+      // at the next boot.
       await removeFiles([join(CNIConfDir, NETWORK_CONFIG)]);
       await this.#closeGate();
       return notReady(
@@ -204,7 +210,8 @@ export class CniController implements AgentListener {
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     const foreign = await firstForeignConfig(CNIConfDir);
     if (foreign !== undefined && foreign < NETWORK_CONFIG) {
-      // The other CNI configuration may delegate to Bulrush's network, as Multus does, so the gate must still open.
+      // Another CNI's configuration may delegate to Bulrush's network, as Multus does, so Bulrush's CNI gate plugin
+      // must still let pods start.
       await openGate(CNIGateFile);
       return notReady(
         `CNI configuration ${foreign} takes precedence over ${NETWORK_CONFIG}. Remove it, or set networking.enabled=false`,
@@ -212,7 +219,8 @@ export class CniController implements AgentListener {
     }
     const node = this.#node;
     const networks = podNetworks(node?.status?.podCIDRs);
-    // The configuration on disk may name pod CIDRs that now belong to another node.
+    // Block new pods if the CNI configuration on disk is outdated, because its pod CIDRs may now belong to another
+    // node.
     if (!(await isConfiguredFor(CNIConfDir, networks))) await this.#closeGate();
     if (node === undefined) return notReady(`Node ${name} does not exist. Check that FelixHostname is the Node's name`);
     if (networks.length === 0)
@@ -266,7 +274,8 @@ export class CniController implements AgentListener {
     try {
       if (await publishNodeNetwork(target, network)) logger.info("Updated the Node's network status", { ...network });
     } catch (error) {
-      // An API server outage does not affect a network that is already published.
+      // If the Node's network status was already written, a failed recheck is only a warning. An API server outage does
+      // not break pod networking.
       if (previous === undefined || this.#stop.signal.aborted) throw error;
       logger.warn("Failed to recheck the Node's network status", { error });
     }

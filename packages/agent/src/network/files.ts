@@ -13,8 +13,8 @@ export function readText(path: string): Promise<string | undefined> {
 }
 
 /**
- * Replaces a file atomically and durably, unless it already has this content. Calls for one directory must not overlap:
- * they share a temporary file, so that crashes cannot accumulate them.
+ * Replaces a file atomically and durably, unless it already has this content. Calls for one directory must not overlap,
+ * because they share one temporary file name. The fixed name keeps crashes from accumulating temporary files.
  */
 export async function ensureFile(path: string, content: string | Buffer, mode: number): Promise<void> {
   if ((await readFile(path).catch(ignoreMissing))?.equals(Buffer.from(content))) return;

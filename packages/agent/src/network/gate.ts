@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ensureFile } from "./files.ts";
 
-/** The gate's CNI plugin type, which is also the name of its executable. */
+/** The type and executable name of the CNI plugin that blocks new pods until policy is programmed. */
 export const GATE_PLUGIN = "bulrush-gate";
 
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
@@ -13,8 +13,9 @@ export function installGate(binDir: string, gateFile: string): Promise<void> {
 }
 
 /**
- * Lets pods start until the next reboot. Like the rules in the kernel, the file outlives the agent but not the boot: the
- * boot ID covers a persistent /var/run, and a fresh /run covers nodes that are containers and share a kernel.
+ * Writes the boot ID to the file that the CNI gate plugin checks, which lets pods start until the next reboot. Like
+ * kernel rules, the file stays valid across agent restarts. After a reboot, either the boot ID differs or, on nodes
+ * that are containers, /run is empty.
  */
 export async function openGate(gateFile: string): Promise<void> {
   await ensureFile(gateFile, await readFile(BOOT_ID), 0o644);

@@ -28,7 +28,7 @@ export function detectNodeAddress(kernel: RouteConnection, node: NodeResource, f
     const candidates = local
       .filter(({ device, flags = 0, scope }) => device === uplink && scope === "universe" && !(flags & UNSTABLE_FLAGS))
       .map(({ address }) => address);
-    // A /32 or /128 next to another address is usually a virtual IP that moves between nodes.
+    // If an interface has several addresses, a /32 or /128 is usually a virtual IP that moves between nodes.
     const address = candidates.find((text) => !text.endsWith(family === 4 ? "/32" : "/128")) ?? candidates[0];
     if (address !== undefined) return address;
   }

@@ -6,8 +6,8 @@ import { GATE_PLUGIN } from "./gate.ts";
 import { removeStandardPlugins } from "./standard-plugins.ts";
 
 /**
- * Removes the CNI files of pod networking and the gate. Idempotent. The agent must be stopped, or it restores them.
- *
+ * Removes the CNI files for pod networking and for the plugin that blocks unprotected pods. Idempotent. The agent must
+ * be stopped, or it restores the files.
  * @returns A description of each removed item.
  * @throws If a file cannot be removed.
  */

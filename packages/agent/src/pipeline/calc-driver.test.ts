@@ -132,7 +132,7 @@ test("CalcDriver flushes immediately when idle and once per tick after a burst",
   await setup.clock.advance(200);
   setup.log.length = 0;
   for (let index = 0; index < 13; index++) await setup.driver.onUpdates([kv(`k${index}`)]);
-  // The idle period accumulated ten flush tokens; the remaining updates wait for the next tick.
+  // The rate limiter accumulated tokens for ten flushes while idle. The remaining updates wait for its next tick.
   assert.equal(setup.log.filter((line) => line === "flush").length, 10);
   assert.equal(setup.log.at(-1), "graph k12");
   await setup.clock.advance(10);
@@ -161,7 +161,7 @@ test("onSequence() marks the sequence immediately, or after the flush if updates
   setup.log.length = 0;
   setup.driver.onSequence(1);
   assert.deepEqual(setup.log, ["mark 1"]);
-  // The initial flush used the only flush token, so this update waits for the next tick.
+  // The initial flush used the rate limiter's only token, so this update waits for the next tick.
   await setup.driver.onUpdates([kv("a")]);
   setup.driver.onSequence(2);
   setup.driver.onSequence(3);

@@ -66,7 +66,7 @@ const FEED_BATCH_SIZE = 1000;
 interface Collecting {
   readonly phase: "collecting";
   readonly buffer: SnapshotBuffer;
-  /** The buffer holds exactly the saved state, which therefore need not be rewritten. */
+  /** True if the buffered updates equal the state saved on disk, so that they need not be saved again. */
   isSaved: boolean;
   /** True once the buffer has the full datastore contents. Every later update then retries starting the graph. */
   isComplete: boolean;
@@ -77,7 +77,7 @@ interface Running {
   readonly graph: DrivenGraph;
   readonly setup: GraphSetup;
   readonly bucket: FlushBucket;
-  /** The dataplane has received the latest sequence number. */
+  /** True if the latest sequence number from Typha has been passed to the dataplane. */
   isMarked: boolean;
 }
 
@@ -116,7 +116,7 @@ export class CalcDriver implements SourceCallbacks {
     return this.#status;
   }
 
-  /** True once the first graph has the full contents. */
+  /** True once the first calculation graph has received the full datastore contents. */
   get running(): boolean {
     return this.#graph !== undefined;
   }
@@ -130,24 +130,33 @@ export class CalcDriver implements SourceCallbacks {
     return this.#graph?.describeIpSet?.(id);
   }
 
-  /** The number of keys that are waiting for a graph. */
+  /** The number of datastore keys that are buffered until the calculation graph is built. */
   get collected(): number {
     return this.#state.phase === "collecting" ? this.#state.buffer.size : 0;
   }
 
-  /** Adds the saved state as if the source had sent it. Call it before the source starts. */
+  /**
+   * Processes the state saved on disk like ordinary datastore updates. Call it before connecting to Typha or the
+   * datastore.
+   */
   restore(updates: readonly Update[]): void {
     if (this.#state.phase !== "collecting") return;
     this.#state.buffer.add(this.#options.validate(updates));
     this.#state.isSaved = true;
   }
 
-  /** Starts the graph without waiting for the source. Does nothing once it is running. */
+  /**
+   * Starts the calculation graph from the saved state, without waiting for Typha or the datastore. Does nothing if the
+   * graph is running.
+   */
   beginFromSavedState(): Promise<void> {
     return this.#queue.run(() => this.#begin());
   }
 
-  /** Builds a new graph from `read`, which must supply the current contents. If it fails, returns false and keeps the old graph. */
+  /**
+   * Builds a new calculation graph from the datastore contents that `read` supplies. If `read` fails, returns false and
+   * keeps the old graph.
+   */
   rebuild(read: (onUpdates: (updates: readonly Update[]) => void) => Promise<boolean>): Promise<boolean> {
     return this.#queue.run(async () => {
       const buffer = new SnapshotBuffer();

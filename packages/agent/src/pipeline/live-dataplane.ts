@@ -56,14 +56,17 @@ export class LiveDataplane implements DataplaneHandle {
   #state = new DataplaneState();
   readonly #endpointStatuses = new Map<string, FromDataplane>();
   /**
-   * The active dataplane. The placeholder shares ID 0 with the first instance, so events during its startup are
-   * forwarded.
+   * The active dataplane instance, initially a no-op placeholder. The placeholder shares ID 0 with the first real
+   * instance, so that events are forwarded while that instance starts.
    */
   #active: DataplaneInstance = { id: 0, handle: NOOP_HANDLE };
   /** A standby dataplane that becomes active when a rebuilt graph sends its first message. */
   #replacement: DataplaneInstance | undefined;
   #nextId = 0;
-  /** Endpoints that a replacement dataplane has reported before its first in-sync. */
+  /**
+   * Endpoints that the new dataplane instance has reported between taking over from the old instance and its first
+   * in-sync.
+   */
   #reconfirmed: Set<string> | undefined;
   #hasReportedInSync = false;
   readonly #queue = new SerialQueue();
@@ -73,7 +76,10 @@ export class LiveDataplane implements DataplaneHandle {
   #status: DataplaneStatus | undefined;
   #previousCounters: DataplaneCounters | undefined;
   #wasReady = false;
-  /** The protection status of the last ready dataplane. A replacement's status is ignored until its first apply. */
+  /**
+   * The pod protection status from the last dataplane instance that was ready. A newly started instance's status is
+   * ignored until it has programmed the kernel.
+   */
   #protection: Protection | undefined;
   #stopped = false;
 
@@ -144,7 +150,8 @@ export class LiveDataplane implements DataplaneHandle {
 
   send(messages: readonly ToDataplane[]): Promise<void> {
     return this.#enqueue(async () => {
-      // An empty send is a liveness probe of the active dataplane and must not activate the replacement.
+      // An empty batch of messages is a liveness probe of the active dataplane. It must not trigger the switch to a
+      // standby instance.
       if (this.#replacement !== undefined && messages.length > 0) {
         const next = this.#replacement;
         this.#replacement = undefined;
@@ -265,8 +272,8 @@ export class LiveDataplane implements DataplaneHandle {
   }
 
   /**
-   * Returns the status to forward. A replacement dataplane inherits its predecessor's rules, and therefore its
-   * readiness.
+   * Returns the dataplane status to report to the agent. A new dataplane instance inherits the previous instance's
+   * kernel rules, and therefore its readiness.
    */
   #statusOf(status: DataplaneStatus): DataplaneStatus {
     this.#wasReady ||= status.ready;
@@ -323,7 +330,10 @@ export class LiveDataplane implements DataplaneHandle {
     this.#events.onMessage?.(message);
   }
 
-  /** Reports the removal of endpoints that were deleted during a replacement, which the new dataplane never saw. */
+  /**
+   * Reports the removal of endpoints that were deleted while the agent switched dataplane instances. The new instance
+   * never saw those endpoints.
+   */
   #removeStaleStatuses(): void {
     const reconfirmed = this.#reconfirmed;
     this.#reconfirmed = undefined;

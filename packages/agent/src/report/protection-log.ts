@@ -3,8 +3,8 @@ import type { ProtectionProblem } from "@bulrush/dataplane";
 import type { Logger } from "@bulrush/service";
 
 /**
- * How long a problem must last before it is logged. A healthy node waits for its tunnel address when it joins, and has
- * stale pod addresses after a reboot. Readiness and metrics are not delayed.
+ * How long a policy enforcement problem must last before it is logged. Brief problems are normal: a new node waits for
+ * its tunnel address, and a rebooted node has stale pod addresses. Readiness and metrics are not delayed.
  */
 const GRACE_MS: Partial<Record<ProtectionProblem["kind"], number>> = {
   UnprotectedPod: 15_000,
@@ -17,7 +17,7 @@ interface Entry {
   readonly cancel: CancelTimer;
 }
 
-/** Logs each protection problem once when it appears and once when it clears. */
+/** Logs each policy enforcement problem once when it appears and once when it clears. */
 export class ProtectionLog {
   readonly #logger: Logger;
   readonly #clock: Clock;

@@ -2,12 +2,12 @@ import type { DataplaneState } from "@bulrush/calc";
 import { type Flow, type FlowVerdict, resolveFlow } from "@bulrush/explain";
 import type { ProtectionProblem } from "@bulrush/dataplane";
 
-/** A policy verdict, with the protection problems that can make the flow behave differently. */
+/** A flow's policy verdict, with any enforcement problems that can make real traffic behave differently. */
 export type AgentVerdict = FlowVerdict & { readonly problems?: readonly ProtectionProblem[] };
 
 /**
- * Adds the protection problems of the flow's pods and of the node to a verdict. Tunnel problems are omitted for a flow
- * between local pods.
+ * Annotates a flow's verdict with the enforcement problems that affect its pods or the node. Tunnel problems are
+ * omitted for a flow between local pods.
  */
 export function withProblems(
   verdict: FlowVerdict,

@@ -65,7 +65,8 @@ export async function writeRecords(file: FileHandle, records: readonly Buffer[])
   const bytes = Buffer.concat(records);
   for (let offset = 0; offset < bytes.length; ) {
     const { bytesWritten } = await file.write(bytes, offset, bytes.length - offset);
-    if (bytesWritten <= 0) throw new AgentError("AGENT_STATE_WRITE", `Wrote only ${offset} of ${bytes.length} bytes`);
+    if (bytesWritten <= 0)
+      throw new AgentError("AGENT_STATE_WRITE", `Wrote only ${offset} of ${bytes.length} bytes to a state file`);
     offset += bytesWritten;
   }
 }

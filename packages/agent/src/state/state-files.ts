@@ -37,7 +37,7 @@ export interface StatePosition {
 }
 
 interface JournalsEnd extends StateHeader {
-  /** Names of the journals that do not continue the sequence. */
+  /** Names of the journal files that follow a gap in the delta sequence numbers. */
   readonly gaps: readonly string[];
 }
 
@@ -175,11 +175,11 @@ function baseHeader(body: Buffer, hostname: string): StateHeader {
   const header = parseHeader(body);
   if (header?.hostname === hostname) return header;
   const origin = header === undefined ? "another version" : `host ${header.hostname}`;
-  throw new AgentError("AGENT_STATE_INCOMPATIBLE", `The state was saved by ${origin}`);
+  throw new AgentError("AGENT_STATE_INCOMPATIBLE", `The agent's state on disk was saved by ${origin}`);
 }
 
 function damagedBase(): AgentError {
-  return new AgentError("AGENT_STATE_CORRUPT", "The base file is damaged");
+  return new AgentError("AGENT_STATE_CORRUPT", "The base file of the agent's saved state is damaged");
 }
 
 function parseHeader(body: Buffer): StateHeader | undefined {

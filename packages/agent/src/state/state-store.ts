@@ -26,7 +26,9 @@ export interface StateReport {
 
 type State = { readonly phase: "idle" } | Saving | { readonly phase: "failed"; readonly reason: string };
 
-/** The store's phase from `begin` or `restore` until the first failure. */
+/**
+ * The phase in which the state store saves updates to disk. It lasts from `begin` or `restore` until the first failure.
+ */
 interface Saving {
   readonly phase: "saving";
   readonly writer: StateWriter;
@@ -119,11 +121,11 @@ export class StateStore {
       });
       state.pendingBytes += bytesOf(records);
       if (state.pendingBytes > MAX_PENDING_BYTES)
-        throw new Error(`${state.pendingBytes} bytes are waiting for the disk`);
+        throw new Error(`The state write queue is full: ${state.pendingBytes} bytes are waiting for the disk`);
       state.batch ??= this.#queueBatch(state);
       state.batch.push(...records);
     } catch (error) {
-      // Fail now: the queue may be blocked by a hung disk.
+      // Record the failure immediately instead of queuing it, because a hung disk may be blocking the write queue.
       this.#fail(state, error);
       void this.#queue.run(() => state.writer.discard());
     }

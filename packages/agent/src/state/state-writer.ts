@@ -27,7 +27,10 @@ export interface StateWriterOptions {
   readonly directory: string;
   readonly hostname: string;
   readonly clock: Clock;
-  /** A journal is compacted when it exceeds both this size and half of the base snapshot. Defaults to 4 MiB. */
+  /**
+   * Journal size above which the journal is compacted, provided that it also exceeds half the size of the base
+   * snapshot. Defaults to 4 MiB.
+   */
   readonly minJournalBytes?: number;
 }
 
@@ -85,7 +88,8 @@ export class StateWriter {
     assert(file?.kind === "base", "no base is being written");
     await writeRecords(file.handle, [endRecord(file.keys)]);
     const { size } = await file.handle.stat();
-    if (size > MAX_BASE_BYTES) throw new AgentError("AGENT_STATE_WRITE", `The state is too large: ${size} bytes`);
+    if (size > MAX_BASE_BYTES)
+      throw new AgentError("AGENT_STATE_WRITE", `The agent's state is too large to save: ${size} bytes`);
     await this.close();
     await rename(join(directory, TEMPORARY_FILE), join(directory, BASE_FILE));
     this.#position = { ...this.#position, baseBytes: size };
@@ -115,11 +119,17 @@ export class StateWriter {
     if (file.bytes > Math.max(minJournalBytes, this.#position.baseBytes / 2)) await this.#compact();
   }
 
-  /** @throws AgentError AGENT_STATE_CORRUPT unless a reader that ended at `sequence` saw every delta. */
+  /**
+   * Checks that `sequence`, the last delta read back from disk, is also the last delta written.
+   * @throws AgentError AGENT_STATE_CORRUPT if the sequence numbers differ.
+   */
   verifyReadUpTo(sequence: number): void {
     const written = this.#position.sequence;
     if (sequence !== written)
-      throw new AgentError("AGENT_STATE_CORRUPT", `Only ${sequence} of ${written} changes can be read`);
+      throw new AgentError(
+        "AGENT_STATE_CORRUPT",
+        `Only ${sequence} of ${written} changes can be read from the saved state`,
+      );
   }
 
   async sync(): Promise<void> {

@@ -120,7 +120,10 @@ export type StartDataplane = (
   clock: ManualClock,
 ) => Promise<DataplaneHandle>;
 
-/** Starts an agent for host "h" with a test-controlled source. The dataplane is a fake unless `start` is given. */
+/**
+ * Starts an agent for host "h" whose datastore updates come from the test. The dataplane is a fake unless `start` is
+ * given.
+ */
 export function agentRig(
   env: Readonly<Record<string, string>> = {},
   start?: StartDataplane,

@@ -70,7 +70,7 @@ export interface GraphActivity {
   readonly selectorEvaluations: number;
 }
 
-// Defaults for older data, which omits empty lists and maps.
+// Defaults for datastore values that omit an empty profile list or label map.
 const NO_PROFILES: readonly string[] = [];
 const EMPTY_MAP: LabelMap = new Map();
 

@@ -6,7 +6,9 @@ export interface CalcGraphConfig {
   readonly suppressOverlaps: boolean;
   /** Source of workload routes: IPAM blocks plus local workloads, or the addresses of all workloads. */
   readonly routeSource: "CalicoIPAM" | "WorkloadIPs";
-  /** Whether IPIP is in use. Routes are computed only if this flag or one of the next four requires them. */
+  /**
+   * Whether IPIP is in use. Routes are computed only if IPIP, VXLAN, WireGuard or an unencapsulated pool requires them.
+   */
   readonly ipipEnabled: boolean;
   readonly vxlanEnabled: boolean;
   readonly vxlanEnabledV6: boolean;

@@ -1,4 +1,4 @@
-/** Length of one tick, in milliseconds. */
+/** Interval at which the flush rate limiter gains one token, in milliseconds. */
 export const TICK_MS = 10;
 /** Capacity of the token bucket: the largest burst of flushes after an idle period. */
 export const MAX_TOKENS = 10;

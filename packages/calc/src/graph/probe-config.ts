@@ -29,7 +29,10 @@ export function probeSettings(updates: Iterable<Update>, hostname: string): Sett
   return { hostname, inputs, isReady, layers };
 }
 
-/** Returns the configuration of the host's graph, and the encapsulation that this graph will report first. */
+/**
+ * Returns the configuration for the host's calculation graph, and the encapsulation types that the graph will initially
+ * report.
+ */
 export function probeGraphConfig(
   { inputs, hostname }: SettingsProbe,
   settings: FelixConfig,
@@ -37,7 +40,7 @@ export function probeGraphConfig(
   const config: Partial<CalcGraphConfig> = {
     routeSource: settings.RouteSource,
     programClusterRoutes: settings.ProgramClusterRoutes,
-    // Independent of Ipv6Support, which can change without a new graph.
+    // Ignore Ipv6Support here, because that setting can change without rebuilding the calculation graph.
     wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
     istioAmbient: settings.IstioAmbientMode === "Enabled",
     explicitIPIPEnabled: settings.IpInIpEnabled,
@@ -60,7 +63,10 @@ export function probeGraphConfig(
   return { graph, encapsulation };
 }
 
-/** Uses a temporary graph, so that node selectors and pools are interpreted in only one place. */
+/**
+ * Derives the ready flag, settings and encapsulation by running a temporary calculation graph. This avoids duplicating
+ * the graph's handling of node selectors and IP pools.
+ */
 function runGraph(inputs: readonly Update[], hostname: string, config: Partial<CalcGraphConfig>) {
   const result = { isReady: true, layers: [] as ConfigLayer[], encapsulation: NO_ENCAPSULATION };
   const graph = new CalcGraph({

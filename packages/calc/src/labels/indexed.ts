@@ -19,11 +19,14 @@ export class IndexedSelector {
   readonly terms: readonly RequiredTerm[];
   // Only the label index modifies the remaining fields.
   matchCount = 0;
-  /** The required term under which the SelectorIndex stores this selector, if any. */
+  /** The label requirement under which the SelectorIndex stores this selector, if any. */
   indexTerm: RequiredTerm | undefined;
   /** ID of the label whose index was last used to find this selector's items, or -1 for none. */
   scanKey = -1;
-  /** The last matching pass in which this selector was evaluated, was a previous match, and matched, respectively. */
+  /**
+   * Each evaluation of an item against the selectors has a run number. These fields hold the last run that evaluated
+   * this selector (`seenRun`), began with it already matching (`oldRun`), and found that it matches (`hitRun`).
+   */
   seenRun = 0;
   oldRun = 0;
   hitRun = 0;

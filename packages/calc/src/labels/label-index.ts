@@ -24,7 +24,7 @@ export interface MatchListener<I, S> {
   onMatchStopped(selector: S, item: I): void;
 }
 
-/** Up to this many items, a linear scan is cheaper than building an index. */
+/** Maximum item count for which a linear scan is cheaper than building a label index. */
 const SMALL_SCAN = 64;
 /** Maximum number of unused per-label indexes to retain, so that policy churn does not keep rebuilding them. */
 const MAX_IDLE_KEYS = 16;
@@ -70,7 +70,10 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#profiles = profiles;
   }
 
-  /** Adds an item or updates its labels and profiles. Started matches are reported before stopped matches. */
+  /**
+   * Adds an item or updates its labels and profiles. Selectors that now match are reported before selectors that no
+   * longer match.
+   */
   setItem(item: I, labels: LabelSet, parentNames: readonly string[]): void {
     const isNew = !item.indexed;
     const sameOwnLabels = sameLabels(item.labels, labels);
@@ -245,7 +248,10 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return retainedCount;
   }
 
-  /** Starts the selector's matches if `start` is true; otherwise stops all its existing matches. */
+  /**
+   * If `start` is true, records a match for every item that the selector selects. Otherwise removes all of the
+   * selector's matches.
+   */
   #scan(selector: S, term: RequiredTerm | undefined, start: boolean): void {
     if (selector.impossible) return;
     const run = ++this.#run;
@@ -286,7 +292,10 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     }
   }
 
-  /** Returns the cheapest term for finding the selector's items, first building a label index if that is worthwhile. */
+  /**
+   * Returns the selector's label requirement that leaves the fewest items to evaluate. First builds a label index if
+   * that is worthwhile.
+   */
   #plan(selector: S): RequiredTerm | undefined {
     const key = this.#keyToIndex(selector);
     if (key >= 0) {
@@ -296,7 +305,9 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return this.#scanTerm(selector);
   }
 
-  /** Returns the indexed term with the fewest candidate items, or `undefined` if a full scan is required. */
+  /**
+   * Returns the indexed label requirement with the fewest candidate items, or `undefined` if all items must be scanned.
+   */
   #scanTerm(selector: S): RequiredTerm | undefined {
     let best: RequiredTerm | undefined;
     let fewest = Number.POSITIVE_INFINITY;

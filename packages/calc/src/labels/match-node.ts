@@ -2,7 +2,10 @@ import { unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "@bulrush/selector";
 import type { LabelKeys, LabelSet } from "./label-set.ts";
 
-/** Value sets up to this size are scanned linearly, because hashing a string costs as much as several comparisons. */
+/**
+ * Maximum number of values in an `in` or `not in` term that are scanned linearly. Hashing a string costs as much as
+ * several comparisons.
+ */
 const MAX_LISTED = 8;
 
 /**

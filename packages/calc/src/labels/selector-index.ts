@@ -16,7 +16,7 @@ interface KeyBucket<S> {
 export class SelectorIndex<S extends IndexedSelector> {
   /** Selector buckets, indexed by label ID. */
   readonly #keys: (KeyBucket<S> | undefined)[] = [];
-  /** Selectors without a required term, which must be evaluated against every item. */
+  /** Selectors that require no particular label. They must be evaluated against every item. */
   readonly unindexed: S[] = [];
 
   add(selector: S): void {

@@ -34,11 +34,14 @@ import {
 export interface PlacementListener {
   /** Called when an endpoint is added, changed or removed, or when its matching policies change. */
   onEndpointDirty(endpoint: LocalEndpoint): void;
-  /** Called when a policy joins or leaves the group, or when its tier, order, types or flags change. */
+  /**
+   * Called when a policy joins or leaves a group of policies with the same selector, or when its tier, order, types or
+   * flags change.
+   */
   onGroupDirty(group: PolicyGroup): void;
 }
 
-/** Shared by all profiles without rules, to save memory. */
+/** Empty rule lists that all profiles without rules share, to save memory. */
 const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
 
 /** Fail-closed rules for a profile that does not exist. */
@@ -119,7 +122,7 @@ export class ActiveRules {
     return out.sort();
   }
 
-  /** Calls `visit` for every local endpoint that the group's policies apply to. */
+  /** Calls `visit` for every local endpoint that matches the selector shared by the policies in `group`. */
   forEachEndpoint(group: PolicyGroup, visit: (endpoint: LocalEndpoint) => void): void {
     this.#index.forEachMatch(group, visit);
   }

@@ -52,7 +52,7 @@ export class PolicyResolver implements PlacementListener {
 
   onGroupDirty(group: PolicyGroup): void {
     this.#listsStale = true;
-    // Endpoints that match the group later are reported through onEndpointDirty().
+    // Skip a policy group that selects no endpoint. If an endpoint matches later, onEndpointDirty() reports it.
     if (group.matchCount > 0) this.#dirtyGroups.add(group);
   }
 

@@ -22,7 +22,7 @@ const DEFAULT_TIER = "default";
 
 /** The policies that share a selector and therefore apply to the same endpoints. */
 export class PolicyGroup extends IndexedSelector {
-  /** Group ID, unique within a graph. */
+  /** ID of this policy group, unique within a calculation graph. */
   readonly id: number;
   policies: Bag<PolicyState> | undefined;
 
@@ -44,7 +44,7 @@ export class PolicyState {
   value: Policy | undefined;
   group: PolicyGroup | undefined;
   sentValue: Policy | undefined;
-  /** Canonical text of the selector that was sent. */
+  /** Canonical text of the policy's selector when the policy was last sent to the dataplane. */
   sentSelector = "";
   sentSets: readonly string[] = NO_SETS;
 

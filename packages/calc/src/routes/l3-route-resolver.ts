@@ -102,7 +102,7 @@ export class L3RouteResolver {
     if (name === this.#hostname && subnetsChanged) this.#markAllDirty();
   }
 
-  /** Queues changed routes in the sequencer. */
+  /** Queues a dataplane message for each route that changed. */
   flush(): void {
     for (const [text, cidr] of this.#dirty) {
       const route = this.#trie(cidr).get(cidr) === undefined ? undefined : this.#routeOf(text, cidr);
@@ -194,7 +194,7 @@ export class L3RouteResolver {
     return subnet !== undefined && address !== undefined && containsAddress(subnet, address);
   }
 
-  /** Replaces all CIDR claims of one resource. */
+  /** Replaces all CIDR-to-node associations that one IPAM block, Node or workload contributes. */
   #replaceClaims(source: string, next: ReadonlyMap<string, Claim>): void {
     const old = this.#claims.get(source);
     for (const [key, claim] of next) if (!sameValue(old?.get(key), claim)) this.#apply(claim, 1);

@@ -16,10 +16,16 @@ export class PodCidrPools {
   readonly #onPool: (cidr: string, pool: IPPool | undefined) => void;
   readonly #explicit = new Map<string, IPPool>();
   readonly #cidrsByNode = new Map<string, readonly string[]>();
-  /** A CIDR can be reassigned before its previous Node is deleted, so nodes are counted. */
+  /**
+   * Number of Nodes that have each pod CIDR. It can exceed 1, because a CIDR can be reassigned before its previous Node
+   * is deleted.
+   */
   readonly #nodeCounts = new Map<string, number>();
 
-  /** Without `settings`, only the datastore's pools reach `onPool`. */
+  /**
+   * If `settings` is undefined, no pools are derived from pod CIDRs, and `onPool` receives only the datastore's IP
+   * pools.
+   */
   constructor(settings: PodCidrPoolSettings | undefined, onPool: (cidr: string, pool: IPPool | undefined) => void) {
     this.#settings = settings;
     this.#onPool = onPool;

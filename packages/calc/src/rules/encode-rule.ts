@@ -1,6 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import type { DataplaneRule, IcmpMatch, PortRange, RuleProtocol, ServiceAccountMatch } from "@bulrush/proto";
-// The reflection API generates code at run time, which the console's Content-Security-Policy forbids.
+// Use the minimal protobufjs build. The full build generates code at run time, which the web console's
+// Content-Security-Policy forbids.
 import protobuf from "protobufjs/minimal.js";
 
 /** A protobuf message by field number. Integer keys iterate in ascending order, so the encoding is deterministic. */

@@ -6,7 +6,7 @@ import { encodeRule } from "./encode-rule.ts";
 /** Length of a rule ID in base64url characters: 96 bits of a SHA-224 hash. */
 const ID_LENGTH = 16;
 
-/** Shared by all rules, so that encoding a rule does not allocate and grow a new buffer. */
+/** A protobuf writer that all rules share, so that encoding a rule does not allocate and grow a new buffer. */
 const writer = protobuf.Writer.create();
 
 /**

@@ -3,7 +3,10 @@ import type { IPSetType } from "@bulrush/proto";
 import { type IpSetSpec, ipSetType } from "./ip-set-spec.ts";
 import { OverlapCover } from "./overlap-cover.ts";
 
-/** Notified when the members of an IP set change, after overlap suppression. */
+/**
+ * Notified when the members of an IP set change. If overlap suppression is enabled, members that a broader CIDR covers
+ * count as absent.
+ */
 export interface MemberListener {
   onMemberAdded(set: ActiveIpSet, member: string): void;
   onMemberRemoved(set: ActiveIpSet, member: string): void;

@@ -5,7 +5,8 @@ import { FELIX_TABLE, type FelixConfig } from "./table.ts";
 import { countBits } from "./types.ts";
 
 /**
- * Keys derived from ClusterInformation and Node resources that share the key space of settings but are not settings.
+ * Keys that the syncer derives from ClusterInformation and Node resources. They arrive alongside Felix settings but are
+ * not settings.
  */
 const NOT_SETTINGS = /^(CalicoVersion|ClusterGUID|Variant|(IpInIp|IPv[46]VXLAN)TunnelAddr|VXLANTunnelMACAddr(V6)?)$/i;
 

@@ -85,7 +85,7 @@ export function felixResourceProblems(resource: FelixResource): FieldProblem[] {
 function* assignments({ spec, metadata }: FelixResource) {
   for (const [field, value] of propertiesOf(spec)) {
     if (field === "nodeSelector") continue;
-    // An unknown field is passed on: the agent may be newer than Typha.
+    // Forward FelixConfiguration fields that Typha does not know, because a newer agent may support them.
     const setting = FELIX_FIELDS.get(field);
     const name = setting?.name ?? field.charAt(0).toUpperCase() + field.slice(1);
     const toText = setting?.type.field.toText ?? untypedText;

@@ -147,7 +147,8 @@ const ENFORCEMENT = settings(
     DisableConntrackInvalidCheck: { type: bool(), doc: "Do not drop packets that conntrack considers invalid." },
     WorkloadSourceSpoofing: {
       type: orNone(oneOf(["Disabled", "Any"]), "Disabled"),
-      // Endpoints that were rejected under the old value are not in the saved state, so the source must resend them.
+      // Changing WorkloadSourceSpoofing needs a restart and a resync, because endpoints that the old value rejected are
+      // missing from the state saved on disk.
       reload: "restart",
       doc: "Whether workloads may request additional source addresses.",
     },
@@ -340,7 +341,10 @@ const SUPPORTED = {
   ...GRAPH,
 };
 
-/** Every setting of the agent. Its types, CRD schema, validation, reload behavior and reference derive from this. */
+/**
+ * Defines every setting of the agent. The TypeScript types, CRD schema, validation, reload behavior and reference
+ * documentation derive from this table.
+ */
 export const FELIX_TABLE: typeof SUPPORTED & SettingsTable = { ...SUPPORTED, ...UNSUPPORTED };
 
 /** The parsed settings of the agent. Times are in seconds. All values survive a structured clone. */

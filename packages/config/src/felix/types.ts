@@ -27,7 +27,7 @@ type Range = { readonly first: number; readonly last: number };
 export interface FailsafePort {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly port: number;
-  /** Restricts the exception to peers in this CIDR. */
+  /** Opens the failsafe port only to peers in this CIDR. */
   readonly net?: string;
 }
 
@@ -38,7 +38,7 @@ export function positive(max: number): SettingType<number> {
 }
 
 export const toggle = oneOf(["Enabled", "Disabled"]);
-/** A toggle whose resource field is case-sensitive, as it is in Calico's CRD. */
+/** An Enabled/Disabled setting whose FelixConfiguration field is case-sensitive, as it is in Calico's CRD. */
 export const strictToggle = { ...toggle, field: stringField({ enum: ["Enabled", "Disabled", ""] }) };
 export const uint32 = int({ min: 0, max: UINT32_MAX });
 export const mtu = int({ min: 0, max: 65_535 });
@@ -127,7 +127,7 @@ export const portRange: SettingType<Range> = {
   parse: (input) => parseRange(input, /^(\d+)(?::(\d+))?$/, 65_535),
 };
 
-/** A range of routing tables up to `limit`. */
+/** Returns the setting type for a range of routing table IDs between 1 and `limit`. */
 export function tableRange(limit: number): SettingType<Range> {
   const table = integerField(1, limit);
   const field = objectField({ min: table, max: table }, ["min", "max"], ({ min, max }) =>

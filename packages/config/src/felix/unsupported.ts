@@ -12,7 +12,10 @@ function unsupported(
   );
 }
 
-/** Returns a setting type that validates the resource field but accepts any text from other sources. */
+/**
+ * Returns a setting type that validates the FelixConfiguration field but accepts any text from other sources, such as
+ * environment variables.
+ */
 function textOf(field: FieldCodec): SettingType<string> {
   return { ...text(), field };
 }

@@ -9,7 +9,7 @@ const RELOAD: Readonly<Record<ReloadClass, string>> = {
   restart: "restart (exit code 129)",
 };
 
-/** Renders a table as the Markdown reference that the SETTINGS.md golden files hold. */
+/** Renders a settings table as Markdown, for comparison with a SETTINGS.md golden file. */
 export function renderReference(program: string, prefix: "FELIX_" | "TYPHA_", table: SettingsTable): string {
   const fields = new Map([...FELIX_FIELDS].map(([field, { name }]) => [name, `\`${field}\``]));
   const header = ["Setting", "Type", "Default", "Description"];

@@ -10,12 +10,12 @@ export interface FlowInput {
   readonly port: string;
 }
 
-/** A message from the page to the graph worker. */
+/** A message from the page to the web worker that runs the calculation graph. */
 export type WorkerRequest =
   | { readonly type: "load" }
   | { readonly type: "explain"; readonly id: number; readonly flow: FlowInput };
 
-/** A message from the graph worker to the page. */
+/** A message to the page from the web worker that runs the calculation graph. */
 export type WorkerResponse =
   | { readonly type: "progress"; readonly text: string }
   | { readonly type: "failed"; readonly message: string }

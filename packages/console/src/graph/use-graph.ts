@@ -1,7 +1,7 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import type { FlowInput, ExplainResult, WorkerResponse, LoadedSnapshot, WorkerRequest } from "./messages.ts";
 
-/** The state and operations of the graph worker that pages use. */
+/** The interface through which console pages use the web worker that runs the calculation graph. */
 export interface GraphView {
   /** The last successfully loaded snapshot. */
   readonly snapshot: LoadedSnapshot | undefined;

@@ -36,7 +36,10 @@ interface Mapping {
    * Returns the item name, or undefined to skip the resource. Runs before validation. Defaults to the resource name.
    */
   readonly name?: (resource: Resource) => string | undefined;
-  /** Converts a validated resource to v3. The issues concern data encoded in annotations. Default: no conversion. */
+  /**
+   * Converts a validated resource to v3 and reports any invalid data in its annotations. By default, the resource is
+   * used unchanged.
+   */
   readonly toV3?: (
     resource: Resource,
     options: ConversionOptions,
@@ -104,7 +107,7 @@ function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Is
   if (kind === "KubernetesClusterNetworkPolicy" && !hasTierAndSubject(resource)) return undefined;
   const { apiVersion, kind: manifestKind, metadata } = resource;
   const envelope = { apiVersion, kind: manifestKind, metadata: { name: metadata.name } };
-  // An unknown field beside the spec may be a misindented part of it.
+  // An unknown top-level field of a policy may be a spec field with the wrong indentation.
   const hasUnknownTopLevelField = issues.some(
     (issue) => isBlocking(issue) && !ENVELOPE_FIELDS.has(issue.path[0] ?? "spec"),
   );

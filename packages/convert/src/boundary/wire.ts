@@ -93,7 +93,7 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
   return key.type === "Tier" ? { defaultAction: "Deny", ...(rest as object | undefined) } : rest;
 }
 
-/** Returns a selector for every endpoint to which a policy with this key could apply. */
+/** Returns a selector that matches every endpoint to which a policy with the given key could apply. */
 function scopeOf({ kind, namespace }: PolicyKey): string {
   const terms = kind.includes("Kubernetes") ? [podSelectorText(undefined)] : [];
   if (namespace !== "") terms.push(namespaceTerm(namespace));

@@ -34,12 +34,13 @@ export const CALICO_SYNTAX: PolicySyntax = {
   deny: "Deny",
   conditionsOf(path) {
     const [side, field] = path;
-    // A misindented namespaceSelector could belong to either side.
+    // A namespaceSelector at the top level of a rule is misindented. It could belong to the source or the destination.
     if (side === "namespaceSelector")
       return [[side], ...["source", "destination"].flatMap((peer) => POD_CONDITIONS.map((name) => [peer, name]))];
     if ((side !== "source" && side !== "destination") || field === undefined) return [path.slice(0, 1)];
     if (PEER_CONDITIONS.has(field)) return [[side, field]];
-    // Removing only a bad namespaceSelector would limit the pod conditions to the policy's namespace, so remove both.
+    // Remove the pod and service account selectors along with an invalid namespaceSelector. On their own, they would
+    // match only in the policy's namespace.
     return [field, ...POD_CONDITIONS].map((name) => [side, name]);
   },
 };
@@ -74,6 +75,6 @@ export const V1_SYNTAX: PolicySyntax = {
   flags: ["apply_on_forward", "untracked", "pre_dnat"],
   hints: ["namespace", "performance_hints", "staged_action", "annotations"],
   deny: "deny",
-  // A service without its namespace would match nothing.
+  // A rule's Service match would match nothing if only the Service's namespace were removed.
   conditionsOf: ([field = ""]) => [[field], [String(field).replace(/_service_ns$/, "_service")]],
 };

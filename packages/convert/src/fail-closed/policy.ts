@@ -73,11 +73,15 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
   return policy;
 }
 
-/** Returns the rule, a deny rule that matches at least the same packets, or nothing. */
+/**
+ * Returns the fail-closed form of a rule as a list: the unchanged rule, a deny rule that matches at least the same
+ * packets, or no rule.
+ */
 function failClosedRule(syntax: PolicySyntax, rule: unknown, findInvalid: FindInvalid, denyOnly: boolean): unknown[] {
   const isValid = findInvalid(rule).length === 0;
   const inputAction = isObject(rule) && typeof rule["action"] === "string" ? rule["action"].toLowerCase() : "";
-  // A valid rule without an action allows. In an invalid rule, the action may have been lost or misspelled.
+  // A missing action means allow only in a valid rule. An invalid rule defaults to deny, because its action field may
+  // have been lost or misspelled.
   const action = inputAction || (isValid ? "allow" : "deny");
   if (isValid && (!denyOnly || action === "log")) return [rule];
   if (syntax.deny === undefined || ["allow", "accept", "log"].includes(action)) return [];

@@ -3,7 +3,10 @@ import { CALICO_SYNTAX, CLUSTER_SYNTAX, KUBERNETES_SYNTAX, type PolicySyntax } f
 import { type FindInvalid, prune } from "./prune.ts";
 
 interface Recovery {
-  /** Keeps the last good version. Set for kinds where a missing or partial object could fail open or restart agents. */
+  /**
+   * If true, an invalid update leaves the object's last good version in effect. Set for kinds where a missing or
+   * partial object could fail open or restart agents.
+   */
   readonly keepLastGood?: true;
   /** For policy kinds, the syntax used to build the fail-closed fallback. */
   readonly policy?: PolicySyntax;
@@ -11,7 +14,10 @@ interface Recovery {
   readonly droppable?: "any" | readonly string[];
 }
 
-/** How both trust boundaries recover from an invalid object. An invalid object of any other kind counts as absent. */
+/**
+ * How to recover from an invalid object received from the datastore or from Typha, by kind. An invalid object of an
+ * unlisted kind is treated as absent.
+ */
 export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
   NetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
   GlobalNetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
@@ -20,7 +26,8 @@ export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
   KubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
   StagedKubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
   KubernetesClusterNetworkPolicy: { keepLastGood: true, policy: CLUSTER_SYNTAX },
-  // Without an order a tier is last, and without a default action it denies.
+  // Any invalid field of a tier can be dropped: a tier without an order is evaluated last, and its default action is
+  // Deny unless specified.
   Tier: { keepLastGood: true, droppable: "any" },
   NetworkSet: { keepLastGood: true, droppable: "any" },
   GlobalNetworkSet: { keepLastGood: true, droppable: "any" },

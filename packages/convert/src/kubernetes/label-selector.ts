@@ -5,8 +5,8 @@ function quoted(values: readonly string[] | undefined): string {
 }
 
 /**
- * Converts a validated Kubernetes label selector to Calico syntax, after the term `first`. Returns "" if there are no
- * terms.
+ * Converts a validated Kubernetes label selector to Calico syntax and prepends the term `first`. Returns "" if there
+ * are no terms.
  */
 function labelSelectorText(selector: LabelSelector | undefined | null, first = ""): string {
   let text = first;

@@ -128,7 +128,10 @@ function podCidrsOf({ spec }: KubernetesNodeResource): readonly string[] {
   return spec?.podCIDR ? [spec.podCIDR] : [];
 }
 
-/** Returns the network address plus one of the first IPv4 pod CIDR. */
+/**
+ * Returns the address that follows the network address in a node's first IPv4 pod CIDR, such as 10.0.1.1 for
+ * 10.0.1.0/24.
+ */
 function firstPodAddress(cidrs: readonly string[]): string | undefined {
   for (const text of cidrs) {
     const cidr = parseCidr(text);

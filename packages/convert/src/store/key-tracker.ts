@@ -81,7 +81,8 @@ export class KeyTracker {
     }
     for (const { key } of pairs) {
       const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(formatKey(key))?.[0]?.id : id;
-      if (owner !== id) issues.push(warningAt([], `Not in use: "${owner}" has the same ${key.type} key`));
+      if (owner !== id)
+        issues.push(warningAt([], `This resource is ignored because "${owner}" has the same ${key.type} key`));
     }
     if (validity === "valid") return { updates, issues };
     if (pairs.length === 0) return { updates, issues, effect: "resource ignored" };
@@ -145,7 +146,7 @@ export class KeyTracker {
     return updates;
   }
 
-  /** Records an item's update of a shared key, and returns the change that the consumer sees, if any. */
+  /** Records an item's value for a v1 key that several items can produce. Returns the update to emit, if any. */
   #arbitrate(id: string, update: Update): Update[] {
     const { path, value, revision } = update;
     const before = this.#claims.get(path) ?? [];
@@ -163,7 +164,7 @@ export class KeyTracker {
 }
 
 function idOf({ namespace, name }: ItemKey): string {
-  // join() creates a flat string. A template literal would keep both parts alive.
+  // join() copies its inputs into one flat string. A template literal would keep the input strings in memory.
   return namespace === "" ? name : [namespace, name].join("/");
 }
 

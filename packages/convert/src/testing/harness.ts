@@ -28,7 +28,10 @@ export function createTracker(kind: DatastoreKind, usePodCIDR = false): KeyTrack
   return new KeyTracker(converterOf(kind, { usePodCIDR }));
 }
 
-/** Stores a Calico resource, or deletes it if `state` is undefined. Asserts that the wire boundary accepts the result. */
+/**
+ * Stores a Calico resource, or deletes it if `state` is undefined. Asserts that the resulting v1 updates pass the
+ * validation that agents apply.
+ */
 export function applyState(
   keyTracker: KeyTracker,
   kind: DatastoreKind,
@@ -54,7 +57,7 @@ export function convert(kind: DatastoreKind, name: string, state: ResourceState)
   return valuesByPath(applyState(createTracker(kind), kind, name, state));
 }
 
-/** Passes a resource through the datastore boundary. */
+/** Validates and converts a resource as if it had been read from the datastore. */
 export function toV3<R extends Resource>(input: Resource): { resource: R | undefined; issues: readonly Issue[] } {
   const item = toItem(input);
   return { resource: item?.value as R | undefined, issues: item?.issues ?? [] };

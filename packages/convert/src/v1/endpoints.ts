@@ -41,13 +41,14 @@ export function workloadEndpointConverter(): Converter<WorkloadEndpointResource>
   const interner = new ValueInterner();
   return ({ metadata, spec }, item) => {
     const name = parseWorkloadName(item.name);
-    if (!name?.endpoint) throw new RangeError("The name must have the form node-orchestrator-workload-endpoint");
+    if (!name?.endpoint)
+      throw new RangeError("A WorkloadEndpoint name must have the form node-orchestrator-workload-endpoint");
     if (!spec?.ipNetworks?.length) return [];
     const key: WorkloadEndpointKey = {
       type: "WorkloadEndpoint",
       hostname: interner.text(name.node),
       orchestrator: interner.text(name.orchestrator),
-      // join() creates a flat string. A template literal would keep both parts alive.
+      // join() copies its inputs into one flat string. A template literal would keep the input strings in memory.
       workload: [item.namespace, name.workload].join("/"),
       endpoint: interner.text(name.endpoint),
     };

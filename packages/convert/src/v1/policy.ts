@@ -14,7 +14,7 @@ import { convertRules } from "./rule.ts";
 import { appliesToSelector } from "./selector.ts";
 import { sortedMap } from "./sorted-map.ts";
 
-/** Converts a v3 policy of any kind. A staged deletion has no v1 form. */
+/** Converts a v3 policy of any kind to v1. A staged policy with `stagedAction: Delete` has no v1 form. */
 export const convertPolicy: Converter = (resource, { kind, namespace, name }) => {
   const spec = (resource.spec ?? {}) as GlobalNetworkPolicySpec & StagedFields;
   if (spec.stagedAction === "Delete") return [];

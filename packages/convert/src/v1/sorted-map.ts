@@ -11,7 +11,7 @@ export function sortedMap(
   names.sort();
   const out = new Map<string, string>();
   for (const name of names) out.set(name, object[name] as string);
-  // These keys were inserted above, so setting them preserves the sort order.
+  // The keys of `extra` are already in the map, so setting their values preserves the sort order.
   for (const [name, value] of extra) out.set(name, value);
   return out;
 }

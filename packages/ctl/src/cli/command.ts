@@ -1,6 +1,8 @@
 import type { CommandIo } from "./io.ts";
 
-/** An entry in the list of subcommands. A command is loaded on demand, so that it pays only for its own imports. */
+/**
+ * An entry in the list of subcommands. Commands are loaded on demand, so that running one does not import the others.
+ */
 export interface CommandEntry {
   readonly name: string;
   /** One-line imperative summary shown in the list of commands. */

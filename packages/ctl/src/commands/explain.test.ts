@@ -165,7 +165,7 @@ test("explain --flows streams a large file through the real program", async () =
 test("explain rejects conflicting or missing options", async () => {
   const rows: readonly [argv: string[], err: RegExp][] = [
     [["--flows", "x", "--port", "80"], /--port cannot be used with --flows/],
-    [["--flows", "x", "-o", "text"], /--flows prints json, ndjson or yaml/],
+    [["--flows", "x", "-o", "text"], /--flows requires -o json, ndjson or yaml/],
     [["--to", "shop/db", "--port", "1"], /'--from <POD\|IP>' not specified/],
   ];
   for (const [argv, err] of rows) {

@@ -95,7 +95,7 @@ async function runExplain(args: Arguments, io: CommandIo): Promise<number> {
   if (extra !== undefined) throw usageError(`--${extra} cannot be used with --flows: set it in each input line`);
   if (args.get("file") === "-" && flows === "-") throw usageError("-f - and --flows - cannot both read standard input");
   const format = outputFormat(args, FORMATS, "ndjson");
-  if (format === "text") throw usageError("--flows prints json, ndjson or yaml");
+  if (format === "text") throw usageError("--flows requires -o json, ndjson or yaml");
   const explainer = await explainerFor(await readStateAndWarn(args, io));
   const withSteps = args.has("steps") || format === "json";
   await printItems(io.out, format, explainFlowFile(flows, args.get("ip-version"), explainer, withSteps, io));

@@ -75,6 +75,6 @@ async function readPolicies(args: Arguments, io: CommandIo): Promise<readonly Po
   if (args.has("live") === args.has("file")) throw usageError("Specify exactly one of -f PATH and --live");
   if (args.has("live")) return withWriter(io, (writer, signal) => listStoredPolicies(writer, signal));
   const { resources } = await readManifestPaths(args.all("file"), io);
-  // Reversed so that the first definition of a duplicate policy wins when the caller builds its map.
+  // Reverse the list so that the first definition of a duplicate policy wins when the caller builds a map from it.
   return resources.filter(({ resource }) => policyKeyOf(resource) !== undefined).toReversed();
 }

@@ -41,8 +41,8 @@ test("selector reports the position of a syntax error", async () => {
 
 test("selector reports usage errors", async () => {
   for (const [argv, err] of [
-    [["selector"], /Specify match, format or id/],
-    [["selector", "mtach", "a"], /"mtach" is not match, format or id/],
+    [["selector"], /Specify a subcommand: match, format or id/],
+    [["selector", "mtach", "a"], /Unknown subcommand "mtach": expected match, format or id/],
     [["selector", "id", "app", "==", "x"], /put it in quotes/],
     [["selector", "match", "all()", "--labels", "app"], /"app" in --labels is not name=value/],
   ] as const) {

@@ -41,7 +41,11 @@ export const selector: Command = {
 async function runSelector(args: Arguments, io: CommandIo): Promise<number> {
   const [verb, expression, ...extraArgs] = args.positionals;
   if (verb !== "match" && verb !== "format" && verb !== "id")
-    throw usageError(verb === undefined ? "Specify match, format or id" : `"${verb}" is not match, format or id`);
+    throw usageError(
+      verb === undefined
+        ? "Specify a subcommand: match, format or id"
+        : `Unknown subcommand "${verb}": expected match, format or id`,
+    );
   if (expression === undefined) throw usageError(`selector ${verb} needs a selector, in quotes`);
   if (extraArgs.length > 0)
     throw usageError(`Expected a single selector: put it in quotes ("${[expression, ...extraArgs].join(" ")}")`);

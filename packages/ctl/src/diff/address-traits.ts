@@ -10,15 +10,18 @@ import {
 import type { StatePair } from "./change-impact.ts";
 
 /**
- * Indexes the traits that rules can match for an address: its enclosing CIDRs and its IP set memberships (with ports)
- * in both states. Every rule treats addresses with the same traits identically.
+ * Indexes what policy rules can match about an address: its enclosing CIDRs and its IP set memberships (with ports),
+ * before and after a change. Every rule treats addresses with the same CIDRs and memberships identically.
  */
 export class AddressTraits {
-  /** CIDR and IP set memberships of individually listed addresses, keyed by formatted address. */
+  /**
+   * The CIDR and IP set memberships of each address that a rule or IP set lists individually, keyed by formatted
+   * address.
+   */
   readonly #exact = new Map<string, string[]>();
   readonly #networks: { readonly cidr: Cidr; readonly trait: string }[] = [];
 
-  /** Indexes the IP sets of both states and `nets`, the CIDRs that rules mention. */
+  /** Indexes the IP sets of the old and new cluster states, and the CIDRs that rules mention (`nets`). */
   constructor({ before, after }: StatePair, nets: Iterable<string>) {
     for (const net of nets) this.#add(net, `net ${net}`);
     for (const [phase, state] of [
@@ -40,7 +43,8 @@ export class AddressTraits {
   }
 
   /**
-   * Returns the smallest indexed CIDR containing an address, or undefined if the address is listed itself or unmatched.
+   * Returns the smallest indexed CIDR that contains an address. Returns undefined if there is none, or if a rule or IP
+   * set lists the address individually.
    */
   smallestNetwork(address: Address): string | undefined {
     if (this.#exact.has(formatAddress(address))) return undefined;

@@ -25,11 +25,14 @@ export interface ChangeImpact {
 export interface PolicyChain {
   readonly tiers: readonly TierInfo[];
   readonly profiles: readonly string[];
-  /** Serialized endpoint attributes that also affect verdicts. Any difference affects both directions. */
+  /**
+   * Serialized endpoint attributes, other than policies and profiles, that affect verdicts. A change to them affects
+   * both ingress and egress.
+   */
   readonly attributes: string;
 }
 
-/** Finds the policies, profiles and IP sets that differ between two states. */
+/** Finds the policies, profiles and IP sets that differ between the old and new dataplane states. */
 export function analyzeImpact({ before, after }: StatePair): ChangeImpact {
   const changedSets = new Set<string>();
   for (const id of new Set([...before.ipSets.keys(), ...after.ipSets.keys()])) {

@@ -34,25 +34,32 @@ export interface ChangedTraffic {
   readonly ipVersions: readonly (4 | 6)[];
 }
 
-/** Flows between two endpoint classes whose verdict changed for the same reason. */
+/**
+ * Flows whose verdict changed for the same reason, between two classes of endpoints. A class is a group of endpoints
+ * that policy treats identically.
+ */
 export interface FlowChange {
   readonly from: string;
   readonly to: string;
-  /** Number of endpoints in the source class. `toCount` is the size of the destination class. */
+  /**
+   * Number of equivalent source endpoints that the change applies to. `toCount` is the number of destination endpoints.
+   */
   readonly fromCount: number;
   readonly toCount: number;
   readonly before: FlowVerdict["verdict"];
   readonly after: FlowVerdict["verdict"];
   readonly sides: readonly SideChange[];
   readonly traffic: readonly ChangedTraffic[];
-  /** Whether the change covers every protocol, port and IP version between the two classes. */
+  /**
+   * Whether the verdict changed for every protocol, port and IP version between the source and destination endpoints.
+   */
   readonly isAllTraffic: boolean;
 }
 
 /** The result of comparing two cluster states, as printed by `bulrushctl diff -o json`. */
 export interface Comparison {
   readonly changes: readonly FlowChange[];
-  /** Number of flows that were evaluated in both states. */
+  /** Number of flows that were evaluated against both the old and the new cluster state. */
   readonly evaluatedFlows: number;
   /** Reasons that the comparison is incomplete, such as a limit being reached. Empty if it is complete. */
   readonly incomplete: readonly string[];
@@ -111,7 +118,10 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
   };
 }
 
-/** A flow change being accumulated, with one hit per changed traffic class and IP version. */
+/**
+ * A {@link FlowChange} under construction. `hits` lists each combination of traffic and IP version whose verdict
+ * changed.
+ */
 interface PendingChange extends Omit<FlowChange, "traffic" | "isAllTraffic"> {
   readonly families: number;
   readonly hits: { readonly traffic: Traffic; readonly ipVersion: 4 | 6 }[];

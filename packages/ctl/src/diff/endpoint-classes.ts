@@ -8,16 +8,16 @@ import type { AddressTraits } from "./address-traits.ts";
 
 /** A class of flow sources or destinations that no rule in either cluster state can distinguish. */
 export interface EndpointClass {
-  /** Display name of the class's representative endpoint. */
+  /** Display name of the endpoint that represents this group of equivalent endpoints. */
   readonly name: string;
   readonly end: FlowEnd;
-  /** A second member of the class, used to evaluate flows within the class. */
+  /** A second endpoint from this group of equivalent endpoints, used to evaluate flows within the group. */
   readonly other?: { readonly name: string; readonly end: FlowEnd };
   readonly count: number;
   readonly families: readonly (4 | 6)[];
-  /** The directions in which the policy for these endpoints differs between the two states. */
+  /** The directions (ingress, egress) in which the endpoints' policy differs between the old and new cluster states. */
   readonly affectedDirections: readonly Direction[];
-  /** Names of the policies and profiles that apply to these endpoints in either state. */
+  /** Names of the policies and profiles that apply to the endpoints in the old or the new cluster state. */
   readonly policyNames: readonly string[];
 }
 
@@ -34,7 +34,10 @@ interface Candidate {
   readonly before: PolicyChain;
   readonly after: PolicyChain;
   readonly addresses: readonly Address[];
-  /** Serialized attributes, such as host and endpoint state, that must also match for endpoints to share a class. */
+  /**
+   * Serialized attributes, such as host and endpoint state, that must be equal for two endpoints to count as
+   * equivalent.
+   */
   readonly discriminator: string;
 }
 
@@ -81,7 +84,9 @@ export function classifyEndpoints(pair: StatePair, traits: AddressTraits, affect
   return { classes, added, removed };
 }
 
-/** Returns the entries present in both maps, and appends the remaining keys to `added` or `removed`. */
+/**
+ * Returns the entries whose keys are in both the old and the new map. Appends the other keys to `added` or `removed`.
+ */
 function intersectEntries<V>(
   before: ReadonlyMap<string, V>,
   after: ReadonlyMap<string, V>,
@@ -107,7 +112,8 @@ function workloadCandidate(pair: StatePair, id: string, before: StateWorkload, a
     before: workloadPolicyChain(pair.before, before),
     after: workloadPolicyChain(pair.after, after),
     addresses: firstAddresses(before),
-    // A pod's node matters if the node has host endpoints. A pod whose address changes gets its own class.
+    // Pods are grouped by node only if the node has host endpoints. A pod whose address changes is not grouped with
+    // other pods.
     discriminator: JSON.stringify([
       hasHostEndpoint(pair, host) ? host : "",
       before.endpoint.state,
@@ -151,7 +157,8 @@ function hostPolicyChain(endpoint: DataplaneHostEndpoint): PolicyChain {
   return {
     tiers: [...untracked_tiers, ...pre_dnat_tiers, ...tiers, ...forward_tiers],
     profiles: endpoint.profile_ids,
-    // Record the list lengths, because the concatenated tiers do not show which stage a policy belongs to.
+    // Record the length of each tier list. Once the lists are concatenated, nothing else shows which stage, such as
+    // pre-DNAT, a policy belongs to.
     attributes: JSON.stringify([untracked_tiers.length, pre_dnat_tiers.length, tiers.length, forward_tiers.length]),
   };
 }

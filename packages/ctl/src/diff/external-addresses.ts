@@ -5,14 +5,18 @@ import type { AddressTraits } from "./address-traits.ts";
 export interface ExternalAddress {
   readonly address: string;
   /**
-   * The smallest enclosing CIDR that a rule or IP set mentions. Absent if the address is listed itself or unmatched.
+   * The smallest CIDR in any rule or IP set that contains the address. Absent if there is none, or if a rule or IP set
+   * lists the address individually.
    */
   readonly network?: string;
   /** Whether the address represents all addresses that no rule or IP set mentions. */
   readonly isUnmatched: boolean;
 }
 
-/** Candidates for an unmatched address: documentation ranges (RFC 5737, RFC 3849), then a public fallback. */
+/**
+ * Candidates for an address that no rule or IP set mentions: documentation ranges (RFC 5737, RFC 3849), then a public
+ * address.
+ */
 const UNMATCHED_CANDIDATES = [
   ["203.0.113.7", "198.51.100.7", "192.0.2.7", "8.8.8.8"],
   ["2001:db8::7", "2001:db8:ffff::7", "2620:fe::fe"],
@@ -48,7 +52,10 @@ export function externalAddresses(
   return [...found.values()];
 }
 
-/** Returns the addresses at and just outside a CIDR's boundaries, with spares in case an endpoint uses the first. */
+/**
+ * Returns the addresses at and just outside a CIDR's boundaries. Includes a few adjacent addresses, in case a boundary
+ * address belongs to an endpoint.
+ */
 function boundaryAddresses(cidr: Cidr): readonly Address[] {
   const { family } = cidr;
   const bits = family === 4 ? 32 : 128;

@@ -2,7 +2,7 @@ import type { Flow } from "@bulrush/explain";
 import type { EndpointClass } from "./endpoint-classes.ts";
 import type { Traffic } from "./traffic.ts";
 
-/** A representative flow for one pair of endpoint classes and one traffic class. */
+/** One flow that represents all flows whose sources, destinations, protocols and ports no rule can distinguish. */
 export interface CandidateFlow {
   readonly flow: Flow;
   readonly traffic: Traffic;
@@ -44,7 +44,7 @@ export function countFlows(endpoints: readonly EndpointClass[], trafficClasses: 
     const inFamily = endpoints.filter((endpoint) => endpoint.families.includes(family));
     const sources = inFamily.filter((endpoint) => endpoint.affectedDirections.includes("egress")).length;
     const targets = inFamily.filter((endpoint) => endpoint.affectedDirections.includes("ingress")).length;
-    // A class with a single endpoint has no flow to itself.
+    // Traffic within a group of equivalent endpoints is not counted if the group has only one endpoint.
     const singletons = inFamily.filter(
       (endpoint) => endpoint.affectedDirections.length > 0 && endpoint.other === undefined,
     ).length;

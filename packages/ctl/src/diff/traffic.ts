@@ -5,7 +5,7 @@ import { setIdsOf } from "./change-impact.ts";
 /** A class of packets that all rules treat identically, defined by protocol, ports and ICMP type. */
 export interface Traffic {
   readonly protocol: string | number;
-  /** Destination port range of the class. The first port is the representative. */
+  /** A range of destination ports that all rules treat identically. Only the first port is evaluated. */
   readonly ports?: PortRange;
   readonly sourcePort?: number;
   readonly icmp?: { readonly type: number; readonly code?: number };
@@ -17,7 +17,7 @@ export interface TrafficClasses {
   readonly incomplete: readonly string[];
 }
 
-/** Maximum number of destination port classes per protocol. */
+/** Maximum number of distinct destination port ranges to evaluate per protocol. */
 const MAX_PORT_CLASSES = 500;
 const MAX_SOURCE_PORT_CLASSES = 8;
 

@@ -50,7 +50,7 @@ function adminClient(text: string, tls: TLSMaterial | undefined): AdminClient {
       const hint = isRefused
         ? ". Typha is not listening at this address. Set --admin, or run kubectl -n kube-system port-forward deployment/calico-typha 9097"
         : "";
-      throw inputError(`${method} ${url}${path}: ${messageOf(error)}${hint}`, error);
+      throw inputError(`Admin API request failed: ${method} ${url}${path}: ${messageOf(error)}${hint}`, error);
     }
   };
   return {

@@ -4,7 +4,10 @@ import type { AdminClient } from "./admin-client.ts";
 /** A client connection and the name of the Typha that serves it. */
 export interface FleetClient extends ClientView {
   readonly typha: string;
-  /** Number of published sequences that the client has not applied; null before its first report. */
+  /**
+   * How many sequence numbers the client is behind Typha in applying updates. Null until the client first reports its
+   * progress.
+   */
   readonly behind: number | null;
 }
 

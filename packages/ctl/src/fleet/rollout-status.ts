@@ -8,15 +8,18 @@ const MAX_NAMES = 20;
 /** The rollout progress of a set of manifests, as seen by one Typha. */
 export interface TyphaState extends NodesView {
   readonly url: string;
-  /** Paths of the keys that do not match the manifests. */
+  /** Paths of the keys whose values in Typha's cache do not match the manifests. */
   readonly differing: readonly string[];
-  /** The sequence number that this Typha's agents must have applied. Meaningless while keys differ. */
+  /**
+   * The sequence number that this Typha's agents must apply to complete the rollout. Valid only if `differing` is
+   * empty.
+   */
   readonly sequence: number;
   readonly agents: readonly ClientView[];
 }
 
 export interface RolloutStatus {
-  /** One printable line for each reason to keep waiting. */
+  /** One printable line for each reason that the rollout is not complete. */
   readonly blockers: readonly string[];
   /** Success message, such as "2 nodes; 14 pods protected". Valid only if `blockers` is empty. */
   readonly summary: string;

@@ -15,7 +15,7 @@ const MAX_REQUEST_CHARACTERS = 4_000_000;
 const POLL_MS = 250;
 const DEFAULT_TIMEOUT_SECS = 300;
 const PROGRESS_MS = 10_000;
-/** How long a Typha may be unreachable, for example while `kubectl port-forward` starts. */
+/** How long `bulrushctl wait` tolerates an unreachable Typha, for example while `kubectl port-forward` starts. */
 const UNREACHABLE_MS = 10_000;
 /** Key prefix of unconverted resources, whose values include fields that the datastore adds. */
 const STORED_RESOURCES = "/calico/resources/";
@@ -125,8 +125,8 @@ function* batchCompareRequests(kvs: readonly ComparedKV[]): Generator<CompareReq
 }
 
 /**
- * The first sequence at which each Typha (by URL) matched the manifests. Agents are checked against this sequence
- * because they may never reach the latest one in a busy cluster.
+ * The first sequence number at which each Typha's cache matched the manifests, by URL. Agents must reach this number
+ * rather than the latest one, which they may never reach in a busy cluster.
  */
 type MatchedSequences = Map<string, { readonly epoch: string; readonly sequence: number }>;
 
@@ -146,7 +146,8 @@ async function fetchTyphaState(
   if (differing.length > 0) matchedSequences.delete(admin.url);
   else if (before?.epoch === epoch) ({ sequence } = before);
   else matchedSequences.set(admin.url, { epoch, sequence });
-  // List clients after comparing keys: an agent that has applied the compared sequence has the compared values.
+  // List Typha's clients after comparing its cache with the manifests. An agent has the compared values once it has
+  // applied the sequence number at which the comparison ran.
   const { clients } = await admin.get<ClientsView>("/api/v1/clients");
   const agents = clients.filter(({ syncer }) => syncer === "felix");
   const { nodes } = await admin.get<NodesView>("/api/v1/nodes");

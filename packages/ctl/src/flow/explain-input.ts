@@ -21,7 +21,10 @@ export interface Explainer {
   /** The cluster state as v1 key-value pairs. */
   readonly updates: readonly Update[];
   readonly ends: KnownEnds;
-  /** Expands a flow to a Service into one flow per backend, or reports a problem. Other flows are unchanged. */
+  /**
+   * Expands a flow whose destination is a Service into one flow per backend, or reports a problem. Other flows are
+   * unchanged.
+   */
   targets(text: FlowText): FlowTargets;
   /** The combined dataplane state of all hosts. */
   readonly state: DataplaneState;

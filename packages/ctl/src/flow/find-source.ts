@@ -8,11 +8,14 @@ import type { ClusterState } from "../input/cluster-state.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { type RuleSource, type SourcedRule, sourcedRules, type PolicyManifest } from "./rule-source.ts";
 
-/** One side of a verdict, with the manifest location of its deciding rule. */
+/** The verdict on one side of a flow (egress or ingress), with the manifest location of the deciding rule. */
 export type Sourced<S> = S & { readonly source?: RuleSource };
 
 export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" | "hosts"> {
-  /** Protection problems that can affect the flow. Set only when the verdict comes from an agent. */
+  /**
+   * Problems on the node, such as an unprotected pod, that can affect the flow. Set only when the verdict comes from an
+   * agent.
+   */
   readonly problems?: readonly ProtectionProblem[];
   readonly egress?: Sourced<SideVerdict>;
   readonly ingress?: Sourced<SideVerdict>;

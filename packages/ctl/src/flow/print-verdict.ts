@@ -21,7 +21,9 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
   };
 }
 
-/** Whether the kernel may ignore the policy verdict. */
+/**
+ * Returns whether a verdict may not be enforced, because a pod is unprotected or the kube-proxy mode is unsupported.
+ */
 function isUnprotected({ problems = [] }: SourcedVerdict): boolean {
   return problems.some(({ kind }) => kind === "UnprotectedPod" || kind === "UnsupportedProxyMode");
 }

@@ -1,4 +1,7 @@
-/** Checks that explain agrees with the rendered ruleset on a flow's first packet, including at host endpoints. */
+/**
+ * Checks that `bulrushctl explain` and the rendered nftables rules give the same verdict for a flow's first packet,
+ * including at host endpoints.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
@@ -27,7 +30,8 @@ const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const SETTINGS = new Map([
   ["FailsafeInboundHostPorts", "none"],
   ["FailsafeOutboundHostPorts", "none"],
-  // Explain mentions DefaultEndpointToHostAction only in a note, so the setting must not drop packets here.
+  // The verdict of `bulrushctl explain` ignores DefaultEndpointToHostAction, so that setting must not drop packets in
+  // this test.
   ["DefaultEndpointToHostAction", "ACCEPT"],
 ]);
 
@@ -118,7 +122,8 @@ for (const layout of HOST_ENDPOINT_LAYOUTS)
           sourcePort: pick([80, 443, 5000]),
         };
         const { from, to, protocol, port, sourcePort } = flow;
-        // A host can always reach its own workloads. Explain reports this only in a note, so skip these flows.
+        // Skip flows from a host to its own workloads. They are always allowed, which `bulrushctl explain` reports only
+        // in a note.
         const isOpen = from === "host" && LOCAL_PEERS.has(to);
         if (from === to || isOpen || !(LOCAL_PEERS.has(from) || LOCAL_PEERS.has(to))) continue;
         const explanation = fixture.explainer.explain({

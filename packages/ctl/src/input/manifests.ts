@@ -72,7 +72,10 @@ export async function reportProblems(problems: readonly Problem[], io: CommandIo
   }
 }
 
-/** Returns false if the resource is enforced as written. Only `validate` and `apply` print such harmless problems. */
+/**
+ * Returns whether a problem prevents a resource from being enforced as written. Only `validate` and `apply` print the
+ * other problems.
+ */
 export function affectsEnforcement({ enforceable, code }: Problem): boolean {
   return !enforceable && code !== "incorrect-case";
 }

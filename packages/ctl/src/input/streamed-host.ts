@@ -33,7 +33,10 @@ export class StreamedHost implements SyncerCallbacks {
     this.#graph?.onStatusUpdated(status);
   }
 
-  /** Marks the graph in sync and returns the flushed messages. The first call creates it from the buffered updates. */
+  /**
+   * Marks the calculation graph in sync and returns its dataplane messages. The first call creates the graph from the
+   * buffered updates.
+   */
   setInSync(): readonly CalcMessage[] {
     if (this.#graph === undefined) {
       const updates = [...this.#buffered.values()];

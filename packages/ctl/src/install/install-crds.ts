@@ -69,7 +69,10 @@ export async function installCrds(io: CommandIo): Promise<void> {
   if (missing.length > 0) throw inputError(`The API server does not serve these resources: ${missing.join(", ")}`);
 }
 
-/** Returns whether only Bulrush manages a CRD's spec. Uses field ownership, as a label would survive Calico's apply. */
+/**
+ * Returns whether only Bulrush manages a CRD's spec, according to `managedFields`. An ownership label would be
+ * unreliable, because it would remain after Calico applied its own version of the CRD.
+ */
 function isManagedByBulrush({ metadata }: V1CustomResourceDefinition): boolean {
   const writers = metadata?.managedFields?.filter(({ fieldsV1 = {} }) => "f:spec" in fieldsV1) ?? [];
   return writers.length > 0 && writers.every(({ manager }) => manager === FIELD_MANAGER);

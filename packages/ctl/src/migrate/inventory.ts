@@ -21,7 +21,10 @@ export interface KindInventory {
 /** Kinds that are copied first. Policies are copied last, so they never reference a missing resource. */
 const DEPENDENCY_KINDS: readonly string[] = ["Namespace", "Tier", "ServiceAccount", "Profile", "IPPool", "Node"];
 
-/** Kinds that are not copied. LiveMigration is derived data; ClusterInformation holds the lock and is written last. */
+/**
+ * Kinds that a datastore migration does not copy. LiveMigration is derived data. ClusterInformation holds the migration
+ * lock and is written separately at the end.
+ */
 const NOT_COPIED: ReadonlySet<string> = new Set(["ClusterInformation", "LiveMigration"]);
 
 /** Kinds whose name differs between Calico's API groups. Most datastores list the same objects under both names. */

@@ -9,7 +9,7 @@ import { type ClusterInformationSpec, isObject, type Resource } from "@bulrush/m
 /** The ClusterInformation annotation that marks a migration in progress. */
 const ANNOTATION = "bulrush.io/migration";
 
-/** The record of an in-progress migration, stored in both datastores. */
+/** The record of an in-progress migration, stored in the source and target datastores. */
 export interface Marker {
   /** Migration ID shared by source and target, so that a migration can resume only with the same pair. */
   readonly id: string;

@@ -15,7 +15,10 @@ export interface MigrationOptions {
   readonly sourceName: string;
   readonly targetName: string;
   readonly signal: AbortSignal;
-  /** Allows a non-empty target. Resources in both datastores are replaced; other target resources are kept. */
+  /**
+   * Allows migrating into a non-empty datastore. Resources that also exist in the source are replaced; the others are
+   * kept.
+   */
   readonly merge: boolean;
   /** Skips policies that the target datastore cannot store, instead of failing. */
   readonly skipUnsupported: boolean;
@@ -92,7 +95,10 @@ export async function abortMigration(options: Pick<MigrationOptions, "source" | 
   await writeLock(options.source, { datastoreReady: true }, undefined, options.signal);
 }
 
-/** Returns whether the markers identify a migration to resume. Throws if the target belongs to another migration. */
+/**
+ * Returns whether the source and target datastores record the same unfinished migration. Throws if the target belongs
+ * to another migration.
+ */
 function checkMarkers(source: Marker | undefined, target: Marker | undefined): boolean {
   if (target === undefined) return false;
   if (target.role === "target" && target.id === source?.id) return true;
@@ -153,7 +159,10 @@ interface MigrationPlan {
 
 type Skipped = MigrationReport["skipped"][number];
 
-/** Reads and checks the source, and returns the resources to copy. `state` describes the lock state in errors. */
+/**
+ * Reads and checks the source datastore, and returns the resources to copy. `state` is text for error messages that
+ * says whether the datastores are locked.
+ */
 async function planMigration(options: MigrationOptions, state: string): Promise<MigrationPlan> {
   const { source, target, targetName, signal } = options;
   const readErrors = new Set<string>();

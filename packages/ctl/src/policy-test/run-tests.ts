@@ -54,7 +54,8 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
   if (test.by !== undefined) {
     const by = test.by;
     const sides = [verdict.egress, verdict.ingress, ...(verdict.hosts ?? [])].filter((side) => side !== undefined);
-    // `by` must match a side that agrees with the overall verdict: a denying side for deny, or any side for allow.
+    // The expected deciding policy (`by`) must match on a side of the flow that agrees with the overall verdict: a
+    // denying side for deny, or any side for allow.
     const deciding = sides.filter((side) => side.verdict === verdict.verdict);
     if (!deciding.some((side) => isDecidedBy(by, side)))
       out.push({
@@ -84,7 +85,10 @@ function sideDifferences(direction: string, expected: SideExpectation, side: Out
   return out;
 }
 
-/** Returns whether a `by` expectation matches a side. The rule, tier and leading name segments are optional. */
+/**
+ * Returns whether the policy that a test expects (`by`) decided one side of a flow. `by` may omit the rule, the tier
+ * and leading name segments.
+ */
 function isDecidedBy(text: string, side: Outcome): boolean {
   if (side.policy === "")
     return side.tier !== "" && [`tier ${side.tier}`, `the end of tier ${side.tier}`].includes(text);

@@ -58,7 +58,7 @@ test("watch --once reports connection errors and fails on timeout", async () => 
   const { code, err } = await runCli(argv);
   assert.equal(code, 1);
   assert.match(err, /warning: Cannot connect to 127\.0\.0\.1:1: .*ECONNREFUSED/);
-  assert.match(err, /error: Not in sync after 4 s: Cannot connect/);
+  assert.match(err, /error: Failed to sync with Typha within 4 s: Cannot connect/);
 });
 
 const invalidCases: readonly [argv: readonly string[], message: RegExp][] = [

@@ -83,7 +83,7 @@ async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
   if (args.has("once"))
     cancel = clock.after(timeoutMs, () => {
       const reason = client.state().lastError?.message ?? `the sync status is ${client.state().status}`;
-      done.reject(inputError(`Not in sync after ${timeoutMs / 1000} s: ${reason}`));
+      done.reject(inputError(`Failed to sync with Typha within ${timeoutMs / 1000} s: ${reason}`));
     });
   client.start();
   try {

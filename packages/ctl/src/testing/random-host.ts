@@ -52,7 +52,8 @@ function hostEndpoint(random: Random, interfaceName: string): Resource {
     spec: {
       node: "host",
       interfaceName,
-      // Explain picks the host endpoint that has the address, so only the endpoint for the named interface gets one.
+      // `bulrushctl explain` selects a host endpoint by IP address, so only the host endpoint for the named interface
+      // gets an address.
       ...(interfaceName !== "*" && { expectedIPs: [ADDRESSES.host] }),
       profiles: random() < 0.5 ? ["projectcalico-default-allow"] : [],
     },

@@ -12,7 +12,7 @@ export interface DriftItem {
   readonly detail: string;
 }
 
-/** The drift that one apply repaired. */
+/** The drifted kernel objects that the dataplane repaired in one apply pass. */
 export interface DriftRepair {
   /** Time of the repair, in Unix milliseconds. */
   readonly atMs: number;
@@ -26,7 +26,10 @@ export interface DriftRepair {
 
 /** Differences between the desired and the actual kernel state. Supports structured cloning. */
 export interface DriftReport {
-  /** False before the first apply and after shutdown, when no comparison is possible. */
+  /**
+   * Whether the kernel state was compared with the desired state. False before the dataplane's first apply and after
+   * shutdown.
+   */
   readonly ready: boolean;
   /** True while the dataplane has unapplied changes, which can appear as differences. */
   readonly pending: boolean;

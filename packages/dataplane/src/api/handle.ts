@@ -19,8 +19,9 @@ export interface DataplaneHandle {
   /** Makes the next apply read the kernel state and repair any drift. */
   resync(): void;
   /**
-   * Reports whether the sender has lost its connection to the datastore. While it has, no endpoint is assumed to own a
-   * new interface that reuses its address. Cheap, and causes no apply. Initially false.
+   * Tells the dataplane whether the agent has lost its datastore connection (initially false). While disconnected, the
+   * dataplane does not assign a new interface to an endpoint by IP address, because another pod may have reused the
+   * address. The call is cheap and does not trigger an apply.
    */
   setInputStale?(isStale: boolean): void;
   /** Stops the dataplane. Resolves after the last event callback has run. */

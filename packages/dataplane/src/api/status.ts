@@ -10,9 +10,12 @@ export interface DataplaneStatus {
   readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "stopped";
   /** Human-readable explanation of the phase, such as the latest failure. */
   readonly reason: string;
-  /** True once the rules and sets of the first apply are in the kernel, for as long as the loop runs. */
+  /** True from the time that the initial rules and IP sets are in the kernel until the dataplane stops. */
   readonly ready: boolean;
-  /** Protection status after the latest apply. Always sent before the `onApplied` event of that apply. */
+  /**
+   * Whether policy is enforced for the local pods, as of the latest apply. Always sent before the `onApplied` event of
+   * that apply.
+   */
   readonly protection: Protection;
   readonly counters: Readonly<DataplaneCounters>;
 }

@@ -80,7 +80,8 @@ export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter):
       if (removal?.isEmpty === false) remove(`hostPort rules in table ${family} nat`, () => nft.run(removal));
     }
   });
-  // Tables go last because they filter the tunnel ports, and in one transaction because they depend on each other's marks.
+  // Delete the nftables tables last, because they filter traffic to the tunnel ports. Use one transaction, because the
+  // tables depend on each other's packet marks.
   step("nftables tables", openNftConnection, (nft) => {
     const tables = nft.tables().filter(({ name }) => isOwnTable(name));
     const transaction = new Transaction();
@@ -101,7 +102,8 @@ function* routes(kernel: RouteConnection, config: DataplaneConfig): Iterable<Rem
   const links = new Map(kernel.links().map((link) => [link.index, link]));
   const leadsToLocalPod = ({ device = 0, via }: Route): boolean => {
     const link = links.get(device);
-    // Any veth counts, because an InterfacePrefix that was set in the datastore may be unknown here.
+    // Treat every veth as a pod interface, because cleanup may not know an InterfacePrefix that was set in the
+    // datastore.
     return via === undefined && link !== undefined && (link.kind === "veth" || isWorkload(link, config));
   };
   for (const route of kernel.routes({ table: "all" }))
@@ -156,7 +158,10 @@ function* peeringAddresses(kernel: RouteConnection): Iterable<Removal> {
   }
 }
 
-/** The kernel's IP-in-IP device cannot be deleted. Its address stays while another program, such as BIRD, routes over it. */
+/**
+ * Yields the addresses to remove from the kernel's IP-in-IP device, which itself cannot be deleted. The addresses are
+ * kept while another program, such as BIRD, has routes through the device.
+ */
 function* ipipAddresses(kernel: RouteConnection, config: DataplaneConfig): Iterable<Removal> {
   const device = kernel.link(IPIP_DEVICE)?.index;
   if (device === undefined || config.RouteSyncDisabled || kernel.routes({ device, family: 4 }).length > 0) return;

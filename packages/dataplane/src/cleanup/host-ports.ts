@@ -6,12 +6,16 @@ export const CNI_NETWORK_NAME = "bulrush";
 /** The portmap plugin adds one commented jump per pod and protocol to this chain of the iptables `nat` table. */
 const ENTRY_CHAIN = "CNI-HOSTPORT-DNAT";
 const OWN_COMMENT = `dnat name: "${CNI_NETWORK_NAME}" `;
-/** Most versions of iptables store a comment as an opaque match, which a rule's key shows in hexadecimal. */
+/**
+ * Most iptables versions store a rule's comment as an opaque match, so the comment appears hex-encoded in the `key` of
+ * a rule read from nftables.
+ */
 const OWN_COMMENT_HEX = Buffer.from(OWN_COMMENT).toString("hex");
 
 /**
- * Plans the removal of the hostPort rules of our pod network from an iptables-nft `nat` table. portmap finds a pod's
- * rules by network name, so the next CNI would never delete them, and they would shadow that port until a reboot.
+ * Plans the removal of the hostPort rules of Bulrush's pod network from an iptables-nft `nat` table. The portmap plugin
+ * finds rules by network name, so a CNI installed later would never delete them. They would capture traffic to their
+ * host ports until a reboot.
  */
 export function planHostPortRemoval(nat: TableReadback): Transaction {
   const table = { family: nat.family, name: nat.name };

@@ -5,15 +5,21 @@ const KERNEL_TABLES: ReadonlySet<number> = new Set([253, 254, 255]);
 
 /** The packet mark bits of the ruleset, allocated from the lowest bit of `NftablesMarkMask`. */
 export interface MarkBits {
-  /** Policy has allowed the packet. */
+  /** Mark bit that is set when policy has allowed the packet. */
   readonly accept: number;
-  /** A rule has passed the packet to the next tier. */
+  /** Mark bit that is set when a rule has passed the packet to the next tier. */
   readonly pass: number;
   /** Mark bit reserved for drops, so that the bit layout matches Calico. */
   readonly drop: number;
-  /** Set while the packet satisfies all match blocks of a rule so far. In raw chains, marks packets from workloads. */
+  /**
+   * Mark bit for rules with several lists of alternatives, such as CIDRs and ports. It stays set while the packet has
+   * matched every list so far. In raw chains, it marks packets from workloads instead.
+   */
   readonly scratch0: number;
-  /** Set if the packet satisfies the rule's current match block (a list of alternatives). */
+  /**
+   * Mark bit that is set if the packet matches the list of alternatives, such as CIDRs or ports, that a rule is
+   * currently evaluating.
+   */
   readonly scratch1: number;
 }
 
@@ -55,7 +61,10 @@ export function dataplaneConfig(settings: FelixConfig) {
     routePriority: byFamily(settings.IPv4NormalRoutePriority, settings.IPv6NormalRoutePriority),
     elevatedRoutePriority: byFamily(settings.IPv4ElevatedRoutePriority, settings.IPv6ElevatedRoutePriority),
     wireguard,
-    /** Marks packets that must bypass WireGuard, including its own. 0 without WireGuard. */
+    /**
+     * Mark bit for packets that must bypass WireGuard, including the encrypted packets that WireGuard sends. 0 if
+     * WireGuard is disabled.
+     */
     wireguardMark: wireguard[4] || wireguard[6] ? spareBit : 0,
     wireguardMtu: byFamily(settings.WireguardMTU, settings.WireguardMTUV6),
     wireguardPort: byFamily(settings.WireguardListeningPort, settings.WireguardListeningPortV6),
@@ -80,7 +89,7 @@ function toMs(seconds: number): number {
   return Math.max(0, seconds * 1000);
 }
 
-/** Returns undefined unless the workloads are OpenStack VMs. */
+/** Returns the OpenStack metadata service settings, or undefined if the workloads are not OpenStack VMs. */
 function openstackConfig({ ClusterType, InterfacePrefix, MetadataAddr: address, MetadataPort: port }: FelixConfig) {
   const isOpenstack =
     ClusterType.some((clusterType) => /openstack/i.test(clusterType)) ||

@@ -31,13 +31,22 @@ export interface Host {
  * called in the order of that list. Implement only the methods you need.
  */
 export interface Reconciler {
-  /** Opens subscriptions. Called once, after the interfaces are listed and before the first message. */
+  /**
+   * Subscribes the reconciler to the events that it needs. Called once, after the host's interfaces are listed and
+   * before the first `onUpdate`.
+   */
   start?(): void;
-  /** Receives every message, never during an apply. Must not do I/O. */
+  /** Receives every message that the agent sends to the dataplane. Never called during an apply. Must not do I/O. */
   onUpdate?(message: ToDataplane): void;
-  /** Handles a kernel event for an interface, even if its visible state is unchanged. An apply follows. */
+  /**
+   * Handles a kernel event for an interface, even if the interface appears unchanged. The dataplane runs an apply
+   * afterward.
+   */
   onInterfaceEvent?(name: string): void;
-  /** Returns true if the event requires an apply. */
+  /**
+   * Handles a route change or address removal in the kernel. Returns true if the dataplane must run an apply in
+   * response.
+   */
   onRouteEvent?(event: RouteChange | AddressRemoval): boolean;
   /** Makes the next apply read the kernel's state instead of trusting a cached copy. */
   queueResync?(): void;
@@ -74,11 +83,16 @@ export class ApplyContext {
   /** Monotonic time of this apply, in milliseconds. */
   readonly nowMs: number;
   readonly failures: ApplyFailure[] = [];
-  /** Objects that another process had changed, and that process if it is known. */
+  /**
+   * The kernel objects that were repaired after another process changed them. `by` names that process, if it is known.
+   */
   readonly repair: { items: DriftItem[]; by: string } = { items: [], by: "" };
   /** Messages to send to the agent after the last reconciler has run. */
   readonly messages: FromDataplane[] = [];
-  /** This reconciler's share of the node's protection status. Report a problem in every apply while it lasts. */
+  /**
+   * The pod count and policy enforcement problems that this reconciler adds to the node's status. A problem must be
+   * reported again in every apply until it is resolved.
+   */
   readonly protection: { workloads: number; problems: readonly ProtectionProblem[] } = { workloads: 0, problems: [] };
   requeueAtMs: number | undefined;
 
@@ -110,7 +124,10 @@ export class ApplyContext {
     }
   }
 
-  /** Requests another apply by this monotonic time. Any apply cancels the request, so repeat it while it is needed. */
+  /**
+   * Requests another apply no later than the given monotonic time. Every apply clears pending requests, so a reconciler
+   * must repeat its request for as long as it is needed.
+   */
   requeueAt(atMs: number | undefined): void {
     if (atMs !== undefined) this.requeueAtMs = Math.min(atMs, this.requeueAtMs ?? atMs);
   }

@@ -37,10 +37,10 @@ export interface AddressRemoval {
 
 interface TrackedLink {
   link: Link;
-  /** The published link state. It becomes true immediately, and false only after {@link FLAP_MS}. */
+  /** The debounced link state. It becomes true immediately, and false only after {@link FLAP_MS}. */
   up: boolean;
   cancelDown: CancelTimer | undefined;
-  /** The published addresses. Additions apply immediately, and removals only after {@link FLAP_MS}. */
+  /** The link's debounced addresses. Additions apply immediately, and removals only after {@link FLAP_MS}. */
   readonly addresses: Map<string, InterfaceAddress>;
   /** Debounce timers of addresses that the kernel removed but that are still published. */
   readonly pendingRemovals: Map<string, CancelTimer>;

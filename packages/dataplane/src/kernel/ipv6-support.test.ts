@@ -9,7 +9,8 @@ const FORWARDING_4 = "net/ipv4/ip_forward";
 const FORWARDING_6 = "net/ipv6/conf/all/forwarding";
 const WARNING = "warn Disabling IPv6: the kernel does not support it (CONFIG_IPV6)";
 
-// projectcalico/felix#989, projectcalico/felix#1319, projectcalico/felix#1411, projectcalico/calicoctl#968
+// Covers the cases reported in projectcalico/felix#989, projectcalico/felix#1319, projectcalico/felix#1411 and
+// projectcalico/calicoctl#968.
 describe("a kernel without IPv6", () => {
   let host: FakeHost;
 

@@ -1,7 +1,13 @@
-/** Milliseconds of idle time that earn one millisecond of reading, which limits read-backs to 5% of the time. */
+/**
+ * Milliseconds of idle time required per millisecond spent rereading kernel state. This limits reading to about 5% of
+ * the time.
+ */
 const IDLE_RATIO = 20;
 const MIN_PAUSE_MS = 100;
-/** The burst allowance of read-back time, so that several external changes in a row are each repaired promptly. */
+/**
+ * How long the dataplane may spend rereading kernel state before rate limiting starts. This allowance lets it promptly
+ * repair several external changes in a row.
+ */
 const ALLOWANCE_MS = 2_000;
 
 /**
@@ -15,14 +21,14 @@ export class ReadBackPacer {
   #debtMs = 0;
   #lastEndMs = -Infinity;
 
-  /** Returns the milliseconds until the next read-back may start, or 0 if it may start now. */
+  /** Returns the milliseconds until kernel state may be read again, or 0 if it may be read now. */
   waitMs(nowMs: number): number {
     const excessMs = this.#debtMs - ALLOWANCE_MS;
     const readyAtMs = this.#lastEndMs + Math.max(MIN_PAUSE_MS, excessMs * IDLE_RATIO);
     return Math.max(0, readyAtMs - nowMs);
   }
 
-  /** Records a completed read-back. */
+  /** Records a completed read of kernel state. */
   record(startMs: number, endMs: number): void {
     const paidMs = (startMs - this.#lastEndMs) / IDLE_RATIO;
     this.#debtMs = Math.max(0, this.#debtMs - paidMs) + (endMs - startMs);

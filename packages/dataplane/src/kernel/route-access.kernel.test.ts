@@ -8,7 +8,7 @@ import type { RouteAccess } from "./kernel.ts";
 const NAME = "vx0";
 const CREATE: RouteOperation = { kind: "add-vxlan", vxlan: { name: NAME, vni: 7, port: 4789, up: true } };
 
-/** The kernel behavior that reconcilers rely on, which the fake must reproduce. */
+/** The kernel routing behavior that reconcilers rely on, which the fake kernel must reproduce. */
 function complianceSuite(open: () => RouteAccess): void {
   let access: RouteAccess;
   let device: number;

@@ -12,7 +12,7 @@ import { type ApplyResult, Pipeline } from "./pipeline.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import { Throttle } from "./throttle.ts";
 
-/** A status is sent at least this often, as a liveness signal. */
+/** The dataplane sends its status to the agent at least once per this interval, as a liveness signal. */
 const HEARTBEAT_MS = 10_000;
 const MAX_LOGGED_FAILURES = 10;
 
@@ -152,7 +152,8 @@ class DataplaneLoop implements InspectableDataplane {
       if (waitMs > 0) this.#requestApply(waitMs);
       else await this.#apply(this.#state.pipeline);
     }
-    // Publish the status first, so that the agent sees an apply's protection problems before its acknowledgment.
+    // Publish the status before calling `onApplied`, so that the agent learns of any policy enforcement problems before
+    // it treats the update as applied.
     this.#publishStatus();
     if (this.#pendingMark === undefined || this.#dirty || this.#state.kind !== "ready") return;
     this.#options.events.onApplied?.(this.#pendingMark);

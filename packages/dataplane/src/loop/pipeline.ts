@@ -81,7 +81,8 @@ export class Pipeline {
     }
     for (const { reconciler } of this.#steps) reconciler.start?.();
     const { interfaceRefreshMs, ipsetsRefreshMs, nftablesRefreshMs, routeRefreshMs } = this.#host.config;
-    // One dump reads both chains and sets, so the shorter enabled interval serves both.
+    // A single nftables dump reads chains and IP sets together, so use the shorter of their refresh intervals. An
+    // interval of 0 (disabled) is ignored.
     this.#refreshEvery(
       "nftables",
       Math.min(nftablesRefreshMs || ipsetsRefreshMs, ipsetsRefreshMs || nftablesRefreshMs),

@@ -67,9 +67,9 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const { hostEndpoints } = policy.managers;
 
   return [
-    // These steps precede rule changes. A reused address must first lose its route and conntrack entries, because the
-    // next workload's chains accept established flows. Removing a BGP peering address can delete routes, so it runs
-    // earlier still.
+    // The following reconcilers run before the policy rules change. A reused pod address must first lose its route and
+    // conntrack entries, because the new pod's chains accept established flows. BGP peering addresses are reconciled
+    // before that cleanup, because removing an address can delete routes.
     { name: "pod-discovery", reconciler: pods },
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
@@ -79,8 +79,9 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "policy", reconciler: policy, refresh: "nftables" },
     { name: "pod-release", reconciler: { apply: (context) => pods.release(context) } },
 
-    // Forwarding, routes and devices admit traffic, so they follow the rules. The flow recheck follows the routes,
-    // which it needs to find each flow's interfaces.
+    // Forwarding sysctls, routes and devices let traffic in, so they are programmed after the policy rules. Established
+    // flows are rechecked against policy after the routes are programmed, because the routes identify each flow's
+    // interfaces.
     { name: "host-sysctls", reconciler: new HostSysctls(config), refresh: "interfaces" },
     ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
     { name: "routes", reconciler: routes },

@@ -1,10 +1,13 @@
 import { Backoff } from "@bulrush/base";
 import type { ApplyFailure } from "../core/reconciler.ts";
 
-/** A failure counts as new if it has not occurred for this long. */
+/** A failure that has not occurred within this interval counts as new, and restarts the retry backoff. */
 const FORGET_MS = 60_000;
 
-/** Exponential backoff that restarts on a new failure, so that a persistent failure does not delay another's retry. */
+/**
+ * Exponential backoff for failed dataplane updates. A new failure restarts the backoff, so that it is retried promptly
+ * even while an older failure persists.
+ */
 export class RetryPolicy {
   readonly #backoff: Backoff;
   readonly #lastSeenMs = new Map<string, number>();

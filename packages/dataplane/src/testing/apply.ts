@@ -3,7 +3,7 @@ import { zeroCounters } from "../api/status.ts";
 import { ApplyContext } from "../core/reconciler.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 
-/** Runs `step` with a fresh context on the given parts of a kernel, and returns the context with its log messages. */
+/** Runs `step` with a new ApplyContext backed by a partial Kernel. Returns the context and the logged messages. */
 export function runApply(
   kernel: Partial<Kernel>,
   step: (context: ApplyContext) => unknown,
@@ -16,7 +16,7 @@ export function runApply(
   return Object.assign(context, { logs });
 }
 
-/** Returns a kernel for code under test that uses only the given parts. */
+/** Casts a partial Kernel to the full type. The code under test must use only the members in `parts`. */
 export function partialKernel(parts: Partial<Kernel>): Kernel {
   return parts as Kernel;
 }

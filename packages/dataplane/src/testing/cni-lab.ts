@@ -11,7 +11,7 @@ export const SKIP_WITHOUT_CNI: string | false =
 
 export const POD_CIDRS: readonly string[] = ["10.65.0.0/24", "fd65::/64"];
 
-/** Returns the IPv4 and IPv6 address with this host number. Number 1 is the gateway. */
+/** Returns the IPv4 and IPv6 pod addresses that end in the number `host`. Number 1 is the gateway. */
 export function podAddresses(host: number): [string, string] {
   return [`10.65.0.${host}`, `fd65::${host}`];
 }

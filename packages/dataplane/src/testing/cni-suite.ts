@@ -25,7 +25,10 @@ const BASE: readonly ToDataplane[] = [
   profile("from-2", [rule("allow", { src_net: ["10.65.0.2/32", "fd65::2/128"] })], ALLOW),
 ];
 
-/** Returns the endpoint of the pod with this host number. Its interface name matches no interface. */
+/**
+ * Returns a workload endpoint update for the pod whose addresses end in the number `host`. The interface named in the
+ * update does not exist on the node.
+ */
 export function cniPod(name: string, host: number, profileId: "open" | "isolated" | "from-2"): ToDataplane {
   const [ipv4, ipv6] = podAddresses(host);
   return workload(name, { ipv4_nets: [`${ipv4}/32`], ipv6_nets: [`${ipv6}/128`], profile_ids: [profileId] });
@@ -38,10 +41,13 @@ export async function startCniDataplane(...messages: readonly ToDataplane[]): Pr
   return dataplane;
 }
 
-/** A source namespace (`undefined`: the host) and a destination host number or list of addresses. */
+/**
+ * A connection to test. `from` is a network namespace, or undefined for the node. `to` is the last number of a pod's
+ * addresses, or a list of addresses.
+ */
 type Path = readonly [from: string | undefined, to: number | readonly string[]];
 
-/** Asserts which TCP connections to port 80 succeed, in both families. */
+/** Asserts which TCP connections to port 80 succeed, over IPv4 and IPv6. */
 export async function assertPaths(
   lab: CniLab,
   paths: { open?: readonly Path[]; closed?: readonly Path[] },

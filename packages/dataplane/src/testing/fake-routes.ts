@@ -56,7 +56,7 @@ export class FakeRoutes implements RouteAccess {
     return [...this.#links.values()];
   }
 
-  /** The fake has a single namespace. Bridged pods are tested on the real kernel. */
+  /** The fake kernel has a single network namespace, so pods attached to a bridge are tested on the real kernel. */
   vethPeer(): undefined {
     return undefined;
   }

@@ -44,7 +44,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
       onFlows: (batch) => flows.push(...batch.flows),
       onFatal: (error) => {
         fatal.reject(error);
-        // Throw as well, so that the test file fails even if no send() is pending.
+        // Throw the fatal dataplane error, so that the test file fails even if no send() is pending.
         assert.fail(error);
       },
     },

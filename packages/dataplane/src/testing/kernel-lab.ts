@@ -224,7 +224,7 @@ export class KernelLab {
 
   /** Attempts a TCP connection from the named namespace, or from the node if `name` is undefined. */
   async connect(name: string | undefined, address: string, port: number): Promise<Outcome> {
-    // The kernel completes the handshake by itself, so the outcome does not depend on when a process is scheduled.
+    // The kernel completes the TCP handshake by itself, so the result does not depend on process scheduling.
     const open = (): number =>
       openSocketFd({
         domain: address.includes(":") ? AF_INET6 : AF_INET,

@@ -5,7 +5,7 @@ import type { DatastoreKind } from "@bulrush/model";
 export interface Item extends ConvertedItem {
   /** An opaque revision that changes whenever the item's contents change. */
   readonly revision: string;
-  /** The position in a manifest, for the file driver. */
+  /** The resource's position in its manifest file (file datastore only). */
   readonly source?: SourcePosition;
 }
 

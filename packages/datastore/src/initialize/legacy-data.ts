@@ -18,7 +18,8 @@ export interface LegacyData {
  * @throws DatastoreError DATASTORE_MALFORMED if the version cannot be parsed, or if v1 data has version 3 or later.
  */
 export async function findLegacyData(writer: DatastoreWriter, signal: AbortSignal): Promise<LegacyData | undefined> {
-  // The file driver reports v1 manifests itself, and its calicoVersion is free-form.
+  // Skip the file datastore. Its driver already reports v1 manifests, and `calicoVersion` in a manifest can be any
+  // text.
   if (writer.type === "file") return undefined;
   const ifAllowed = <T>(read: Promise<T>): Promise<T | undefined> =>
     read.catch((error: unknown) => {

@@ -44,7 +44,8 @@ async function readBounded(handle: fs.FileHandle, size: number, maxBytes: number
   while (used < buffer.length) {
     const { bytesRead } = await handle.read(buffer, used, buffer.length - used, used);
     used += bytesRead;
-    // Exactly `size` bytes with buffer space left means end of file, which saves a final empty read.
+    // The buffer is larger than the file's expected size, so a read that stops at exactly `size` bytes has reached the
+    // end of the file. Stopping here saves one read call.
     if (bytesRead === 0 || used === size) break;
   }
   return buffer.subarray(0, used);

@@ -1,11 +1,11 @@
 import type { BoundedQueue } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 
-/** A message from a watcher cache to the aggregator. Each cache's messages stay in order. */
+/** A message from one kind's list/watch loop (WatcherCache) to the Aggregator. Each sender's messages stay in order. */
 export type Result =
   | { readonly type: "updates"; readonly updates: readonly Update[] }
   | { readonly type: "status"; readonly cache: number; readonly status: SyncStatus }
-  /** The cache has stopped and sends nothing more. */
+  /** The sending WatcherCache has stopped and sends no more messages. */
   | { readonly type: "end" };
 
 /** The capacity of the aggregator's input queue. A full queue applies backpressure to the watcher caches. */
@@ -37,7 +37,7 @@ export class Aggregator {
     return this.#status;
   }
 
-  /** Runs until every cache has ended and all results are delivered. Rejects if a callback throws. */
+  /** Runs until every WatcherCache has stopped and all of their results are delivered. Rejects if a callback throws. */
   async run(): Promise<void> {
     await this.#callbacks.onStatusUpdated(this.#status);
     while (this.#running > 0) {

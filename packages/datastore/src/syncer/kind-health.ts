@@ -38,7 +38,8 @@ export class KindHealth {
   fail(reason: string, code: DatastoreErrorCode): void {
     const previous = this.#failure;
     const sinceMs = previous?.sinceMs ?? this.#clock.nowMs();
-    // Compaction expires watches, and the API server returns 429 while it fills the watch cache of a new CRD.
+    // A healthy API server also returns two errors: 410 for a watch after compaction, and 429 while it fills the watch
+    // cache of a new CRD. Log them as warnings only if they persist.
     const isRoutine = code === "DATASTORE_EXPIRED" || code === "DATASTORE_TOO_MANY_REQUESTS";
     const level = isRoutine && this.#clock.nowMs() - sinceMs < ROUTINE_ERROR_GRACE_MS ? "info" : "warn";
     if (previous?.reason === reason && previous.code === code && level === this.#loggedLevel) return;

@@ -41,24 +41,24 @@ test("report() has the latest reason and code of a degraded kind, and the time o
   await h.clock.advance(500);
   assert.deepEqual(
     [h.report().reason, h.report().code],
-    ["List failed: DATASTORE_UNAUTHORIZED", "DATASTORE_UNAUTHORIZED"],
+    ["Cannot list: DATASTORE_UNAUTHORIZED", "DATASTORE_UNAUTHORIZED"],
   );
   const since = h.report().sinceMs;
   assert.equal(since, START_MS + 10_000);
   await h.clock.advance(1000);
   assert.deepEqual(
     [h.report().reason, h.report().code, h.report().sinceMs],
-    ["List failed: DATASTORE_TIMEOUT", "DATASTORE_TIMEOUT", since],
+    ["Cannot list: DATASTORE_TIMEOUT", "DATASTORE_TIMEOUT", since],
   );
   await h.clock.advance(1000);
   assert.deepEqual([h.report().status, h.report().reason, h.report().sinceMs], ["in-sync", undefined, undefined]);
   assert.deepEqual(
     h.logger.records.map(({ level, message, fields }) => [level, message, fields["reason"], fields["since"]]),
     [
-      ["info", "Cannot sync resource kind", "Watch failed: DATASTORE_EXPIRED", iso(since)],
-      ["warn", "Cannot sync resource kind", "List failed: DATASTORE_UNAUTHORIZED", iso(since)],
-      ["warn", "Cannot sync resource kind", "List failed: DATASTORE_TIMEOUT", iso(since)],
-      ["info", "Resource kind recovered", "List failed: DATASTORE_TIMEOUT", iso(since)],
+      ["info", "Cannot sync resource kind", "Cannot watch: DATASTORE_EXPIRED", iso(since)],
+      ["warn", "Cannot sync resource kind", "Cannot list: DATASTORE_UNAUTHORIZED", iso(since)],
+      ["warn", "Cannot sync resource kind", "Cannot list: DATASTORE_TIMEOUT", iso(since)],
+      ["info", "Resource kind recovered", "Cannot list: DATASTORE_TIMEOUT", iso(since)],
     ],
   );
 });

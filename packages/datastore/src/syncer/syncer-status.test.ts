@@ -101,7 +101,7 @@ test("upstreamAgeMs() counts a watch error as a response only if it is DATASTORE
   h.stream.emit(errorEvent("DATASTORE_FAILED"));
   await h.advance(0);
   assert.equal(h.syncer.upstreamAgeMs(), 1000);
-  // Establishing the replacement watch counts as a response.
+  // Reopening the watch counts as a response from the server.
   await h.advance(500);
   assert.equal(h.syncer.upstreamAgeMs(), 0);
   await h.advance(100);

@@ -163,7 +163,8 @@ test("a syncer converges on the store's contents without spurious deletes under 
                 assert.ok(!stillPresent.has(name), `spurious delete of ${name}`);
               } else {
                 seen.set(name, revision);
-                // A stale version may legitimately be followed by a delete, so track only current versions.
+                // The syncer may deliver an outdated revision of an item and then correctly delete it. Expect an item
+                // to stay present only if the delivered revision is current.
                 if (store.contents().includes(`${name} ${revision}`)) stillPresent.add(name);
               }
             }

@@ -124,7 +124,7 @@ test("the keys of a removed API are deleted", async () => {
 for (const code of ["DATASTORE_EXPIRED", "DATASTORE_REVISION_TOO_LARGE"] as const) {
   test(`a list that fails with ${code} is retried at revision 0 after 1 s`, async () => {
     const h = await startWatching({ error: code }, { pages: [[item("a", "3"), item("b", "4")]], revision: "30" });
-    // Five watch errors at one revision trigger a list with that minimum revision.
+    // After five watch errors at one revision, the syncer lists again, requesting at least that revision.
     h.driver.watchErrors.set(
       KIND,
       Array.from({ length: 5 }, () => "DATASTORE_FAILED"),
@@ -144,7 +144,7 @@ for (const code of ["DATASTORE_FAILED", "DATASTORE_UNAUTHORIZED", "DATASTORE_CON
   test(`a list that fails with ${code} reports the reason and is retried after 1 s`, async () => {
     const h = await startSyncer({ error: code }, { pages: [[item("a", "1")]], revision: "2" });
     assert.deepEqual(h.take(), ["status wait-for-ready"]);
-    assert.deepEqual([reasonOf(h), h.syncer.report()[0]?.sinceMs], [`List failed: ${code}`, 1_000_000]);
+    assert.deepEqual([reasonOf(h), h.syncer.report()[0]?.sinceMs], [`Cannot list: ${code}`, 1_000_000]);
     await h.advance(999);
     assert.deepEqual(h.take(), []);
     await h.advance(1);
@@ -190,7 +190,7 @@ for (const code of ["DATASTORE_CONNECTION_REFUSED", "DATASTORE_TOO_MANY_REQUESTS
       h.driver.takeLog(),
       Array.from({ length: 3 }, () => `watch ${KIND} 10`),
     );
-    assert.match(reasonOf(h) ?? "", /Watch failed/);
+    assert.match(reasonOf(h) ?? "", /Cannot watch/);
     await h.advance(598_500);
     assert.ok(h.driver.takeLog().every((line) => line.startsWith("watch")));
     assert.deepEqual(h.take(), []);
@@ -231,7 +231,7 @@ test("each list page resets the connection timeout", async () => {
   resume();
   await h.advance(0);
   assert.deepEqual(h.take(), ["status resync"]);
-  // The first page is now more than 600 s old, but the second page is not.
+  // Advance past the 600 s connection timeout as measured from the first list page. The second page reset the timeout.
   await h.advance(100_000);
   assert.deepEqual(h.take(), []);
 });

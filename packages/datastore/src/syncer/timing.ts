@@ -10,12 +10,18 @@ export const MISSING_API_RETRY_MS = 1_800_000;
 export const DEFAULT_CONNECTION_TIMEOUT_MS = 600_000;
 /** Number of generic watch errors at one revision that triggers a relist. */
 export const MAX_ERRORS_PER_REVISION = 5;
-/** A watch that ends within this time without events counts as short. Some servers reject old revisions this way. */
+/**
+ * A watch that ends within this time without any events counts toward a relist, because some servers reject an old
+ * revision by silently closing the watch.
+ */
 export const SHORT_WATCH_MS = 500;
-/** Number of consecutive short watches that triggers a relist. The threshold doubles after each relist, up to `max`. */
+/**
+ * Number of consecutive watches that must close immediately, without events, to trigger a relist. The threshold doubles
+ * after each relist, up to `max`.
+ */
 export const SHORT_WATCHES = { initial: 5, max: 160 } as const;
 /** Idle time after which the syncer probes the server. */
 export const PROBE_AFTER_MS = 30_000;
 export const PROBE_TIMEOUT_MS = 10_000;
-/** Errors that a healthy server also returns are logged as warnings only after they have lasted this long. */
+/** How long routine errors (an expired revision or HTTP 429) must persist before they are logged as warnings. */
 export const ROUTINE_ERROR_GRACE_MS = 60_000;

@@ -174,7 +174,7 @@ export class WatcherCache {
 
   async #onListError(state: ListState, error: unknown, hadPages: boolean): Promise<State> {
     const code = datastoreCodeOf(error);
-    // After a page the API is known to exist, so "not found" must not delete any keys.
+    // Treat "not found" as a missing API, which deletes all keys of the kind, only if the list returned no pages.
     if (code === "DATASTORE_NOT_FOUND" && !hadPages) {
       this.#onResponse();
       await this.#startResync();
@@ -184,8 +184,9 @@ export class WatcherCache {
     const isBadRevision = code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE";
     if (isBadRevision) this.#onResponse();
     else this.#checkConnection();
-    this.health.fail(`List failed: ${messageOf(error)}`, code);
-    // The pages already sent may be newer than the revision, so a list at that revision could revert them.
+    this.health.fail(`Cannot list: ${messageOf(error)}`, code);
+    // If the failed list already delivered pages, they may be newer than `state.revision`. Retrying at that revision
+    // could revert their updates.
     return { type: "retry", revision: isBadRevision || hadPages ? ANY_REVISION : state.revision };
   }
 
@@ -232,7 +233,7 @@ export class WatcherCache {
       this.health.recover();
       return { type: "poll", revision };
     }
-    this.health.fail(`Watch failed: ${messageOf(error)}`, code);
+    this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
     if (code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE") return RELIST;
     if (code === "DATASTORE_CONNECTION_REFUSED" || code === "DATASTORE_TOO_MANY_REQUESTS")
       return this.#checkConnection() ? state : RELIST;
@@ -260,7 +261,7 @@ export class WatcherCache {
             this.health.recover();
           }
         } finally {
-          // The tracker has recorded these updates, so they must be sent even if a later event ends the watch.
+          // The collected updates are already recorded as sent, so send them even if a later event ends the watch.
           await this.#send(updates);
         }
       }
@@ -295,7 +296,7 @@ export class WatcherCache {
 
   #onStreamError(state: WatchState, error: unknown): State {
     const code = datastoreCodeOf(error);
-    this.health.fail(`Watch failed: ${messageOf(error)}`, code);
+    this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
     const errors = state.errors + 1;
     return code === "DATASTORE_EXPIRED" || errors >= MAX_ERRORS_PER_REVISION ? RELIST : { ...state, errors };
   }
@@ -319,7 +320,10 @@ export class WatcherCache {
     this.#lastResponseMs = this.#options.clock.monotonicMs();
   }
 
-  /** Marks the connection as lost once it has timed out. Returns whether it is still up. */
+  /**
+   * Marks the datastore connection as lost if the server has not responded within the timeout. Returns true if it is
+   * still connected.
+   */
   #checkConnection(): boolean {
     const { clock, connectionTimeoutMs, logger } = this.#options;
     if (this.#lastResponseMs === undefined) return false;
@@ -339,7 +343,7 @@ export class WatcherCache {
     const { queue } = this.#options;
     for (const item of items) {
       const updates = this.#track(item);
-      // Yielding after every item would split the page into tiny batches.
+      // Await only when the queue is full. Awaiting after every item would split the list page into tiny batches.
       if (queue.isFull) await this.#send(updates);
       else if (updates.length > 0) queue.push({ type: "updates", updates });
     }

@@ -23,7 +23,10 @@ export interface Flow {
   readonly sourcePort?: number;
   /** The ICMP type and code (default 0). If unset, the flow uses a type that no rule lists. */
   readonly icmp?: { readonly type: number; readonly code?: number };
-  /** The IP version. Defaults to the version of an explicit address, and otherwise to 4 unless only IPv6 is shared. */
+  /**
+   * The IP version. Defaults to the version of an address given in the flow. Without an address, defaults to 4, or to 6
+   * if the source and destination have only IPv6 in common.
+   */
   readonly ipVersion?: 4 | 6;
 }
 
@@ -66,7 +69,7 @@ export interface Decision {
   readonly why: string;
 }
 
-/** A decision whose verdict may also be "none", which passes the packet to the next stage. */
+/** The decision of one policy stage, such as preDNAT. The verdict "none" passes the packet to the next stage. */
 export interface Outcome extends Omit<Decision, "verdict"> {
   readonly verdict: Decision["verdict"] | "none";
 }

@@ -62,7 +62,8 @@ export function evaluateHosts(
     for (const stage of stages) {
       const verdict = evaluateStage(context, match, direction, stage, options);
       if (verdict !== undefined) results.push(verdict);
-      // Stages after a verdict matter only in what-if mode, where a staged policy may let the packet reach them.
+      // Stop at the first allow or deny, unless `whatIf` is set. In that case, evaluate the remaining stages too,
+      // because enforcing a staged policy could let the packet reach them.
       if (options.whatIf !== true && verdict !== undefined && verdict.verdict !== "none") break;
     }
     const isEvaluated = results.length > 0;

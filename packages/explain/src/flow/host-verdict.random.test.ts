@@ -47,7 +47,10 @@ interface StageVerdict extends VerdictSummary {
   readonly direction: HostFlow["direction"];
 }
 
-/** Returns the oracle's stage verdicts in path order. Each direction stops at the first allow or deny. */
+/**
+ * Returns the expected verdict of each host endpoint policy stage, in the order that the packet traverses the stages.
+ * Each direction stops at the first allow or deny.
+ */
 function naiveHosts(view: View, endpoint: HostEndpoint, flow: HostFlow): StageVerdict[] {
   return traversalsOf(endpoint, flow).flatMap(({ direction, stages }) => {
     const verdicts: StageVerdict[] = [];

@@ -14,7 +14,7 @@ import { explainMismatch, type LabelReader, type Selector, tryParseSelector } fr
 import type { UnselectedPolicy } from "./flow.ts";
 import type { Direction } from "./evaluate-policies.ts";
 
-/** Maximum number of non-selecting policies listed in an explanation. */
+/** Maximum number of policies that an explanation lists as not selecting the workload. */
 const MAX_UNSELECTED = 50;
 /** Maximum number of endpoints and network sets listed for one address. */
 const MAX_OWNERS = 3;

@@ -12,8 +12,8 @@ export interface MatchContext {
   readonly packet: Packet;
   readonly describeIpSet: ((id: string) => IpSetDescription | undefined) | undefined;
   /**
-   * Explains IP set membership by naming the owners of the address and the selector terms that they fail. Returns "" if
-   * there is no further detail.
+   * Explains why an address is or is not in an IP set. Names the endpoints and network sets that have the address, and
+   * the selector terms that they do not match. Returns "" if there is no further detail.
    */
   readonly describeMember?: ((set: IpSetDescription, address: Address) => string) | undefined;
 }

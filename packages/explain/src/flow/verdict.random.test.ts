@@ -117,7 +117,7 @@ const HAIRPIN_VERDICT: NaiveVerdict = {
 
 type OnVerdict = (verdict: "allow" | "deny", side?: NaiveVerdict) => void;
 
-/** Returns the difference between explainFlow() and the oracle, or undefined if they agree. */
+/** Compares explainFlow() with the naive reference evaluator. Returns the difference, or undefined if they agree. */
 function findMismatch(rig: GraphHarness, view: View, random: RandomFlow, onVerdict?: OnVerdict): string | undefined {
   const { flow, packet, source, destination } = random;
   const hairpin = source === destination && source?.state === "active" ? HAIRPIN_VERDICT : undefined;

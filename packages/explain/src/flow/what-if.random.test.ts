@@ -33,7 +33,7 @@ function enforceStaged(kvs: ReadonlyMap<string, KV>): ReadonlyMap<string, KV> {
   return out;
 }
 
-/** Returns the datastore contents without the deciding rule. */
+/** Returns the datastore contents without the rule that decided the flow's verdict. */
 function withoutRule(
   kvs: ReadonlyMap<string, KV>,
   side: Outcome,

@@ -4,8 +4,8 @@ import { type PolicyLists, evaluatePolicies } from "./evaluate-policies.ts";
 import type { MatchContext } from "./match-rule.ts";
 
 /**
- * Computes the outcome without the deciding rule (`next`) and the outcome with staged policies enforced (`staged`).
- *
+ * Computes two hypothetical outcomes of a flow: `next`, if the rule that decided its verdict were removed, and
+ * `staged`, if the staged policies were enforced.
  * @param replaced IDs of policies that are replaced or deleted by staged policies outside `lists`.
  */
 export function evaluateWhatIfs(

@@ -5,7 +5,7 @@ import type { Choices } from "@bulrush/testkit";
 import type { Flow, FlowEnd } from "../flow/flow.ts";
 import type { Packet } from "./packet.ts";
 
-/** A generated flow, with the resolved packet and endpoints that the oracle needs. */
+/** A generated flow, with the resolved packet and endpoints that tests need to compute its expected verdict. */
 export interface RandomFlow {
   readonly flow: Flow;
   readonly packet: Packet;
@@ -21,7 +21,10 @@ interface End {
   readonly addresses: { readonly 4: string | undefined; readonly 6: string | undefined };
 }
 
-/** Generates a flow that involves at least one workload. Returns undefined if the ends share no IP version. */
+/**
+ * Generates a flow that involves at least one workload. Returns undefined if the source and destination have no IP
+ * version in common.
+ */
 export function randomFlow(choices: Choices, contents: Contents): RandomFlow | undefined {
   const workloads = entriesOf(contents, "WorkloadEndpoint");
   if (workloads.length === 0) return undefined;

@@ -6,7 +6,10 @@ import { findRuleMismatch, type Packet } from "./packet.ts";
 /** An evaluation step without its human-readable reason. */
 type NaiveStep = Omit<ExplainStep, "why">;
 
-/** The oracle's verdict at one endpoint. `reasons` lists the cases encountered, for coverage checks. */
+/**
+ * The expected verdict for a packet at one endpoint. `reasons` lists the evaluation cases that occurred, so that tests
+ * can check their coverage.
+ */
 export interface NaiveVerdict {
   /** The verdict. "none" means that a host endpoint stage passes the packet to the next stage. */
   readonly verdict: "allow" | "deny" | "none";

@@ -1,4 +1,7 @@
-/** Decodes one of the API server's media types into the objects of its JSON form. Throws on invalid input. */
+/**
+ * Decodes API server responses of one media type, such as protobuf, into objects that have the same shape as in a JSON
+ * response. Throws on invalid input.
+ */
 export interface Codec {
   /** Decodes a whole response. */
   decode(bytes: Buffer): unknown;

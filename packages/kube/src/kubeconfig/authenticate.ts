@@ -40,7 +40,8 @@ function authenticator(context: KubeContext): () => Promise<Credentials> {
     const credentials: Credentials = { server: cluster.server, headers: impersonationHeaders(context) };
     await config.applyToHTTPSOptions(credentials);
     if (readToken !== undefined) credentials.headers["Authorization"] = `Bearer ${await readToken()}`;
-    // The library's agent keeps no connections alive and ignores rotated certificates, so it is used only for a proxy.
+    // The HTTPS agent of @kubernetes/client-node does not reuse connections and ignores rotated certificates. Use it
+    // only when a proxy is configured.
     if (!cluster["proxy-url"]) delete credentials.agent;
     return credentials;
   };
@@ -59,7 +60,7 @@ function toKubeConfig(context: KubeContext): KubeConfig {
       }),
     );
   } catch (cause) {
-    throw new KubeError("KUBE_BAD_CONFIG", "Load kubeconfig", messageOf(cause), { cause });
+    throw new KubeError("KUBE_BAD_CONFIG", "Loading the kubeconfig", messageOf(cause), { cause });
   }
   return config;
 }

@@ -107,5 +107,5 @@ function parse(name: string, directory: string, read: () => string): Kubeconfig 
 }
 
 function badConfig(detail: string): KubeError {
-  return new KubeError("KUBE_BAD_CONFIG", "Load kubeconfig", detail);
+  return new KubeError("KUBE_BAD_CONFIG", "Loading the kubeconfig", detail);
 }

@@ -59,7 +59,7 @@ test("formatYaml() output round-trips through both parsers", () => {
   fc.assert(
     fc.property(fc.dictionary(text, fc.oneof(text, fc.jsonValue())), (data) => {
       const value: unknown = JSON.parse(JSON.stringify({ data }));
-      // A merge key selects the full parser.
+      // Test both YAML parsers: appending a merge key makes the reader fall back from `js-yaml` to `yaml`.
       for (const suffix of ["", "<<: {}\n"]) {
         const document = readYamlDocument(formatYaml(value) + suffix);
         assert.deepEqual("value" in document ? document.value : document, value);

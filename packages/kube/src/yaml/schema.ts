@@ -37,7 +37,8 @@ export function resolvePlainScalar(text: string): ScalarValue {
 const nonStringTag: ScalarTag = {
   tag: "!plain",
   default: true,
-  // The library only calls `test`, both to read a scalar and to decide whether a string needs quotes.
+  // A real RegExp is unnecessary, because the `yaml` library only calls `test`: to read a scalar, and to decide whether
+  // a string needs quotes.
   test: { test: (text) => resolvePlainScalar(text) !== text } as RegExp,
   resolve: resolvePlainScalar,
   identify: (value) => value === null || typeof value === "boolean" || typeof value === "number",
@@ -53,7 +54,8 @@ const portableStringTag: ScalarTag = {
     const text = String(node.value);
     const quoted = JSON.stringify(text);
     const escaped = quoted.replace(NEEDS_ESCAPE, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
-    // Parsers disagree on tabs, multi-line scalars and "?" in brackets. Text that a user wrote keeps its style.
+    // Quote generated strings that contain a tab, a newline or "?", because YAML parsers disagree on their unquoted
+    // form. This does not apply to strings parsed from a user's file.
     const isAmbiguous = node.source === undefined && /[\t\n?]/.test(text);
     return isAmbiguous || escaped !== quoted ? escaped : (stringTag.stringify?.(node, ...context) ?? escaped);
   },

@@ -8,7 +8,10 @@ import type { FieldPath, Issue } from "../issue.ts";
 import { isObject, type JsonObject } from "../v3/json-object.ts";
 
 export type Schema<T = unknown> = v.GenericSchema<unknown, T>;
-/** The type of a value without blocking issues. An optional field may also hold `null` at run time. */
+/**
+ * The TypeScript type of a value that has no blocking validation errors. An optional field may also hold `null` at run
+ * time.
+ */
 export type Infer<S extends Schema> = v.InferOutput<S>;
 
 /** A Valibot action for values of type `T`. It runs only if the value and all its fields have the right types. */
@@ -95,13 +98,17 @@ function withIssueMarks(item: Schema, marks: Partial<Issue>): Schema {
       const result = item["~run"](dataset, config);
       if (result.issues === undefined) return result;
       for (const issue of result.issues.slice(before)) Object.assign(issue, { marks });
-      // An enforceable issue must not suppress the checks of the enclosing object, which may be blocking.
+      // Report the value as correctly typed, so that Valibot still runs the enclosing object's checks. Otherwise a
+      // minor error in this field could hide an error that makes the object unusable.
       return item.kind === "schema" ? { ...result, typed: true } : result;
     },
   };
 }
 
-/** Makes the errors of a check non-blocking, for invalid values that are unambiguous enough to enforce as written. */
+/**
+ * Makes the errors of a check non-blocking: they are reported, but the value is still enforced as written. Use it for
+ * invalid values whose meaning is unambiguous.
+ */
 export function enforceable<T>(check: Check<T>): Check<T> {
   return withIssueMarks(check as unknown as Schema, ENFORCEABLE) as unknown as Check<T>;
 }
@@ -111,7 +118,10 @@ export function warning<T>(code: string, check: Check<T>): Check<T> {
   return withIssueMarks(check as unknown as Schema, { severity: "warning", code }) as unknown as Check<T>;
 }
 
-/** Makes the issues of a schema non-blocking. Use it for data that Bulrush only forwards to other components. */
+/**
+ * Makes a schema report its validation errors without rejecting the value. Use it for data that Bulrush only forwards
+ * to other components.
+ */
 export function passThrough(schema: Schema): Schema {
   return withIssueMarks(schema, ENFORCEABLE);
 }
@@ -174,7 +184,8 @@ export const unique = inspect<readonly unknown[]>(
 );
 
 /**
- * Limits the length of a list, so that the API server can bound the cost of CEL rules. A longer list is still enforced.
+ * Limits the length of a list, so that the API server can bound the cost of CEL rules. If Bulrush receives a longer
+ * list, it still uses every entry.
  */
 export function maxItems(max: number): Check<readonly unknown[]> {
   return enforceable(expect(`at most ${max} entries`, (items) => items.length <= max, { maxItems: max }));

@@ -20,8 +20,8 @@ import { hasPorts, isNumericPort, PROTOCOL_NUMBERS, protocolNumber } from "./pro
 export type LabelMap = ReadonlyMap<string, string>;
 
 /**
- * The schema of a label map. Label syntax is not checked, because an unselectable label does less harm than a rejected
- * endpoint.
+ * The schema of a label map. Label syntax is not checked, because keeping a label that no selector can match does less
+ * harm than rejecting its endpoint.
  */
 export const labelMap = refine<LabelMap>(
   { ...v.custom<LabelMap>((value) => value instanceof Map), expects: "a map of labels" },

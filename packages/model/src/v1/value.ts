@@ -1,4 +1,7 @@
-/** The v1 values, with Calico's JSON names. They are immutable, so caches, diffs and the graph can share them. */
+/**
+ * The values of the v1 data model, with Calico's JSON field names. They are immutable, so caches, diffs and the
+ * calculation graph can share them.
+ */
 import type { Family } from "@bulrush/ip";
 import * as v from "valibot";
 import {
@@ -53,7 +56,7 @@ function natMapping(family: Family) {
   const ip = required(string(addressOf(family)));
   return object({ int_ip: ip, ext_ip: ip });
 }
-/** One-to-one NAT in both directions. */
+/** A one-to-one NAT mapping between a workload's address and an external address. */
 export type NatMapping = Infer<ReturnType<typeof natMapping>>;
 
 function maxQosValue(name: string): number {

@@ -117,7 +117,8 @@ export const workloadEndpointSpec = object(
     ipNATs: list(nat),
     ipv4Gateway: string(orEmpty(addressOf(4))),
     ipv6Gateway: string(orEmpty(addressOf(6))),
-    // The profile of a service account can have a longer name than v1 allows elsewhere.
+    // A service account's profile name can exceed the length limit of v1 names, so that error must not reject the
+    // endpoint.
     profiles: list(string(nonEmpty, enforceable(v1Name))),
     interfaceName: required(
       string(

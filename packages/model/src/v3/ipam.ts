@@ -171,8 +171,8 @@ export const ipReservationSpec = object({
 const ownerAttributes = v.nullable(record(string()));
 
 /**
- * Requires fields in the CRD, but reports their absence as a non-blocking error. Go writes an empty list as null, for
- * example.
+ * Marks fields as required in the CRD. Bulrush reports a missing field but still uses the resource, because other
+ * writers may leave it unset. For example, Go clients write an empty list as null.
  */
 function requiredByApi(fields: string[]): Check<JsonObject> {
   const violated = (spec: JsonObject) => fields.filter((name) => !isPresent(spec[name])).map((name) => [name]);

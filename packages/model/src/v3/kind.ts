@@ -62,7 +62,7 @@ import {
 import { commonFields } from "./resource.ts";
 
 export const CALICO_V3 = "projectcalico.org/v3";
-/** The legacy API group, in which Calico's CRDs store the same kinds. */
+/** The legacy API group crd.projectcalico.org, in which Calico's CRDs store the projectcalico.org/v3 kinds. */
 export const CALICO_CRD_V1 = "crd.projectcalico.org/v1";
 
 interface Declaration {
@@ -77,7 +77,7 @@ interface Declaration {
    * itself.
    */
   readonly listedAs?: string;
-  /** The kind belongs to an add-on, so a healthy cluster need not serve it. */
+  /** True if the kind belongs to an add-on, and may therefore be missing from a healthy cluster. */
   readonly optional?: boolean;
   /** Reject unknown top-level fields, such as a misindented `selector`. */
   readonly strict?: boolean;
@@ -116,7 +116,10 @@ function declare<const T extends Record<string, Declaration>>(table: T) {
   return table as { [Name in keyof T]: Declaration & Pick<T[Name], keyof T[Name] & "listedAs"> };
 }
 
-/** The declarations by kind. Non-Calico kinds have the prefix `Kubernetes`, because some names exist in both APIs. */
+/**
+ * The declarations of all resource kinds. Non-Calico kinds have the prefix `Kubernetes`, because names such as
+ * NetworkPolicy exist in both Calico and Kubernetes.
+ */
 const DECLARATIONS = declare({
   BGPConfiguration: {
     plural: "bgpconfigurations",

@@ -137,7 +137,7 @@ function celIsZero(field: string, { type }: Schema): string {
   return `${field} == ${CEL_ZERO[type]}`;
 }
 
-/** Requires a staged deletion to leave `fields` empty. */
+/** Requires a staged policy with `stagedAction: Delete` to leave `fields` empty. */
 export function emptyOnDelete(fields: Fields): Check<JsonObject> {
   const content = Object.entries(fields).filter(([name]) => !ALLOWED_WITH_DELETE.has(name));
   const terms = content.map(([name, schema]) => `(!has(self.${name}) || ${celIsZero(`self.${name}`, schema)})`);
@@ -172,7 +172,7 @@ export const tierSpec = strictObject({
   order: describe("Position among the tiers, lowest first. Default: 1,000,000.", number),
   defaultAction: describe(
     "The action when a policy in the tier selects the endpoint but no rule allows, denies or passes. Default: Deny.",
-    // Calico treats every action other than Pass as Deny.
+    // Calico treats every tier default action other than Pass as Deny.
     refine(oneOf("Deny", "Pass", "Allow", "Log"), enforceable(among("Deny", "Pass"))),
   ),
 });

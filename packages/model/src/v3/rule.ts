@@ -147,14 +147,15 @@ export type RuleSpec = Infer<typeof ruleFields>;
 function protocols(...names: string[]) {
   const numberOf = (value: unknown) => protocolNumber(parseProtocol(value));
   const numbers = names.map(numberOf);
-  // Comparisons with constants have a fixed CEL cost; lowerAscii() on an unbounded string exceeds the budget.
+  // List each spelling of the protocol, because lowerAscii() on an unbounded string would exceed the API server's CEL
+  // cost limit.
   const literals = names.flatMap((name) => {
     const spellings = new Set([name, name.toLowerCase(), name.toUpperCase(), numberOf(name)]);
     return [...[...spellings].map((text) => `'${text}'`), numberOf(name)];
   });
   return {
     cel: literals.map((literal) => `self.protocol == ${literal}`).join(" || "),
-    /** Returns whether the rule has a valid protocol outside the set. */
+    /** Returns whether the rule has a valid protocol that is not one of `names`. */
     excludes(rule: RuleSpec): boolean {
       const actual = numberOf(rule.protocol);
       return actual !== undefined && !numbers.includes(actual);

@@ -6,7 +6,10 @@ import { parseKey } from "../v1/path.ts";
 import { validateResource } from "./validate-resource.ts";
 import { validateV1 } from "./validate-v1.ts";
 
-/** A resource, or a v1 path and value. The CRD tests submit the same resources to an API server. */
+/**
+ * A validation example: a resource, or a v1 path and value. The CRD tests also submit the example resources to an API
+ * server.
+ */
 interface Example {
   readonly valid: boolean;
   readonly resource?: unknown;

@@ -13,7 +13,10 @@ import type { ConntrackConnection, Flow, FlowFilter } from "./flow.ts";
 const CT_GET = (1 << 8) | 1;
 const CT_DELETE = (1 << 8) | 2;
 
-/** Up to this many addresses, filtered deletes (one kernel table scan each) are cheaper than dumping the table. */
+/**
+ * Maximum number of addresses for which to use filtered conntrack deletes. Each delete scans the kernel's table, so for
+ * more addresses it is cheaper to dump the table.
+ */
 const MAX_FILTERED_DELETE_ADDRESSES = 4;
 
 interface ConntrackOptions {

@@ -17,7 +17,7 @@ const NFULA_CFG = { CMD: 1, MODE: 2, TIMEOUT: 4, QTHRESH: 5 } as const;
 const NFULNL_CFG_CMD_BIND = 1;
 const NFULNL_COPY_PACKET = 2;
 
-/** The kernel flushes an NFLOG batch at this many packets, or after this timeout in hundredths of a second. */
+/** The packet count and the timeout, in hundredths of a second, at which the kernel flushes an NFLOG batch. */
 const BATCH_PACKETS = 16;
 const BATCH_TIMEOUT = 5;
 

@@ -96,7 +96,7 @@ kernelTests(import.meta.filename, () => {
 
   test("openLogMonitor() reports a buffer overflow and continues", async () => {
     const state = watch({ receiveBufferBytes: 4096 });
-    // The synchronous flood blocks the event loop, so the receive buffer overflows.
+    // Sending the packets synchronously blocks the event loop, so the monitor's receive buffer overflows.
     execFileSync("bash", ["--norc", "-c", `for i in {1..${FLOOD}}; do echo x > /dev/udp/127.0.0.1/9; done`]);
     await waitFor(() => state.lost > 0);
     await send("::1", 10);

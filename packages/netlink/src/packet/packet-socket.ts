@@ -1,6 +1,6 @@
 import { attachFilter, bindFd, closeFd, type FilterInstruction, openSocketFd, SOCKET } from "../system/socket-fd.ts";
 
-/** linux/socket.h, linux/if_packet.h: `struct sockaddr_ll` has 20 bytes. */
+/** The packet socket address family and the size of `struct sockaddr_ll` (linux/socket.h, linux/if_packet.h). */
 const AF_PACKET = 17;
 const SOCKADDR_LL_BYTES = 20;
 

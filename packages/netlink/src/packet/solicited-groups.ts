@@ -7,7 +7,7 @@ const IPPROTO_IPV6 = 41;
 const IPV6_ADD_MEMBERSHIP = 20;
 const IPV6_DROP_MEMBERSHIP = 21;
 
-/** Multicast groups per socket. This many fit within the smallest default net.core.optmem_max, 20 KiB. */
+/** Maximum number of multicast groups per socket, chosen to fit the smallest default net.core.optmem_max, 20 KiB. */
 const MAX_GROUPS_PER_SOCKET = 200;
 
 interface Membership {

@@ -29,13 +29,19 @@ export interface Link {
 
 /** The options of a Linux bridge that affect packet filtering. */
 export interface BridgeOptions {
-  /** Bridged packets pass the IP hooks regardless of the sysctls (`nf_call_iptables` and `nf_call_ip6tables`). */
+  /**
+   * If true, bridged packets traverse netfilter's IP hooks even when the bridge-nf-call sysctls are off. Corresponds to
+   * the bridge options `nf_call_iptables` and `nf_call_ip6tables`.
+   */
   readonly callsNetfilter: boolean;
-  /** MAC addresses are learned from LLDP and other link-local frames, which no bridge hook sees first. */
+  /**
+   * If true, the bridge learns MAC addresses from LLDP and other link-local frames. It does so before any netfilter
+   * hook can drop those frames.
+   */
   readonly linkLocalLearning: boolean;
 }
 
-/** The other end of a veth pair. A process with NET_ADMIN in that namespace controls these values. */
+/** The peer of a veth interface. Any process with NET_ADMIN in the peer's network namespace can change these values. */
 export interface VethPeer {
   readonly mac: string;
   /** Canonical IP addresses without a prefix length. */

@@ -24,8 +24,8 @@ import type { RoutingRule } from "./rule.ts";
 import { kernelFamily } from "./text-codec.ts";
 
 /**
- * Number of rtnetlink operations per write. The cost per operation is flat from 40 to 400. Larger batches block the
- * thread for longer, and each failed operation uses about 1 KiB of the receive buffer.
+ * Number of rtnetlink operations per write. The cost per operation is the same for batch sizes from 40 to 400. Larger
+ * batches block the thread for longer, and each failed operation uses about 1 KiB of the receive buffer.
  */
 const OPERATIONS_PER_WRITE = 200;
 const RT_TABLE_MAIN = 254;
@@ -206,7 +206,7 @@ export function openRouteConnection(): RouteConnection {
     batch.addFlags(lastStart, NLM_F.ACK);
     const { rejections, lost } = socket.exchange("Write routes", batch.bytes, lastSeq, (seq) => indexBySeq.has(seq));
     if (lost)
-      throw new NetlinkError("Write routes failed: the receive buffer overflowed, so the result is unknown", {
+      throw new NetlinkError("Failed to write routes: the receive buffer overflowed, so the result is unknown", {
         code: NETLINK_ERROR_CODES.overrun,
         op: "Write routes",
       });

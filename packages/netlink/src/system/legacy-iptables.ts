@@ -53,7 +53,8 @@ function tableNames(path: string): string[] {
   try {
     return readFileSync(path, "latin1").split("\n");
   } catch (error) {
-    // The file is missing until the module is loaded, and only root may read it.
+    // The /proc file that lists iptables-legacy tables is missing until the kernel module is loaded, and only root may
+    // read it.
     if (["ENOENT", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
     throw error;
   }

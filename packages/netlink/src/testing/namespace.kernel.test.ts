@@ -23,7 +23,8 @@ kernelTests(import.meta.filename, () => {
       const connection = withNetworkNamespace(path, openRouteConnection);
       withNetworkNamespace(path, () => {
         parentPort.postMessage({ inside: readlinkSync("${THREAD_NAMESPACE_PATH}"), links: connection.links().length });
-        // Stay in the other namespace while the main thread checks its own namespace.
+        // Keep the worker thread in the network namespace that it entered while the main thread checks its own
+        // namespace.
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
       });
       parentPort.postMessage({ after: readlinkSync("${THREAD_NAMESPACE_PATH}") });

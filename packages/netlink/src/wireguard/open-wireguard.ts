@@ -7,7 +7,7 @@ import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPe
 
 /** Maximum number of allowed IPs per message, chosen so that the peer list fits a 16-bit attribute length. */
 const MAX_ALLOWED_IPS_PER_MESSAGE = 1000;
-/** Encoded size of a peer's other attributes, expressed as a number of allowed IPs. */
+/** Message space that a WireGuard peer needs apart from its allowed IPs, in units of one encoded allowed IP. */
 const PEER_OVERHEAD = 3;
 
 /**

@@ -67,7 +67,7 @@ export function anonymousSet(shape: OperandShape, intervals: readonly Interval[]
   };
 }
 
-/** Returns the canonical text of an anonymous set for use in a rule key. Sets with equal contents have equal text. */
+/** Returns the canonical text of an anonymous set, for comparing rules. Sets with equal contents have equal text. */
 export function anonymousSetKey(set: Pick<AnonymousSet, "datatype" | "interval" | "elements">): string {
   const elements = [...set.elements].sort((a, b) => compareBytes(a.key, b.key) || Number(b.end) - Number(a.end));
   // nft adds an end marker at key zero. An end marker before the first interval has no effect, so ignore it.

@@ -1,17 +1,17 @@
 import type { TableFamily } from "../state.ts";
 import type { Statement } from "../statement.ts";
 
-/** The cached encodings of a shared statement, keyed by table family. */
+/** The cached encodings of an nftables statement that many rules share, keyed by table family. */
 export interface EncodingCache {
   /** The statement's expressions as netlink attributes. */
   readonly bytes: Map<TableFamily, Uint8Array>;
-  /** The statement's part of the canonical rule key. */
+  /** The statement's part of the canonical text by which rules are compared. */
   readonly keys: Map<TableFamily, string>;
 }
 
 /**
- * The cache is a non-enumerable symbol property of the statement, so copies and equality checks ignore it. A WeakMap
- * would make every garbage collection scan thousands of entries.
+ * The property under which a statement caches its encodings. It is a non-enumerable symbol, so copies and equality
+ * checks ignore it. A WeakMap would make every garbage collection scan thousands of entries.
  */
 const ENCODING_CACHE: unique symbol = Symbol("encoding cache");
 

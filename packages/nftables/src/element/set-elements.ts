@@ -72,7 +72,10 @@ export function encodeMapElements(
   }));
 }
 
-/** Decodes verdict map elements. An unsupported verdict decodes as `continue`, so that the next plan replaces it. */
+/**
+ * Decodes verdict map elements. An unsupported verdict decodes as `continue`, so that the next reconciliation replaces
+ * it.
+ */
 export function decodeMapElements(shape: KeyShape, elements: readonly KernelElement[]): Map<string, Verdict> {
   const verdicts = new Map<string, Verdict>();
   for (const element of elements)

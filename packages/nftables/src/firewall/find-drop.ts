@@ -14,15 +14,19 @@ interface RulePosition {
   readonly number: number;
 }
 
-/** The most permissive possible outcome for a probe packet in a chain. A position identifies the rule that drops it. */
+/**
+ * The most permissive outcome that a chain can have for a simulated packet. If the packet is certain to be dropped, the
+ * outcome is the position of the rule that drops it.
+ */
 type Outcome = "accept" | "return" | RulePosition;
 
-/** Once this many rules have been evaluated, the remaining probes are skipped. */
+/** Maximum number of rule evaluations in one `findDrop` call. Once it is exceeded, no further packets are simulated. */
 const MAX_EVALUATIONS = 100_000;
 
 /**
- * Returns the first probe that the chain certainly drops. A condition that cannot be evaluated (an ipset, a rate limit)
- * is resolved in the probe's favor. Chains named in `skip` are treated as empty and are not read.
+ * Returns the first probe (simulated packet) that the chain is certain to drop. If a condition cannot be evaluated,
+ * such as an ipset or a rate limit, the result that lets the packet pass is assumed. Chains named in `skip` are treated
+ * as empty and are not read.
  */
 export function findDrop<P extends Probe>(
   chain: ForwardChain,
@@ -42,7 +46,7 @@ export function findDrop<P extends Probe>(
   return undefined;
 }
 
-/** Follows one probe through a table, evaluating each chain at most once. */
+/** Traces one simulated packet through a table, evaluating each chain at most once. */
 class ChainWalk {
   evaluations = 0;
   readonly #table: ForwardChain;
@@ -58,7 +62,7 @@ class ChainWalk {
   enter(chain: string): Outcome {
     const cached = this.#outcomes.get(chain);
     if (cached !== undefined) return cached;
-    // The kernel forbids loops, but chains read during a change can appear to form one.
+    // The kernel forbids jump loops, but chains that are read while the ruleset changes can appear to form a loop.
     this.#outcomes.set(chain, "accept");
     const outcome = this.#run(chain);
     this.#outcomes.set(chain, outcome);

@@ -38,7 +38,7 @@ export class RuleEvaluator {
   readonly #network = new Int16Array(40).fill(UNKNOWN);
   readonly #transport = new Int16Array(20).fill(UNKNOWN);
   readonly #meta: ReadonlyMap<number, ArrayLike<number>>;
-  /** An earlier rule may have set the packet mark or connection mark. */
+  /** True if an earlier rule may have set the packet mark or connection mark. */
   #mayBeMarked = false;
   #ruleReadsMark = false;
 
@@ -70,7 +70,8 @@ export class RuleEvaluator {
       const step = this.#step(expression);
       if (step === false) return undefined;
       if (step === undefined) certain = false;
-      // A drop by mark carries out a decision made elsewhere, such as by the NetworkPolicy controller of k3s.
+      // A drop rule that matches on a mark never counts as a certain drop. It only enforces the decision of the program
+      // that sets the mark, such as the NetworkPolicy controller of k3s.
       else if (step !== true)
         return { verdict: step, certain: certain && !(step.kind === "drop" && this.#ruleReadsMark) };
     }

@@ -76,7 +76,10 @@ interface NamedPriority {
   readonly hook?: BaseChain["hook"];
 }
 
-/** nft's standard priority names, which it prints for values within 10. Each NAT name applies to only one hook. */
+/**
+ * The standard chain priority names. nft prints a priority within 10 of a standard value as that name plus an offset.
+ * Each NAT priority name applies to only one hook.
+ */
 const PRIORITIES: readonly NamedPriority[] = [
   { name: "raw", value: -300 },
   { name: "mangle", value: -150 },

@@ -30,7 +30,7 @@ export interface NftConnectionOptions {
 
 const SEND_BUFFER_BYTES = 64 * 1024 * 1024;
 const MAX_READ_ATTEMPTS = 10;
-/** The batch buffer is released after a transaction larger than this many bytes. */
+/** Size threshold in bytes. After a larger transaction, the encoding buffer is released instead of being reused. */
 const MAX_RETAINED_BUFFER_BYTES = 1024 * 1024;
 
 /**

@@ -114,7 +114,7 @@ function listChains(socket: NetlinkSocket, { family, name }: TableRef): DecodedC
 }
 
 /**
- * Tables with more rules than this are dumped one chain at a time. The kernel rescans from the first rule for every
+ * Rule count above which a table is dumped one chain at a time. The kernel rescans from the first rule for every
  * datagram of a dump, so a whole-table dump takes quadratic time.
  */
 const MAX_RULES_PER_DUMP = 20_000;
@@ -238,7 +238,7 @@ function listAddresses(socket: NetlinkSocket, family: number, { name, table }: D
   return isPlain ? texts : undefined;
 }
 
-/** Returns the canonical text of each anonymous set by name, for use in rule keys. */
+/** Returns the canonical text of each anonymous set, by set name. Rules are compared using this text. */
 function anonymousKeys(
   sets: readonly DecodedSet[],
   elements: ReadonlyMap<string, readonly KernelElement[]>,
@@ -264,7 +264,10 @@ function counterOf(expressions: readonly DecodedExpression[]): Extract<Expressio
   return undefined;
 }
 
-/** Converts a decoded rule to its readback form. `keys` is an interning table, because many rules have the same key. */
+/**
+ * Converts a decoded kernel rule to the form that is compared with desired rules. `keys` interns the comparison
+ * strings, because many rules have identical expressions.
+ */
 function ruleReadback(
   rule: DecodedRule,
   anonymous: ReadonlyMap<string, string>,

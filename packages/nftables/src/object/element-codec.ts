@@ -70,7 +70,8 @@ const IPV4_ELEMENT_HEADERS = [
 ] as const;
 
 /**
- * The size at which an element list is split. The margin fits a final element with a 64-byte key and a 255-byte chain.
+ * The size in bytes at which a list of set elements is split across messages. It leaves room in the netlink attribute
+ * for one more element with a 64-byte key and a 255-byte chain name.
  */
 const MAX_LIST_BYTES = 0xffff - 512;
 

@@ -37,7 +37,10 @@ export function writeRuleBody(
   writeRuleComment(writer, comment);
 }
 
-/** Writes mutually independent statements, using cached bytes for shared statements. May throw NFT_INVALID. */
+/**
+ * Encodes a rule's statements one by one, so no statement may depend on another. Statements that several rules share
+ * are copied from a cache. May throw NFT_INVALID.
+ */
 export function writeRuleStatements(
   writer: MessageWriter,
   statements: readonly Statement[],

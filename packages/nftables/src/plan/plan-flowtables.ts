@@ -2,7 +2,7 @@ import type { TableReadback } from "../readback.ts";
 import type { FlowtableState, TableState } from "../state.ts";
 import type { SetPlan } from "./plan-sets.ts";
 
-/** The flowtable changes for a table. A recreated flowtable appears in all three lists. */
+/** The flowtable changes for a table. A flowtable in `recreated` is also listed in `removed` and `added`. */
 export interface FlowtablePlans {
   readonly removed: readonly string[];
   readonly added: readonly string[];

@@ -69,7 +69,7 @@ function difference(
   const added: string[] = [];
   const removed: string[] = [];
   for (const element of desired) if (!current.has(element)) added.push(element);
-  // If the additions account for the size difference, no element was removed and the scan can be skipped.
+  // If the set grew by exactly the number of added elements, nothing was removed, so skip the search for removals.
   if (current.size + added.length !== desired.size)
     for (const element of current) if (!desired.has(element)) removed.push(element);
   return { added, removed };

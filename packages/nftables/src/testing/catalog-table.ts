@@ -49,7 +49,7 @@ function sets(family: TableFamily): SetState[] {
       : [];
 }
 
-/** Builds a table with every catalog rule that is valid in the family, plus sample sets and a verdict map. */
+/** Builds a table with every test rule that is valid in the table family, plus sample sets and a verdict map. */
 export function catalogTable(family: TableFamily): TableState {
   const chains = new Map<string, ChainState>();
   const add = (name: string, rules: readonly RuleState[], base?: BaseChain): void => {

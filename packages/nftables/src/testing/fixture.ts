@@ -41,7 +41,7 @@ export const ACCEPT: RuleState = verdict({ kind: "accept" });
 
 export type Build = (transaction: Transaction) => void;
 
-/** A transaction with the result that both the kernel and the fake must produce. */
+/** A test transaction and the result that both the real kernel and the in-memory nftables fake must produce. */
 export interface ComplianceCase {
   readonly name: string;
   /** A setup transaction, which runs after table `t` is created. */

@@ -8,7 +8,7 @@ import type { RuleReadback, TableReadback } from "../readback.ts";
 import type { RuleState, TableState } from "../state.ts";
 import { arbitraryTable } from "./arbitrary-table.ts";
 
-/** Normalizes a desired state or readback for comparison, dropping handles, counters and the generation. */
+/** Normalizes a desired or actual table for comparison, dropping rule handles, counters and the ruleset generation. */
 function normalize(table: TableState | TableReadback | undefined): unknown {
   if (table === undefined) return undefined;
   const keyOf = (rule: RuleState | RuleReadback): string => ("key" in rule ? rule.key : ruleKey(rule, table.family));
@@ -30,8 +30,8 @@ function byName(a: { readonly name: string }, b: { readonly name: string }): num
 }
 
 /**
- * Registers tests that apply planTable() along `walks` random sequences of `steps` tables each. `open` must return a
- * connection to an empty ruleset.
+ * Registers tests that use planTable() to program one random table after another. `walks` is the number of sequences,
+ * and `steps` is the number of tables per sequence. `open` must return a connection to an empty ruleset.
  */
 export function planCompliance(open: () => NftConnection, walks: number, steps: number): void {
   for (const baseline of ["the last state", "a read-back"] as const)

@@ -20,7 +20,9 @@ export function textReply(status: number, body: string): Reply {
   return { status, contentType: "text/plain; charset=utf-8", body };
 }
 
-/** The agent's router. The agent runs on every node, so it avoids the memory cost of a web framework. */
+/**
+ * A minimal HTTP router for the agent, which runs on every node and therefore avoids a web framework to save memory.
+ */
 export function simpleRouter(routes: Routes, logger: Logger): RequestListener {
   async function dispatch(request: IncomingMessage): Promise<Reply> {
     const url = URL.parse(request.url ?? "/", "http://localhost");

@@ -40,7 +40,7 @@ const TIMEOUTS = { handshakeTimeout: 10_000, headersTimeout: 10_000, requestTime
 
 /** Serves HTTP or HTTPS on a TCP port. */
 export function serveHttp(options: ServerOptions & TcpAddress): HttpServerHandle {
-  // A resolver may map localhost to ::1 only, which not every probe tries.
+  // Bind localhost as 127.0.0.1. The name may resolve to ::1 only, and some health probes connect only over IPv4.
   const host = options.host === "localhost" ? "127.0.0.1" : options.host;
   return serve(options, async (server) => {
     await once(server.listen({ port: options.port, ...(host !== "" && { host }) }), "listening");

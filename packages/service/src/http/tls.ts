@@ -42,7 +42,8 @@ export function createHttpsServer(
     ...options,
     ...loadCertificates(tls),
     requestCert: tls.clientAuth !== "NoClientCert",
-    // Other client authentication modes are checked per request, so that the response can explain a rejection.
+    // Only RequireAndVerifyClientCert rejects clients during the TLS handshake. The other modes are checked per
+    // request, so that the HTTP response can explain the rejection.
     rejectUnauthorized: tls.clientAuth === "RequireAndVerifyClientCert",
   });
   server.on("request", (request, response) => {

@@ -36,7 +36,7 @@ export interface RootLogger extends Logger {
   readonly dropped: number;
   /** Number of lines logged at level error or fatal. */
   readonly errors: number;
-  /** Flushes and closes the files. Nothing may be logged after it. */
+  /** Flushes and closes the log files. The logger must not be used afterward. */
   close(): void;
 }
 

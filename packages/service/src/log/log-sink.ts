@@ -1,4 +1,5 @@
-// Not `pino.destination`: pino 10 depends on sonic-boom 4, whose `flushSync` never returns on a full disk.
+// Use sonic-boom directly instead of `pino.destination`. pino 10 depends on sonic-boom 4, whose `flushSync` never
+// returns on a full disk.
 import sonicBoom, { type SonicBoom } from "sonic-boom";
 
 interface LogSinkOptions {
@@ -31,11 +32,12 @@ export class LogSink {
       maxLength: MAX_BUFFERED_BYTES,
       retryEAGAIN: () => performance.now() < this.#retryUntilMs,
     });
-    // The stream keeps the unwritten data and retries on the next write.
+    // Ignore write errors. The log stream keeps the unwritten data and retries on the next write.
     this.#stream.on("error", () => {});
     this.#stream.on("drop", () => {
       this.#dropped++;
-      // A dropped write triggers no retry, so a full buffer would never drain.
+      // The log stream does not retry when it drops a line. Force a retry with an empty write, or its full buffer would
+      // never drain.
       this.#stream.write("");
     });
     process.on("exit", this.#onExit);

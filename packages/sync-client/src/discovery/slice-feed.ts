@@ -54,6 +54,6 @@ function toSliceEvents(event: KubeEvent): SliceEvent[] {
 
 function isSlice(value: unknown): value is EndpointSliceResource {
   if (!isObject(value) || !isObject(value["metadata"]) || typeof value["metadata"]["name"] !== "string") return false;
-  // Both lists are null while the Service has no pods.
+  // An EndpointSlice's `endpoints` and `ports` are null while the Service has no pods.
   return [value["endpoints"] ?? [], value["ports"] ?? []].every((list) => Array.isArray(list) && list.every(isObject));
 }

@@ -16,7 +16,9 @@ export interface InspectOptions {
   readonly clock: Clock;
   /** The timeout for each connection step. Defaults to 10 s. */
   readonly timeoutMs?: number;
-  /** How long to wait for a reject before assuming that the client certificate was accepted. Defaults to 1 s. */
+  /**
+   * How long to wait for a rejection before assuming that the server accepted the client certificate. Defaults to 1 s.
+   */
   readonly silenceMs?: number;
 }
 
@@ -137,7 +139,8 @@ function checkClientAccepted(options: InspectOptions): Promise<TLSFinding> {
 
 function verdictOf(message: ServerMessage): readonly [boolean, string] {
   if (message.type !== "reject") return [true, message.type];
-  // The server checks identity first, so any other reject code means that it accepted the certificate.
+  // The server checks the client's identity first, so a rejection for another reason means that it accepted the client
+  // certificate.
   if (message.code !== "identity")
     return [true, `certificate accepted, but the connection was rejected: ${message.reason}`];
   return [false, message.reason];

@@ -124,7 +124,8 @@ function addSnapshotRoute(app: HttpApp, { snapshot, stalledReaderMs = 30_000 }: 
       if (view === undefined) return reply.code(404).send({ error: `Unknown syncer type ${params.syncer}` });
       downloads++;
       reply.raw.once("close", () => downloads--);
-      // The socket's own timer counts partial progress of a large write as activity.
+      // Detect stalled downloads with the socket's idle timeout. It counts partial progress of a large write as
+      // activity, so a slow reader is not disconnected.
       reply.raw.setTimeout(stalledReaderMs, () => reply.raw.destroy());
       return reply
         .type("application/octet-stream")

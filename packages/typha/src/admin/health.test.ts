@@ -6,7 +6,7 @@ import { ManualClock } from "@bulrush/testkit";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import { TyphaHealth } from "./health.ts";
 
-const KIND_PROBLEM = "Tier is not in sync: List failed (DATASTORE_UNAUTHORIZED, since 2026-11-30T12:00:00Z)";
+const KIND_PROBLEM = "Tier is not in sync: Cannot list (DATASTORE_UNAUTHORIZED, since 2026-11-30T12:00:00Z)";
 
 /** Creates a TyphaHealth for one fake pipeline, which the test controls through `state`. */
 function harness(staleAfterMs = 0) {
@@ -60,7 +60,7 @@ test("TyphaHealth reports degraded kinds together with a datastore-wide problem"
   assert.equal(await nextReadiness(), "NOT READY pipeline detail");
   state.problem = "The datastore cannot be opened";
   assert.equal(await nextReadiness(), "NOT READY The datastore cannot be opened (since 1970-01-01T00:00:02Z)");
-  // A change of the message does not reset the problem's start time.
+  // The reported start time of a datastore problem stays the same when its error message changes.
   state.problem = "The datastore is not initialized";
   state.kindProblems = [KIND_PROBLEM];
   assert.equal(

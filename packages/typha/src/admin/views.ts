@@ -66,7 +66,7 @@ function statusView(components: Components, startedAt: string): StatusView {
     health: text,
     connections: { open: server.connectionCount, streaming: server.sessions().length, limit: settings.maxConnections },
     balance: balancer?.view() ?? null,
-    // Pipelines that watch the same kind report the same problems.
+    // Remove duplicates, because syncers that watch the same resource kind report the same problems.
     problems: [...new Set(problems.map(problemLine))],
   };
 }
@@ -90,7 +90,8 @@ export function clientsView(server: SyncServer, pipelines: readonly Pipeline[]):
 }
 
 /**
- * Returns a session's admin API entry, or undefined until its hello is accepted. `duplicate` flags a shared node name.
+ * Returns a client's admin API entry, or undefined until its handshake completes. `duplicate` means that another client
+ * reports the same node name.
  */
 function clientView(session: ClientSession, duplicate: boolean): ClientView | undefined {
   const { hello, stream } = session;

@@ -11,7 +11,7 @@ import type { Snapshot } from "./snapshot.ts";
 export interface Breadcrumb {
   /** Position in the breadcrumb chain. Starts at 0 for the empty cache and has no gaps. */
   readonly sequence: number;
-  /** The status of the stream after the deltas. */
+  /** The sync status after this breadcrumb's deltas are applied. */
   readonly status: SyncStatus;
   /** Every KV that exists at this sequence. */
   readonly snapshot: Snapshot;
@@ -26,6 +26,9 @@ export interface Breadcrumb {
   readonly timestampMs: number;
   /** Unix time at which the newest delta arrived from the syncer. */
   readonly seenAtMs: number;
-  /** Estimated memory of the history so far. Holding this breadcrumb retains `head.offsetBytes - offsetBytes`. */
+  /**
+   * Estimated total size of all breadcrumbs up to this one. A client that is still at this breadcrumb keeps
+   * `head.offsetBytes - offsetBytes` bytes in memory.
+   */
   readonly offsetBytes: number;
 }

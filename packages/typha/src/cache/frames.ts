@@ -3,7 +3,7 @@ import { frameMessage, type KV, ProtoError, type ServerMessage } from "@bulrush/
 /** Encodes a message into a buffer that the caller owns. Throws a ProtoError if clients could not decode it. */
 export type FrameEncoder = (message: ServerMessage) => Buffer;
 
-/** Frames with several KVs are split above this size. A single KV may use the protocol's full limit. */
+/** Size above which a frame with several KVs is split. A frame with a single KV may reach the protocol's size limit. */
 export const MAX_FRAME_BYTES: number = 1024 * 1024;
 
 /**

@@ -75,7 +75,8 @@ test("drops values that clients could not decode, and keeps the previous values"
   cycle.push(cycle, cycle);
   publish(cache, { date: "previous" });
   publish(cache, { cycle, valid: "1", date: new Date(0) });
-  // `dense` exceeds the container limit on its own, but not in a frame with `padding`.
+  // The protocol limits the number of arrays and maps relative to the frame size. `dense` exceeds that limit on its
+  // own, but not when it shares a frame with `padding`.
   publish(cache, { dense: Array.from({ length: 6000 }, () => []), padding: "x".repeat(50_000) });
   assert.deepEqual(dropped, ["cycle", "date", "dense"]);
   assert.equal(cache.head.snapshot.get("date")?.value, "previous");

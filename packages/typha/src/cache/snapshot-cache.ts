@@ -43,7 +43,10 @@ export interface PublishResult {
 
 /** Estimated size of a breadcrumb without its deltas and the contents of its frame. */
 const BREADCRUMB_BYTES = 640;
-/** A KV with a smaller heap size cannot exceed the protocol's limit on containers. */
+/**
+ * Heap size above which a KV is checked against the protocol's limit on the number of arrays and maps in a frame.
+ * Smaller KVs cannot exceed that limit.
+ */
 const LARGE_KV_BYTES = 16 * 1024;
 
 /**
@@ -105,7 +108,7 @@ export class SnapshotCache {
     return this.#wasInSync;
   }
 
-  /** The retained breadcrumbs. `bytes` estimates their memory beyond that of the head. */
+  /** The breadcrumbs retained for resuming clients. `bytes` estimates the memory they add to the current snapshot. */
   get history(): { readonly count: number; readonly oldestSequence: number; readonly bytes: number } {
     const { sequence, offsetBytes } = this.#oldest;
     return { count: this.#retained.size, oldestSequence: sequence, bytes: this.#head.offsetBytes - offsetBytes };
@@ -140,7 +143,7 @@ export class SnapshotCache {
     return { crumbs, skipped };
   }
 
-  /** Encodes the snapshot of the current head or a later one, unless the request allows a stale snapshot. */
+  /** Encodes a snapshot that includes all updates published so far, unless the request allows a stale snapshot. */
   encodeSnapshot(request: SnapshotRequest = {}): Promise<EncodedSnapshot> {
     return this.#encoder.encode(request);
   }
@@ -151,7 +154,7 @@ export class SnapshotCache {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Appends one breadcrumb. If the updates do not fit in a frame, bisects them to isolate the cause. */
+  /** Appends one breadcrumb. If the updates do not fit in a frame, splits them in half and retries each half. */
   #appendBatch(input: PublishInput): void {
     const { updates } = input;
     try {
@@ -166,7 +169,7 @@ export class SnapshotCache {
     }
   }
 
-  /** Returns the successor of the head without modifying the cache, or undefined if nothing changed. */
+  /** Builds the next breadcrumb without modifying the cache. Returns undefined if nothing changed. */
   #createNext({ updates, status = this.#head.status, nowMs, seenAtMs = nowMs }: PublishInput): Breadcrumb | undefined {
     const { encodeFrame } = this.#options;
     const head = this.#head;
@@ -186,7 +189,8 @@ export class SnapshotCache {
   }
 
   #append(crumb: Breadcrumb): void {
-    // The initial listing is not retained: it would fill the budget with snapshots of an incomplete state.
+    // Retain no old breadcrumbs until the cache is first in sync. They would fill the memory budget with snapshots of
+    // an incomplete state.
     const budgetBytes = this.#wasInSync ? (this.#options.retainBytes ?? 64 * 1024 * 1024) : 0;
     this.#head.next = crumb;
     this.#head = crumb;

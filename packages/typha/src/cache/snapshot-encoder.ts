@@ -8,16 +8,28 @@ export interface SnapshotEncoderOptions {
   readonly encodeFrame: FrameEncoder;
   /** Resolves on a later turn of the event loop. */
   readonly yieldToEventLoop: () => Promise<void>;
-  /** Heap size of the KVs that are compressed together, and that are processed between two yields. Default 1.5 MiB. */
+  /**
+   * Size of a snapshot chunk, measured as the heap size of its KVs. The encoder compresses each chunk separately and
+   * yields to the event loop between chunks. Default 1.5 MiB.
+   */
   readonly chunkBytes?: number;
-  /** How far behind the head an `allowStale` snapshot may be, in `offsetBytes`. Default 2 MiB. */
+  /**
+   * How far a cached snapshot may lag the newest breadcrumb and still serve an `allowStale` request, measured as the
+   * difference in `offsetBytes`. Default 2 MiB.
+   */
   readonly reuseBytes?: number;
 }
 
 export interface SnapshotRequest {
-  /** Accept a snapshot from shortly before the request. Only for clients without state, which it cannot roll back. */
+  /**
+   * Allows a cached snapshot from shortly before the request. Set it only for clients without state, because an older
+   * snapshot could roll a client's state back.
+   */
   readonly allowStale?: boolean;
-  /** The validated digests of a hello. If few keys differ, the result is a partial snapshot. */
+  /**
+   * The validated hash bucket digests from the client's hello. If few keys differ between client and server, the
+   * encoder returns a partial snapshot.
+   */
   readonly digests?: string | undefined;
 }
 
@@ -26,7 +38,7 @@ export interface EncodedSnapshot {
   readonly crumb: Breadcrumb;
   /** The snapshot frames and the snapshot-end frame, without a status. Clients share them: do not modify. */
   readonly frames: readonly Buffer[];
-  /** The buckets that a partial snapshot covers. Undefined for a full snapshot. */
+  /** The hash buckets that a partial snapshot covers. Undefined for a full snapshot. */
   readonly buckets: readonly number[] | undefined;
 }
 
@@ -38,9 +50,12 @@ export interface SnapshotCounters {
   bytes: number;
 }
 
-/** A client that needs a larger share of the keys gets the full snapshot, which compresses better. */
+/**
+ * Maximum fraction of the cache's keys in a partial snapshot. A client that needs more gets the full snapshot, which
+ * compresses better.
+ */
 const MAX_PARTIAL_SHARE = 1 / 8;
-/** Differences of up to this many keys qualify for a partial snapshot at any cache size. */
+/** A client that needs no more keys than this threshold gets a partial snapshot, however small the cache is. */
 const MIN_PARTIAL_KVS = 64;
 
 /**
@@ -55,7 +70,10 @@ export class SnapshotEncoder {
   readonly #options: Required<SnapshotEncoderOptions>;
   readonly #head: () => Breadcrumb;
   readonly #digests = new WeakMap<TrieNode, string>();
-  /** Cached frames by subtree ID. Keying by node would let the retained history keep outdated frames alive. */
+  /**
+   * Encoded snapshot frames by trie subtree ID. Trie nodes are not used as keys, because old breadcrumbs retain their
+   * nodes and would keep outdated frames in memory.
+   */
   readonly #chunks = new Map<number, { readonly node: WeakRef<TrieNode>; readonly frames: readonly Buffer[] }>();
   /** The breadcrumb that the latest request used, and its full snapshot once encoded. */
   #current: { readonly crumb: Breadcrumb; frames?: readonly Buffer[] } | undefined;
@@ -83,7 +101,10 @@ export class SnapshotEncoder {
     }
   }
 
-  /** Releases the current breadcrumb if no request can use it, because it keeps all later breadcrumbs in memory. */
+  /**
+   * Releases the cached snapshot's breadcrumb once it is too old to reuse. Holding a breadcrumb keeps all later
+   * breadcrumbs in memory.
+   */
   expire(): void {
     if (this.#queue !== undefined || this.#current === undefined) return;
     const ageBytes = this.#head().offsetBytes - this.#current.crumb.offsetBytes;
@@ -108,11 +129,14 @@ export class SnapshotEncoder {
     return { crumb, frames: current.frames, buckets: undefined };
   }
 
-  /** Encodes the buckets that differ from the client's. Returns undefined if they contain too many keys. */
+  /**
+   * Encodes the hash buckets whose digests differ between client and server. Returns undefined if those buckets contain
+   * too many keys for a partial snapshot.
+   */
   async #encodePartial(crumb: Breadcrumb, digests: readonly string[]): Promise<EncodedSnapshot | undefined> {
     const { root, size } = crumb.snapshot;
     await this.#computeDigest(root);
-    // Bucket b of n has the subtree ID n + b.
+    // With n hash buckets, bucket b is the trie subtree with ID n + b.
     const firstId = digests.length;
     const buckets = split({ id: 1, node: root }, ({ id }) => id >= firstId);
     const differing = buckets.filter(({ node }, bucket) => this.#digests.get(node) !== digests[bucket]);
@@ -121,7 +145,7 @@ export class SnapshotEncoder {
     return { crumb, frames, buckets: differing.map(({ id }) => id - firstId) };
   }
 
-  /** Fills `#digests` for the node and all its descendants. */
+  /** Computes and caches the digests of a trie node and all its descendants. */
   async #computeDigest(node: TrieNode): Promise<string> {
     let digest = this.#digests.get(node);
     if (digest !== undefined) return digest;
@@ -153,7 +177,10 @@ export class SnapshotEncoder {
     return [...frames, encodeFrame({ type: "snapshot-end", sequence, count: countKVs(subtrees) })];
   }
 
-  /** Yields to timers and sockets if processing `bytes` more would exceed one chunk of work. */
+  /**
+   * Yields to the event loop if processing another `bytes` bytes would take the work since the last yield past
+   * `chunkBytes`.
+   */
   async #throttle(bytes: number): Promise<void> {
     this.#bytesSinceYield += bytes;
     if (this.#bytesSinceYield <= this.#options.chunkBytes) return;

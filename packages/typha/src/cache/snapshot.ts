@@ -57,7 +57,7 @@ export class Snapshot {
   }
 }
 
-// Approximate sizes in V8 on a 64-bit platform.
+// Approximate heap sizes of JavaScript values in V8 on a 64-bit platform.
 const STRING_BYTES = 20;
 const OBJECT_BYTES = 56;
 const FIELD_BYTES = 8;
@@ -70,7 +70,7 @@ const MAX_DEPTH = 64;
 function heapBytes(value: unknown, depth = 0): number {
   if (typeof value === "string") return STRING_BYTES + value.length;
   if (typeof value !== "object" || value === null) return 0;
-  if (depth > MAX_DEPTH) throw new ProtoError("PROTO_TOO_BIG", "The value is nested too deeply");
+  if (depth > MAX_DEPTH) throw new ProtoError("PROTO_TOO_BIG", "The KV's value is cyclic or nested too deeply");
   let bytes = value instanceof Map ? MAP_BYTES : OBJECT_BYTES;
   if (Array.isArray(value)) {
     for (const item of value) bytes += FIELD_BYTES + heapBytes(item, depth + 1);

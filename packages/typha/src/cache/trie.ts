@@ -9,7 +9,7 @@
 import { bucketOf, type KV } from "@bulrush/proto";
 
 export interface Entry extends KV {
-  /** Estimated heap size. */
+  /** Estimated heap size of this KV. */
   readonly bytes: number;
 }
 
@@ -34,9 +34,9 @@ interface Leaf extends Totals {
 /** Invariant: every leaf is at depth {@link DEPTH}. */
 export type TrieNode = Branch | Leaf;
 
-/** The leaves are the protocol's 1,024 finest buckets. */
+/** Depth of the trie. It gives 1,024 leaves, which is the sync protocol's maximum number of hash buckets. */
 const DEPTH = 10;
-/** The first bit of a hash. Hashes have 30 bits, which V8 stores without boxing. */
+/** Mask for the highest bit of a path hash. Hashes have 30 bits, so V8 stores them without boxing. */
 const TOP_BIT = 1 << 29;
 const NODE_BYTES = 56;
 const POINTER_BYTES = 8;
@@ -71,7 +71,7 @@ export function locate(root: TrieNode, path: string): Position {
   return { root, hash, leaf: node, index, entry: entries[index] };
 }
 
-/** Returns a new root that has `entry` at the position. Undefined deletes the path. */
+/** Returns a new trie root that has `entry` at the given position. If `entry` is undefined, the path is deleted. */
 export function replace({ root, hash, leaf, index, entry: previous }: Position, entry: Entry | undefined): TrieNode {
   let { entries, hashes } = leaf;
   if (entry === undefined) {
@@ -93,7 +93,7 @@ export function replace({ root, hash, leaf, index, entry: previous }: Position, 
   return copy(root, TOP_BIT);
 }
 
-/** Estimates the memory that only the previous version references after {@link replace}. */
+/** Estimates the memory that only the previous version of the trie references after {@link replace}. */
 export function replacedBytes({ leaf, entry: previous }: Position, entry: Entry | undefined): number {
   const copiedArrays = previous !== undefined && entry !== undefined ? 1 : 2;
   return (DEPTH + 1) * NODE_BYTES + copiedArrays * (NODE_BYTES + leaf.size * POINTER_BYTES) + (previous?.bytes ?? 0);

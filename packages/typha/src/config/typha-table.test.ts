@@ -158,7 +158,7 @@ const ROWS: readonly Row[] = [
   ["MaxConnectionsLowerLimit", COUNT, 400],
   [
     "ConnectionRebalancingMode",
-    // For this setting, `none` is a regular enum value.
+    // For ConnectionRebalancingMode, `none` is a regular enum value.
     enumType(["none", "kubernetes"], "none"),
     "none",
   ],
@@ -188,7 +188,7 @@ const TLS_ROWS: readonly Row[] = [
 /** DatastoreType is tested separately because it also rejects `none`. */
 const DATASTORE_ROW: Row = ["DatastoreType", enumType(["kubernetes", "etcdv3", "file"]), ""];
 
-/** Settings whose default would drop TLS or widen access. */
+/** Settings for which falling back to the default value would disable TLS or widen access. */
 const CRITICAL = /^(Etcd.*|Server(Host|.*File)|CAFile|PrometheusMetrics(Host|ClientAuth))$/;
 
 const load = (name: string, text: string): ReturnType<typeof loadTyphaConfig> =>

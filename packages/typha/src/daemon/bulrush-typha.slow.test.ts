@@ -130,7 +130,7 @@ test("bulrush-typha drains its clients on SIGTERM and exits with 0", async (t) =
   const daemon = startDaemon(t, "ShutdownTimeoutSecs = 0.2\n");
   const client = dial(await daemon.port("sync"), undefined, testHello("node-1"));
   await client.when((message) => message.type === "status" && message.status === "in-sync");
-  // Readiness also needs the other three streams, which sync independently.
+  // Typha is ready only when all four syncer types are in sync, and they sync independently.
   while ((await fetchText(await daemon.port("health"), "/readiness")).code !== 200) t.signal.throwIfAborted();
   assert.match((await fetchText(await daemon.port("metrics"), "/metrics")).text, /^typha_connections_accepted 1$/m);
   const exited = once(daemon.child, "exit");

@@ -23,7 +23,10 @@ export function readSettings(
   return { loaded, problems: loaded.errors.map(({ message }) => message) };
 }
 
-/** Returns the configuration of the Kubernetes API that hosts Typha's Service, reusing a Kubernetes datastore's. */
+/**
+ * Returns the client configuration for the Kubernetes API that hosts Typha's Service. If the datastore is Kubernetes,
+ * the datastore's configuration is reused.
+ */
 export function servicesConfig(
   env: Readonly<Record<string, string | undefined>>,
   datastore: DatastoreConfig,

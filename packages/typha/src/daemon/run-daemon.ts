@@ -78,7 +78,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     logger: earlyLogger,
     signal: shutdown.signal,
     read: () => readSettings(options.env, options.configFile),
-    // Open the log last, because a later failure would leave it open.
+    // Open the log after validating the datastore configuration, so that a validation error cannot leak it.
     create: (read) => ({
       datastore: datastoreConfig(options.env, read.loaded.values),
       logger: openLog(PROGRAM, read.loaded, earlyLogger),

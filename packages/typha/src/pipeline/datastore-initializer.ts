@@ -127,7 +127,7 @@ export class DatastoreInitializer {
   async #withTimeout<T>(signal: AbortSignal, work: (attemptSignal: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController();
     const cancel = this.#options.clock.after(ATTEMPT_TIMEOUT_MS, () =>
-      controller.abort(new Error("Timed out after 30 s")),
+      controller.abort(new Error("Datastore request timed out after 30 s")),
     );
     try {
       return await work(AbortSignal.any([signal, controller.signal]));

@@ -1,6 +1,12 @@
-/** Pause after a fan-out under load, relative to its duration. It leaves 3/8 of the time for other work. */
+/**
+ * Under load, Typha pauses after each fan-out of updates to clients. The pause lasts this fraction of the fan-out's
+ * duration, which leaves 3/8 of the time for other work.
+ */
 const PAUSE_RATIO = 3 / 5;
-/** Updates that are at least this many fan-out durations apart are too sparse to benefit from batching. */
+/**
+ * Threshold for the mean interval between updates, as a multiple of the duration of a fan-out to clients. At or above
+ * it, updates are too sparse to benefit from batching.
+ */
 const SPARSE_FAN_OUTS = 4 / 3;
 /** Weight of a new sample in the moving average of the update interval. */
 const MEAN_WEIGHT = 1 / 8;

@@ -10,7 +10,7 @@ const HEALTHY: KindReport = { kind: "Node", status: "in-sync", upstreamAgeMs: 5,
 const FORBIDDEN: KindReport = {
   kind: "NetworkPolicy",
   status: "resync",
-  reason: "List failed: forbidden",
+  reason: "Cannot list: forbidden",
   code: "DATASTORE_UNAUTHORIZED",
   sinceMs: NOON_MS + 1000,
   upstreamAgeMs: undefined,
@@ -43,7 +43,7 @@ const ROWS: readonly (readonly [reports: readonly KindReport[], expected: string
   [[HEALTHY], ""],
   [
     [missing("BGPPeer", NOON_MS), FORBIDDEN],
-    "NetworkPolicy is not in sync: List failed: forbidden (DATASTORE_UNAUTHORIZED, since 2026-11-30T12:00:01Z); " +
+    "NetworkPolicy is not in sync: Cannot list: forbidden (DATASTORE_UNAUTHORIZED, since 2026-11-30T12:00:01Z); " +
       "BGPPeer: The server has no BGPPeer (DATASTORE_NOT_FOUND, since 2026-11-30T12:00:00Z)",
   ],
   [

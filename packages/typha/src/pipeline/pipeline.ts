@@ -24,7 +24,9 @@ export interface PipelineOptions {
   readonly clients: () => number;
   /** Maximum number of KVs per breadcrumb. */
   readonly maxBatch: number;
-  /** Memory budget of the resume buffer. */
+  /**
+   * Memory budget for the recent breadcrumbs that are kept so that reconnecting clients can resume without a snapshot.
+   */
   readonly retainBytes: number;
 }
 
@@ -92,8 +94,8 @@ export class Pipeline {
       cache: this.cache,
       upstreamAgeMs: () => this.upstreamAgeMs(),
       revisionState: () => {
-        // Flush first: a burst of connections can delay the flush timer, and the reported revision must already be
-        // cached.
+        // Publish pending updates first, so that the cache contains the revision that is reported. A burst of
+        // connections can delay the timer that normally publishes them.
         this.#feeder.flush();
         return this.#revisions.state();
       },
@@ -118,7 +120,8 @@ export class Pipeline {
   }
 
   /**
-   * Returns the longest time since a datastore response over all kinds, or the uptime if a kind has had no response.
+   * Returns the time since the last datastore response for the resource kind that has been silent longest. Returns the
+   * uptime if a kind has had no response.
    */
   upstreamAgeMs(): number {
     return this.#syncer?.upstreamAgeMs() ?? this.#options.clock.monotonicMs() - this.#startedAtMs;

@@ -10,7 +10,8 @@ import { revisionNumber } from "@bulrush/proto";
 import type { RevisionState } from "../server/sync-server.ts";
 
 /**
- * Time after which a datastore event is assumed to be in the cache, and a cleanly restarted watch to have caught up.
+ * Time after which a datastore event is assumed to have reached the cache. A watch that restarted without an error is
+ * assumed to have caught up after the same time.
  */
 const SETTLE_MS = 1000;
 /**

@@ -71,7 +71,10 @@ const MAX_SHEDDING_MS = 150_000;
 const MIN_GAP_MS = 20;
 /** Connections younger than this are never shed. */
 const MIN_CONNECTION_AGE_MS = 45_000;
-/** A rebalancing loop is logged if the number of shed clients that reconnect exceeds this count and the ratio below. */
+/**
+ * The balancer warns of a rebalancing loop if the shed clients that reconnect to this replica exceed both
+ * LOOP_WARNING_COUNT and LOOP_WARNING_RATIO.
+ */
 const LOOP_WARNING_COUNT = 5;
 const LOOP_WARNING_RATIO = 0.02;
 /** Maximum number of alternative replicas suggested in a goodbye or reject message. */
@@ -128,7 +131,8 @@ export class Balancer {
   }
 
   /**
-   * Returns this replica's load, including reserved slots. If `reserve` is set, then reserves a slot for one client.
+   * Returns this replica's load, including reserved connection slots. If `reserve` is set, also reserves a slot for one
+   * client. The returned load excludes that new slot.
    */
   load(reserve: Reserve): ServerLoad {
     const { clock, instance, streams, acceptsClients } = this.#options;

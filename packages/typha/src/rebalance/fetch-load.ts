@@ -41,7 +41,7 @@ export async function fetchLoad(
   if (response.statusCode !== 200)
     throw new Error(`Load request to ${address} failed with HTTP ${response.statusCode}`);
   const load = v.safeParse(LOAD_BODY, text);
-  if (!load.success) throw new Error(`Invalid load from ${address}: ${load.issues[0].message}`);
+  if (!load.success) throw new Error(`Invalid load response from ${address}: ${load.issues[0].message}`);
   return load.output;
 }
 

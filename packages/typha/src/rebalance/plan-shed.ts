@@ -25,8 +25,8 @@ export interface ShedInputs {
   /** Whether to shed connections to less loaded replicas even below the connection limit. */
   readonly rebalanceBelowLimit: boolean;
   /**
-   * Random offset in [0, 1) for rounding the surplus, redrawn after each load poll. Replicas shed whole connections
-   * concurrently, so always rounding in the same direction would move too many or too few.
+   * Random offset in [0, 1) for rounding the number of connections to shed, redrawn after each load poll. Replicas shed
+   * concurrently, so always rounding in the same direction would move too many or too few connections.
    */
   readonly rounding: number;
 }
@@ -56,7 +56,10 @@ export interface ShedTarget {
  * reports are seconds old.
  */
 const TOLERANCE = 0.05;
-/** At this mean load or higher, a difference of two streams is within the 10% balance target and is tolerated. */
+/**
+ * If replicas average at least this number of streams, a difference of two streams between replicas is within the 10%
+ * balance target and is tolerated.
+ */
 const MIN_MEAN_FOR_SLACK = 20;
 const SLACK_STREAMS = 2;
 
@@ -111,8 +114,8 @@ function balanceTotals(inputs: ShedInputs): ShedPlan | undefined {
   if (imbalance === undefined) return undefined;
   const syncers = typesBySurplus(inputs);
   if (syncers === undefined) return { type: "shed", reason: "imbalance", syncer: undefined, ...imbalance };
-  // Move a type only to peers that have fewer of it, so that each type stays balanced. A peer with a lower total always
-  // has such a type.
+  // Shed streams of a syncer type only to peers that have fewer streams of that type, so that each type stays balanced.
+  // A peer with a lower total always has such a type.
   for (const syncer of syncers) {
     const own = inputs.ownTypes.get(syncer) ?? 0;
     const fewer = new Set(
@@ -125,7 +128,8 @@ function balanceTotals(inputs: ShedInputs): ShedPlan | undefined {
 }
 
 /**
- * Returns the local surplus over the mean and its targets, or undefined if balanced. `counts` has one entry per peer.
+ * Returns how many streams the local replica has above the mean, and the peers that can take them. Returns undefined if
+ * the replicas are balanced. `counts` has each peer's stream count.
  */
 function findImbalance(
   own: number,

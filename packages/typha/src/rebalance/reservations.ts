@@ -1,4 +1,7 @@
-/** Lifetime of a reservation. A client that has not connected by then is assumed to have chosen another replica. */
+/**
+ * Time for which a connection slot stays reserved for a client that another replica is shedding. A client that has not
+ * connected by then is assumed to have gone elsewhere.
+ */
 const TTL_MS = 3000;
 /**
  * Reservations are retained past expiry, so that a client with a slow handshake does not consume a newer reservation.

@@ -115,7 +115,10 @@ export class ClientSession {
     return this.#stream;
   }
 
-  /** Continues after a publish: opens the stream if the client was waiting for the cache, or sends the new deltas. */
+  /**
+   * Opens the stream if the client was waiting for the cache to catch up, or sends the client any new deltas. Called
+   * after the cache publishes a breadcrumb.
+   */
   pump(): void {
     const state = this.#state;
     if (state.type !== "waiting") this.#stream?.pump();
@@ -190,7 +193,8 @@ export class ClientSession {
         if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "Timed out waiting for the hello message");
         return;
       case "waiting":
-        // The datastore revision can advance without a publish.
+        // Check again whether the cache has caught up with the client. The cache's datastore revision can advance
+        // without a new breadcrumb.
         this.pump();
         if (this.state === "waiting" && nowMs >= state.deadlineMs)
           this.reject(
@@ -254,7 +258,8 @@ export class ClientSession {
     }
     this.#hello = message;
     const cache = this.#context.caches.get(message.syncer);
-    // A newer client is offered our version in the welcome, and disconnects if it does not support it.
+    // A client with a newer protocol version is offered the server's version in the welcome. The client disconnects if
+    // it does not support that version.
     if (message.version < PROTOCOL_VERSION) {
       const reason = `Protocol version ${message.version} is not supported; upgrade the client to version ${PROTOCOL_VERSION}`;
       this.reject("unsupported-version", reason);

@@ -72,11 +72,11 @@ interface SendingDeltas {
 
 interface Write {
   readonly startedAtMs: number;
-  /** Unix time of the oldest breadcrumb in the write, if it has any. */
+  /** Unix time of the oldest breadcrumb in this socket write, or undefined if the write contains no breadcrumbs. */
   readonly oldestTimestampMs: number | undefined;
 }
 
-// Observing a summary costs about half as much as a write, so these metrics are sampled.
+// Prometheus summaries are sampled, because recording one observation costs about half as much as a socket write.
 const WRITES_PER_SAMPLE = 64;
 const SWEEPS_PER_SAMPLE = 8;
 
@@ -174,10 +174,11 @@ export class ClientStream {
 
   /** Records an acknowledgment. Returns an error message if it is invalid. */
   onAck(ack: Ack): string | undefined {
-    // Compared with the head, not the cursor: a reconnecting client may acknowledge its previous connection.
+    // Validate the ack against the cache's newest sequence rather than the last sequence sent. A client may acknowledge
+    // updates that it received on its previous connection.
     const newest = this.#cache.head.sequence;
     if (ack.sequence > newest) return `Acknowledged sequence ${ack.sequence} is ahead of the newest sequence ${newest}`;
-    // The first ack measures the initial sync, so it does not count as propagation.
+    // A client's first ack covers its initial sync, so it is excluded from the propagation latency.
     const previous = this.#lastAck?.sequence ?? ack.sequence;
     this.#lastAck = { ...ack, sequence: Math.max(previous, ack.sequence) };
     const crumb = ack.sequence > previous ? this.#cache.at(ack.sequence) : undefined;
@@ -234,7 +235,7 @@ export class ClientStream {
     this.#onWritten();
     const state = this.#state;
     if (state.type === "snapshot" && !state.cursor.inSnapshot) this.#startDeltas(state);
-    // Writing again from the callback would starve timers for as long as the client keeps up.
+    // Defer the next write. Starting it from the write callback would starve timers while the client keeps up.
     if ("cursor" in state && this.#hasPendingFrames(state)) defer(() => this.pump());
   };
 
@@ -284,7 +285,10 @@ export class ClientStream {
     return { type: "scheduled", atMs: startMs + settings.pingIntervalMs * (1 + 0.1 * random()) };
   }
 
-  /** Updates the metric in batches, because incrementing it would double the bookkeeping cost of a write. */
+  /**
+   * Adds the unreported bytes to the bytes-sent metric. Incrementing the metric on every socket write would double the
+   * bookkeeping cost of a write.
+   */
   #reportBytes(): void {
     this.#context.metrics.bytesSent.inc(this.#counts.bytes - this.#counts.reportedBytes);
     this.#counts.reportedBytes = this.#counts.bytes;

@@ -15,8 +15,9 @@ const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 10_000 : 100;
 const SETTLE_TURNS = 100;
 
 /**
- * `publish` increments the key `version` and sets the status. `connect` adds a client that is new, resumes by sequence,
- * resumes by digest, or comes from another server without digests; it holds the version of `behind` publishes ago.
+ * One step of a generated test. `publish` increments the key `version` and sets the sync status. `connect` adds a
+ * client that is new, sends its last sequence number, sends digests of its state, or comes from another server without
+ * digests. `behind` is the number of publishes that the client has missed.
  */
 type Step =
   | { readonly publish: SyncStatus }

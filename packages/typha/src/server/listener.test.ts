@@ -340,7 +340,8 @@ test("SyncListener reloads valid certificates and keeps the current ones if the 
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 1 });
   await old.next("delta");
 
-  // A mismatched key could be a rotation in progress, so it is refused only on the second poll.
+  // A key that does not match the certificate could be a rotation in progress, so the TLS reloader reports it only on
+  // the second poll.
   const served = await servedCommonName(port);
   copyFileSync(certificateFile("client-cn.key"), file("server.key"));
   await reloadUntil(hasLogged("Failed to reload TLS certificates"));

@@ -155,7 +155,7 @@ export class SyncListener {
     const { metrics, clock, log, handshakeTimeoutMs: timeoutMs } = this.#options;
     const peer = peerName(socket);
     metrics.accepted.inc();
-    // A close event follows every error.
+    // Socket errors can be ignored, because a close event follows every error.
     socket.on("error", () => {});
     const permit = this.#limiter.enqueue(() =>
       setImmediate(() => {

@@ -3,7 +3,7 @@ import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { EncodedSnapshot } from "../cache/snapshot-encoder.ts";
 
-/** The start of a stream. A resume by deltas has no snapshot frames. */
+/** The initial data of a client stream. `frames` is empty if the client needs only the deltas that it missed. */
 export interface Opening extends EncodedSnapshot {
   readonly resume: Welcome["resume"];
 }

@@ -11,8 +11,8 @@ const MAX_WRITE_BYTES = 64 * 1024 - 1;
 /**
  * One client's position in the frames it must receive: the welcome and snapshot, then the breadcrumb chain.
  *
- * Status frames are generated per client. The first is withheld until the client has caught up with `headSequence`,
- * because a replayed in-sync would make it enforce outdated policy.
+ * Status frames are generated per client. The first status is withheld until the client has caught up with
+ * `headSequence`, because an in-sync status from an older breadcrumb would make the client enforce outdated policy.
  */
 export class StreamCursor {
   readonly #openingFrames: Buffer[];
@@ -28,7 +28,9 @@ export class StreamCursor {
     this.#appendStatus(this.#openingFrames);
   }
 
-  /** The last breadcrumb that was read, or the one that the opening frames lead to. */
+  /**
+   * The last breadcrumb read for this client. Initially, the breadcrumb of the client's snapshot or resume position.
+   */
   get crumb(): Breadcrumb {
     return this.#crumb;
   }
@@ -41,7 +43,10 @@ export class StreamCursor {
     return !this.inSnapshot && this.#crumb.next === undefined;
   }
 
-  /** Advances by one write: as many frames as fit in 64 KiB, or one larger frame. Returns no frames at the head. */
+  /**
+   * Returns the frames for the next socket write and advances the cursor: as many frames as fit in 64 KiB, or one
+   * larger frame. Returns no frames if the client is up to date.
+   */
   read(): Buffer[] {
     const frames: Buffer[] = [];
     for (let bytes = 0; ; ) {

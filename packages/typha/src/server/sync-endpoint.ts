@@ -129,7 +129,7 @@ export class SyncEndpoint {
         if (peer === undefined || (!peer.isReplica && peer.refusal !== undefined))
           return reply.code(403).send({ error: "A Typha or client certificate is required" });
         if (load === undefined) return reply.code(404).send({ error: "Rebalancing is disabled" });
-        // A client may read the load, but only a replica may reserve capacity.
+        // Sync clients may read `/v1/load`, but only another Typha replica may reserve a connection slot.
         return load(peer.isReplica ? query.reserve : undefined);
       },
     });
@@ -164,7 +164,7 @@ export class SyncEndpoint {
       log.warn("Client certificate refused", { peer, code: "identity", reason: refusal });
     } else if (requestProblem !== undefined) {
       metrics.rejected("upgrade");
-      log.warn("Upgrade refused", { peer, code: "upgrade", reason: requestProblem });
+      log.warn("WebSocket upgrade refused", { peer, code: "upgrade", reason: requestProblem });
     }
   }
 

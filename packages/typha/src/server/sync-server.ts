@@ -23,7 +23,7 @@ export interface RevisionState {
 /** The cache and datastore status of one syncer type. */
 export interface ServedStream {
   readonly cache: SnapshotCache;
-  /** Returns the longest time since a datastore response over all resource kinds. */
+  /** Returns the time since the last datastore response for the resource kind that has been silent longest. */
   readonly upstreamAgeMs: () => number;
   /** Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas. */
   readonly revisionState?: () => RevisionState | undefined;
@@ -73,7 +73,10 @@ const DEFAULT_RETRY_AFTER_MS = 5000;
 const PING_REUSE_MS = 50;
 /** Maximum number of WebSocket connections that have not sent a hello. Further connections are closed. */
 const MAX_AWAITING_HELLO = 4096;
-/** Sets the rate at which a stale replica sheds clients: the number of remaining clients per this period. */
+/**
+ * A replica that has lost contact with the datastore sheds clients gradually. The shedding rate is the number of
+ * remaining clients divided by this period.
+ */
 const STALE_HANDOVER_MS = 60_000;
 
 /**

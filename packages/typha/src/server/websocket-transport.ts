@@ -59,7 +59,7 @@ export function createWebsocketUpgrader(): (
   const server = new WebSocketServer(options);
   return (request, socket, head, peer) => {
     let result: UpgradeResult | undefined;
-    // The callback runs synchronously, because verifyClient does.
+    // `ws` calls the handleUpgrade callback synchronously, because the verifyClient hook is synchronous.
     server.handleUpgrade(request, socket, head, (websocket) => {
       result = { transport: new WebsocketTransport(websocket, socket, peer) };
     });
@@ -93,7 +93,7 @@ class WebsocketTransport implements Transport {
     this.#websocket = websocket;
     this.#socket = socket;
     this.peer = peer;
-    // A close event follows every error.
+    // Errors need no cleanup of their own, because a close event follows every error.
     websocket.on("error", () => {});
   }
 

@@ -135,7 +135,7 @@ export class SimulatedFleet {
     return counts.toSorted((a, b) => a - b);
   }
 
-  /** Resets the shedding counters. */
+  /** Resets the simulation's counts of shed connections. */
   resetCounters(): void {
     for (const client of this.#clients) client.shed = 0;
     this.sheds = 0;

@@ -29,7 +29,7 @@ export function ruleIds(state: DataplaneState): { readonly actual: RuleIds; read
   return { actual, expected };
 }
 
-/** Comma-separated rule IDs, keyed by the seed of their rule list. */
+/** Comma-separated rule IDs, keyed by the string that seeds the ID hashes of their rule list. */
 export type RuleIds = Readonly<Record<string, string>>;
 
 /** Caches the computed IDs of each rule list, which is safe because the lists are immutable. */

@@ -12,7 +12,10 @@ import type { Sequence } from "./sequence.ts";
 /** Called after each flush whose result matches the brute-force model. */
 export type OnFlush = (view: View, expected: Readonly<Record<string, Plain>>) => void;
 
-/** Runs a sequence on a graph. Throws at the first flush whose result differs from the brute-force model. */
+/**
+ * Feeds a sequence of test steps to a calculation graph. Throws at the first flush whose result differs from a
+ * brute-force recomputation.
+ */
 export function runSequence(sequence: Sequence, onFlush?: OnFlush): void {
   const harness = new GraphHarness(sequence.view.hostname, sequence.view.config, parametersOf);
   const contents = new Map<string, KV>();

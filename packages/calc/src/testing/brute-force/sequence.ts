@@ -25,7 +25,10 @@ import {
   randomSlice,
 } from "./random-resource.ts";
 
-/** One input to a graph. Steps are independent, so the shrinker can remove any step and keep the sequence valid. */
+/**
+ * One test input to a calculation graph. Steps are independent, so any step can be removed when minimizing a failing
+ * sequence.
+ */
 export type Step =
   | { readonly set: KV }
   | { readonly drop: Key }

@@ -33,7 +33,7 @@ export function shrink(sequence: Sequence, fails: (sequence: Sequence) => boolea
   return best;
 }
 
-/** Required fields, which the shrinker must not remove. */
+/** Required fields, which must not be removed when minimizing a failing test input. */
 const REQUIRED: ReadonlySet<string> = new Set(
   [
     "state name profile_ids ipv4_nets ipv6_nets labels expected_ipv4_addrs expected_ipv6_addrs nets port",

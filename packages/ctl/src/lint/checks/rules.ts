@@ -16,7 +16,7 @@ export function* ruleWarnings({ policies, inventory }: LintContext): Iterable<Wa
         yield { code: "rules-without-type", entry, path: ["spec", direction], message };
         continue;
       }
-      // A policy without any rule is the well-known way to deny everything.
+      // Do not warn about a policy that has no rules at all, because that is the usual way to write a default deny.
       if (isInTypes && rules.length === 0 && hasRules && deniesWithoutRules(policy, endsInDeny)) {
         const message = `${typeOf(view)} is in the policy's types but has no rules, so all ${direction} of the selected endpoints is denied`;
         yield { code: "type-without-rules", entry, path: typesField(policy), message };

@@ -6,7 +6,9 @@ import { addressesOf } from "../../core/workload-endpoints.ts";
 import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 
-/** Packets of the same flow and rule within this window are aggregated into one record. */
+/**
+ * Length of the flow log's aggregation window. Packets of the same flow and rule within one window become one record.
+ */
 const WINDOW_MS = 1000;
 /** Maximum number of flows per aggregation window. Packets of further flows are counted as lost. */
 const MAX_FLOWS = 1000;

@@ -13,7 +13,10 @@ const EXT = "192.168.7.2";
 const P = policyId("np/default/p");
 const port = (number: number) => ({ first: number, last: number });
 
-/** Tests that denied connections opened while the rules were missing are terminated when the rules are restored. */
+/**
+ * Opens connections that policy denies while the nftables rules are missing, and checks that restoring the rules
+ * terminates them.
+ */
 kernelTests(import.meta.filename, () => {
   let lab: KernelLab;
   let dataplane: KernelDataplane;
@@ -125,7 +128,8 @@ kernelTests(import.meta.filename, () => {
     const echo = await lab.openConnection("ext", A, 80);
     const outside = await lab.openUdpSocket("ext", EXT, 4001);
     const isTracked = (): boolean => tracked().some((number) => number >= 5000);
-    // The repair is fast, so repeat until a datagram passes while the chain is empty. Each datagram is a new flow.
+    // The dataplane restores a flushed chain quickly, so repeat until a datagram passes while the chain is empty. Each
+    // datagram is a new flow.
     let next = 5000;
     await waitFor("a datagram has passed the flushed chain", () => {
       lab.nft("flush chain ip calico filter-FORWARD");

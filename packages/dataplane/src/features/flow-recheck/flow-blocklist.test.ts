@@ -100,7 +100,8 @@ it("FlowBlocklist persists a pending recheck across a restart without losing exi
   first.add([TCP], 0);
   first.write(nft, clocksAt(0));
   const second = new FlowBlocklist();
-  // At startup, the recheck marker is written with the rules, before the existing blocklist is adopted.
+  // At startup, the dataplane writes the `recheck-pending` marker chain with the ruleset, before it reads the existing
+  // blocklist from the kernel.
   nft.run(new Transaction().push(...second.markRecheckDue()));
   assert.deepEqual([elements(nft), hasMarker()], [BOTH_DIRECTIONS, true]);
   const third = new FlowBlocklist();

@@ -18,7 +18,7 @@ const BATCH_ELEMENTS = 2000;
 const EXPIRY_COMMENT = /^until (\d{1,15})$/;
 const TABLE_NAME = "calico-blocklist";
 const HOOKS = ["forward", "input"] as const;
-/** Name of an empty marker chain whose presence means that a flow recheck is pending. */
+/** Name of an empty marker chain. While it exists, established flows still need to be rechecked against policy. */
 const RECHECK_MARKER_CHAIN = "recheck-pending";
 /** Hook priority of the blocklist chains: after DNAT and before policy. */
 const PRIORITY = -5;

@@ -145,7 +145,8 @@ describe("flow recheck after an enforcement gap", () => {
     ];
     await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
     await host.advance(200);
-    // Conntrack may have first seen an external server's reply to the pod, so that flow is kept.
+    // The flow is kept because the pod may have opened it: the first packet that conntrack saw could have been the
+    // external server's reply.
     assert.deepEqual(remainingPorts(), [40000]);
     assert.deepEqual(
       [...(host.nft.readTable("ip", "calico-blocklist")?.sets.get("blocked-flows")?.elements ?? [])].sort(),

@@ -9,9 +9,9 @@ import { FlowBlocklist } from "./flow-blocklist.ts";
 const MAX_ATTEMPTS = 4;
 
 /**
- * Ends the connections that were established while rules were missing and that policy denies. The write that restores
- * the rules also records in the kernel that a recheck is due, so a restart does not lose it. Rechecks are paced in
- * proportion to their cost.
+ * Rechecks established connections after policy rules were missing from the kernel, and terminates those that policy
+ * denies. The transaction that restores the rules also records that a recheck is due, so a restart does not lose it.
+ * The longer a recheck takes, the longer the pause before the next one.
  */
 export class FlowRecheck implements Reconciler {
   readonly #host: Host;
@@ -33,7 +33,10 @@ export class FlowRecheck implements Reconciler {
     return this.#isDue;
   }
 
-  /** Schedules a recheck. Returns the operations that persist it, for the write that restores the rules. */
+  /**
+   * Schedules a recheck of established flows against policy. Returns nftables operations that record the pending
+   * recheck in the kernel. Include them in the transaction that restores the missing rules.
+   */
   noteEnforcementGap(): readonly NftOperation[] {
     this.#isDue = true;
     this.#attempts = 0;
@@ -62,7 +65,7 @@ export class FlowRecheck implements Reconciler {
       const blocked = denied.flatMap(({ flow, shouldBlock }) => (shouldBlock ? [flow] : []));
       const overflow = this.#blocklist.add(blocked, nowMs);
       if (overflow > 0) log("warn", "Too many denied flows to block them all; some may resume", { flows: overflow });
-      // Block first. Otherwise a packet could recreate the conntrack entry right after its deletion.
+      // Block the denied flows before deleting their conntrack entries. Otherwise a packet could recreate an entry.
       this.#writeBlocklist(context);
       const flows = deleteFlows(denied, kernel.conntrack);
       if (flows > 0) log("warn", "Terminated denied flows after an enforcement gap", { flows });
@@ -75,7 +78,7 @@ export class FlowRecheck implements Reconciler {
     }
   }
 
-  /** After a rule change, policy may allow a blocked flow, or another pod may own its address. */
+  /** Unblocks flows that are no longer denied, because policy changed or another pod now owns the address. */
   #unblockAllowed(context: ApplyContext): void {
     try {
       const evaluate = createFlowEvaluator(this.#inputs());

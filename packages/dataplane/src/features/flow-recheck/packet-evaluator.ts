@@ -117,7 +117,7 @@ export class PacketEvaluator {
         case "notrack":
         case "set-dscp":
         case "flow-offload":
-          // These affect neither the verdict nor a field that the evaluator knows.
+          // These statements change neither the verdict nor any packet field that the evaluator tracks.
           break;
         case "nat":
         case "masquerade":

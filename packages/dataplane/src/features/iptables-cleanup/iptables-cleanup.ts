@@ -59,7 +59,8 @@ export class IptablesCleanup implements Reconciler {
     if (table === undefined) return;
     const removal = planRemoval(table);
     if (removal.isEmpty) return;
-    // Rule handles are valid only for this generation, so a concurrent change must fail the transaction.
+    // Rule handles are valid only for the ruleset generation that was read, so the transaction must fail if another
+    // process has changed the ruleset since.
     nft.run(removal, { expectedGeneration: generation });
     log("info", "Removed the iptables rules of an earlier Felix", {
       table: `${family} ${name}`,

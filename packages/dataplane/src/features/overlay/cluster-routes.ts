@@ -173,7 +173,8 @@ export class ClusterRoutes implements Reconciler {
     const tunnel = this.#tunnels.get(family);
     if (types.includes("REMOTE_TUNNEL") && route.tunnel_type.vxlan && tunnel?.isEnabled === true)
       return this.#onTunnel(route, tunnel, {});
-    // This includes borrowed tunnel addresses, because the enclosing block's route leads to the wrong node.
+    // A tunnel address borrowed from another node's IPAM block also needs its own route, because the block's route
+    // leads to the wrong node.
     if (types.includes("REMOTE_WORKLOAD") && !this.#isLocal(route))
       switch (poolType) {
         case "VXLAN":

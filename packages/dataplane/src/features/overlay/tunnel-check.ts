@@ -55,11 +55,14 @@ export class TunnelCheck implements Reconciler {
     });
   }
 
-  /** Whether pods on this host have, or will have, addresses of the family. A dual-stack cluster may have single-stack nodes. */
+  /**
+   * Whether pods on this host have, or will have, addresses of the given IP family. A dual-stack cluster may have
+   * single-stack nodes.
+   */
   #usesFamily(family: Family): boolean {
     if ([...this.#endpoints.all()].some(({ endpoint }) => endpoint[`ipv${family}_nets`].length > 0)) return true;
     const node = this.#node;
-    // A host with neither a Node nor pods only enforces host endpoint policy.
+    // A host that has no Node resource and no pods needs no tunnel. It only enforces host endpoint policy.
     if (node === undefined) return false;
     if (node.pod_cidrs !== undefined) return node.pod_cidrs.some((cidr) => cidr.includes(":") === (family === 6));
     return node[`ipv${family}_addr`] !== "" || (node.ipv4_addr === "" && node.ipv6_addr === "");

@@ -133,7 +133,7 @@ export class VxlanTunnel implements Reconciler {
     const items: DriftItem[] = [];
     for (const operations of this.#planBatches(access)) {
       items.push(...deviceDrift(this.deviceName, operations));
-      // Later batches assume that the device was created or deleted.
+      // Stop at a batch that creates or deletes the VXLAN device. Later batches assume that it was applied.
       if (operations.some(({ kind }) => kind === "add-vxlan" || kind === "delete-link")) break;
     }
     return items;

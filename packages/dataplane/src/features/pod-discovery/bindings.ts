@@ -1,8 +1,9 @@
 import type { Attachment } from "../../core/workload-endpoints.ts";
 
 /**
- * How long a new veth stays blocked when the only endpoint with its address may be stale. The kernel cannot tell a
- * recreated sandbox from a new pod that reuses the address, so the kubelet gets this long to report the difference.
+ * How long a new veth stays blocked when its IP address matches only an endpoint that may be out of date. The veth
+ * could belong to the same pod with a recreated sandbox, or to a new pod that reuses the address. The delay gives the
+ * kubelet time to update the pods' status.
  */
 export const REUSE_DELAY_MS = 15_000;
 
@@ -34,7 +35,7 @@ export interface BindRequest {
   readonly addresses: readonly string[];
   /** Unbound veths that have one of the endpoint's addresses. */
   readonly candidates: readonly Veth[];
-  /** The addresses may have passed to another pod without the datastore knowing yet. */
+  /** True if the endpoint's addresses may have been reassigned to another pod before the datastore was updated. */
   readonly mayBeStale: boolean;
   readonly previous: Binding;
 }
@@ -69,8 +70,8 @@ export function bindEndpoints<R extends BindRequest>(
     else unresolved.add(request);
   }
 
-  // A pod with NET_ADMIN can add a neighbor's address to its own. Binding the unambiguous endpoints first eliminates
-  // that pod's veth as a candidate for the neighbor.
+  // A pod with NET_ADMIN can assign itself another pod's address, so that two veths have that address. Binding the
+  // unambiguous endpoints first removes the attacker's veth from the victim's candidates.
   const assigned = new Set<number>();
   const remaining = (request: R): Veth[] => request.candidates.filter(({ index }) => !assigned.has(index));
   for (let before = -1; assigned.size > before; ) {

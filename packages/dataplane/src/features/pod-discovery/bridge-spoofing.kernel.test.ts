@@ -9,7 +9,7 @@ import type { KernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { workloadRemove } from "../../testing/messages.ts";
 import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
 
-/** Only the forged frames are this large, so the victim counts them by length. */
+/** Padding that makes forged frames larger than all others, so that the victim pod can count them by length. */
 const PADDING = "00".repeat(504);
 const UDP = `1388003502000000${PADDING}`;
 const BROADCAST = "ff:ff:ff:ff:ff:ff";
@@ -29,7 +29,7 @@ function icmpv6(from: string, type: number, target: string): string {
   return ipv6(from, "fd65::4", "3a", `${u16(type << 8)}${u16(checksum(Buffer.from(covered, "hex")))}${body}`);
 }
 
-/** Frames from host number `self` to the victim (4), whose policy admits only the friend (2). */
+/** Returns forged frames from pod 10.65.0.`self` to the victim 10.65.0.4, whose policy allows only 10.65.0.2. */
 const attacks = (self: number): Record<string, readonly [payload: string, destinationMac?: string]> => ({
   "a neighbor's IPv4 source": [udp4("10.65.0.2", "10.65.0.4")],
   "a neighbor's IPv6 source": [ipv6("fd65::2", "fd65::4", "11", UDP)],

@@ -13,7 +13,7 @@ const AWS_VETH = /^eni[0-9a-f]{11}$/;
 export interface RouteSummary {
   /** Devices of direct /32 and /128 routes, by address. */
   readonly hostRoutes: ReadonlyMap<string, readonly number[]>;
-  /** Devices that lead to a gateway. */
+  /** Indexes of the interfaces that have a route through a gateway. */
   readonly transit: ReadonlySet<number>;
   /** Devices of default routes. A pod can be a gateway, for a VPN for example, but not the default gateway. */
   readonly defaults: ReadonlySet<number>;
@@ -64,7 +64,7 @@ export class HostLinks {
     return isNamespaceVeth(link) && link.master === undefined && !this.isNamedWorkload(link);
   }
 
-  /** Whether the link's routes matter to discovery. */
+  /** Whether pods may be attached through the link, so that pod discovery must watch its routes. */
   mayCarryPods(link: Link): boolean {
     return link.kind === "bridge" || this.isRoutedVeth(link);
   }
@@ -89,9 +89,9 @@ export interface LinkEvidence {
   readonly nodeAddresses: readonly string[];
   /** Addresses of the endpoints that have been seen on a veth. */
   readonly endpointAddresses: readonly string[];
-  /** Indexes of the veths and bridges that have carried an endpoint. */
+  /** Indexes of the veths and bridges to which a workload endpoint has been attached. */
   readonly used: ReadonlySet<number>;
-  /** Indexes of the bridges that have carried a Kubernetes pod. */
+  /** Indexes of the bridges to which a Kubernetes pod has been attached. */
   readonly cniBridges: ReadonlySet<number>;
 }
 

@@ -18,11 +18,17 @@ import { assessPods } from "./unprotected-pods.ts";
 
 /** Poll interval while waiting for a pod's address or for br_netfilter. The kernel sends no event for either. */
 const POLL_MS = 500;
-/** A pod that keeps its address this long after losing its interface is assumed to be running, not terminating. */
+/**
+ * Grace period after a pod loses its interface. If the pod still has an address in the datastore afterward, it is
+ * assumed to be running, not terminating.
+ */
 const DETACHED_GRACE_MS = 30_000;
 /** A sysctl that exists only while the br_netfilter module is loaded. */
 const BR_NETFILTER_SYSCTL = "net/bridge/bridge-nf-call-iptables";
-/** With link-local learning, a pod could move a neighbor's MAC address to its own port with one LLDP frame. */
+/**
+ * Options for pod bridges. Link-local MAC learning is off, because otherwise a pod could move another pod's MAC
+ * address to its own bridge port with one LLDP frame.
+ */
 export const POD_BRIDGE_OPTIONS = { callsNetfilter: true, linkLocalLearning: false } as const;
 
 /** A local endpoint from the datastore and its binding to a kernel interface. */
@@ -61,7 +67,7 @@ export class PodAttachments implements Reconciler {
   readonly #inputs: DiscoveryInputs;
   readonly #policy: PolicyReconciler;
   readonly #pods = new Map<string, Pod>();
-  /** Indexes of the veths and bridges that have carried an endpoint. Entries are removed with their links. */
+  /** Indexes of the veths and bridges to which an endpoint has been attached. Deleted links are removed. */
   readonly #used = new Set<number>();
   readonly #cniBridges = new Set<number>();
   readonly #flows = new FlowCleanup();
@@ -74,7 +80,7 @@ export class PodAttachments implements Reconciler {
   #links: HostLinks | undefined;
   /** Cached summary of the main routing table; `undefined` while the routes need to be listed again. */
   #routes: RouteSummary | undefined;
-  /** The pods that ran before the agent started are bound, so any further binding is a new pod. */
+  /** True once the pods that predate the agent are matched to interfaces. Any pod matched later is a new pod. */
   #knowsRunningPods = false;
   #dirty = true;
 
@@ -107,7 +113,7 @@ export class PodAttachments implements Reconciler {
       const link = this.#links?.byIndex.get(device);
       if (device === 0 || (link !== undefined && this.#links?.mayCarryPods(link) !== true)) return false;
       if (via === undefined) return singleAddress(route.destination) !== undefined;
-      // Routes to other nodes come and go all the time, and do not change the role of an uplink.
+      // Ignore route changes that cannot reclassify an uplink, because routes to other nodes change frequently.
       return (kind === "route" ? this.#routes?.transit : this.#routes?.defaults)?.has(device) !== true;
     });
     if (!isRelevant || this.#routes === undefined) return false;
@@ -191,7 +197,10 @@ export class PodAttachments implements Reconciler {
     }
   }
 
-  /** Restores the previous run's bindings, so that a restart unblocks no traffic and changes no pod's identity. */
+  /**
+   * Restores the pod-to-interface bindings that the agent recorded before it restarted, so that a restart unblocks no
+   * traffic and changes no pod's identity.
+   */
   #adopt(links: HostLinks, kernel: Kernel): void {
     const previous = links.all.some((link) => links.mayCarryPods(link)) ? readPreviousRun(kernel.nft) : undefined;
     if (previous === undefined) return;
@@ -232,7 +241,7 @@ export class PodAttachments implements Reconciler {
       // An AWS veth's name contains the same hash of the pod's name as the endpoint's interface name.
       const hash = pod.workload.endpoint.name.slice(-11);
       const certain = found.filter(({ name }) => name === `eni${hash}`);
-      // A veth that outlived its endpoint must not compete with the veth of the address's next owner.
+      // Prefer veths that never had an endpoint, so that a leftover veth cannot block a pod that reuses its address.
       const unused = found.filter(({ index }) => !this.#used.has(index));
       const candidates = [certain, unused].find(({ length }) => length > 0) ?? found;
       const mayBeStale = pod.mayBeStale && certain.length === 0;
@@ -243,7 +252,10 @@ export class PodAttachments implements Reconciler {
       this.#setBinding(pod, this.#hasDuplicateMac(binding, links) ? { state: "conflict" } : binding, links);
   }
 
-  /** Advances a binding's reuse delay and detach grace period. Both restart while the datastore is unreachable. */
+  /**
+   * Returns a pod's interface binding after applying timeouts: a pod that stays `detached` for the grace period becomes
+   * `missing`. The grace period and the address reuse delay restart while the datastore is unreachable.
+   */
   #ageBinding(pod: Pod, nowMs: number): Binding {
     if (pod.binding.state === "delayed" && this.#inputs.isInputStale()) return { state: "detached" };
     if (pod.binding.state !== "detached") return pod.binding;
@@ -251,7 +263,10 @@ export class PodAttachments implements Reconciler {
     return nowMs - pod.detachedAtMs < DETACHED_GRACE_MS ? pod.binding : { state: "missing" };
   }
 
-  /** A pod that copied the MAC address of a neighbor or of the bridge would take over its forwarding entry. */
+  /**
+   * Returns true if a bridged pod has the MAC address of another pod or of the bridge. Such a pod would take over the
+   * bridge's forwarding entry for that address.
+   */
   #hasDuplicateMac(binding: Binding, links: HostLinks): boolean {
     if (binding.state !== "bound" || binding.veth.attachment.kind !== "bridged") return false;
     const { bridge, mac } = binding.veth.attachment;
@@ -284,7 +299,7 @@ export class PodAttachments implements Reconciler {
       this.#used.add(index);
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
-      // A new pod must not inherit connections. A pod that ran before the agent started keeps its own.
+      // A new pod must not inherit the conntrack entries of its address. Pods that predate the agent keep theirs.
       if (this.#knowsRunningPods) this.#flows.add(pod.addresses);
       for (const address of pod.addresses) this.#released.delete(address);
     }
@@ -321,7 +336,7 @@ export class PodAttachments implements Reconciler {
         const veth: Veth = { index, name, attachment: { kind: "bridged", bridge, mac: peer.mac } };
         for (const address of peer.addresses) add(address, veth);
       } catch (error) {
-        // A pod can make this fail by changing its addresses constantly, which must not affect other pods.
+        // A pod can make the address listing fail by changing its addresses constantly. Continue with the other pods.
         context.fail(`read the addresses behind bridge port ${name}`, error);
       }
     }

@@ -7,13 +7,16 @@ import type { HostLinks } from "./host-links.ts";
 
 /** The state of pod discovery that an earlier run of the agent left in the ruleset. */
 export interface PreviousRun {
-  /** The recorded veth bindings, by endpoint digest. */
+  /** The veth that was recorded for each endpoint, keyed by a hash of the endpoint's ID and addresses. */
   readonly bindings: ReadonlyMap<string, BindingRecord>;
   /** Names of the veths and bridges that were known to carry pods. */
   readonly podInterfaces: ReadonlySet<string>;
 }
 
-/** Returns `undefined` if the ruleset shows no pod discovery. Throws an NftError if it cannot be read. */
+/**
+ * Reads the pod discovery state that the agent's previous run stored in the nftables ruleset. Returns `undefined` if
+ * there is none. Throws an NftError if the ruleset cannot be read.
+ */
 export function readPreviousRun(nft: NftConnection): PreviousRun | undefined {
   const table = nft.readTable("ip", TABLE_NAME);
   const interfaces = table?.sets.get(POD_SETS.interfaces);
@@ -27,7 +30,7 @@ export function readPreviousRun(nft: NftConnection): PreviousRun | undefined {
   };
 }
 
-/** Returns the recorded veth, or `undefined` if it no longer exists. */
+/** Returns the veth that the agent's previous run recorded for a pod, or `undefined` if it no longer exists. */
 export function restoreVeth({ mac, veth: name }: BindingRecord, links: HostLinks): Veth | undefined {
   const link = links.byName.get(name);
   if (link === undefined) return undefined;

@@ -140,7 +140,7 @@ kernelTests(import.meta.filename, () => {
     assert.equal(await lab.connect("ext", HOST, 8055), "timeout");
   });
 
-  // projectcalico/vpp-dataplane#299, projectcalico/calico#2232
+  // Covers the cases reported in projectcalico/vpp-dataplane#299 and projectcalico/calico#2232.
   it("wildcard pre-DNAT policy applies to workload egress, and an allow does not override DefaultEndpointToHostAction", async () => {
     const wildcard = hostEndpoint("all", {
       name: "*",

@@ -17,7 +17,7 @@ import { RulesetManagers } from "./managers/ruleset-managers.ts";
 const SOURCE = "10.65.0.2";
 const TARGET = "10.65.0.3";
 const P = policyId("np/default/p");
-/** Minimum test length. A non-atomic update leaks a packet within this many batches and packets. */
+/** Minimum number of update batches and packets per test: enough for a non-atomic update to leak a packet. */
 const MINIMUM = { batches: 300, packets: 50_000n } as const;
 
 /** Floods packets from an address that policy always denies, while the kernel sets that contain the address change. */
@@ -131,7 +131,7 @@ kernelTests(import.meta.filename, () => {
     const desired = [...managers.tables.values()].map((table) => table.state());
     const standby = desired.map(standbyOf);
     const before = counts();
-    // Deleting and recreating the table in a single transaction would leak packets within this many rounds.
+    // Run at least 60 rounds: enough to leak packets if the table were deleted and recreated in one transaction.
     for (let rounds = 0; rounds < 60 || counts().received < before.received + MINIMUM.packets; rounds++) {
       nft.run(planWithoutHooks(standby));
       nft.run(planTakeover(standby, desired));

@@ -54,8 +54,8 @@ export class PolicyReconciler implements Reconciler {
       this.managers.completeDeferredWork();
       await this.programmer.apply();
     } while (this.managers.hasDeferredRemovals);
-    // Sets the repair report directly, because the programmer has already updated the drift counters. It counts every
-    // object of a lost table but reports only the table.
+    // Set the repair report without updating the drift counters, which `RulesetProgrammer` has already done. For a
+    // deleted table, the counters include every object in it, while the report lists only the table.
     Object.assign(repair, this.#watch.takeRepair());
     const [ip, ip6] = [...this.managers.tables.values()].map((table) => table.counts());
     for (const kind of ["chains", "rules", "sets"] as const)

@@ -11,11 +11,20 @@ import { type PodProbe, podProbes } from "./pod-probes.ts";
 
 /** Interval between host firewall checks. Polling is needed because iptables-legacy has no change notifications. */
 const POLL_MS = 2000;
-/** Maximum age of the cached probes. The forwarding check is not notified when another CNI changes routes. */
+/**
+ * Maximum age of the cached sample pod connections that are evaluated against the host firewall. They must expire
+ * because there is no notification when another CNI plugin changes routes.
+ */
 const PROBES_MAX_AGE_MS = 30_000;
-/** After listing all chains, wait this many times as long as it took before listing them again. */
+/**
+ * Limits how often all nftables chains are listed. The pause after a listing is the listing's duration multiplied by
+ * `factor`, up to `maxMs`.
+ */
 const LISTING_PAUSE = { factor: 50, maxMs: 60_000 } as const;
-/** Consecutive firewall read failures before a warning. One is normal while another program replaces its rules. */
+/**
+ * Number of consecutive failures to read the host firewall before a warning is logged. A single failure is normal while
+ * another program replaces its rules.
+ */
 const FAILURES_BEFORE_WARNING = 5;
 
 /** Tables that are not checked: Bulrush's own, and kube-proxy's, which is large and drops only Service traffic. */
@@ -68,14 +77,20 @@ export class ForwardingCheck implements Reconciler {
     repeat(clock, signal, () => POLL_MS, poll);
   }
 
-  /** Checks the node's first pods at once; otherwise reports the result of the last poll. */
+  /**
+   * Reports the host firewall problems found by the last poll. If that poll had no pods to check, polls again first, so
+   * that the node's first pods are checked without delay.
+   */
   apply({ protection }: ApplyContext): void {
     this.#applied = true;
     if (this.#probes.length === 0) this.#poll();
     protection.problems = this.#problems;
   }
 
-  /** Checks the firewall and returns whether the problems changed. Keeps the last result if the kernel cannot be read. */
+  /**
+   * Checks whether the host firewall drops pod traffic, and returns true if the result changed. Keeps the previous
+   * result if the firewall cannot be read.
+   */
   #poll(): boolean {
     const { firewall } = this.#host.kernel;
     if (firewall === undefined || !this.#applied) return false;

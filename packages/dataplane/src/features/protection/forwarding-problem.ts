@@ -31,7 +31,7 @@ function commands(
     ? [...prefixes, "veth", "eni"].find((candidate) => pod.device.name.startsWith(candidate))
     : undefined;
   const devices = (wildcard: string): string => (prefix === undefined ? pod.device.name : prefix + wildcard);
-  // Appending keeps the existing rules, kube-proxy's among them, in effect.
+  // Suggest appending the accept rules, so that existing rules such as kube-proxy's still run first.
   const append = rule === undefined;
   if (family === "inet" || name !== "FORWARD" || !["filter", "mangle"].includes(table))
     return ["iifname", "oifname"].map(

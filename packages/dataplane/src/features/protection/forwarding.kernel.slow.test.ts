@@ -106,7 +106,7 @@ kernelTests(import.meta.filename, () => {
   before(async () => {
     lab.addIpv6("fd07::1", "fd07::2", "fd65::/64");
     for (const name of ["a", "b"] as const) lab.addPod(name, ADDRESSES[4][name], ADDRESSES[6][name]);
-    // "ext" plays a pod on another node.
+    // The `ext` network namespace acts as a pod on another node.
     sh(`ip -n ext addr add 10.65.1.1/32 dev eth0; ip -n ext addr add fd65:0:0:1::1/128 dev eth0 nodad
       ip -n ext route add 10.65.0.0/24 via 192.168.7.1 src 10.65.1.1
       ip route add 10.65.1.0/24 via 192.168.7.2; ip route add fd65:0:0:1::/64 via fd07::2`);
@@ -124,7 +124,10 @@ kernelTests(import.meta.filename, () => {
     return outcomes.every((outcome) => outcome === "connected") ? "passes" : "blocks";
   }
 
-  /** Compares the report with real connections, then runs the remedy as printed and compares again. */
+  /**
+   * Checks that the reported firewall problems agree with real connection attempts, both before and after running the
+   * commands that the report suggests.
+   */
   async function verify(family: 4 | 6, outcome: Case[1]): Promise<void> {
     const problems = await problemsWith(pods(family));
     assert.equal(await traffic(family), outcome);

@@ -21,8 +21,9 @@ export interface PodNetwork {
 }
 
 /**
- * Returns probes from each attached local pod to another local pod, and to and from a remote pod. There are none for
- * addresses outside the cluster: a host firewall may restrict those on purpose.
+ * Returns sample connections to evaluate against the host firewall: from each attached local pod to another local pod,
+ * and to and from a remote pod. Addresses outside the cluster are omitted, because a host firewall may restrict them on
+ * purpose.
  */
 export function podProbes({ family, local, remote, routes, interfaces }: PodNetwork): PodProbe[] {
   const table = new CidrTrie<Route>();
@@ -48,7 +49,7 @@ export function podProbes({ family, local, remote, routes, interfaces }: PodNetw
     const neighbor = pods[(i + 1) % pods.length] ?? pod;
     const probes: PodProbe[] = [{ family, pod, from: pod, to: neighbor }];
     if (uplink === undefined) return probes;
-    // A local pod's address stands in for an unknown remote one, as both are in the cluster's pod CIDR.
+    // If no remote pod address is known, use a local pod's address, which is also in the cluster's pod CIDR.
     const peer = { address: remote === undefined ? neighbor.address : addressBytes(remote), device: uplink };
     return [...probes, { family, pod, from: pod, to: peer }, { family, pod, from: peer, to: pod }];
   });

@@ -81,7 +81,7 @@ export class BandwidthManager implements Reconciler {
     return driftOf(new Set(owners), operations, owners);
   }
 
-  /** Marks a limited workload interface dirty when it or its IFB device changes. */
+  /** Marks a bandwidth-limited workload interface for resync when it or its IFB device changes. */
   #onInterfaceChange(name: string): void {
     if (!name.startsWith(IFB_DEVICE_PREFIX)) {
       if (this.#limited.has(name) || this.#hasLimit(name)) this.#dirty.add(name);

@@ -20,12 +20,15 @@ import { hashOf, ownerOf } from "./service-owner.ts";
 
 /** Poll interval for ARP and NDP requests, well below the one second after which a requester retransmits. */
 const POLL_MS = 25;
-/** Delay before retrying an interface on which the responder could not be opened. */
+/** Delay before retrying an interface on which the ARP or NDP responder could not be opened. */
 const RETRY_MS = 10_000;
-/** Delay before reopening a failed responder. The interface monitor does not report shorter link flaps. */
+/**
+ * Delay before reopening a failed ARP or NDP responder. A timer is needed because the cause may be a link flap that is
+ * too brief for the interface monitor to report.
+ */
 const REOPEN_MS = 200;
 
-/** A node that can own Service addresses. */
+/** A node that can be chosen to answer ARP and NDP requests for Service addresses. */
 interface ClusterHost {
   readonly address: Address;
   /** Hash of the node name, for rendezvous hashing. */
@@ -102,8 +105,8 @@ export class LocalReachability implements Reconciler {
         this.#set(this.#pools, message.id, undefined);
         return;
       case "ServiceUpdate": {
-        // Trust only the Service status, which a controller writes. The author controls `loadbalancer_ip` and
-        // `external_ips` and could use them to hijack an address.
+        // Trust only the Service status, which a controller writes. Anyone who can edit the Service can set
+        // `loadbalancer_ip` and `external_ips`, and could use them to hijack an address.
         const { loadbalancer_ingress_ips: assigned, name, namespace, type } = message;
         const addresses = type === "LoadBalancer" ? assigned.filter((text) => text !== "") : [];
         this.#set(this.#services, `${namespace}/${name}`, addresses.length === 0 ? undefined : addresses);
@@ -241,7 +244,10 @@ export class LocalReachability implements Reconciler {
     return addresses;
   }
 
-  /** Returns the nodes whose address is in the subnet. If there are none, assumes a secondary network on all nodes. */
+  /**
+   * Returns the nodes whose address is in the subnet. If there are none, returns all nodes: the subnet is then assumed
+   * to be a secondary network to which every node is attached.
+   */
   #hostsIn(subnet: Cidr, family: Family): (readonly [name: string, hash: number])[] {
     const all = [...this.#hosts[family]];
     const onSubnet = all.filter(([, { address }]) => containsAddress(subnet, address));

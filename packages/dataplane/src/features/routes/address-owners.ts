@@ -1,7 +1,7 @@
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteCandidates, RouteKey } from "./route-candidates.ts";
 
-/** How the local workload that owns an address has changed since the owner was last recorded. */
+/** The change in which local workload owns an IP address, compared with the last recorded owner. */
 export type OwnerChange =
   | { readonly kind: "same" }
   | { readonly kind: "claimed"; readonly device: number }

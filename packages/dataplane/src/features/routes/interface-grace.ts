@@ -40,7 +40,10 @@ export class InterfaceGrace {
     return endMs !== undefined && nowMs < endMs;
   }
 
-  /** Returns the earliest monotonic time, in milliseconds, at which the grace period of one of the routes ends. */
+  /**
+   * Returns the earliest monotonic time, in milliseconds, at which one of the given unexpected routes may be removed
+   * because its interface's grace period has ended.
+   */
   firstEndMs(routes: Iterable<Route | undefined>): number | undefined {
     let first: number | undefined;
     for (const route of routes) {

@@ -4,7 +4,7 @@ import type { Winner } from "./route-candidates.ts";
 /** The index of "lo" in every namespace (LOOPBACK_IFINDEX). The kernel attaches deviceless IPv6 routes to it. */
 const LOOPBACK = 1;
 
-/** Converts the winning route candidate to a netlink route. */
+/** Converts the desired route that was selected for a destination to a netlink route. */
 export function toRoute({ candidate: { target }, device }: Winner): Route {
   const { destination, metric, mtu, onlink, protocol, scope, source, type, via } = target;
   const isIpv6 = destination.includes(":");

@@ -14,7 +14,10 @@ const POLL_MS = 100;
 type Migration =
   /** The VM is migrating to this node and has not announced itself yet. */
   | { readonly kind: "target"; watch?: AnnouncementWatch; device?: number }
-  /** The VM is migrating to this node, but announcements cannot be watched, so it gets normal routes immediately. */
+  /**
+   * The VM is migrating to this node, but the agent cannot listen for its gratuitous ARP. The VM therefore gets normal
+   * routes immediately.
+   */
   | { readonly kind: "unwatched" }
   /** The VM has announced itself on this node. Other nodes may not know yet. */
   | { readonly kind: "live" }
@@ -76,13 +79,16 @@ export class LiveMigrations implements Reconciler {
       }
   }
 
-  /** Closes all announcement watches. */
+  /** Stops listening for address announcements, such as gratuitous ARP, from migrating VMs. */
   stop(): void {
     for (const migration of this.#migrations.values()) if (migration.kind === "target") migration.watch?.close();
     this.#migrations.clear();
   }
 
-  /** Returns true if the VM has an elevated route, which shows that a previous run saw it arrive. */
+  /**
+   * Returns true if a migrating VM has a route with elevated priority, which shows that the agent saw the VM arrive
+   * before restarting.
+   */
   #hasElevatedRoute(name: string, device: number, context: ApplyContext): boolean {
     const nets = new Set(this.#addressesOf(name).map(formatCidr));
     try {
@@ -133,7 +139,7 @@ export class LiveMigrations implements Reconciler {
     this.#migrations.delete(name);
   }
 
-  /** Checks whether a migration target has announced itself, opening the announcement watch if necessary. */
+  /** Checks whether a VM that is migrating to this node has announced its address. Starts listening if necessary. */
   #pollTarget(
     name: string,
     target: Extract<Migration, { kind: "target" }>,

@@ -19,7 +19,7 @@ export function destinationOf(key: RouteKey): string {
   return key.slice(0, key.indexOf(" "));
 }
 
-/** A route that one route class requests on one interface. */
+/** A route that one source of routes (a `RouteClass`) requests on one interface. */
 export interface Candidate {
   readonly routeClass: RouteClass;
   readonly interfaceName: string;
@@ -44,7 +44,10 @@ export class RouteCandidates {
   readonly #byKey = new Map<RouteKey, Candidate[]>();
   readonly #metrics = new Set<number>();
 
-  /** Replaces a route class's candidates on an interface. Returns the keys whose winner may have changed. */
+  /**
+   * Replaces the routes that a route class requests on an interface. Returns the route keys for which a different route
+   * may now be selected.
+   */
   replace(routeClass: RouteClass, interfaceName: string, targets: readonly RouteTarget[]): Set<RouteKey> {
     const changed = new Set<RouteKey>();
     for (const key of this.#bySource.get(sourceOf(routeClass, interfaceName))?.keys() ?? []) {
@@ -114,7 +117,10 @@ export class RouteCandidates {
     return waiting ? "waiting" : undefined;
   }
 
-  /** Returns the candidate with the highest-priority class on an up interface. Ties go to the newest interface. */
+  /**
+   * Selects the route to program among those requested for a route key: the one with the highest-priority route class
+   * whose interface is up. If several tie, the route on the newest interface is selected.
+   */
   winner(key: RouteKey, interfaces: Interfaces): Winner | undefined {
     let best: Winner | undefined;
     for (const candidate of this.#byKey.get(key) ?? []) {

@@ -183,7 +183,8 @@ export class RouteTable {
       if (route === undefined || route.device === device) continue;
       if (change.kind === "claimed" || route.device === change.from) staleKeys.push(key);
     }
-    // During the grace period, an endpoint may still arrive for an address that is known only from its route.
+    // The address is known only from a kernel route. Keep it while its interface is new, because the workload endpoint
+    // may still arrive from the datastore.
     const inGracePeriod =
       device === undefined && staleKeys.some((key) => this.#grace.covers(this.#kernel.get(key), nowMs));
     if (inGracePeriod) return undefined;
@@ -316,8 +317,8 @@ export class RouteTable {
     for (const route of routes)
       if (isOwnRoute(route, this.#interfaces, this.#ownership)) owned.set(this.#keyOf(route), route);
       else others.push(route);
-    // With a shared route protocol, only matching attributes identify an owned route. A foreign route may have the same
-    // key.
+    // If other programs use the same route protocol number, one of their routes may have the same destination and
+    // metric as Bulrush's. The route then counts as Bulrush's only if its other attributes match too.
     for (const route of others) {
       const key = this.#keyOf(route);
       if (!owned.has(key) && this.#matchesOwnRoute(key, route)) owned.set(key, route);

@@ -160,7 +160,10 @@ function hasOwnForm(
 
 interface WireguardLeftovers {
   readonly rules: readonly RoutingRule[];
-  /** The routing tables that the leftover rules refer to. Their routes with Bulrush's protocol are leftovers too. */
+  /**
+   * The routing tables that a previous WireGuard configuration's rules refer to. Routes in these tables that have
+   * Bulrush's protocol number must be removed too.
+   */
   readonly tables: readonly number[];
   /** The current WireGuard table, if a Bulrush rule refers to it. Its routes may use a device with an old name. */
   readonly ownTable: number | undefined;

@@ -318,7 +318,10 @@ export class WireguardDeviceManager implements Reconciler {
     this.stop();
   }
 
-  /** Removes a previous configuration's rules, routes and devices. Runs first, because an old device holds the port. */
+  /**
+   * Removes the routing rules, routes and devices of a previous WireGuard configuration. Must run before the current
+   * device is configured, because an old device may still hold the UDP port.
+   */
   #clearLeftovers(sync: SyncState): void {
     if (this.#leftoversRemoved) return;
     const { access } = sync;

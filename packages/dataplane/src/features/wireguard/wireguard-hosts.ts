@@ -116,7 +116,8 @@ export class WireguardHosts {
       if (existing === undefined) networks.set(host, [network]);
       else existing.push(network);
     }
-    // Configure peers even before the local key is seen in the datastore, because they may see it first.
+    // Configure peers even before this node sees its own public key in the datastore. A peer may see the key earlier
+    // and start sending encrypted traffic.
     const hosts: WireguardHost[] = [];
     for (const [host, publicKey] of this.#keys) {
       const endpoint = this.#endpoint(host);

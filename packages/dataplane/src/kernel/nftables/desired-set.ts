@@ -65,7 +65,10 @@ export class DesiredSet {
     return { name: this.name, key: this.key, interval: this.interval, elements: this.#elements };
   }
 
-  /** Returns the pending additions as `desired` and the pending deletions as `current`. The set must be applied. */
+  /**
+   * Returns the elements to add as `desired` and the elements to delete as `current`. Valid only after the set has been
+   * written to the kernel.
+   */
   difference(): { readonly desired: SetState; readonly current: SetState } {
     assert(this.#applied, () => `Set ${this.name} is not in the kernel`);
     const added = new Set<string>();

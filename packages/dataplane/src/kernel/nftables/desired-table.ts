@@ -112,7 +112,7 @@ export class DesiredTable {
     return set;
   }
 
-  /** Includes a set in the next difference. Call it after each change to the set's elements. */
+  /** Marks a set as changed, so that `difference()` includes it. Call it after each change to the set's elements. */
   markSetDirty(name: string): void {
     this.#dirty.add(setKey(name));
   }
@@ -187,7 +187,10 @@ export class DesiredTable {
     for (const [key, flowtable] of this.#flowtables) if (this.#isLive(key)) yield flowtable;
   }
 
-  /** Adds dirty flowtables to the difference, with the chains that reference them in case they must be recreated. */
+  /**
+   * Adds changed flowtables to the result of `difference()`. Also adds the chains that reference them, which must be
+   * rewritten if a flowtable is recreated.
+   */
   #flowtableDifference(desired: MutableTable, current: MutableTable): void {
     for (const [name, applied] of this.#appliedFlowtables)
       if (this.#dirty.has(flowtableKey(name))) current.flowtables.set(name, applied);

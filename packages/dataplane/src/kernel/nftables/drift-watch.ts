@@ -65,7 +65,8 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
   }
 
   /**
-   * Schedules a read-back after a possible external change to our tables. `by` names the process, or is "" if unknown.
+   * Schedules rereading Bulrush's nftables tables because another process may have changed them. `by` names that
+   * process, or is "" if it is unknown.
    */
   onExternalChange(by: string): void {
     this.#changedBy = by;
@@ -82,7 +83,7 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     });
   }
 
-  /** Records a completed read-back for rate limiting. Times are monotonic milliseconds. */
+  /** Records when the nftables tables were reread, to rate limit further reads. Times are monotonic milliseconds. */
   recordReadBack(startMs: number, endMs: number): void {
     this.#pacer.record(startMs, endMs);
   }

@@ -29,9 +29,9 @@ import {
   standbyOf,
 } from "./table-swap.ts";
 
-/** The maximum number of attempts per apply. */
+/** The maximum number of attempts to write the nftables ruleset in one `apply()` call. */
 const MAX_ATTEMPTS = 10;
-/** The first attempt that rebuilds the tables from scratch. */
+/** The attempt number from which a failing ruleset write rebuilds the nftables tables from scratch. */
 const REBUILD_FROM_ATTEMPT = 7;
 /** The number of failed attempts after which unsupported tables are skipped, if they enforce no policy. */
 const SKIP_FROM_ATTEMPT = 3;
@@ -94,7 +94,7 @@ export class RulesetProgrammer {
   #hasGap = false;
   /** The maximum size of each part of a split transaction. Set when the first transaction is split. */
   #budgetBytes: number | undefined;
-  /** False once it is certain that no standby table from an interrupted rebuild exists. */
+  /** False once it is certain that no interrupted rebuild has left a temporary (standby) table in the kernel. */
   #mayHaveStandby = true;
 
   constructor(options: ProgrammerOptions) {
@@ -185,7 +185,10 @@ export class RulesetProgrammer {
       });
   }
 
-  /** Writes the tables that were not rejected in the last attempt, so that their IP family is still protected. */
+  /**
+   * After all attempts to write the full ruleset have failed, writes only the tables that the kernel did not reject, so
+   * that policy is still enforced for their IP family.
+   */
   #programRemaining(error: CodedError): void {
     const rejected = rejectedFamilies(error);
     const all = this.#tables;
@@ -248,8 +251,8 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Plans a write from a read-back, at startup or after a failed write. `pendingKeys` lists the objects that we changed
-   * ourselves; any other difference is drift.
+   * Reads the tables from the kernel and plans the transaction that brings them to the desired state. Used at startup
+   * and after a failed write. `pendingKeys` lists the objects that Bulrush changed; any other difference is drift.
    */
   #planRecovery(): { readonly plan: Transaction; readonly pendingKeys: ReadonlySet<string> } {
     const plan = this.#planFromKernel();
@@ -318,7 +321,10 @@ export class RulesetProgrammer {
     if (standby === undefined || !isLive(standby)) this.#hasGap = true;
   }
 
-  /** Adds the deletion of leftover standby tables to the transaction that activates the primary tables. */
+  /**
+   * Extends the transaction that activates the primary tables so that it also deletes the temporary (standby) copies
+   * that an interrupted rebuild left behind.
+   */
   #planStandbyCleanup(transaction: Transaction): void {
     if (!this.#mayHaveStandby) return;
     const { nft } = this.#options;
@@ -339,7 +345,8 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Returns the extra operations to write when closing an enforcement gap, or an empty transaction if there is no gap.
+   * Returns the extra operations to write with the restored rules if packets may have bypassed policy. Otherwise
+   * returns an empty transaction.
    */
   #gapOperations(): Transaction {
     return new Transaction().push(...(this.#hasGap ? (this.#options.onGap?.() ?? []) : []));
@@ -364,7 +371,8 @@ export class RulesetProgrammer {
     try {
       for (const part of parts) this.#runOne(part);
     } catch (error) {
-      // Earlier parts are already committed. The next attempt reads the tables back and uses smaller parts.
+      // Earlier parts of the split transaction are already committed. The next attempt rereads the tables from the
+      // kernel and uses smaller parts.
       if (isTooLarge(error)) this.#budgetBytes /= 2;
       throw error;
     }
@@ -385,7 +393,10 @@ export class RulesetProgrammer {
     this.#options.counters.nftTransactions++;
   }
 
-  /** Runs a transaction with the drift watch paused. The ruleset generation reveals concurrent external changes. */
+  /**
+   * Runs a transaction while nftables change notifications are paused. Changes that other processes make in the
+   * meantime are detected from the ruleset's generation number.
+   */
   #runUnwatched(transaction: Transaction, watch: DriftWatch): void {
     const { nft } = this.#options;
     const before = nft.generation();

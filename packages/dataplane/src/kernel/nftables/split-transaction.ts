@@ -54,7 +54,7 @@ function stageOf(operation: NftOperation, newChains: ReadonlySet<string>): numbe
     case "delete-set":
       return 3;
     default:
-      // The atomic stage is safe for any operation.
+      // All other operations go in the part of the transaction that is never split, which is always safe.
       return 2;
   }
 }

@@ -160,7 +160,7 @@ test("next() fails a half-open watch, and the next watch uses a new connection",
   await fixture.clock.advance(IDLE_MS + RESPONSE_TIMEOUT_MS);
   assert.equal(formatEvents(await next), "error DATASTORE_TIMEOUT");
   assert.equal(await stream.next(), undefined);
-  // The second watch opens without backoff, because only list and watch creation failures cause backoff.
+  // The second watch opens immediately. The driver backs off only when it fails to list or to create a watch.
   const { stream: second, server } = await openWatch(fixture);
   server.send({ header: header(101), events: [put("a", 101)] });
   assert.equal(formatEvents(await second.next()), "added a@101");

@@ -236,7 +236,7 @@ export class EtcdWatch implements WatchStream {
     const { client } = this.#options;
     const { member } = this.#open;
     client.failOver(member);
-    return new DatastoreError(`Watch at ${member.name}: timed out waiting for a response`, {
+    return new DatastoreError(`Watch request to etcd at ${member.name} timed out waiting for a response`, {
       code: "DATASTORE_TIMEOUT",
       op: "Watch",
       data: { endpoint: member.name },
@@ -247,7 +247,7 @@ export class EtcdWatch implements WatchStream {
 function canceledError({ compact_revision, cancel_reason }: WatchResponse, { member }: OpenWatch): DatastoreError {
   const code = compact_revision > 0 ? "DATASTORE_EXPIRED" : (codeForMessage(cancel_reason) ?? "DATASTORE_FAILED");
   const reason = cancel_reason === "" ? `compacted up to ${compact_revision}` : cancel_reason;
-  return new DatastoreError(`Watch at ${member.name}: ${reason}`, {
+  return new DatastoreError(`The etcd member at ${member.name} canceled the watch: ${reason}`, {
     code,
     op: "Watch",
     data: { endpoint: member.name },

@@ -129,7 +129,10 @@ export class FileDriver implements DatastoreDriver {
     await this.#schedule.stop();
   }
 
-  /** Reads changed files. Returns the delay in milliseconds until unsettled files need a recheck, or undefined. */
+  /**
+   * Reads changed manifest files. If some may still be changing, returns the milliseconds until they should be checked
+   * again.
+   */
   async #scan(): Promise<number | undefined> {
     let listing: DirectoryListing;
     try {
@@ -146,7 +149,7 @@ export class FileDriver implements DatastoreDriver {
     await pMap(
       read,
       async (file) => {
-        // The initial scan waits for large files so that the first state is complete.
+        // The initial scan waits until large manifests are parsed, so that the first list includes every resource.
         const parsed = await this.#reader.read(file, !this.#hasScanned);
         if (parsed === undefined) this.#files.postpone(file);
         else this.#files.setContents(file, parsed);

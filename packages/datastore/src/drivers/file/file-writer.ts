@@ -13,7 +13,7 @@ import { removeLeftovers } from "./write/remove-leftovers.ts";
 import { WriteSession } from "./write/write-session.ts";
 
 const DEFAULT_LOCK_TIMEOUT_MS = 10_000;
-/** Maximum number of operations per flush. */
+/** Maximum number of queued operations that run before the changed manifests are written to disk. */
 const BATCH_OPERATIONS = 256;
 /** Maximum duration of a write session, after which the writer releases the lock and rescans the directory. */
 const SESSION_MAX_MS = 1000;
@@ -171,7 +171,10 @@ export class FileWriter implements DatastoreWriter {
     await lock?.release().catch(() => {});
   }
 
-  /** Runs and flushes a batch. Returns false if the index may be stale and the directory must be rescanned. */
+  /**
+   * Runs a batch of operations and writes the changed manifests to disk. Returns false if the directory index may be
+   * stale and the directory must be rescanned.
+   */
   async #runBatch(batch: readonly Operation[], lock: FileLock | undefined): Promise<boolean> {
     const pending = new PendingFiles(this.#directory, this.#maxFileBytes);
     const session = new WriteSession({ index: this.#index, pending, maxFiles: this.#maxFiles });

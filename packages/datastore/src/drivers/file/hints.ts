@@ -1,7 +1,10 @@
 import { basename } from "node:path";
 import { isInternalFile } from "./write/atomic-write.ts";
 
-/** Above this many changed paths, a full scan is faster, and the kernel may also have dropped inotify events. */
+/**
+ * Maximum number of changed paths to check individually. With more changes, a full directory scan is faster, and the
+ * kernel may also have dropped inotify events.
+ */
 const MAX_PATHS = 1000;
 
 /** Collects the paths that may have changed since the last scan. `#paths` is undefined when a full scan is needed. */

@@ -27,7 +27,7 @@ export interface SettleTimes {
 /** The files that are ready to be read after an `update`. */
 export interface FilesToRead {
   readonly read: readonly ManifestFile[];
-  /** Milliseconds until unsettled files should be checked again, or undefined if all files have settled. */
+  /** Milliseconds until files that may still be changing should be checked again, or undefined if there are none. */
   readonly recheckMs: number | undefined;
 }
 
@@ -53,14 +53,15 @@ export class ManifestFiles {
     return this.#version;
   }
 
-  /** The paths of unsettled files. The caller must stat them again before the next `update`. */
+  /** The paths of files that may still be changing. The caller must stat them again before the next `update`. */
   get waiting(): Iterable<string> {
     return this.#waiting.keys();
   }
 
   /**
-   * Compares a complete listing with the tracked state and returns the files to read. The first listing skips the
-   * settle delay. Files at or under an `inaccessible` path keep their previous state.
+   * Compares a complete directory listing with the tracked files and returns the files to read. A changed file is
+   * returned only once it has stopped changing, except in the first listing. Files at or under an `inaccessible` path
+   * keep their previous state.
    */
   update(found: readonly ManifestFile[], nowMs: number, inaccessible: readonly string[] = []): FilesToRead {
     const read: ManifestFile[] = [];

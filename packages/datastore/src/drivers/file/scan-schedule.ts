@@ -7,7 +7,7 @@ export interface ScanTimes {
   readonly rescanIntervalMs: number;
 }
 
-/** The maximum delay that a burst of file events can cause, as a multiple of the debounce time. */
+/** The longest that a burst of file events can postpone a directory scan, as a multiple of the debounce time. */
 const MAX_DEBOUNCE_FACTOR = 10;
 
 /**

@@ -32,7 +32,7 @@ export class Discovery {
     return this.#detectedGroup ?? CALICO_CRD_V1;
   }
 
-  /** Makes the next {@link calicoGroup} call detect the group again. */
+  /** Makes the next {@link calicoGroup} call detect the API group of Calico's CRDs again. */
   resetGroup(): void {
     this.#detectedGroup = undefined;
   }

@@ -95,7 +95,7 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
     throw new DatastoreError(`Pod networking needs the Kubernetes datastore, not ${datastore.type}`, {
       code: "DATASTORE_BAD_CONFIG",
     });
-  // Use the bare transport, because loading @kubernetes/client-node would cost memory in every agent.
+  // Use Bulrush's own HTTP transport, because loading @kubernetes/client-node would cost memory in every agent.
   const transport = await openTransport(datastore, clock).catch(throwAsDatastoreError);
   try {
     const limits = { signal, timeoutMs: TIMEOUT_MS };

@@ -16,7 +16,7 @@ export class DeferredRemovals {
   #queued = new Map<DesiredSet, Set<string>>();
   #due = new Map<DesiredSet, Set<string>>();
 
-  /** Whether any removal is still deferred. */
+  /** Whether any IP set element is still waiting to be removed by a later transaction. */
   get isPending(): boolean {
     return this.#queued.size + this.#due.size > 0;
   }

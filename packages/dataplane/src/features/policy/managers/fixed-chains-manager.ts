@@ -33,7 +33,7 @@ export interface FixedChainsInputs {
   readonly dscp: DscpManager;
 }
 
-/** IDs of the IP sets that the fixed chains reference. */
+/** IDs of the IP sets that the top-level chains reference. */
 const OWN_SETS: ReadonlySet<string> = new Set([
   ...Object.values(POOL_SETS),
   ...Object.values(HOST_SETS),

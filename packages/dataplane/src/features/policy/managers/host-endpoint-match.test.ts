@@ -32,7 +32,7 @@ describe("matchHostEndpoints()", () => {
     assert.equal(match(["a", { name: "eth7" }]), "eth7=a");
   });
 
-  // projectcalico/felix#1280
+  // Covers the case reported in projectcalico/felix#1280.
   it("ignores an invalid interface name", () => {
     assert.equal(match(["a", { name: "enp3s0f0.803@enp3s0f0" }], ["b", { name: "eth0" }]), "eth0=b");
   });

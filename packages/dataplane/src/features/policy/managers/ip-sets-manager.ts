@@ -26,7 +26,10 @@ interface SetEntry {
   readonly set: DesiredSet;
 }
 
-/** Elements, by kernel set, that must remain until their replacements in the sibling kernel set are written. */
+/**
+ * Elements whose removal must wait, by kernel set. Their addresses are moving between an IP set's hash set and its
+ * interval set, and must be written to the new set first.
+ */
 type RetainedElements = ReadonlyMap<DesiredSet, ReadonlySet<string>>;
 
 /** An element to remove from a kernel set. */
@@ -88,7 +91,7 @@ export class IpSetsManager implements Manager {
   }
 
   completeDeferredWork(): void {
-    // Only deferred removals are left to do: other member changes update the desired sets immediately.
+    // Delete the IP set elements whose removal was deferred. All other member changes were applied on arrival.
     for (const [kernelSet, elements] of this.#deferredRemovals.advance()) {
       const id = must(this.#idByKernelSet.get(kernelSet), "the IP set that owns a kernel set");
       this.#mutate(id, must(this.#sets.get(id), id), () => {
@@ -184,7 +187,10 @@ export class IpSetsManager implements Manager {
     this.#updateElements(id, set, this.#resolve(id, set, removed), additions);
   }
 
-  /** Removes and adds set elements. A removal is deferred if the address moves to the sibling kernel set. */
+  /**
+   * Removes and adds elements of an IP set. A removal is deferred if the address moves between the IP set's hash set
+   * and its interval set.
+   */
   #updateElements(id: string, set: IpSet, removals: readonly Removal[], additions: readonly SetEntry[]): void {
     const retained = findRetained(set, removals, additions);
     this.#mutate(id, set, () => {

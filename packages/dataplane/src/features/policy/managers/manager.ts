@@ -4,6 +4,9 @@ import type { ToDataplane } from "@bulrush/proto";
 export interface Manager {
   /** Handles a message from the calculation graph. Every manager receives every message. */
   onUpdate?(message: ToDataplane): void;
-  /** Called before each write, so that an object touched by several messages is rendered once. */
+  /**
+   * Updates the desired ruleset from the messages received so far. Called before each kernel write, so that an object
+   * that several messages changed is rendered only once.
+   */
   completeDeferredWork(): void;
 }

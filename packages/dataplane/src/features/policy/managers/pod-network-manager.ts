@@ -56,7 +56,10 @@ export class PodNetworkManager implements Manager {
     return this.#network.interfaces.includes(name);
   }
 
-  /** Replaces the pod network. Call it before the deferred work of any manager. */
+  /**
+   * Replaces the addresses and interfaces that identify local pods. Call it before any manager's
+   * `completeDeferredWork()`.
+   */
   setNetwork(network: PodNetwork): void {
     if (isDeepStrictEqual(network, this.#network)) return;
     const before = this.topology;

@@ -7,7 +7,7 @@ import { COUNTER, DROP, jump, verdict } from "../render/statements.ts";
 
 /** A chain that only the traffic of one policy, profile or endpoint enters. */
 interface GuardedChain {
-  /** Names the object in the log, for example "policy np/default/web". */
+  /** The policy, profile or endpoint that owns the chain, as shown in logs: for example "policy np/default/web". */
   readonly object: string;
   readonly layer: Layer;
   /** The chain name without the layer prefix. */
@@ -29,7 +29,8 @@ export class RenderGuard {
   render({ failsafeChain, family, layer, name, object }: GuardedChain, render: () => ChainState): ChainState {
     try {
       const rendered = render();
-      // Compiles each rule now, while its owner is known. The planner reuses the cached result.
+      // Compile each rule now, so that an error can be attributed to its policy, profile or endpoint. The result is
+      // cached and reused when the transaction is planned.
       for (const renderedRule of rendered.rules) ruleKey(renderedRule, family === 6 ? "ip6" : "ip");
       return rendered;
     } catch (error) {
@@ -39,7 +40,7 @@ export class RenderGuard {
     }
   }
 
-  /** Logs one error for each object that failed since the last call. */
+  /** Logs one error for each policy, profile or endpoint that failed to render since the last call. */
   report(log: Log): void {
     for (const [object, error] of this.#errors)
       log("error", "Failed to render rules; dropping the object's traffic", { object, error });

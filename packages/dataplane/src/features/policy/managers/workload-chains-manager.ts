@@ -137,7 +137,7 @@ export class WorkloadChainsManager implements Manager {
             this.#config,
           ),
         );
-      // Only the chain of a bridged pod depends on the family. Otherwise both tables share one object.
+      // Only a bridged pod's chain differs by IP family. For other pods, the IPv4 and IPv6 tables share one object.
       let shared: ChainState | undefined;
       for (const [family, table] of this.#tables)
         table.registerChain(layered(LAYER, chainName), () =>

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { addressesOf, type LocalWorkload, workloadKey } from "../../../core/workload-endpoints.ts";
 
 /**
- * A discovered pod's chains carry a comment that records its binding, so that the next run of the agent can restore it.
- * The ruleset is the right place for this because it lasts exactly as long as the interfaces: until a reboot.
+ * Records which interface was discovered for a pod. The record is stored as a rule comment in the pod's chains, so that
+ * the agent can restore it after a restart. Like the interfaces, the ruleset does not survive a reboot.
  */
 export interface BindingRecord {
   /** Hash of the endpoint's ID and addresses. See {@link endpointDigest}. */
@@ -21,7 +21,10 @@ export function endpointDigest({ endpoint, id }: LocalWorkload): string {
     .slice(0, 32);
 }
 
-/** Formats a workload's binding as a rule comment. Returns `undefined` if its interface was not discovered. */
+/**
+ * Formats the rule comment that records which interface was discovered for a workload. Returns `undefined` if the
+ * interface was not found through pod discovery.
+ */
 export function formatBindingRecord(workload: LocalWorkload): string | undefined {
   const { attachment, endpoint } = workload;
   if (attachment === undefined) return undefined;
@@ -29,7 +32,7 @@ export function formatBindingRecord(workload: LocalWorkload): string | undefined
   return `Endpoint ${endpointDigest(workload)} on ${endpoint.name}${mac}`;
 }
 
-/** Parses a rule comment. Returns `undefined` if the comment is not a binding record. */
+/** Parses a rule comment that records a pod's discovered interface. Returns `undefined` for any other comment. */
 export function parseBindingRecord(comment: string): BindingRecord | undefined {
   const [, digest, veth, mac] =
     /^Endpoint (\w{32}) on (\S+)(?: with MAC ((?:[0-9a-f]{2}:){5}[0-9a-f]{2}))?$/.exec(comment) ?? [];

@@ -54,7 +54,7 @@ const DENY = [COUNTER, verdict(DROP)];
 
 /** The contents of the bridge table. */
 export interface BridgeRuleset {
-  /** Base chains and port chains. */
+  /** The bridge table's base chains and the chains of each pod's bridge port. */
   readonly chains: readonly ChainState[];
   readonly maps: readonly VerdictMapState[];
 }
@@ -73,7 +73,8 @@ export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: re
   const toPort = rule({ kind: "vmap", key: meta("oifname"), map: TO_PORT });
   const denyPodMacs = whenOneOf([], "ether saddr", macs, DENY);
   return {
-    // Port chains always end in a verdict, so the rules after a lookup apply only to ports without an endpoint.
+    // The chain of a pod's bridge port always ends in a verdict, so the rules after the verdict map lookup apply only
+    // to ports without an endpoint.
     chains: [
       baseChain("prerouting", [...denyClaims(gateways), fromPort, ...denyPodMacs, ...denyClaims(addresses)]),
       baseChain("postrouting", [

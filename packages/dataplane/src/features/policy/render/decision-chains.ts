@@ -4,7 +4,7 @@ import { chain, type Layer, layered, rule } from "./layer.ts";
 import { goto, setMark } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
-/** The layers in which policy is evaluated. */
+/** The chain layers (equivalents of iptables tables) in which policy is evaluated. */
 const LAYERS: readonly Layer[] = ["raw", "mangle", "filter"];
 
 /**

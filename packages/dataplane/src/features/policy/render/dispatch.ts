@@ -29,7 +29,9 @@ function lookup(layer: Layer, name: string, side: PacketSide): RuleState {
 /** Chain names of local workloads for one direction and IP family, without the layer prefix. */
 export interface WorkloadChains {
   readonly byInterface: ChainByInterface;
-  /** Bridged pods by IP address, because IP hooks see the bridge and not the port. */
+  /**
+   * Chain names of bridged pods, keyed by IP address because netfilter's IP hooks see the bridge, not the pod's port.
+   */
   readonly byAddress: ReadonlyMap<string, string>;
 }
 

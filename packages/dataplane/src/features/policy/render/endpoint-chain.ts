@@ -47,7 +47,7 @@ export interface EndpointChainInput {
   readonly profiles: readonly string[];
   /** For a workload: matches the packets that it sends to itself through a Service. They are always allowed. */
   readonly hairpin?: readonly Statement[] | undefined;
-  /** A comment to store in the chain. See `BindingRecord`. */
+  /** A rule comment that records the pod's discovered interface across restarts. See `BindingRecord`. */
   readonly bindingRecord?: string | undefined;
   /** The workload's connection limit chain, if any. It runs after established flows are accepted. */
   readonly connectionLimitChain?: string;

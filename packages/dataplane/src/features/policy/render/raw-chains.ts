@@ -44,13 +44,15 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
     commented(
       "Reverse path check failed",
       marked(scratch0),
-      // The bridge table checks sources per port, and a bridge without an address has no route back.
+      // Exempt pod bridges from the reverse path check, which would fail on a bridge that has no address. The nftables
+      // bridge table already checks source addresses on each port.
       ...(topology.podBridges ? [isNotPodBridge("in")] : []),
       RPF_FAILED,
       ...deny(LAYER, config),
     ),
   );
-  // A ptp pod that the agent has not seen yet is recognized only by its address, so it must not use another one.
+  // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop
+  // spoofed packets from such veths, which would otherwise bypass policy.
   if (topology.discoveredPods)
     rules.push(
       commented("Spoofed source on an unknown veth", ...FROM_UNCLASSIFIED_VETH, RPF_FAILED, ...deny(LAYER, config)),

@@ -16,7 +16,10 @@ export const POD_SETS = {
   bridges: "cali-pod-bridges",
 } as const;
 
-/** Matches packets from an interface that has the ptp plugin's name prefix and an unknown role. */
+/**
+ * Matches packets from an interface that is named like a veth of the ptp CNI plugin, but is not classified as a pod
+ * interface or an external interface.
+ */
 export const FROM_UNCLASSIFIED_VETH: readonly Statement[] = [
   match(meta("iifname"), "==", { kind: "prefix", prefix: "veth" }),
   notInSet(meta("iifname"), POD_SETS.classified),
@@ -66,7 +69,10 @@ export function workloadMatches(
   return [...byPrefix, byAddress, [inSet(name, POD_SETS.interfaces)]];
 }
 
-/** Matches packets that have the workload itself on `side`. Returns `undefined` if no packet of the family can. */
+/**
+ * Matches packets that come from ("in") or go to ("out") the given workload. Returns `undefined` for a bridged pod that
+ * has no address in the IP family.
+ */
 export function hairpinMatch(workload: LocalWorkload, side: PacketSide, family: Family): Statement[] | undefined {
   const { attachment, endpoint } = workload;
   if (attachment?.kind !== "bridged") return [equals(interfaceOn(side), endpoint.name)];

@@ -173,7 +173,7 @@ test("call() reconnects, even for a write, if the connection closes before the r
   watch.call.on("error", () => {});
   watch.call.cancel();
   assert.notEqual(watch.member, member);
-  // No timeout timer may leak.
+  // The client must not leave any request timeout timers running.
   assert.equal(clock.pending, 0);
   client.close();
 });

@@ -154,7 +154,7 @@ export class Member {
     const bytes = await new Promise<Buffer>((resolve, reject) => {
       let timedOut = false;
       const message = method.request.encode(request);
-      // This call throws if the channel is closed, so register the timer and abort listener only afterward.
+      // makeUnaryRequest throws if the gRPC channel is closed, so register the timer and abort listener only afterward.
       const call = this.#client.makeUnaryRequest(
         method.path,
         identity,
@@ -186,7 +186,7 @@ function identity(bytes: Buffer): Buffer {
 }
 
 function timeoutError(op: string, endpoint: string): DatastoreError {
-  return new DatastoreError(`${op} at ${endpoint}: timed out after ${REQUEST_TIMEOUT_MS / 1000} s`, {
+  return new DatastoreError(`${op} request to etcd at ${endpoint} timed out after ${REQUEST_TIMEOUT_MS / 1000} s`, {
     code: "DATASTORE_TIMEOUT",
     op,
     data: { endpoint },

@@ -32,7 +32,7 @@ for (const [code, details, want] of ROWS) {
   test(`rpcError() maps "${details}" to ${want}`, () => {
     const error = rpcError("Read", "http://a:1", serviceError(code, details));
     assert.equal(error.code, want);
-    assert.equal(error.message, `Read at http://a:1: ${details}`);
+    assert.equal(error.message, `Read request to etcd at http://a:1 failed: ${details}`);
   });
 }
 

@@ -52,7 +52,12 @@ export function rpcError(op: string, endpoint: string, error: unknown): Datastor
   if (error instanceof DatastoreError) return error;
   const details = detailsOf(error);
   const code = codeForMessage(details) ?? CODES_BY_STATUS[statusOf(error) ?? -1] ?? "DATASTORE_FAILED";
-  return new DatastoreError(`${op} at ${endpoint}: ${details}`, { code, op, cause: error, data: { endpoint } });
+  return new DatastoreError(`${op} request to etcd at ${endpoint} failed: ${details}`, {
+    code,
+    op,
+    cause: error,
+    data: { endpoint },
+  });
 }
 
 /** Returns true if the etcd member is unreachable, has no leader or timed out, so that failover may help. */

@@ -21,7 +21,10 @@ export type ResourceLocation = { readonly path: string } & (
   | { readonly entry: undefined; readonly problem: Problem }
 );
 
-/** Number of lookups that use a substring search. Beyond this number, parsing every file is cheaper. */
+/**
+ * Maximum number of resource lookups that search the raw manifest text for a name. For more lookups, parsing every file
+ * is cheaper.
+ */
 const MAX_TEXT_SEARCHES = 64;
 /** Maximum total length of the cached, unparsed file contents. */
 const MAX_CACHED_CHARS = 64 * 1024 * 1024;

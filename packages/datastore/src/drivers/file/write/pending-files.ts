@@ -15,7 +15,7 @@ interface PendingFile {
   isChanged: boolean;
 }
 
-/** The result of a flush, by file path. */
+/** The result of writing the buffered manifest edits to disk, by file path. */
 export interface FlushResult {
   /** The new stat fingerprint of each written file, or undefined for a deleted file. */
   readonly stamps: ReadonlyMap<string, string | undefined>;

@@ -13,13 +13,13 @@ export async function removeLeftovers(directory: string, nowMs: number): Promise
   }
 }
 
-/** Returns true if the process that created a lock candidate file is presumed dead. */
+/** Returns true if the process that created this temporary lock file is presumed dead. */
 async function isOrphaned(path: string, nowMs: number): Promise<boolean> {
   try {
     const [text, { mtimeMs }] = await Promise.all([fs.readFile(path, "utf8"), fs.stat(path)]);
     return isStaleLock(parseOwner(text), currentOwner(""), nowMs - mtimeMs);
   } catch {
-    // The owner has probably removed the file already.
+    // The process that created the temporary lock file has probably removed it already.
     return false;
   }
 }

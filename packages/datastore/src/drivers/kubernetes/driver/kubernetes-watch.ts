@@ -24,7 +24,8 @@ interface KubernetesWatchOptions {
   /** If set, only events for the item with this name are delivered. */
   readonly name: string | undefined;
   /**
-   * Called for every source watch as soon as any of them ends, with "completed" for the rest. Not called after `close`.
+   * Called once for each merged Kubernetes watch as soon as any of them ends. Watches that were still open are reported
+   * as "completed". Not called after `close`.
    */
   readonly onEnd: (watch: SourceWatch, end: WatchEnd) => void;
 }

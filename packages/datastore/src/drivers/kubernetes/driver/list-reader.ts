@@ -67,7 +67,7 @@ export class ListReader {
     } catch (cause) {
       if (hasPages && hasCode(cause, "KUBE_EXPIRED")) this.#lastFailure.set(path, "expired");
       if (!hasCode(cause, "KUBE_NOT_FOUND")) throw toDatastoreError(cause);
-      // Treating a kind as absent deletes all of its objects downstream, so a single 404 is not enough.
+      // Confirm a 404 through API discovery, because treating a kind as absent deletes all of its objects downstream.
       if (hasPages || (await discovery.serves(collection, signal))) {
         const message = `${operationName("List", collection)}: 404 Not Found, although discovery lists the resource`;
         throw new DatastoreError(message, { code: "DATASTORE_FAILED", cause });
@@ -115,7 +115,7 @@ async function* streamPages(
     for await (const events of await openWatch(transport, collection, { ...STREAM_OPTIONS, revision, signal })) {
       for (const event of events) {
         if (event.type === "error") {
-          // A server whose etcd is too old accepts the request and then reports an internal error.
+          // An API server whose etcd is too old accepts a streaming list request and then reports an internal error.
           if (event.error.code !== "KUBE_FAILED") throw event.error;
           return { reason: event.error.message, isUnsupported: true, hasPages };
         }

@@ -58,7 +58,7 @@ test("list() streams when supported and falls back to pagination when the server
   await listAll(driver, "KubernetesService");
   assert.deepEqual(requestsFor(server.requests, SERVICES), [stream, "list limit=500"]);
   assert.ok(logged.includes("Streaming list failed; falling back to a paginated list"));
-  // After one rejection, the driver stops streaming for all kinds.
+  // After the server rejects one streaming list, the driver uses paginated lists for all kinds.
   await listAll(driver, "Tier");
   assert.equal(requestsFor(server.requests, TIERS).at(-1), "list limit=500");
 });
@@ -251,7 +251,7 @@ test("list() times out on a missing or stalled response and unblocks the next li
     const failing = codeOf(listAll(driver, "Tier")).finally(() => (ended = true));
     await waitFor("the list request", () => requestsFor(server.requests, TIERS).length > before);
     const next = listAll(driver, "IPPool");
-    // Advancing further would time out the next list while its request is in flight.
+    // Stop advancing the clock once the Tier list fails, or the IPPool list would time out too.
     for (let i = 0; i < 20 && !ended; i++) await clock.advance(10_000);
     assert.equal(await failing, "DATASTORE_TIMEOUT");
     // Advance the clock past the backoff that follows the failed list.

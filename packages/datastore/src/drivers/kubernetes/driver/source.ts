@@ -68,7 +68,8 @@ export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): reado
 }
 
 /**
- * Translates a list or watch filter into API server selections. Returns no selections if no object could have the name.
+ * Translates a list or watch filter into the Kubernetes resource types, namespaces and names to request. Returns an
+ * empty list if no object could have the requested name.
  */
 export function selectionsOf(
   kind: DatastoreKind,
@@ -111,7 +112,8 @@ export function joinRevisions(parts: readonly string[]): string {
 }
 
 /**
- * Splits a joined revision into `count` parts. "0" applies to every part, and any other mismatch yields empty parts.
+ * Splits a slash-separated revision such as `12/345` into `count` parts. "0" yields "0" for every part. Any other
+ * revision with the wrong number of parts yields empty strings.
  */
 export function splitRevision(revision: string, count: number): readonly string[] {
   const parts = revision.split("/");

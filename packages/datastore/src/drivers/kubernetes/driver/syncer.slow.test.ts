@@ -84,7 +84,10 @@ test("reports missing CRDs, a forbidden kind and a malformed object while syncin
   });
   assert.equal(statuses.includes("in-sync"), false);
   const report = kinds();
-  assert.match(report.get("KubernetesService")?.reason ?? "", /^List failed: List services: services is forbidden/);
+  assert.match(
+    report.get("KubernetesService")?.reason ?? "",
+    /^Cannot list: List services failed: services is forbidden/,
+  );
   assert.equal(report.get("KubernetesService")?.sinceMs, 1_000_000);
   assert.equal(report.get("IPPool")?.reason, "The API server does not serve ippools (crd.projectcalico.org/v1)");
   assert.equal(report.get("LiveMigration")?.reason, undefined);

@@ -182,7 +182,7 @@ export class KubernetesWriter implements DatastoreWriter {
     for (const name of names) {
       const object = await this.#read(target, id, name, signal);
       if (object === undefined) continue;
-      // The stored name may belong to a policy with a different original name.
+      // The object stored under this name may be a policy that the user created under a different name.
       if (this.#toStored(id, object)?.resource.metadata.name === id.name) return { object, name };
     }
     return undefined;

@@ -5,10 +5,10 @@ import type { SetLookup } from "../set-shape.ts";
 import { addressAndPort, inSet, isPort, match, notInSet, port, type Side } from "../statements.ts";
 import { anyOf, ALWAYS, type FieldMatch } from "./net-match.ts";
 
-/** Capacity of one block of ports. A single port takes one slot and a range takes two. */
+/** Number of slots in each block into which a rule's port list is split. A port takes one slot and a range two. */
 const BLOCK_SLOTS = 15;
 
-/** Splits ports into blocks of at most 15 slots, preserving their order. */
+/** Splits a port list into ordered blocks of at most 15 slots. A single port takes one slot and a range takes two. */
 export function portBlocks(ports: readonly PortRange[]): PortRange[][] {
   const blocks: PortRange[][] = [];
   let slots = BLOCK_SLOTS;

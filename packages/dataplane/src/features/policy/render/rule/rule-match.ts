@@ -39,7 +39,10 @@ export function ruleMatch(rule: DataplaneRule, family: Family, sets: SetLookup):
   return draft;
 }
 
-/** Moves statements that exceed the per-rule limit into single-alternative groups, which preserves the AND. */
+/**
+ * Moves the matches that do not fit in one nftables rule into OR groups with one alternative each. Groups are rendered
+ * as separate rules and must all match, so the policy rule's meaning is unchanged.
+ */
 function splitLong({ groups, statements }: Draft): void {
   while (statements.length > MAX_STATEMENTS) groups.push([statements.splice(-MAX_STATEMENTS)]);
 }
