@@ -68,7 +68,8 @@ export function compareOrders(a: number | undefined, b: number | undefined): num
   return x === y ? 0 : x < y ? -1 : 1;
 }
 
-function comparePolicies(a: PolicyState, b: PolicyState): number {
+/** Compares two policies of one tier by evaluation order. */
+export function comparePolicies(a: PolicyState, b: PolicyState): number {
   return compareOrders(a.value?.order, b.value?.order) || compareStrings(a.sortKey, b.sortKey);
 }
 
