@@ -31,6 +31,10 @@ cni:
 cleanupOnUninstall: true
 cleanupTimeoutSeconds: 180
 
+# Restrict CNI annotations, tiers, performance hints and the agents' Node updates. Requires Kubernetes 1.30.
+admissionPolicies:
+  enabled: true
+
 crds:
   # Create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.
   install: true

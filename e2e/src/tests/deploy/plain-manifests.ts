@@ -8,6 +8,7 @@ const HELM_METADATA = /^(?: +annotations:\n)?(?: +(?:helm\.sh\/.*|app\.kubernete
 const FILES = {
   "initialize.yaml": ["hooks/initialize.yaml"],
   "bulrush.yaml": ["typha/*", "agent/*"],
+  "admission.yaml": ["admission/*"],
   "cleanup.yaml": ["hooks/cleanup.yaml"],
 };
 
@@ -16,7 +17,7 @@ export async function plainManifests(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
   for (const [name, templates] of Object.entries(FILES)) {
     const selection = templates.map((path) => `--show-only=templates/${path}`);
-    const text = await template(["--set=certs.from=existing", ...selection]);
+    const text = await template(["--set=certs.from=existing", "--kube-version=1.30.0", ...selection]);
     files.set(join(DEPLOY, "manifests", name), `${HEADER}${text.replaceAll(HELM_METADATA, "").trim()}\n`);
   }
   return files;

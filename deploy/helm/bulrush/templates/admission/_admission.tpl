@@ -1,0 +1,24 @@
+{{/* Non-empty if the admission policies are installed. Their API is stable from Kubernetes 1.30. */}}
+{{- define "bulrush.admission.enabled" -}}
+{{ if and .Values.admissionPolicies.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
+{{- end }}
+
+{{/* A binding, followed by the header of its policy. The caller appends the spec. Arguments: root, name. */}}
+{{- define "bulrush.admission.policy" -}}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ last . }}
+  labels:
+    {{- include "bulrush.labels" (list (first .) "bulrush-admission") | nindent 4 }}
+spec:
+  policyName: {{ last . }}
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ last . }}
+  labels:
+    {{- include "bulrush.labels" (list (first .) "bulrush-admission") | nindent 4 }}
+{{- end }}

@@ -1,0 +1,253 @@
+# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
+---
+# Source: bulrush/templates/admission/own-node.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-own-node
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [nodes, nodes/status]
+  matchConditions:
+    - name: agent
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:bulrush-agent'
+  variables:
+    - name: before
+      expression: oldObject.metadata.?annotations.orValue({})
+    - name: after
+      expression: object.metadata.?annotations.orValue({})
+  validations:
+    - expression: object.metadata.name in request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])
+      message: An agent may change only the Node that its ServiceAccount token is bound to
+      reason: Forbidden
+    # The status subresource also accepts metadata. With labels, a node could attract other nodes' workloads.
+    - expression: >-
+        object.metadata.?labels == oldObject.metadata.?labels &&
+        object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
+        object.metadata.?finalizers == oldObject.metadata.?finalizers &&
+        [variables.before, variables.after].all(annotations, annotations.all(key,
+        key.startsWith('projectcalico.org/') || variables.after[?key] == variables.before[?key]))
+      message: An agent may change only the status and the projectcalico.org annotations of its Node
+      reason: Forbidden
+---
+# Source: bulrush/templates/admission/performance-hints.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-performance-hints
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org, crd.projectcalico.org]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources: [networkpolicies, stagednetworkpolicies]
+  validations:
+    - expression: >-
+        size(object.?spec.?performanceHints.orValue([])) == 0 ||
+        (oldObject != null && object.?spec == oldObject.?spec) ||
+        authorizer.group(request.resource.group).resource('globalnetworkpolicies').check('create').allowed()
+      message: spec.performanceHints affects every node and requires permission to create GlobalNetworkPolicies
+      reason: Forbidden
+---
+# Source: bulrush/templates/admission/pod-addresses.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-pod-addresses
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        # The API server copies the annotations of a Binding to its pod.
+        resources: [pods, pods/status, pods/binding, bindings]
+  variables:
+    - name: before
+      expression: "oldObject == null ? {} : oldObject.metadata.?annotations.orValue({})"
+    - name: after
+      expression: object.metadata.?annotations.orValue({})
+    - name: changedReports
+      expression: >-
+        ['cni.projectcalico.org/podIP', 'cni.projectcalico.org/podIPs', 'cni.projectcalico.org/containerID',
+        'vpc.amazonaws.com/pod-ips'].filter(key, variables.after[?key] != variables.before[?key])
+    - name: changedRequests
+      expression: >-
+        ['cni.projectcalico.org/floatingIPs', 'cni.projectcalico.org/allowedSourcePrefixes',
+        'cni.projectcalico.org/ipAddrsNoIpam']
+        .filter(key, key in variables.after && variables.after[?key] != variables.before[?key])
+    - name: mayAssign
+      expression: authorizer.group('bulrush.io').resource('podaddresses').check('assign').allowed()
+    # Kubelets and CNI plugins update existing pods. Workload controllers may also patch all pods, but they create pods
+    # from tenants' templates, so that permission does not count for CREATE.
+    - name: mayReport
+      expression: >-
+        request.operation == 'UPDATE' && ('system:nodes' in request.userInfo.groups ||
+        ['patch', 'update'].exists(verb,
+        authorizer.group('').resource('pods').subresource(request.?subResource.orValue('')).check(verb).allowed()))
+  validations:
+    - expression: size(variables.changedReports) == 0 || variables.mayReport || variables.mayAssign
+      messageExpression: "'Only the CNI plugin may change the annotation ' + variables.changedReports[0]"
+      reason: Forbidden
+    - expression: >-
+        size(variables.changedRequests) == 0 ||
+        namespaceObject.metadata.?labels[?'bulrush.io/address-requests'].orValue('') == 'allowed' || variables.mayAssign
+      messageExpression: >-
+        'The annotation ' + variables.changedRequests[0] + ' requires the Namespace label bulrush.io/address-requests=allowed'
+      reason: Forbidden
+    - expression: >-
+        request.?subResource.orValue('') != 'status' ||
+        dyn(object).?status.?podIPs == dyn(oldObject).?status.?podIPs || variables.mayReport || variables.mayAssign
+      message: Only the kubelet may change status.podIPs
+      reason: Forbidden
+---
+# Source: bulrush/templates/admission/tiers.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bulrush-tiers
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [projectcalico.org, crd.projectcalico.org]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [networkpolicies, globalnetworkpolicies, stagednetworkpolicies, stagedglobalnetworkpolicies]
+  variables:
+    - name: name
+      expression: "object == null ? oldObject.metadata.name : object.metadata.name"
+    - name: verb
+      expression: request.operation.lowerAscii()
+    - name: resource
+      expression: "'tier.' + request.resource.resource"
+    - name: newTier
+      expression: "object == null ? '' : object.?spec.?tier.orValue('')"
+    - name: oldTier
+      expression: "oldObject == null ? '' : oldObject.?spec.?tier.orValue('')"
+    # The API server allows two authorization checks per expression, so the checks are separate variables.
+    - name: newTierOwned
+      expression: authorizer.group(request.resource.group).resource('tiers').name(variables.newTier).check('update').allowed()
+    - name: newTierVisible
+      expression: authorizer.group('projectcalico.org').resource('tiers').name(variables.newTier).check('get').allowed()
+    - name: newTierGranted
+      expression: >-
+        [string(variables.newTier) + '.*', string(variables.name)].exists(name,
+        authorizer.group('projectcalico.org').resource(variables.resource).namespace(request.?namespace.orValue(''))
+        .name(name).check(variables.verb).allowed())
+    - name: oldTierOwned
+      expression: authorizer.group(request.resource.group).resource('tiers').name(variables.oldTier).check('update').allowed()
+    - name: oldTierVisible
+      expression: authorizer.group('projectcalico.org').resource('tiers').name(variables.oldTier).check('get').allowed()
+    - name: oldTierGranted
+      expression: >-
+        [string(variables.oldTier) + '.*', string(variables.name)].exists(name,
+        authorizer.group('projectcalico.org').resource(variables.resource).namespace(request.?namespace.orValue(''))
+        .name(name).check(variables.verb).allowed())
+  validations:
+    - expression: >-
+        variables.newTier in ['', 'default'] || variables.newTierOwned ||
+        (variables.newTierVisible && variables.newTierGranted)
+      messageExpression: >-
+        'Tier ' + string(variables.newTier) + ' requires get on the Tier and ' + variables.verb + ' on ' +
+        variables.resource + ' named ' + string(variables.newTier) + '.* in the API group projectcalico.org'
+      reason: Forbidden
+    - expression: >-
+        variables.oldTier in ['', 'default'] || variables.oldTierOwned ||
+        (variables.oldTierVisible && variables.oldTierGranted)
+      messageExpression: >-
+        'Tier ' + string(variables.oldTier) + ' requires get on the Tier and ' + variables.verb + ' on ' +
+        variables.resource + ' named ' + string(variables.oldTier) + '.* in the API group projectcalico.org'
+      reason: Forbidden
+---
+# Source: bulrush/templates/admission/own-node.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-own-node
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-own-node
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/performance-hints.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-performance-hints
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-performance-hints
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/pod-addresses.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-pod-addresses
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-pod-addresses
+  validationActions: [Deny]
+---
+# Source: bulrush/templates/admission/tiers.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bulrush-tiers
+  labels:
+    k8s-app: bulrush-admission
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-admission
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: bulrush-tiers
+  validationActions: [Deny]
