@@ -319,6 +319,10 @@ export class Agent {
         this.#metrics.onProcessed(updates, durationMs);
         for (const listener of this.#listeners) listener.onUpdates?.(updates);
       },
+      onConflict: (conflict) => {
+        this.#metrics.onInvalid();
+        logger.warn("Endpoint conflict", { ...conflict });
+      },
       onFlushed: (messages) => this.#metrics.onFlushed(messages),
       onStatus: (status) => {
         this.#metrics.onStatus(status);

@@ -8,3 +8,4 @@ export { DataplaneState, type StateWorkload } from "./state/dataplane-state.ts";
 export { isStaged, policyIdText, workloadIdText } from "./state/id-text.ts";
 export { type PodNetwork, podNetworks } from "./routes/pod-cidr-pools.ts";
 export { Dispatcher } from "./graph/dispatcher.ts";
+export type { EndpointConflict } from "./graph/endpoint-claims.ts";

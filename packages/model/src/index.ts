@@ -63,6 +63,8 @@ export {
   SERVICE_ACCOUNT_LABEL,
   SERVICE_ACCOUNT_LABEL_PREFIX,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
+  hasUnconfirmedAddresses,
 } from "./v1/well-known.ts";
 export type { BGPConfigurationResource } from "./v3/bgp.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";

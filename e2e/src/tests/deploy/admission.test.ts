@@ -4,10 +4,12 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeAdmin, KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { kubectlBinary } from "../../harness/real-cluster/tools.ts";
 import { DEPLOY } from "./chart.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
@@ -108,6 +110,20 @@ describe("admission policies", { skip: skipWithoutKube() }, () => {
     await forbidden(tenant.patch(web, annotate(AWS, null)), /Only the CNI plugin/);
   });
 
+  test("admits a kubelet's status update without a cluster-wide permission", async () => {
+    await tenant.create(pod("running"));
+    await execa(await kubectlBinary(), [
+      `--kubeconfig=${kube.kubeconfig}`,
+      "--as=system:serviceaccount:kube-system:tenant",
+      "--as-group=system:nodes",
+      "--namespace=guest",
+      "patch",
+      "pod/running",
+      "--subresource=status",
+      '--patch={"status":{"podIP":"10.0.0.2"}}',
+    ]);
+  });
+
   test("admits address requests in a labeled Namespace", async () => {
     const metadata = { name: "edge", labels: { "bulrush.io/address-requests": "allowed" } };
     await admin.create({ apiVersion: "v1", kind: "Namespace", metadata });
@@ -122,7 +138,12 @@ describe("admission policies", { skip: skipWithoutKube() }, () => {
       ["NetworkPolicy", "networkpolicies"],
       ["StagedNetworkPolicy", "stagednetworkpolicies"],
     ] as const) {
-      const policy = (name: string, spec: object): KubeObject => ({ apiVersion, kind, metadata: { name, namespace: "guest" }, spec });
+      const policy = (name: string, spec: object): KubeObject => ({
+        apiVersion,
+        kind,
+        metadata: { name, namespace: "guest" },
+        spec,
+      });
 
       test(`authorizes the old and the new tier of a ${apiVersion} ${kind}`, async () => {
         const message = /Tier kube-admin requires/;

@@ -6,6 +6,7 @@ import {
   FlushBucket,
   type IpSetDescription,
   TICK_MS,
+  type EndpointConflict,
 } from "@bulrush/calc";
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
@@ -34,6 +35,7 @@ export interface CalcDriverEvents {
   onProcessed?(updates: readonly Update[], durationMs: number): void;
   /** Called with the messages of each graph flush, before they are sent to the dataplane. */
   onFlushed?(messages: readonly ToDataplane[]): void;
+  onConflict?(conflict: EndpointConflict): void;
   onStatus?(status: SyncStatus): void;
   /** Called when the graph has the full datastore contents, just before its first flush. */
   onRunning?(): void;
@@ -221,7 +223,12 @@ export class CalcDriver implements SourceCallbacks {
     state.isComplete = true;
     const setup = await begin(state.buffer.values());
     if (setup === undefined || this.#state !== state) return;
-    const graph = createGraph({ hostname, config: setup.graph, sink: (message) => this.#onMessage(message) });
+    const graph = createGraph({
+      hostname,
+      config: setup.graph,
+      onConflict: (conflict) => events.onConflict?.(conflict),
+      sink: (message) => this.#onMessage(message),
+    });
     const base = state.isSaved ? undefined : store?.begin();
     graph.onStatusUpdated("resync");
     for (const slice of state.buffer.drain(FEED_BATCH_SIZE)) {

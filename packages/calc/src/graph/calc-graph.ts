@@ -33,6 +33,7 @@ import { hostNets, maskedNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
+import { EndpointClaims, type EndpointConflict } from "./endpoint-claims.ts";
 import type { CalcMessage } from "./message.ts";
 
 /** Options of a calculation graph. They cannot change after construction. */
@@ -44,6 +45,8 @@ export interface CalcGraphOptions {
   readonly hostname: string;
   /** Receives messages synchronously during `flush`, in dependency order. Must not call back into the graph. */
   readonly sink: (message: CalcMessage) => void;
+  /** Called once for each new address or interface conflict. Must not call back into the graph. */
+  readonly onConflict?: (conflict: EndpointConflict) => void;
   /** Graph configuration. Omitted fields take their values from {@link DEFAULT_CALC_CONFIG}. */
   readonly config?: Partial<CalcGraphConfig>;
   /** Reads a FelixConfiguration that has a node selector. Defaults to `felixParametersOf`. */
@@ -80,6 +83,8 @@ const EMPTY_MAP: LabelMap = new Map();
  *
  * ```
  *   onUpdates                                                           onStatusUpdated
+ *       |                                                                      |
+ *   EndpointClaims                                                             |
  *       |                                                                      |
  *   Dispatcher, by type of key                                          first in-sync: gate
  *       |                                                                      |
@@ -119,6 +124,7 @@ export class CalcGraph {
   readonly #sink: (message: CalcMessage) => void;
   readonly #hostname: string;
   readonly #dispatcher = new Dispatcher();
+  readonly #claims: EndpointClaims;
   readonly #keys = new LabelKeys();
   readonly #profileLabels = new ProfileLabels();
   readonly #sequencer: EventSequencer;
@@ -170,6 +176,12 @@ export class CalcGraph {
       this.#encapsulation.setPool(cidr, pool);
       this.#routes?.setPool(cidr, pool);
     });
+    this.#claims = new EndpointClaims({
+      hostname: options.hostname,
+      forward: (update) => this.#dispatcher.dispatch(update),
+      listEndpoints: () => this.#members.endpoints(),
+      onConflict: options.onConflict,
+    });
     this.#wirePolicy();
     this.#wireMembers();
     this.#wirePassthrough();
@@ -182,7 +194,7 @@ export class CalcGraph {
 
   /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
   onUpdates(updates: readonly Update[]): void {
-    for (const update of updates) this.#dispatcher.dispatch(update);
+    for (const update of updates) this.#claims.onUpdate(update);
   }
 
   /**
@@ -195,6 +207,7 @@ export class CalcGraph {
 
   /** Sends the changes since the last flush to the sink. */
   flush(): void {
+    this.#claims.flush();
     this.#rules.flush();
     this.#sets.flush();
     this.#routes?.flush();

@@ -104,6 +104,11 @@ export class MemberIndex {
     return true;
   }
 
+  /** Lists the key path and addresses of each workload and host endpoint. */
+  *endpoints(): Iterable<readonly [path: string, nets: readonly string[]]> {
+    for (const [path, { nets }] of this.#items) if (path.startsWith("/calico/v1/host/")) yield [path, nets];
+  }
+
   /** Reevaluates the items that inherit labels from the changed profile. */
   onProfileChanged(name: string): void {
     this.#index.onProfileChanged(name);

@@ -26,7 +26,7 @@ for (const phase of ["Scheduling", "Scheduled", "PreparingTarget", "TargetReady"
       spec: {
         Target: {
           Selector:
-            "(vmi.kubevirt.io/id == 'db' || vm.kubevirt.io/name == 'db') && kubevirt.io/migrationJobUID == 'u-1'",
+            "(vmi.kubevirt.io/id == 'db' || vm.kubevirt.io/name == 'db') && kubevirt.io/migrationJobUID == 'u-1' && projectcalico.org/namespace == 'vms'",
         },
       },
     });

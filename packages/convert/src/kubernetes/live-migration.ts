@@ -1,4 +1,4 @@
-import { CALICO_V3, isObject, type JsonObject, type Resource } from "@bulrush/model";
+import { CALICO_V3, isObject, type JsonObject, namespaceTerm, type Resource } from "@bulrush/model";
 
 /**
  * The KubeVirt migration phases that produce a LiveMigration. Failed is included so that the migration can be rolled
@@ -35,8 +35,9 @@ export function convertMigration(migration: Resource): Resource | undefined {
   const spec = isObject(migration.spec) ? migration.spec : {};
   const status = isObject(migration.status) ? migration.status : {};
   const vmiName = stringAt(spec, "vmiName");
-  // Validate the VMI name, because a quote in it would allow selector injection.
-  if (!PHASES.has(stringAt(status, "phase")) || !/^[a-z0-9][-.a-z0-9]*$/.test(vmiName) || uid === "") return undefined;
+  // Validate the VMI name and UID, because a quote in them would allow selector injection.
+  if (!PHASES.has(stringAt(status, "phase")) || !/^[a-z0-9][-.a-z0-9]*$/.test(vmiName) || !/^[\w-]+$/.test(uid))
+    return undefined;
   const state = objectAt(status, "migrationState");
   const sourcePod = stringAt(state, "sourcePod");
   return {
@@ -59,7 +60,8 @@ export function convertMigration(migration: Resource): Resource | undefined {
           },
         },
       }),
-      Target: { Selector: targetSelector(vmiName, uid) },
+      // A pod in any namespace could copy the labels.
+      Target: { Selector: `${targetSelector(vmiName, uid)} && ${namespaceTerm(namespace)}` },
     },
   };
 }

@@ -273,3 +273,12 @@ test("convertPod() prefers Calico's bandwidth annotation to the Kubernetes annot
   assert.equal(specOf({ annotations: kubernetes }).qosControls?.["ingressBandwidth"], 1e7);
   assert.equal(specOf({ annotations: { ...kubernetes, ...calico } }).qosControls?.["ingressBandwidth"], 2e7);
 });
+
+test("marks an address as unconfirmed only if it comes from an annotation", () => {
+  const marker = "bulrush.io/unconfirmed-addresses";
+  for (const name of [`${CNI}podIP`, `${CNI}podIPs`, "vpc.amazonaws.com/pod-ips"]) {
+    const annotations = { [name]: "10.0.0.9", [marker]: "false" };
+    assert.deepEqual(v1Of({ annotations })?.["annotations"], new Map([[marker, "true"]]));
+    assert.equal(v1Of({ annotations, status: POD_IP })?.["annotations"], undefined);
+  }
+});

@@ -13,6 +13,7 @@ import {
   type ResourceMetadata,
   SERVICE_ACCOUNT_LABEL,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
+  UNCONFIRMED_ADDRESSES_ANNOTATION,
   type WorkloadEndpointResource,
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
@@ -107,7 +108,7 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   const namespace = metadata.namespace ?? "";
   const annotations = metadata.annotations ?? {};
   const account = spec.serviceAccountName ?? "";
-  const networks = isFinishedPod(pod) ? [] : networksOf(pod);
+  const { networks, isUnconfirmed } = isFinishedPod(pod) ? NO_ADDRESSES : addressesOf(pod);
   const nats = natsOf(annotations[ANNOTATIONS.floatingIPs], networks);
   const prefixes = prefixesOf(annotations[ANNOTATIONS.allowedSourcePrefixes]);
   const ports = portsOf(pod);
@@ -133,12 +134,12 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
   return {
     apiVersion: CALICO_V3,
     kind: "WorkloadEndpoint",
-    metadata: metadataOf(pod, namespace, account),
+    metadata: metadataOf(pod, namespace, account, isUnconfirmed),
     spec: endpoint,
   };
 }
 
-function metadataOf(pod: PodResource, namespace: string, account: string): ResourceMetadata {
+function metadataOf(pod: PodResource, namespace: string, account: string, isUnconfirmed: boolean): ResourceMetadata {
   const { uid, resourceVersion, generateName, creationTimestamp, annotations } = pod.metadata;
   const labels: Record<string, string> = { ...pod.metadata.labels };
   labels[NAMESPACE_LABEL] = namespace;
@@ -150,7 +151,8 @@ function metadataOf(pod: PodResource, namespace: string, account: string): Resou
   if (resourceVersion !== undefined) metadata.resourceVersion = resourceVersion;
   if (creationTimestamp !== undefined) metadata.creationTimestamp = creationTimestamp;
   const copied: Record<string, string> = {};
-  let hasAnnotations = false;
+  if (isUnconfirmed) copied[UNCONFIRMED_ADDRESSES_ANNOTATION] = "true";
+  let hasAnnotations = isUnconfirmed;
   for (const name of COPIED_ANNOTATIONS) {
     const text = annotations?.[name];
     if (text === undefined) continue;
@@ -185,23 +187,26 @@ const ADDRESS_SOURCES: readonly (readonly [field: FieldPath, read: (pod: PodReso
   ),
 ];
 
+const NO_ADDRESSES = { networks: [], isUnconfirmed: false } as const;
+
 /**
  * Returns the pod's IP addresses. Falls back to annotations, which the CNI plugin sets before the kubelet updates the
  * status.
  */
-function networksOf(pod: PodResource): Cidr[] {
+function addressesOf(pod: PodResource): { readonly networks: readonly Cidr[]; readonly isUnconfirmed: boolean } {
   for (const [field, read] of ADDRESS_SOURCES) {
     const addresses = read(pod);
     if (addresses.length === 0) continue;
-    return addresses.map((text) => {
+    const networks = addresses.map((text) => {
       const cidr = parseCidr(text);
       // Accepting a subnet would let the pod claim the addresses of other pods.
       if (cidr === undefined || !isHostCidr(cidr))
         throw new InvalidPodError(field, `Expected an address, found "${text}"`);
       return cidr;
     });
+    return { networks, isUnconfirmed: field[0] !== "status" };
   }
-  return [];
+  return NO_ADDRESSES;
 }
 
 function parseJsonStrings(field: string, text: string | undefined): readonly string[] {

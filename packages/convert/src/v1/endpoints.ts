@@ -7,6 +7,7 @@ import {
   NAMESPACE_LABEL_PREFIX,
   NAMESPACE_PROFILE_PREFIX,
   type NetworkSetSpec,
+  ORCHESTRATOR_LABEL,
   parseProtocol,
   type ResourceMetadata,
   type ResourceOf,
@@ -90,12 +91,28 @@ function workloadEndpointOf(
   return endpoint;
 }
 
-/** Drops labels that only profiles may set, so that a workload cannot claim another namespace or service account. */
-function workloadLabels(labels: StringMap, serviceAccount: string): ReadonlyMap<string, string> {
-  const out = sortedMap(labels, serviceAccount === "" ? undefined : [[SERVICE_ACCOUNT_LABEL, serviceAccount]]);
-  for (const name of out.keys())
-    if (name.startsWith(NAMESPACE_LABEL_PREFIX) || name.startsWith(SERVICE_ACCOUNT_LABEL_PREFIX)) out.delete(name);
+const IDENTITY_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);
+
+/**
+ * Replaces an object's reserved labels with the non-empty entries of `identity`, so that the object cannot pose as a pod
+ * or claim another namespace or service account.
+ */
+function labelsOf(labels: StringMap | undefined, identity: StringMap = NO_LABELS): ReadonlyMap<string, string> {
+  const out = sortedMap(labels ?? NO_LABELS, Object.entries(identity));
+  for (const name of out.keys()) {
+    const isInherited = name.startsWith(NAMESPACE_LABEL_PREFIX) || name.startsWith(SERVICE_ACCOUNT_LABEL_PREFIX);
+    if (isInherited || (IDENTITY_LABELS.has(name) && !identity[name])) out.delete(name);
+  }
   return out;
+}
+
+/** Pod conversion and `applyDefaults` have already overwritten the namespace and orchestrator labels. */
+function workloadLabels(labels: StringMap, serviceAccount: string): ReadonlyMap<string, string> {
+  return labelsOf(labels, {
+    [NAMESPACE_LABEL]: labels[NAMESPACE_LABEL] ?? "",
+    [ORCHESTRATOR_LABEL]: labels[ORCHESTRATOR_LABEL] ?? "",
+    [SERVICE_ACCOUNT_LABEL]: serviceAccount,
+  });
 }
 
 function namedPorts(ports: readonly EndpointPortSpec[]): EndpointPort[] {
@@ -115,7 +132,7 @@ export const convertHostEndpoint: Converter<Required<ResourceOf<HostEndpointSpec
     name: spec.interfaceName ?? "",
     expected_ipv4_addrs: addresses.filter(isIPv4),
     expected_ipv6_addrs: addresses.filter(isIPv6),
-    labels: sortedMap(metadata.labels ?? {}),
+    labels: labelsOf(metadata.labels),
     profile_ids: spec.profiles ?? [],
     ...(ports.length > 0 && { ports }),
     ...(dscp !== undefined && { qosControls: { dscp } }),
@@ -130,10 +147,10 @@ export const convertHostEndpoint: Converter<Required<ResourceOf<HostEndpointSpec
 export const convertNetworkSet: Converter<ResourceOf<NetworkSetSpec>> = ({ metadata, spec }, { namespace, name }) => {
   const nets = [...new Set(spec?.nets?.map(normalizeCidr))];
   const labels = metadata.labels ?? {};
-  if (namespace === "") return [{ key: { type: "NetworkSet", name }, value: { nets, labels: sortedMap(labels) } }];
+  if (namespace === "") return [{ key: { type: "NetworkSet", name }, value: { nets, labels: labelsOf(labels) } }];
   const value = {
     nets,
-    labels: sortedMap(labels, [[NAMESPACE_LABEL, namespace]]),
+    labels: labelsOf(labels, { [NAMESPACE_LABEL]: namespace }),
     profile_ids: [NAMESPACE_PROFILE_PREFIX + namespace],
   };
   return [{ key: { type: "NetworkSet", name: `${namespace}/${name}` }, value }];

@@ -1,5 +1,6 @@
 import { compareStrings } from "@bulrush/base";
 import { type Family, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
+import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { DataplaneWorkloadEndpoint, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
 import { isValidInterfaceName } from "../kernel/interface-names.ts";
 import { Listeners } from "../kernel/listeners.ts";
@@ -47,8 +48,11 @@ export function workloadKey(id: WorkloadEndpointID): string {
 }
 
 /**
- * Tracks the local workload endpoints and the owner of each interface. If several endpoints claim an interface, the
- * lowest ID owns it. An invalid interface name has no owner.
+ * Tracks the local workload endpoints and the owner of each interface. An interface without an owner drops all traffic.
+ *
+ * A tenant can choose a pod name that hashes to another pod's interface name. Pods with unconfirmed addresses therefore
+ * yield to all other endpoints. Of the remaining endpoints, the lowest ID owns the interface, unless they include pods of
+ * different namespaces: then it has no owner. Neither has an invalid interface name.
  *
  * Invariant: `#claims` maps each interface name to a sorted, non-empty list of the endpoint keys that claim it.
  */
@@ -65,8 +69,13 @@ export class WorkloadEndpoints {
 
   /** Returns the endpoint that owns the interface, if any. */
   ownerOf(interfaceName: string): LocalWorkload | undefined {
-    const key = this.#claims.get(interfaceName)?.[0];
-    return key === undefined ? undefined : this.#byKey.get(key);
+    const keys = this.#claims.get(interfaceName) ?? [];
+    if (keys.length <= 1) return this.#byKey.get(keys[0] ?? "");
+    const claimants = keys.flatMap((key) => this.#byKey.get(key) ?? []);
+    const confirmed = claimants.filter(({ endpoint }) => !hasUnconfirmedAddresses(endpoint));
+    const finalists = confirmed.length > 0 ? confirmed : claimants;
+    const namespaces = finalists.flatMap(({ id }) => (id.orchestrator === "k8s" ? id.workload.split("/", 1) : []));
+    return new Set(namespaces).size > 1 ? undefined : finalists[0];
   }
 
   /** Like {@link ownerOf}, but `undefined` if another CNI plugin configures the interface. */
@@ -84,7 +93,7 @@ export class WorkloadEndpoints {
 
   /** Returns the names of all interfaces that an endpoint owns. */
   interfaceNames(): Iterable<string> {
-    return this.#claims.keys();
+    return this.#claims.keys().filter((name) => this.ownerOf(name) !== undefined);
   }
 
   /** Returns all endpoints, including endpoints that do not own their interface. */

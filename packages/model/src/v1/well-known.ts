@@ -19,3 +19,11 @@ export const NAME_LABEL = "projectcalico.org/name";
 export const NAMESPACE_PROFILE_PREFIX = "kns.";
 /** The name prefix of service account profiles: `ksa.<namespace>.<name>`. */
 export const SERVICE_ACCOUNT_PROFILE_PREFIX = "ksa.";
+
+/** Marks the endpoint of a pod whose addresses come from an annotation. It is never copied from the pod. */
+export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresses";
+
+/** Returns whether an endpoint's addresses come from a pod annotation, which a tenant may have written. */
+export function hasUnconfirmedAddresses(endpoint: { readonly annotations?: ReadonlyMap<string, string> }): boolean {
+  return endpoint.annotations?.has(UNCONFIRMED_ADDRESSES_ANNOTATION) === true;
+}

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { UNCONFIRMED_ADDRESSES_ANNOTATION } from "@bulrush/model";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, workload } from "../../testing/messages.ts";
 import { REUSE_DELAY_MS } from "./bindings.ts";
@@ -64,4 +65,18 @@ it("reports a pod that keeps its address long after its veth was deleted", async
   assert.equal(host.status?.protection.problems.length, 0);
   await host.advance(60_000);
   assert.equal(host.status.protection.problems[0]?.subject, "default/a");
+});
+
+it("neither binds nor reports a pod until its status confirms its annotated address", async (context) => {
+  const host = new FakeHost();
+  const dataplane = host.start({ DatastoreType: "kubernetes" });
+  context.after(() => dataplane.stop());
+  const annotations = new Map([[UNCONFIRMED_ADDRESSES_ANNOTATION, "true"]]);
+  await host.send(dataplane, workload("a", { ...POD.endpoint, annotations }), IN_SYNC);
+  addVeth(host, 5);
+  await host.advance(2 * REUSE_DELAY_MS);
+  assert.ok(!hasPolicy(host, "veth5"));
+  assert.deepEqual(host.status?.protection.problems, []);
+  await host.send(dataplane, POD);
+  assert.ok(hasPolicy(host, "veth5"));
 });

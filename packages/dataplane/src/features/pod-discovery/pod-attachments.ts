@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
+import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { Link } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { DataplaneError } from "../../api/errors.ts";
@@ -178,6 +179,7 @@ export class PodAttachments implements Reconciler {
       pod = { workload, addresses, binding: { state: "missing" }, mayBeStale: false, seenOnVeth: false };
       this.#pods.set(key, pod);
     }
+    if (hasUnconfirmedAddresses(pod.workload.endpoint)) this.#dirty = true;
     pod.workload = workload;
     this.#publish(pod);
   }
@@ -235,12 +237,14 @@ export class PodAttachments implements Reconciler {
     }
     if (unbound.length === 0) return;
     const veths = this.#vethsByAddress(links, context);
-    const requests = unbound.map((pod) => {
+    const requests = unbound.flatMap((pod) => {
       const found = [...new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []))];
-      pod.seenOnVeth ||= found.length > 0;
       // An AWS veth's name contains the same hash of the pod's name as the endpoint's interface name.
       const hash = pod.workload.endpoint.name.slice(-11);
       const certain = found.filter(({ name }) => name === `eni${hash}`);
+      // An annotation could name the address of another pod that is starting, so it does not identify a veth.
+      if (certain.length === 0 && hasUnconfirmedAddresses(pod.workload.endpoint)) return [];
+      pod.seenOnVeth ||= found.length > 0;
       // Prefer veths that never had an endpoint, so that a leftover veth cannot block a pod that reuses its address.
       const unused = found.filter(({ index }) => !this.#used.has(index));
       const candidates = [certain, unused].find(({ length }) => length > 0) ?? found;

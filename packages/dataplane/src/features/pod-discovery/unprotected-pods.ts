@@ -1,3 +1,4 @@
+import { hasUnconfirmedAddresses } from "@bulrush/model";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { LocalWorkload } from "../../core/workload-endpoints.ts";
@@ -36,6 +37,8 @@ export function assessPods(pods: Iterable<AssessedPod>, node: NodeFacts): Protec
  */
 function isRunning({ addresses, binding, workload }: AssessedPod, { interfaces }: NodeFacts): boolean {
   if (interfaces.get(workload.endpoint.name) !== undefined) return true;
+  // Otherwise a tenant could make any agent unready by annotating a pod that never starts.
+  if (binding.state !== "bound" && hasUnconfirmedAddresses(workload.endpoint)) return false;
   if (binding.state === "missing") return workload.id.orchestrator === "k8s" && addresses.length > 0;
   return binding.state !== "detached";
 }

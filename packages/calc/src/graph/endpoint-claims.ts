@@ -1,0 +1,195 @@
+import { formatCidr } from "@bulrush/ip";
+import {
+  hasUnconfirmedAddresses,
+  type HostEndpoint,
+  type NatMapping,
+  type NodeResource,
+  type Update,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
+import { addToBag, type Bag, bagSize, forEachIn, removeFromBag } from "../labels/bag.ts";
+import { nodeAddresses } from "../routes/node-addresses.ts";
+import { hostNets, NO_NETS } from "../sets/nets.ts";
+
+/** A workload's claim to an address or interface that something else also has. */
+export interface EndpointConflict {
+  /** The workload ID, which is `namespace/name` for a pod. */
+  readonly workload: string;
+  /** The disputed address or interface name. */
+  readonly claim: string;
+  readonly reason: string;
+}
+
+interface ClaimsOptions {
+  readonly hostname: string;
+  /** Passes an update to the rest of the graph. */
+  readonly forward: (update: Update) => void;
+  /** Lists the addresses of the workload and host endpoints forwarded so far, by key path. */
+  readonly listEndpoints: () => Iterable<readonly [path: string, nets: readonly string[]]>;
+  readonly onConflict: ((conflict: EndpointConflict) => void) | undefined;
+}
+
+/** A workload with addresses that a tenant may have chosen. */
+interface Claimant {
+  readonly update: Update;
+  readonly workload: string;
+  readonly unconfirmed: readonly string[];
+  readonly floating: readonly string[];
+  /** The disputed address that was last reported. */
+  reported: string | undefined;
+}
+
+/**
+ * Filters the graph's input, so that an address from a pod annotation never displaces an assigned address: one from a
+ * pod's status, a declared endpoint or a Node. The result depends only on the current contents.
+ *
+ * - A pod with an unconfirmed address has no endpoint while that address is assigned or another pod also claims it.
+ *   Keeping the endpoint without the address would let the pod send traffic that deny rules do not match.
+ * - A floating IP is ignored while it is assigned.
+ * - Local workloads with the same interface name are reported. The dataplane chooses the owner, because only it knows
+ *   whether the CNI plugin uses that name.
+ *
+ * Invariant: `#holders` counts the entries of `#assigned` per address. Both include endpoints only once
+ * `#tracksEndpoints` is set, so a cluster without such annotations does not pay for the index.
+ */
+export class EndpointClaims {
+  readonly #options: ClaimsOptions;
+  readonly #assigned = new Map<string, readonly string[]>();
+  readonly #holders = new Map<string, number>();
+  #tracksEndpoints = false;
+  readonly #claimants = new Map<string, Claimant>();
+  readonly #byUnconfirmed = new Map<string, Bag<Claimant>>();
+  readonly #byFloating = new Map<string, Bag<Claimant>>();
+  readonly #dirty = new Set<Claimant>();
+  readonly #interfaces = new Map<string, { readonly name: string; readonly workload: string }>();
+  readonly #byInterface = new Map<string, Bag<{ readonly workload: string }>>();
+
+  constructor(options: ClaimsOptions) {
+    this.#options = options;
+  }
+
+  /** Forwards an update, or holds it until `flush` if it claims addresses. */
+  onUpdate(update: Update): void {
+    const { key, path } = update;
+    if (key.type === "WorkloadEndpoint") {
+      if (key.hostname === this.#options.hostname) this.#setInterface(update, key.workload);
+      if (this.#setWorkload(update, key.workload)) return;
+    } else if (key.type === "HostEndpoint" && this.#tracksEndpoints) {
+      const value = update.value as HostEndpoint | undefined;
+      this.#assign(path, hostNets(value?.expected_ipv4_addrs ?? [], value?.expected_ipv6_addrs ?? []));
+    } else if (key.type === "Resource" && key.kind === "Node") {
+      const node = update.value === undefined ? undefined : nodeAddresses(update.value as NodeResource);
+      this.#assign(path, node?.hosts.concat(node.tunnels.map(({ cidr }) => cidr)).map(formatCidr) ?? NO_NETS);
+    }
+    this.#options.forward(update);
+  }
+
+  /** Decides the claims that may have changed, and forwards their endpoints. */
+  flush(): void {
+    const { forward, onConflict } = this.#options;
+    for (const claimant of this.#dirty) {
+      const { floating, unconfirmed, update, workload } = claimant;
+      const lost = unconfirmed.find((net) => this.#holders.has(net) || bagSize(this.#byUnconfirmed.get(net)) > 1);
+      const claim = lost ?? floating.find((net) => this.#holders.has(net));
+      if (claim === undefined) forward(update);
+      else {
+        forward({ ...update, value: lost ? undefined : this.#withoutAssignedNat(update.value as WorkloadEndpoint) });
+        const reason = lost
+          ? "Another pod or a node has the annotated address; the pod is blocked until its status has an address"
+          : "A pod or a node has the floating IP; the floating IP is ignored";
+        if (claim !== claimant.reported) onConflict?.({ workload, claim, reason });
+      }
+      claimant.reported = claim;
+    }
+    this.#dirty.clear();
+  }
+
+  /** Records a workload's addresses. Returns true if it is a claimant. */
+  #setWorkload(update: Update, workload: string): boolean {
+    const value = update.value as WorkloadEndpoint | undefined;
+    const isUnconfirmed = value !== undefined && hasUnconfirmedAddresses(value);
+    const isClaimant = isUnconfirmed || Boolean(value?.ipv4_nat?.length || value?.ipv6_nat?.length);
+    if (!this.#tracksEndpoints) {
+      if (!isClaimant) return false;
+      this.#tracksEndpoints = true;
+      for (const [path, nets] of this.#options.listEndpoints()) this.#assign(path, nets);
+    }
+    const nets = hostNets(value?.ipv4_nets ?? [], value?.ipv6_nets ?? []);
+    this.#assign(update.path, isUnconfirmed ? NO_NETS : nets);
+    const old = this.#claimants.get(update.path);
+    if (old !== undefined) this.#removeClaimant(old);
+    if (!isClaimant) return false;
+    const floating = [...(value?.ipv4_nat ?? []), ...(value?.ipv6_nat ?? [])].flatMap(externalNets);
+    const unconfirmed = isUnconfirmed ? nets : NO_NETS;
+    this.#addClaimant({ update, workload, unconfirmed, floating, reported: old?.reported });
+    return true;
+  }
+
+  #addClaimant(claimant: Claimant): void {
+    for (const net of claimant.unconfirmed) {
+      this.#recheckSoleClaimant(net);
+      addToBag(this.#byUnconfirmed, net, claimant);
+    }
+    for (const net of claimant.floating) addToBag(this.#byFloating, net, claimant);
+    this.#claimants.set(claimant.update.path, claimant);
+    this.#dirty.add(claimant);
+  }
+
+  #removeClaimant(claimant: Claimant): void {
+    for (const net of claimant.unconfirmed) {
+      removeFromBag(this.#byUnconfirmed, net, claimant);
+      this.#recheckSoleClaimant(net);
+    }
+    for (const net of claimant.floating) removeFromBag(this.#byFloating, net, claimant);
+    this.#claimants.delete(claimant.update.path);
+    this.#dirty.delete(claimant);
+  }
+
+  /** Several claimants of an address lose in any case, so skipping them keeps the cost linear. */
+  #recheckSoleClaimant(net: string): void {
+    const bag = this.#byUnconfirmed.get(net);
+    if (bagSize(bag) === 1) forEachIn(bag, (claimant) => this.#dirty.add(claimant));
+  }
+
+  #assign(path: string, nets: readonly string[]): void {
+    for (const net of nets) this.#countHolder(net, 1);
+    for (const net of this.#assigned.get(path) ?? NO_NETS) this.#countHolder(net, -1);
+    if (nets.length === 0) this.#assigned.delete(path);
+    else this.#assigned.set(path, nets);
+  }
+
+  #countHolder(net: string, change: 1 | -1): void {
+    const before = this.#holders.get(net) ?? 0;
+    const after = before + change;
+    if (after === 0) this.#holders.delete(net);
+    else this.#holders.set(net, after);
+    if (before > 0 && after > 0) return;
+    this.#recheckSoleClaimant(net);
+    forEachIn(this.#byFloating.get(net), (claimant) => this.#dirty.add(claimant));
+  }
+
+  #withoutAssignedNat(value: WorkloadEndpoint): WorkloadEndpoint {
+    const isFree = (nat: NatMapping): boolean => !externalNets(nat).some((net) => this.#holders.has(net));
+    return { ...value, ipv4_nat: value.ipv4_nat?.filter(isFree) ?? [], ipv6_nat: value.ipv6_nat?.filter(isFree) ?? [] };
+  }
+
+  #setInterface({ path, value }: Update, workload: string): void {
+    const name = (value as WorkloadEndpoint | undefined)?.name;
+    const old = this.#interfaces.get(path);
+    if (old?.name === name) return;
+    if (old !== undefined) removeFromBag(this.#byInterface, old.name, old);
+    this.#interfaces.delete(path);
+    if (name === undefined) return;
+    const bag = this.#byInterface.get(name);
+    const [rival] = bag instanceof Set ? bag : [bag];
+    if (rival !== undefined)
+      this.#options.onConflict?.({ workload, claim: name, reason: `${rival.workload} has the same interface name` });
+    const entry = { name, workload };
+    this.#interfaces.set(path, entry);
+    addToBag(this.#byInterface, name, entry);
+  }
+}
+
+function externalNets({ ext_ip }: NatMapping): readonly string[] {
+  return hostNets([ext_ip]);
+}
