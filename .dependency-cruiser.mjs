@@ -71,7 +71,7 @@ const rules = [
   {
     name: "io-in-pure-code",
     from: { path: PURE, pathNot: TEST_CODE },
-    to: { dependencyTypes: ["core"], pathNot: "^crypto$" },
+    to: { dependencyTypes: ["core"], pathNot: "^(crypto|zlib)$" },
   },
   { name: "file-cycle", from: {}, to: { circular: true } },
   // pnpm links only declared dependencies, so an undeclared dependency also shows up as an unresolved import.

@@ -245,6 +245,10 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
+            - name: BULRUSH_NAMESPACE_BUDGET
+              value: "1000000"
+            - name: BULRUSH_OBJECT_BUDGET
+              value: "250000"
             - name: TYPHA_DATASTORETYPE
               value: kubernetes
             - name: TYPHA_INITIALIZEDATASTORE
@@ -441,6 +445,10 @@ spec:
           env:
             - name: DATASTORE_TYPE
               value: kubernetes
+            - name: BULRUSH_NAMESPACE_BUDGET
+              value: "1000000"
+            - name: BULRUSH_OBJECT_BUDGET
+              value: "250000"
             - name: FELIX_DATASTORETYPE
               value: kubernetes
             - name: FELIX_FELIXHOSTNAME

@@ -55,6 +55,11 @@ certs:
     cert: ""
     key: ""
 
+# Cost budgets for namespaced objects. See docs/reference/budgets.md.
+budgets:
+  object: 250000
+  namespace: 1000000
+
 typha:
   # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
   replicas: auto

@@ -1,3 +1,5 @@
+export { BUDGET_VARIABLES, type Budgets, DEFAULT_BUDGETS, FREE_COST } from "./budget/budgets.ts";
+export { mergesPeers } from "./kubernetes/expand-rule.ts";
 export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";

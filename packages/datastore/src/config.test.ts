@@ -56,3 +56,13 @@ test("datastoreConfigFromEnvironment() rejects an invalid interface prefix", () 
   const env = { BULRUSH_DATASTORE_DIR: "/manifests", FELIX_INTERFACEPREFIX: "eni*" };
   assert.throws(() => datastoreConfigFromEnvironment(env), /FELIX_INTERFACEPREFIX: .* not a valid interface prefix/);
 });
+
+test("datastoreConfigFromEnvironment() reads the budgets and rejects invalid ones", () => {
+  const { budgets } = datastoreConfigFromEnvironment({ BULRUSH_OBJECT_BUDGET: "5000" });
+  assert.deepEqual(budgets, { object: 5000, namespace: 1_000_000 });
+  for (const value of ["0", "many"])
+    assert.throws(
+      () => datastoreConfigFromEnvironment({ BULRUSH_NAMESPACE_BUDGET: value }),
+      /BULRUSH_NAMESPACE_BUDGET/,
+    );
+});

@@ -1,4 +1,5 @@
 import { loadFelixConfig } from "@bulrush/config";
+import { BUDGET_VARIABLES, type Budgets, DEFAULT_BUDGETS, FREE_COST } from "@bulrush/convert";
 import { readApiConfigFile } from "./api-config.ts";
 import { DatastoreError } from "./api/errors.ts";
 import { type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
@@ -28,6 +29,29 @@ export function datastoreConfigFromEnvironment(
   env: Readonly<Record<string, string | undefined>>,
   prefix: "TYPHA_" | "FELIX_" | "" = "",
 ): DatastoreConfig {
+  const budgets = budgetsFromEnvironment(env);
+  return { ...connectionFromEnvironment(env, prefix), ...(budgets && { budgets }) };
+}
+
+/**
+ * Reads the cost budgets. Returns undefined if neither variable is set.
+ *
+ * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variable.
+ */
+export function budgetsFromEnvironment(env: Readonly<Record<string, string | undefined>>): Budgets | undefined {
+  if (!Object.values(BUDGET_VARIABLES).some((variable) => env[variable])) return undefined;
+  const read = (budget: keyof Budgets): number => {
+    const variable = BUDGET_VARIABLES[budget];
+    const value = Number(env[variable] || DEFAULT_BUDGETS[budget]);
+    if (Number.isSafeInteger(value) && value >= FREE_COST) return value;
+    throw new DatastoreError(`${variable} is "${env[variable]}", expected a whole number of at least ${FREE_COST}`, {
+      code: "DATASTORE_BAD_CONFIG",
+    });
+  };
+  return { object: read("object"), namespace: read("namespace") };
+}
+
+function connectionFromEnvironment(env: Readonly<Record<string, string | undefined>>, prefix: string): DatastoreConfig {
   const read = (name: string): string => env[`CALICO_${name}`] || env[name] || "";
   const prefixes = env["FELIX_INTERFACEPREFIX"] ?? "";
   // Pod interface names derive from FELIX_INTERFACEPREFIX, so validate it with the agent's configuration parser.

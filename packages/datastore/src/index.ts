@@ -1,4 +1,4 @@
-export { type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
+export { budgetsFromEnvironment, type DatastoreConfig, datastoreConfigFromEnvironment } from "./config.ts";
 export { applyResource, isEquivalent } from "./api/apply.ts";
 export type { DatastoreDriver, ListPage, WatchEvent, WatchStream } from "./api/driver.ts";
 export type { DatastoreWriter, StoredListRequest, StoredResource } from "./api/writer.ts";

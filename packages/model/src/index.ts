@@ -23,6 +23,7 @@ export { namespaceTerm } from "./v1/namespace-term.ts";
 export { isWireguardKey, parseAsNumber } from "./v1/node-fields.ts";
 export { formatKey, parseKey, POLICY_KINDS } from "./v1/path.ts";
 export {
+  isNumericPort,
   parsePort,
   parseProtocol,
   type Port,
@@ -56,6 +57,7 @@ export {
 } from "./v1/value.ts";
 export {
   NAME_LABEL,
+  OVER_BUDGET_LABEL,
   NAMESPACE_LABEL,
   NAMESPACE_LABEL_PREFIX,
   NAMESPACE_PROFILE_PREFIX,

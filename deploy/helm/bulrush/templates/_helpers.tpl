@@ -99,6 +99,10 @@ envFrom:
 {{- define "bulrush.datastoreEnv" -}}
 - name: DATASTORE_TYPE
   value: kubernetes
+{{- range $name, $budget := .Values.budgets }}
+- name: BULRUSH_{{ upper $name }}_BUDGET
+  value: {{ int64 $budget | quote }}
+{{- end }}
 {{- with .Values.crds.apiGroup }}
 - name: CALICO_API_GROUP
   value: {{ . }}

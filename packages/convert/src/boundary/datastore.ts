@@ -1,4 +1,7 @@
 import { messageOf } from "@bulrush/base";
+import { type Budgets, DEFAULT_BUDGETS, FREE_COST, overBudgetIssue } from "../budget/budgets.ts";
+import { enforcementCost, validationCost } from "../budget/cost.ts";
+import { placeholderOf } from "../budget/placeholder.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
 import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
@@ -15,6 +18,7 @@ import {
   type PodResource,
   type Resource,
   validateResource,
+  warningAt,
 } from "@bulrush/model";
 import { convertClusterNetworkPolicy, hasTierAndSubject } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
@@ -28,6 +32,8 @@ export interface ConversionOptions {
   readonly usePodCIDR?: boolean;
   /** The workload interface name prefix (FELIX_INTERFACEPREFIX). Defaults to "cali". */
   readonly interfacePrefix?: string;
+  /** Defaults to {@link DEFAULT_BUDGETS}. */
+  readonly budgets?: Budgets | undefined;
 }
 
 /** Describes how one kind of Kubernetes resource is converted to a datastore item. */
@@ -65,7 +71,8 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
 
 /**
  * The datastore trust boundary. Validates a Calico or Kubernetes resource, replaces an invalid one as {@link RECOVERY}
- * specifies, and converts the result to v3. Never throws.
+ * specifies, and converts the result to v3. A namespaced resource that is too costly to validate or to enforce is
+ * replaced by a placeholder. Never throws.
  *
  * @returns Undefined for a resource that no driver lists, such as a host-networked or unscheduled pod.
  */
@@ -81,14 +88,43 @@ export function toItem(resource: Resource, options: ConversionOptions = {}): Con
   try {
     if (mapping.name) name = mapping.name(resource);
     if (name === undefined) return undefined;
-    const issues = validateResource(resource);
-    const usable = issues.some(isBlocking) ? fallbackOf(kind, resource, issues) : resource;
+    const { budgets = DEFAULT_BUDGETS } = options;
+    const cost = info.namespaced ? validationCost(kind, resource) : 0;
+    const input = cost > budgets.object ? placeholderOf(kind, resource, "object") : resource;
+    const found = input ? validateResource(input) : [];
+    const usable = input && found.some(isBlocking) ? fallbackOf(kind, input, found) : input;
     const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
-    return { kind, namespace, name, subject, value: converted.resource, issues: issues.concat(converted.issues ?? []) };
+    const issues = boundedIssues(found.concat(converted.issues ?? []));
+    if (input !== resource) issues.unshift(overBudgetIssue("object", cost, budgets.object));
+    const item = { kind, namespace, name, subject, value: converted.resource, issues };
+    return info.namespaced ? withinBudget(item, subject.namespace, budgets) : item;
   } catch (error) {
     const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];
     return { kind, namespace, name: name ?? subject.name, subject, value: undefined, issues };
   }
+}
+
+/** Applies the object budget to a converted item, and sets the charge to its namespace. */
+function withinBudget(item: ConvertedItem, namespace: string, budgets: Budgets): ConvertedItem {
+  let { value, issues = [] } = item;
+  let cost = value ? enforcementCost(item.kind, value) : 0;
+  if (value && cost > budgets.object) {
+    issues = [overBudgetIssue("object", cost, budgets.object), ...issues];
+    value = placeholderOf(item.kind, value, "object");
+    cost = value ? enforcementCost(item.kind, value) : 0;
+  } else if (cost <= FREE_COST) return item;
+  const charge = { namespace, amount: cost - FREE_COST, limit: budgets.namespace };
+  return { ...item, value, issues, ...(charge.amount > 0 && { charge }) };
+}
+
+/** Drivers keep the issues of an item in memory, and they can be much larger than the resource. */
+const MAX_ITEM_ISSUES = 100;
+
+function boundedIssues(issues: Issue[]): Issue[] {
+  if (issues.length <= MAX_ITEM_ISSUES) return issues;
+  const rank = (issue: Issue): number => Number(isBlocking(issue)) + Number(issue.severity === "error");
+  const worst = issues.sort((a, b) => rank(b) - rank(a)).slice(0, MAX_ITEM_ISSUES);
+  return [...worst, warningAt([], `${issues.length - MAX_ITEM_ISSUES} more issues are not shown`)];
 }
 
 function findInvalid(resource: unknown): FieldPath[] {

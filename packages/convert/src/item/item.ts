@@ -1,4 +1,5 @@
 import type { DatastoreKind, Issue, Resource } from "@bulrush/model";
+import type { Charge } from "../budget/budgets.ts";
 
 /** Identifies a datastore item. `namespace` is empty for cluster-scoped kinds. */
 export interface ItemKey {
@@ -22,6 +23,8 @@ export interface ConvertedItem extends ItemKey {
    */
   readonly value: Resource | undefined;
   readonly issues?: readonly Issue[];
+  /** Absent for cluster-scoped objects and for objects of ordinary size. */
+  readonly charge?: Charge;
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;
 }

@@ -66,8 +66,10 @@ function convertRule(
   return expandRule(
     { action: ACTIONS[action ?? "Deny"], ...(name && { metadata: { annotations: { name } } }) },
     direction,
-    peers.map((peer) => (peer.networks ? { nets: peer.networks.map(normalizeCidr) } : podSelectors(peer))),
-    (protocols ?? []).map(convertProtocol),
+    {
+      peers: peers.map((peer) => (peer.networks ? { nets: peer.networks.map(normalizeCidr) } : podSelectors(peer))),
+      matches: (protocols ?? []).map(convertProtocol),
+    },
   );
 }
 

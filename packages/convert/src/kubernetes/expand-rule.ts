@@ -1,4 +1,5 @@
 import type { EntityRule, Port, RuleSpec } from "@bulrush/model";
+import { mergePeers } from "./merge-peers.ts";
 
 /** A numeric port range, both ends included, or the name of a port. */
 export type KubernetesPort = readonly [low: number, high: number] | string;
@@ -13,22 +14,32 @@ export interface PortMatch {
 }
 
 /**
+ * Returns whether the peers of a rule with this many peers and ports are merged, which keeps its converted size linear.
+ * The peers of a small rule stay separate, so that each has its own counter and shares its IP set with other policies.
+ */
+export function mergesPeers(peers: number, ports: number): boolean {
+  return peers > 8 || (peers > 1 && peers * ports > 64);
+}
+
+/**
  * Expands a Kubernetes rule to one v3 rule for each protocol and peer, sorted by protocol. A v3 rule has one protocol,
- * and all of its conditions must hold. An empty list of peers or ports matches everything.
+ * and all of its conditions must hold. An empty list of peers or ports matches everything. See {@link mergesPeers}.
+ * @param namespace The policy's namespace. Empty for cluster-scoped policies.
  */
 export function expandRule(
   base: RuleSpec,
   direction: Direction,
-  peers: readonly EntityRule[],
-  matches: readonly PortMatch[],
+  { peers, matches }: { readonly peers: readonly EntityRule[]; readonly matches: readonly PortMatch[] },
+  namespace = "",
 ): RuleSpec[] {
+  const merged = mergesPeers(peers.length, matches.length) ? mergePeers(peers, namespace) : peers;
   const byProtocol = Map.groupBy(matches, ({ protocol }) => protocol);
   const protocols = matches.length > 0 ? [...byProtocol.keys()].sort() : [""];
   return protocols.flatMap((protocol) => {
     const ports = byProtocol.get(protocol)?.map(({ port }) => port);
     const destination = ports?.every((port) => port !== undefined) ? { ports: mergePorts(ports) } : {};
     const rule = protocol === "" ? base : { ...base, protocol };
-    return (peers.length > 0 ? peers : [{}]).map((peer) =>
+    return (peers.length > 0 ? merged : [{}]).map((peer) =>
       direction === "ingress"
         ? { ...rule, source: peer, destination }
         : { ...rule, destination: { ...peer, ...destination } },

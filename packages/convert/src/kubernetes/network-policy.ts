@@ -29,8 +29,10 @@ export function convertKubernetesPolicy(policy: Resource): NetworkPolicyResource
       order: 1000,
       selector: podSelectorText(spec.podSelector),
       types: (["Ingress", "Egress"] as const).filter((type) => types.includes(type)),
-      ingress: (spec.ingress ?? []).flatMap((rule) => convertRule("ingress", rule.from ?? [], rule.ports ?? [])),
-      egress: (spec.egress ?? []).flatMap((rule) => convertRule("egress", rule.to ?? [], rule.ports ?? [])),
+      ingress: (spec.ingress ?? []).flatMap((rule) =>
+        convertRule("ingress", rule.from ?? [], rule.ports ?? [], namespace),
+      ),
+      egress: (spec.egress ?? []).flatMap((rule) => convertRule("egress", rule.to ?? [], rule.ports ?? [], namespace)),
       ...(spec.stagedAction && { stagedAction: spec.stagedAction }),
     },
   };
@@ -40,8 +42,14 @@ function convertRule(
   direction: Direction,
   peers: readonly KubernetesPolicyPeer[],
   ports: readonly KubernetesPolicyPort[],
+  namespace: string,
 ): RuleSpec[] {
-  return expandRule({ action: "Allow" }, direction, peers.map(convertPeer), ports.map(convertPort));
+  return expandRule(
+    { action: "Allow" },
+    direction,
+    { peers: peers.map(convertPeer), matches: ports.map(convertPort) },
+    namespace,
+  );
 }
 
 function convertPort({ protocol, port, endPort }: KubernetesPolicyPort): PortMatch {

@@ -31,7 +31,12 @@ export function convertResources(
 
   const trackers = new Map<DatastoreKind, KeyTracker>();
   const updates = new Map<string, Update>();
-  for (const { item, source } of store.items) {
+  // In the order of admission to the namespace budget, so that no item displaces one that was already converted.
+  const items = store.items.toSorted(
+    ({ item: a }, { item: b }) =>
+      (a.charge?.amount ?? 0) - (b.charge?.amount ?? 0) || (a.charge ? compareStrings(a.name, b.name) : 0),
+  );
+  for (const { item, source } of items) {
     const tracker = trackers.get(item.kind) ?? new KeyTracker(converterOf(item.kind, options));
     trackers.set(item.kind, tracker);
     const change = tracker.set(item, "1");

@@ -10,6 +10,9 @@ import {
   warningAt,
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
+import { isOverBudget } from "../budget/budgets.ts";
+import { NamespaceLedger } from "../budget/namespace-ledger.ts";
+import { Quarantine } from "../budget/quarantine.ts";
 import { keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
@@ -38,12 +41,22 @@ export interface TrackedChange {
   readonly effect?: string;
 }
 
+/** Receives an item that was rejected or readmitted because another item in its namespace changed. */
+type BudgetListener = (item: ConvertedItem, change: TrackedChange) => void;
+
+interface Conversion {
+  readonly pairs: KeyValue[];
+  readonly validity: Validity;
+  readonly issues: Issue[];
+}
+
 /** Key types that derive from a CIDR rather than a resource name, so that two resources can produce the same key. */
 const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "BlockAffinity"]);
 
 /**
  * Turns changes to the items of one kind into v1 updates. It skips unchanged revisions, keeps the last good version of
- * an invalid item, and deletes keys that an item no longer produces. It stores values only for shared keys.
+ * an invalid item, and deletes keys that an item no longer produces. It also applies the namespace budget. It stores
+ * values only for shared keys and for items that are charged to that budget.
  *
  * Invariant: the consumer holds exactly the keys in `#entries`. For a shared key it holds the first of its `#claims`,
  * which are sorted by item name, so that every replica picks the same one.
@@ -52,33 +65,61 @@ export class KeyTracker {
   readonly #convert: Converter;
   readonly #entries = new Map<string, Entry>();
   readonly #claims = new Map<string, readonly Claim[]>();
+  readonly #ledger = new NamespaceLedger();
+  readonly #quarantine = new Quarantine();
+  readonly #onBudgetChange: BudgetListener;
   #generation = 0;
   #size = 0;
 
-  constructor(convert: Converter) {
+  constructor(convert: Converter, onBudgetChange: BudgetListener = () => {}) {
+    this.#onBudgetChange = onBudgetChange;
     this.#convert = convert;
   }
 
   /** The number of v1 keys that have been emitted and not deleted. */
   get size(): number {
-    return this.#size;
+    return this.#size + this.#quarantine.size;
   }
 
   /** Records an added or modified item. Equal revisions of an item must have equal contents. Never throws. */
   set(item: ConvertedItem, revision: string): TrackedChange {
     const id = idOf(item);
-    const { pairs, validity, issues } = this.#pairsOf(item);
+    const conversion = this.#pairsOf(item);
+    const { validity, issues } = conversion;
     const current = this.#entries.get(id);
     if (current !== undefined) {
       current.generation = this.#generation;
-      if (keepsLastGood(item.kind, current.validity, validity))
+      if (keepsLastGood(item.kind, current.validity, validity) && !issues.some(isOverBudget))
         return { updates: [], issues, effect: "keeping the last good version" };
     }
-    let updates: Update[] = [];
-    if (current?.revision !== revision || current.validity !== validity) {
-      updates = this.#replace(id, pairs, revision);
-      this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation: this.#generation });
+    const decisions = this.#ledger.update(id, item);
+    const placeholder = decisions.get(id);
+    const next = placeholder ? this.#pairsOf(placeholder) : conversion;
+    const isUnchanged = current?.revision === revision && current.validity === next.validity;
+    const updates = isUnchanged ? [] : this.#write(placeholder ?? item, id, next, revision);
+    return this.#describe(item, id, next, this.#withDecisions(updates, decisions, id));
+  }
+
+  #write(item: ConvertedItem, id: string, { pairs, validity }: Conversion, revision: string): Update[] {
+    const updates = this.#replace(id, pairs, revision);
+    const generation = this.#entries.get(id)?.generation ?? this.#generation;
+    this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
+    return this.#quarantine.update(id, item, updates, revision);
+  }
+
+  /** Appends the updates of the items that were rejected or readmitted because the item `cause` changed. */
+  #withDecisions(updates: Update[], decisions: ReadonlyMap<string, ConvertedItem>, cause: string): Update[] {
+    for (const [id, item] of decisions) {
+      if (id === cause) continue;
+      const conversion = this.#pairsOf(item);
+      const written = this.#write(item, id, conversion, this.#entries.get(id)?.revision ?? "");
+      this.#onBudgetChange(item, this.#describe(item, id, conversion, written));
+      for (const update of written) updates.push(update);
     }
+    return updates;
+  }
+
+  #describe(item: ItemKey, id: string, { pairs, validity, issues }: Conversion, updates: Update[]): TrackedChange {
     for (const { key } of pairs) {
       const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(formatKey(key))?.[0]?.id : id;
       if (owner !== id)
@@ -86,7 +127,11 @@ export class KeyTracker {
     }
     if (validity === "valid") return { updates, issues };
     if (pairs.length === 0) return { updates, issues, effect: "resource ignored" };
-    return { updates, issues, effect: failsClosed(item) ? "failing closed" : "field ignored" };
+    return {
+      updates,
+      issues,
+      effect: failsClosed(item) || issues.some(isOverBudget) ? "failing closed" : "field ignored",
+    };
   }
 
   delete(item: ItemKey, revision: string): Update[] {
@@ -105,12 +150,12 @@ export class KeyTracker {
   }
 
   #delete(id: string, revision: string): Update[] {
-    const updates = this.#replace(id, [], revision);
+    const updates = this.#quarantine.update(id, undefined, this.#replace(id, [], revision), revision);
     this.#entries.delete(id);
-    return updates;
+    return this.#withDecisions(updates, this.#ledger.update(id, undefined), id);
   }
 
-  #pairsOf(item: ConvertedItem): { pairs: KeyValue[]; validity: Validity; issues: Issue[] } {
+  #pairsOf(item: ConvertedItem): Conversion {
     const issues = [...(item.issues ?? [])];
     try {
       if (item.value !== undefined)

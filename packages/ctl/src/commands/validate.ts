@@ -11,6 +11,7 @@ export const validate: Command = {
   usage: ["validate -f PATH [-o FORMAT]"],
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
+    "Namespaced resources are also checked against the cost budgets, BULRUSH_OBJECT_BUDGET and BULRUSH_NAMESPACE_BUDGET.",
     "Exits with 1 if any resource is invalid. Warnings about likely mistakes do not affect the exit code.",
   ],
   options: [FILE_OPTION, outputOption(FORMATS, "text")],

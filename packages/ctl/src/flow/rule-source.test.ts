@@ -36,6 +36,16 @@ const ROWS: readonly (readonly [title: string, policy: Resource, fields: readonl
     ["spec.ingress[0].from[0]", "spec.ingress[1].from[0]", "spec.ingress[1].from[1]"],
   ],
   [
+    "merged peers point to their rule",
+    kubernetes({
+      ingress: [
+        { from: [block("10.1.0.0/16"), block("10.2.0.0/16")], ports: [UDP, ...Array.from({ length: 40 }, () => TCP)] },
+        { from: [block("10.0.0.0/8")] },
+      ],
+    }),
+    ["spec.ingress[0]", "spec.ingress[0]", "spec.ingress[1].from[0]"],
+  ],
+  [
     "peers repeat for each protocol",
     kubernetes({ egress: [{ to: [block("10.1.0.0/16"), block("10.2.0.0/16")], ports: [UDP, TCP] }] }),
     ["spec.egress[0].to[0]", "spec.egress[0].to[1]", "spec.egress[0].to[0]", "spec.egress[0].to[1]"],

@@ -1,4 +1,4 @@
-import { convertResources, type SourcePosition } from "@bulrush/convert";
+import { convertResources, mergesPeers, type SourcePosition } from "@bulrush/convert";
 import { formatKey, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
 import { singleRulePolicy } from "../input/single-rule-policy.ts";
@@ -79,6 +79,8 @@ function fieldsOfRule(resource: Resource, direction: Direction, rule: JsonObject
   const converted = (direction === "ingress" ? value?.inbound_rules : value?.outbound_rules) ?? [];
   const peersField = direction === "ingress" ? "from" : "to";
   const peers = Array.isArray(rule[peersField]) ? (rule[peersField] as unknown[]).length : 0;
-  const isByPeer = peers > 0 && converted.length % peers === 0;
+  const ports = rule["ports"] ?? rule["protocols"];
+  const isMerged = mergesPeers(peers, Array.isArray(ports) ? ports.length : 0);
+  const isByPeer = peers > 0 && !isMerged && converted.length % peers === 0;
   return converted.map((_, k) => (isByPeer ? `${field}.${peersField}[${k % peers}]` : field));
 }

@@ -1,5 +1,12 @@
+import { budgetsFromEnvironment } from "@bulrush/datastore";
 import { loadManifests } from "@bulrush/datastore/manifests";
-import { convertResources, formatProblem, type ManifestResource, type Problem } from "@bulrush/convert";
+import {
+  type ConversionOptions,
+  convertResources,
+  formatProblem,
+  type ManifestResource,
+  type Problem,
+} from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -20,9 +27,9 @@ export interface ManifestInput {
 }
 
 /** Returns the conversion options that Typha would use with the same environment variables. */
-function conversionOptions({ env }: CommandIo): { readonly interfacePrefix?: string } {
+function conversionOptions({ env }: CommandIo): ConversionOptions {
   const interfacePrefix = env["FELIX_INTERFACEPREFIX"] ?? "";
-  return interfacePrefix === "" ? {} : { interfacePrefix };
+  return { budgets: budgetsFromEnvironment(env), ...(interfacePrefix !== "" && { interfacePrefix }) };
 }
 
 /** Loads and converts manifests. Throws a datastore error such as DATASTORE_NOT_FOUND if the path cannot be read. */

@@ -56,7 +56,9 @@ function kubernetesSelectors(policies: readonly PolicyView[]): readonly PeerSele
           if (!isObject(peer) || !selects(peer)) continue;
           const name = `probe-${probes.length}`;
           locations.set(name, { policy, direction, path: [...path, peersField, i] });
-          probes.push(singleRulePolicy(policy.entry.resource, name, direction, { ...original, [peersField]: [peer] }));
+          // Copying the ports for each peer would take quadratic time.
+          const { ports: _ports, protocols: _protocols, ...rule } = original;
+          probes.push(singleRulePolicy(policy.entry.resource, name, direction, { ...rule, [peersField]: [peer] }));
         }
       }
     }

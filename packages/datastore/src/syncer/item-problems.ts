@@ -46,7 +46,7 @@ export class ItemProblems {
   }
 
   /** Replaces the problems of an item, and logs them if they changed. */
-  set(item: Item, { issues, effect }: TrackedChange): void {
+  set(item: Omit<Item, "revision">, { issues, effect }: TrackedChange): void {
     if (issues.length === 0) return this.delete(item);
     const problems = [...issues.filter(isBlocking), ...issues.filter((issue) => !isBlocking(issue))]
       .slice(0, MAX_ISSUES_PER_ITEM)

@@ -100,7 +100,7 @@ export class WatcherCache {
     this.health = new KindHealth(kind, clock, logger);
     this.freshness = new Freshness(clock, driver, kind);
     this.#options = options;
-    this.#tracker = new KeyTracker(options.convert);
+    this.#tracker = new KeyTracker(options.convert, (item, change) => this.problems.set(item, change));
   }
 
   get status(): SyncStatus {

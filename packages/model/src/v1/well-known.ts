@@ -27,3 +27,9 @@ export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresse
 export function hasUnconfirmedAddresses(endpoint: { readonly annotations?: ReadonlyMap<string, string> }): boolean {
   return endpoint.annotations?.has(UNCONFIRMED_ADDRESSES_ANNOTATION) === true;
 }
+
+/**
+ * The label of a placeholder for an over-budget object. Its value is "labels" if some of the object's labels are
+ * missing too, and otherwise "contents".
+ */
+export const OVER_BUDGET_LABEL = "bulrush.io/over-budget";

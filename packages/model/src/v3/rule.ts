@@ -64,7 +64,18 @@ const excludedNet = refine(
   openApi({ pattern: "^([^/]*|.*/[0-9]*[1-9][0-9]*)$" }),
 );
 
-const serviceAccountMatch = strictObject({ names: list(string(safeName, enforceable(dnsSubdomain))), selector });
+/** Keeps the selector that joins the names with the rule's other selectors within the parser's limit. */
+const MAX_ACCOUNT_NAMES_LENGTH = 262_144;
+
+const accountNames = list(
+  string(safeName, enforceable(dnsSubdomain)),
+  expect(
+    `at most ${MAX_ACCOUNT_NAMES_LENGTH} characters of names`,
+    (names) => names.join('", "').length <= MAX_ACCOUNT_NAMES_LENGTH,
+  ),
+);
+
+const serviceAccountMatch = strictObject({ names: accountNames, selector });
 
 const entityRule = strictObject(
   {

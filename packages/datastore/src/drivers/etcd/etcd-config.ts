@@ -1,3 +1,4 @@
+import type { Budgets } from "@bulrush/convert";
 import { DatastoreError } from "../../api/errors.ts";
 import { parseEndpoint } from "./client/endpoint.ts";
 
@@ -21,6 +22,8 @@ export interface EtcdDatastoreConfig {
   readonly caPem?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
+  /** Overrides the default cost budgets. */
+  readonly budgets?: Budgets;
   /** Idle time before a watch sends a progress request. Defaults to 30,000 ms. */
   readonly watchIdleMs?: number;
   /** Time to wait for a watch's create or progress response before reconnecting. Defaults to 10,000 ms. */

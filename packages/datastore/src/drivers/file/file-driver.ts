@@ -204,8 +204,12 @@ export class FileDriver implements DatastoreDriver {
   /** Converts a resource, caching by object identity because unchanged files return the same objects. */
   #itemOf(resource: Resource): ConvertedItem | undefined {
     if (this.#items.has(resource)) return this.#items.get(resource);
-    const { interfacePrefix } = this.#config;
-    const conversion = { usePodCIDR: this.usePodCIDR, ...(interfacePrefix !== undefined && { interfacePrefix }) };
+    const { interfacePrefix, budgets } = this.#config;
+    const conversion = {
+      budgets,
+      usePodCIDR: this.usePodCIDR,
+      ...(interfacePrefix !== undefined && { interfacePrefix }),
+    };
     const item = toItem(resource, conversion);
     this.#items.set(resource, item);
     return item;

@@ -1,3 +1,4 @@
+import type { Budgets } from "@bulrush/convert";
 import type { KubeSettings } from "@bulrush/kube";
 import { DatastoreError } from "../../api/errors.ts";
 
@@ -13,6 +14,8 @@ export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly interfacePrefix?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
+  /** Overrides the default cost budgets. */
+  readonly budgets?: Budgets;
   /**
    * The list strategy. "auto", the default, uses streaming lists if the server supports them and falls back to
    * pagination. "paged" always paginates.

@@ -68,13 +68,17 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #skipped: SkippedObjects;
 
   private constructor(transport: KubeTransport, config: KubernetesDatastoreConfig, context: DatastoreContext) {
-    const { interfacePrefix, listMode = "auto" } = config;
+    const { interfacePrefix, budgets, listMode = "auto" } = config;
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#transport = transport;
     this.#clock = context.clock;
     this.#logger = context.logger;
     this.#random = context.random ?? Math.random;
-    this.#conversion = { usePodCIDR: this.usePodCIDR, ...(interfacePrefix !== undefined && { interfacePrefix }) };
+    this.#conversion = {
+      budgets,
+      usePodCIDR: this.usePodCIDR,
+      ...(interfacePrefix !== undefined && { interfacePrefix }),
+    };
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
     this.#watchTimeouts = new WatchTimeouts(this.#watchIdleMs, this.#random);
     this.#discovery = new Discovery(new KubeClient(transport), context.clock, config.apiGroup);

@@ -1,0 +1,109 @@
+/** Estimates the work that an object causes, without expanding it. See docs/reference/budgets.md. */
+import {
+  type DatastoreKind,
+  type EndpointSliceResource,
+  type EntityRule,
+  type GlobalNetworkPolicySpec,
+  isNumericPort,
+  isObject,
+  MAX_RESOURCE_NESTING,
+  type NetworkSetSpec,
+  type ProfileSpec,
+  type Resource,
+  type WorkloadEndpointSpec,
+} from "@bulrush/model";
+import { RECOVERY } from "../fail-closed/recovery.ts";
+import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
+
+const COST = {
+  character: 1 / 32,
+  selectorCharacter: 1 / 2,
+  /** A value in a policy, which takes longer to validate and becomes kernel state. */
+  policyValue: 4,
+  label: 10,
+  rule: 50,
+  set: 100,
+  /** A pod address beyond one per IP family. It needs a route and joins every IP set that selects the pod. */
+  extraAddress: 1000,
+} as const;
+
+/** Returns the cost of validating a resource, which may have any shape. */
+export function validationCost(kind: DatastoreKind, resource: Resource): number {
+  const weight = RECOVERY[kind]?.policy ? COST.policyValue : 1;
+  return Math.ceil(weight * sizeOf(resource) + labelCost(resource.metadata.labels));
+}
+
+/** Returns the cost of distributing and enforcing a validated v3 resource. */
+export function enforcementCost(kind: DatastoreKind, resource: Resource): number {
+  if (!RECOVERY[kind]?.policy) return validationCost(kind, resource) + expansionCost(kind, resource);
+  const { spec } = kind === "StagedKubernetesNetworkPolicy" ? convertKubernetesPolicy(resource) : resource;
+  return Math.ceil(policyCost(spec ?? {}));
+}
+
+/** Counts one unit for each JSON value, plus the characters of strings and keys. */
+function sizeOf(value: unknown, depth = 0): number {
+  if (typeof value === "string") return 1 + value.length * COST.character;
+  if (typeof value !== "object" || value === null || depth > MAX_RESOURCE_NESTING) return 1;
+  let size = 1;
+  if (Array.isArray(value)) for (const entry of value) size += sizeOf(entry, depth + 1);
+  else
+    for (const key in value)
+      size += key.length * COST.character + sizeOf((value as Record<string, unknown>)[key], depth + 1);
+  return size;
+}
+
+function labelCost(labels: unknown): number {
+  return isObject(labels) ? Object.keys(labels).length * COST.label : 0;
+}
+
+function count(list: readonly unknown[] | undefined): number {
+  return list?.length ?? 0;
+}
+
+function expansionCost(kind: DatastoreKind, resource: Resource): number {
+  const spec = resource.spec ?? {};
+  if (kind === "WorkloadEndpoint") {
+    const { ipNetworks, ports, ipNATs, allowSpoofedSourcePrefixes } = spec as WorkloadEndpointSpec;
+    return (
+      count(ipNetworks) * count(ports) +
+      Math.max(0, count(ipNetworks) - 2) * COST.extraAddress +
+      (count(ipNATs) + count(allowSpoofedSourcePrefixes)) * COST.rule
+    );
+  }
+  if (kind === "KubernetesEndpointSlice") {
+    // Agents combine addresses with ports only for Services that a rule uses, and bound the result themselves.
+    const { endpoints } = resource as EndpointSliceResource;
+    return (endpoints ?? []).reduce((sum, { addresses }) => sum + count(addresses), 0);
+  }
+  if (kind === "NetworkSet") return count((spec as NetworkSetSpec).nets);
+  return kind === "Profile" ? labelCost((spec as ProfileSpec).labelsToApply) : 0;
+}
+
+function policyCost(spec: GlobalNetworkPolicySpec): number {
+  let cost = sizeOf(spec) + [spec.selector, spec.serviceAccountSelector].join("").length * COST.selectorCharacter;
+  // Rules that have the same selectors share an IP set.
+  const selectors = new Set<string>();
+  for (const { source, destination } of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) {
+    // Each combination of named source and destination ports can need its own kernel rule.
+    cost += COST.rule * (1 + countNames(source?.ports)) * (1 + countNames(destination?.ports));
+    for (const side of [source, destination]) {
+      if (!side) continue;
+      selectors.add(selectorText(side));
+      cost += COST.set * (countNames(side.ports) + countNames(side.notPorts));
+      for (const entries of [side.nets, side.notNets, side.ports, side.notPorts].map(count))
+        cost += entries * COST.policyValue + (entries > 1 ? COST.rule : 0);
+    }
+  }
+  for (const text of selectors) if (text !== "") cost += COST.set + text.length * COST.selectorCharacter;
+  return cost;
+}
+
+function countNames(ports: EntityRule["ports"]): number {
+  return count(ports?.filter((port) => !isNumericPort(port)));
+}
+
+/** Concatenates everything that defines the IP set of a source or destination. */
+function selectorText({ selector, notSelector, namespaceSelector, serviceAccounts, services }: EntityRule): string {
+  const accounts = [serviceAccounts?.selector, serviceAccounts?.names?.join("', '")];
+  return [selector, notSelector, namespaceSelector, ...accounts, services?.namespace, services?.name].join(" ").trim();
+}

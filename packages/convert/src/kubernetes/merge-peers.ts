@@ -1,0 +1,75 @@
+import { type Cidr, compareCidrs, containsCidr, formatCidr, parseCidr } from "@bulrush/ip";
+import type { EntityRule } from "@bulrush/model";
+import { entitySelector } from "../v1/selector.ts";
+
+/** Half of the parser's limit. Longer unions are not merged. */
+const MAX_UNION_LENGTH = 524_288;
+
+/**
+ * Returns a few peers that together match the same traffic as `peers`, and whose total size is linear in the input.
+ * @param namespace The policy's namespace. Empty for cluster-scoped policies.
+ */
+export function mergePeers(peers: readonly EntityRule[], namespace: string): EntityRule[] {
+  const { blocks = [], pods = [] } = Object.groupBy(peers, ({ nets }) => (nets ? "blocks" : "pods"));
+  return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace)];
+}
+
+function mergeSelectors(peers: readonly EntityRule[], namespace: string): readonly EntityRule[] {
+  const [first] = peers;
+  if (first === undefined || peers.length === 1) return peers;
+  const sameScope = peers.every((peer) => peer.namespaceSelector === first.namespaceSelector);
+  const terms = new Set(peers.map((peer) => `(${sameScope ? peer.selector : entitySelector(peer, namespace)})`));
+  const selector = [...terms].join(" || ");
+  if (selector.length > MAX_UNION_LENGTH) return peers;
+  if (sameScope) return [{ ...first, selector }];
+  // Each term selects its own namespaces, so lift the default restriction to the policy's namespace.
+  return [namespace === "" ? { selector } : { selector, namespaceSelector: "all()" }];
+}
+
+/**
+ * Merges IP blocks. An exception applies only to its own block, so another block can cover part of it again. The CIDRs
+ * form a tree in which coverage alternates: the outermost networks and their holes are one peer, the networks inside
+ * those holes are the next, and so on. Subtracting exceptions instead would take up to 128 CIDRs for each.
+ */
+function mergeBlocks(blocks: readonly EntityRule[]): EntityRule[] {
+  const merged = new Map<string, { nets: string[]; notNets: string[] }>();
+  const ancestors: { cidr: Cidr; coverage: number; level: number }[] = [];
+  for (const { cidr, change } of coverageChanges(blocks)) {
+    ancestors.length = ancestors.findLastIndex((ancestor) => containsCidr(ancestor.cidr, cidr)) + 1;
+    const parent = ancestors.at(-1) ?? { coverage: 0, level: 0 };
+    const coverage = parent.coverage + change;
+    const opens = parent.coverage === 0 && coverage > 0;
+    const closes = parent.coverage > 0 && coverage === 0;
+    const level = parent.level + (opens ? 1 : 0);
+    ancestors.push({ cidr, coverage, level });
+    if (!opens && !closes) continue;
+    const key = `${cidr.family}/${level}`;
+    const peer = merged.get(key) ?? { nets: [], notNets: [] };
+    merged.set(key, peer);
+    (opens ? peer.nets : peer.notNets).push(formatCidr(cidr));
+  }
+  return [...merged.values()];
+}
+
+/** Returns each distinct CIDR, parents first, with the change in the number of blocks that cover its addresses. */
+function coverageChanges(blocks: readonly EntityRule[]): { cidr: Cidr; change: number }[] {
+  const changes = new Map<string, { cidr: Cidr; change: number }>();
+  const add = (cidr: Cidr, change: number): void => {
+    const key = formatCidr(cidr);
+    changes.set(key, { cidr, change: change + (changes.get(key)?.change ?? 0) });
+  };
+  for (const { nets = [], notNets = [] } of blocks) {
+    for (const cidr of outermost(nets)) add(cidr, 1);
+    for (const cidr of outermost(notNets)) add(cidr, -1);
+  }
+  return [...changes.values()].sort((a, b) => compareCidrs(a.cidr, b.cidr));
+}
+
+function outermost(nets: readonly string[]): Cidr[] {
+  const out: Cidr[] = [];
+  for (const cidr of nets.flatMap((net) => parseCidr(net) ?? []).sort(compareCidrs)) {
+    const last = out.at(-1);
+    if (last === undefined || !containsCidr(last, cidr)) out.push(cidr);
+  }
+  return out;
+}
