@@ -97,6 +97,25 @@ test("logs an invalid update and keeps the last good value", async () => {
   assert.match(await rig.metrics.text(), /^bulrush_agent_invalid_updates 1$/m);
 });
 
+test("names a policy that failed closed in the log and a metric until it is deleted", async () => {
+  const rig = agentRig({ FELIX_NAMESPACEMAXIPSETS: "1" });
+  const key = { type: "Policy", kind: "NetworkPolicy", namespace: "shop", name: "wide" } as const;
+  const rule = { action: "allow", src_selector: "has(a)", dst_selector: "has(b)" } as const;
+  const value: Policy = { tier: "default", selector: "all()", inbound_rules: [rule], outbound_rules: [] };
+  await rig.sync([readyFlag(), pod("h", "db", "10.0.0.1"), update(key, value)]);
+  await rig.clock.advance(100);
+  const warnings = rig.logger.records.filter(({ message }) => message === "Policy failed closed");
+  assert.deepEqual(
+    warnings.map(({ fields }) => fields["policy"]),
+    ["NetworkPolicy shop/wide"],
+  );
+  const series = /^bulrush_agent_rejected_policies\{kind="NetworkPolicy",namespace="shop",name="wide"\} 1$/m;
+  assert.match(await rig.metrics.text(), series);
+  await rig.source.onUpdates([update(key, undefined)]);
+  await rig.clock.advance(100);
+  assert.doesNotMatch(await rig.metrics.text(), series);
+});
+
 test("reloads process settings in place and ignores settings that have no effect", async () => {
   const severities: string[] = [];
   const rig = agentRig({ FELIX_LOGPREFIX: "env" }, undefined, {

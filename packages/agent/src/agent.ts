@@ -16,6 +16,7 @@ import { SnapshotBuffer } from "./pipeline/snapshot-buffer.ts";
 import { AgentHealth } from "./report/agent-health.ts";
 import { type AgentMetrics, registerAgentMetrics } from "./report/agent-metrics.ts";
 import { ProtectionLog } from "./report/protection-log.ts";
+import { RejectedPolicies } from "./report/rejected-policies.ts";
 import { SerialQueue } from "./serial-queue.ts";
 import type { RestoredState, Source, SourceFactory } from "./source/source.ts";
 import type { StateStore } from "./state/state-store.ts";
@@ -93,6 +94,7 @@ type AgentState =
  * setting has a good value. From then on it is running; losing the source leaves the dataplane as it is.
  */
 export class Agent {
+  readonly rejected: RejectedPolicies;
   readonly #options: AgentOptions;
   readonly #listeners: readonly AgentListener[];
   readonly #metrics: AgentMetrics;
@@ -123,6 +125,7 @@ export class Agent {
       logErrors: () => log?.errors ?? 0,
       logDropped: () => log?.dropped ?? 0,
     });
+    this.rejected = new RejectedPolicies(logger, options.metrics);
     this.#driver = new CalcDriver({
       hostname,
       clock,
@@ -323,7 +326,10 @@ export class Agent {
         this.#metrics.onInvalid();
         logger.warn("Endpoint conflict", { ...conflict });
       },
-      onFlushed: (messages) => this.#metrics.onFlushed(messages),
+      onFlushed: (messages) => {
+        this.#metrics.onFlushed(messages);
+        this.rejected.update("graph", this.#driver.rejections());
+      },
       onStatus: (status) => {
         this.#metrics.onStatus(status);
         if (status === "in-sync") {

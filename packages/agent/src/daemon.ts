@@ -149,6 +149,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       path: AdminSocketPath,
       inspect: () => worker?.inspect(),
       report: () => agent.dataplane?.report(),
+      rejected: () => agent.rejected.list(),
       explain: (flow) => agent.explain(flow),
       staged: () => agent.dataplane?.staged(readTrackedFlows()),
       flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),

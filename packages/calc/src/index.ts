@@ -9,3 +9,4 @@ export { isStaged, policyIdText, workloadIdText } from "./state/id-text.ts";
 export { type PodNetwork, podNetworks } from "./routes/pod-cidr-pools.ts";
 export { Dispatcher } from "./graph/dispatcher.ts";
 export type { EndpointConflict } from "./graph/endpoint-claims.ts";
+export type { Rejection } from "./policy/policy-state.ts";

@@ -3,7 +3,7 @@ import { SelectorError } from "./errors.ts";
 import { evaluateNode, type LabelReader } from "./evaluate.ts";
 import { formatNode } from "./format.ts";
 import { mapNode, prefixNode } from "./map-node.ts";
-import type { SelectorNode } from "./node.ts";
+import { Op, type SelectorNode } from "./node.ts";
 import { parseNode, type SelectorBounds } from "./parser.ts";
 import { type LabelRestrictions, restrictionsOf } from "./restrictions.ts";
 
@@ -16,6 +16,7 @@ export class Selector {
   readonly root: SelectorNode;
   #text: string | undefined = undefined;
   #id: string | undefined = undefined;
+  #termCount: number | undefined = undefined;
   #restrictions: LabelRestrictions | undefined = undefined;
 
   constructor(root: SelectorNode) {
@@ -35,6 +36,11 @@ export class Selector {
   /** The per-label conditions that every match must satisfy. */
   get restrictions(): LabelRestrictions {
     return (this.#restrictions ??= restrictionsOf(this.root));
+  }
+
+  /** The number of label conditions and constants, which bounds the cost of one evaluation. */
+  get termCount(): number {
+    return (this.#termCount ??= countTerms(this.root));
   }
 
   /** Returns true if the labels satisfy the selector. Does not allocate. */
@@ -88,4 +94,9 @@ export function prefixLabels(selector: Selector, prefix: string): Selector {
 export function mapSelector(selector: Selector, replace: (node: SelectorNode) => SelectorNode): Selector {
   const root = mapNode(selector.root, replace);
   return root === selector.root ? selector : new Selector(root);
+}
+
+function countTerms(node: SelectorNode): number {
+  if (node.op !== Op.and && node.op !== Op.or && node.op !== Op.not) return 1;
+  return node.operands.reduce((sum, operand) => sum + countTerms(operand), 0);
 }

@@ -51,6 +51,7 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<TestSer
     logger: recordingLogger(),
     inspect: () => Promise.resolve(REPORT),
     report: () => undefined,
+    rejected: () => [],
     explain: () => undefined,
     staged: () => undefined,
     flows: () => undefined,

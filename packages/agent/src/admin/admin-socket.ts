@@ -1,5 +1,6 @@
 import { Readable } from "node:stream";
 import type { Clock } from "@bulrush/base";
+import type { Rejection } from "@bulrush/calc";
 import type { FlowText } from "@bulrush/explain";
 import type { DriftReport, HostReport, StagedConnections } from "@bulrush/dataplane";
 import { type Logger, type Reply, type Routes, serveUnixSocket, simpleRouter, textReply } from "@bulrush/service";
@@ -17,6 +18,7 @@ export interface AdminSocketOptions {
   readonly inspect: () => Promise<DriftReport> | undefined;
   /** Returns the local endpoints and their status, or undefined until the dataplane has started. */
   readonly report: () => HostReport | undefined;
+  readonly rejected: () => readonly Rejection[];
   /** Evaluates a flow against local policy. Returns undefined until the dataplane has started. */
   readonly explain: (flow: FlowText) => HostExplanation | undefined;
   /** Evaluates staged policies against current connections. Returns undefined until the dataplane has started. */
@@ -31,6 +33,7 @@ export interface AdminSocketOptions {
  *     GET /api/v1/drift             differences between the desired and actual kernel state
  *     GET /api/v1/endpoints         local endpoints and their status
  *     GET /api/v1/explain?from=...  the verdict for a flow, given as `from`, `to`, `protocol`, `port` and so on
+ *     GET /api/v1/rejected          policies that failed closed on this node, with the reasons
  *     GET /api/v1/staged            connections whose verdict staged policies would change
  *     GET /api/v1/flows[?follow=1]  denied and logged flows as JSON lines; `follow` keeps streaming
  */
@@ -44,6 +47,7 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
       if (result !== undefined && "problem" in result) return textReply(400, `${result.problem}\n`);
       return jsonReply(result?.verdict);
     },
+    "/api/v1/rejected": () => jsonReply({ rejected: options.rejected() }),
     "/api/v1/staged": async () => jsonReply(await options.staged()),
     "/api/v1/flows": (query) => {
       const flows = options.flows();

@@ -5,6 +5,7 @@ import {
   type CalcMessage,
   FlushBucket,
   type IpSetDescription,
+  type Rejection,
   TICK_MS,
   type EndpointConflict,
 } from "@bulrush/calc";
@@ -28,7 +29,7 @@ export interface GraphSetup {
 
 /** The subset of `CalcGraph` that the driver uses. */
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
-  Partial<Pick<CalcGraph, "describeIpSet">>;
+  Partial<Pick<CalcGraph, "describeIpSet" | "rejections">>;
 
 export interface CalcDriverEvents {
   /** Called after the graph has processed a batch of updates. */
@@ -126,6 +127,10 @@ export class CalcDriver implements SourceCallbacks {
   /** Cluster-wide resource counts, or undefined until the graph is running. */
   get stats(): CalcGraph["stats"] | undefined {
     return this.#graph?.stats;
+  }
+
+  rejections(): readonly Rejection[] {
+    return this.#graph?.rejections?.() ?? [];
   }
 
   describeIpSet(id: string): IpSetDescription | undefined {

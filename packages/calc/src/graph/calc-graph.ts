@@ -1,3 +1,4 @@
+import { AssertionError, messageOf } from "@bulrush/base";
 import { felixParametersOf } from "@bulrush/config";
 import type {
   BGPConfigurationResource,
@@ -21,11 +22,12 @@ import { ProfileDecoder } from "../passthrough/profile-decoder.ts";
 import { type GraphStats, StatsCollector } from "../passthrough/stats.ts";
 import { ActiveRules } from "../policy/active-rules.ts";
 import { AMBIENT_SET, EndpointDataResolver } from "../policy/endpoint-data.ts";
+import { NamespaceBudget } from "../policy/namespace-budget.ts";
 import { PolicyResolver } from "../policy/policy-resolver.ts";
+import type { Rejection } from "../policy/policy-state.ts";
 import { L3RouteResolver } from "../routes/l3-route-resolver.ts";
 import { PodCidrPools } from "../routes/pod-cidr-pools.ts";
 import { VxlanResolver } from "../routes/vxlan-resolver.ts";
-import { SpecCache } from "../rules/spec-cache.ts";
 import { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import { MemberIndex, NO_PORTS } from "../sets/member-index.ts";
@@ -129,7 +131,9 @@ export class CalcGraph {
   readonly #profileLabels = new ProfileLabels();
   readonly #sequencer: EventSequencer;
   readonly #members: MemberIndex;
-  readonly #services = new ServiceIndex();
+  readonly #services: ServiceIndex;
+  /** Updates whose processing threw an error, by key path. */
+  readonly #failures = new Map<string, Rejection>();
   readonly #sets: IpSetRegistry;
   readonly #resolver: PolicyResolver;
   readonly #rules: ActiveRules;
@@ -152,15 +156,20 @@ export class CalcGraph {
     this.#hostname = options.hostname;
     this.#sequencer = new EventSequencer(options.sink);
     this.#members = new MemberIndex(this.#keys, this.#profileLabels);
+    this.#services = new ServiceIndex(config.limits.serviceMembers);
     this.#sets = new IpSetRegistry(this.#sequencer.ipSets, this.#members, this.#services, config.suppressOverlaps);
     this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
     this.#rules = new ActiveRules(
       this.#keys,
       this.#profileLabels,
-      new SpecCache(),
+      this.#services,
       this.#sets,
       this.#sequencer,
       this.#resolver,
+      // The limits apply to one node, not to the whole cluster.
+      options.hostname === "*"
+        ? undefined
+        : (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
     );
     this.#endpointData = new EndpointDataResolver(this.#keys, options.hostname, config.istioAmbient);
     if (config.istioAmbient) this.#sets.retain(AMBIENT_SET);
@@ -194,7 +203,18 @@ export class CalcGraph {
 
   /** Applies a batch of validated updates. Values are retained without copying, so the caller must not modify them. */
   onUpdates(updates: readonly Update[]): void {
-    for (const update of updates) this.#claims.onUpdate(update);
+    for (const update of updates) {
+      if (this.#failures.size > 0) this.#failures.delete(update.path);
+      try {
+        this.#claims.onUpdate(update);
+      } catch (error) {
+        // A failed assertion means that shared state is inconsistent, which only a restart repairs.
+        if (error instanceof AssertionError) throw error;
+        const { key, path } = update;
+        this.#failures.set(path, { kind: key.type, namespace: "", name: path, reason: messageOf(error) });
+      }
+      this.#limitPending();
+    }
   }
 
   /**
@@ -232,7 +252,12 @@ export class CalcGraph {
       case "selector":
         return { kind: "selector", selector: spec.selector.text };
       case "named-port":
-        return { kind: "named-port", selector: spec.selector.text, protocol: spec.protocol, port: spec.port };
+        return {
+          kind: "named-port",
+          selector: spec.selector.text,
+          protocol: spec.protocol,
+          port: [...spec.names].join(", "),
+        };
       case "service":
         return { kind: "service", service: spec.service, withPorts: spec.withPorts };
     }
@@ -262,6 +287,18 @@ export class CalcGraph {
   /** Cluster-wide object counts. */
   get stats(): GraphStats {
     return this.#stats.stats;
+  }
+
+  /** Returns the objects that this host does not enforce as written, as of the last flush. */
+  rejections(): Rejection[] {
+    return [...this.#rules.rejections, ...this.#failures.values()];
+  }
+
+  /** Applies the namespace budgets early if many matches have changed. Messages still wait for `flush`. */
+  #limitPending(): void {
+    if (!this.#members.isFull) return;
+    this.#rules.flush();
+    this.#sets.flush();
   }
 
   #isLocal(hostname: string): boolean {
@@ -334,7 +371,7 @@ export class CalcGraph {
         const change = this.#profileLabels.set(name, map && this.#keys.makeSet(map));
         if (change === "none") return;
         this.#rules.onProfileChanged(name);
-        this.#members.onProfileChanged(name);
+        this.#members.onProfileChanged(name, () => this.#limitPending());
         this.#endpointData.onEndpointsChanged();
         this.#profiles.setProfile(name, map);
         return;

@@ -1,5 +1,18 @@
 import type { PodCidrPoolSettings } from "../routes/pod-cidr-pools.ts";
 
+/** What one namespace may cost on one node. Each field has a `NamespaceMax*` setting. */
+export interface NamespaceLimits {
+  readonly ipSets: number;
+  /** Members of selector and named port IP sets, beyond an allowance that grows with the cluster. */
+  readonly members: number;
+  /** Label conditions in the distinct selectors of rules. */
+  readonly selectorTerms: number;
+  /** Pairs of a policy and a local endpoint that it selects. Consecutive policies with one selector count less. */
+  readonly bindings: number;
+  /** Pairs of an address and a port in the namespace's EndpointSlices. */
+  readonly serviceMembers: number;
+}
+
 /** The host settings that the calculation graph depends on. Changing any of them requires a new graph. */
 export interface CalcGraphConfig {
   /** Whether to omit IP set members that a broader CIDR covers, because nftables rejects overlaps. Defaults to true. */
@@ -21,6 +34,7 @@ export interface CalcGraphConfig {
   readonly explicitVXLANEnabled: boolean | undefined;
   /** Whether to flag workloads in Istio's ambient mesh and collect their addresses in an IP set. */
   readonly istioAmbient: boolean;
+  readonly limits: NamespaceLimits;
   /** When set, the pod CIDRs of Nodes are implicit IP pools with these settings. */
   readonly podCidrPools?: PodCidrPoolSettings;
 }
@@ -38,4 +52,5 @@ export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   explicitIPIPEnabled: undefined,
   explicitVXLANEnabled: undefined,
   istioAmbient: false,
+  limits: { ipSets: 2000, members: 100_000, selectorTerms: 20_000, bindings: 25_000, serviceMembers: 200_000 },
 };

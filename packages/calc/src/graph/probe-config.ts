@@ -43,6 +43,13 @@ export function probeGraphConfig(
     // Ignore Ipv6Support here, because that setting can change without rebuilding the calculation graph.
     wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
     istioAmbient: settings.IstioAmbientMode === "Enabled",
+    limits: {
+      ipSets: settings.NamespaceMaxIPSets,
+      members: settings.NamespaceMaxIPSetMembers,
+      selectorTerms: settings.NamespaceMaxSelectorTerms,
+      bindings: settings.NamespaceMaxPolicyBindings,
+      serviceMembers: settings.NamespaceMaxServiceMembers,
+    },
     explicitIPIPEnabled: settings.IpInIpEnabled,
     explicitVXLANEnabled: settings.VXLANEnabled,
     ...(settings.NetworkingEnabled && {

@@ -1,11 +1,11 @@
 import type { Selector } from "@bulrush/selector";
 import type { Bag } from "./bag.ts";
-import { type LabelKeys, type LabelSet, NO_LABELS } from "./label-set.ts";
+import { type LabelKey, type LabelKeys, type LabelSet, NO_LABELS } from "./label-set.ts";
 import { compileSelector, type MatchNode } from "./match-node.ts";
 
 /** A label that every matching item must have, and its allowed values (`undefined` allows any value). */
 export interface RequiredTerm {
-  readonly key: number;
+  readonly key: LabelKey;
   readonly values: readonly string[] | undefined;
 }
 
@@ -22,7 +22,7 @@ export class IndexedSelector {
   /** The label requirement under which the SelectorIndex stores this selector, if any. */
   indexTerm: RequiredTerm | undefined;
   /** ID of the label whose index was last used to find this selector's items, or -1 for none. */
-  scanKey = -1;
+  scanKey: LabelKey = -1;
   /**
    * Each evaluation of an item against the selectors has a run number. These fields hold the last run that evaluated
    * this selector (`seenRun`), began with it already matching (`oldRun`), and found that it matches (`hitRun`).

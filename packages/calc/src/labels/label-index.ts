@@ -13,7 +13,7 @@ import {
   withMatch,
   withoutMatch,
 } from "./indexed.ts";
-import { type LabelSet, NO_LABELS, sameLabels } from "./label-set.ts";
+import { type LabelKey, type LabelSet, NO_LABELS, sameLabels } from "./label-set.ts";
 import { matches } from "./match-node.ts";
 import type { ProfileLabels } from "./profile-labels.ts";
 import { SelectorIndex } from "./selector-index.ts";
@@ -52,9 +52,11 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   readonly #profiles: ProfileLabels;
   readonly #parents = new Map<string, LabelParent>();
   readonly #selectors = new SelectorIndex<S>();
-  readonly #keyIndexes: (KeyIndex<I> | undefined)[] = [];
+  readonly #keyIndexes = new Map<LabelKey, KeyIndex<I>>();
   /** IDs of labels whose index no selector uses, oldest first. */
-  readonly #idleKeys = new Set<number>();
+  readonly #idleKeys = new Set<LabelKey>();
+  /** The profile whose items are being reevaluated. The key indexes no longer lead to their old matches. */
+  #changingParent: LabelParent | undefined;
   #run = 0;
   readonly #started: S[] = [];
   /** Total number of selector evaluations, for metrics. */
@@ -103,8 +105,12 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     }
   }
 
-  /** Reloads a profile's labels and reevaluates its items. A deleted profile contributes no labels. */
-  onProfileChanged(name: string): void {
+  /**
+   * Reloads a profile's labels and reevaluates its items. A deleted profile contributes no labels.
+   *
+   * @param afterItem Called after each item. It may add and remove selectors, but not items.
+   */
+  onProfileChanged(name: string, afterItem?: () => void): void {
     const parent = this.#parents.get(name);
     if (parent === undefined) return;
     const labels = this.#profiles.get(name);
@@ -112,7 +118,12 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#indexParent(parent, false);
     parent.labels = labels;
     this.#indexParent(parent, true);
-    forEachIn(parent.children, (child) => this.#rematch(child as I));
+    this.#changingParent = parent;
+    forEachIn(parent.children, (child) => {
+      this.#rematch(child as I);
+      afterItem?.();
+    });
+    this.#changingParent = undefined;
   }
 
   addSelector(selector: S): void {
@@ -121,11 +132,11 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
 
   /** Adds selectors in bulk, building all required label indexes in one pass over the items. */
   addSelectors(selectors: readonly S[]): void {
-    const missing = new Set<number>();
+    const missing = new Set<LabelKey>();
     for (const selector of selectors) {
       this.#selectors.add(selector);
       const key = this.#keyToIndex(selector);
-      if (key >= 0) missing.add(key);
+      if (key !== -1) missing.add(key);
     }
     this.#buildKeyIndexes(missing);
     for (const selector of selectors) {
@@ -219,7 +230,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   #evaluateByLabels(item: I, labels: LabelSet, run: number): number {
     let retainedCount = 0;
     for (let i = 0; i < labels.length; i += 2) {
-      const key = labels[i] as number;
+      const key = labels[i] as LabelKey;
       const byPresence = this.#selectors.getByKey(key);
       if (byPresence === undefined) continue;
       if (byPresence.length > 0) retainedCount += this.#evaluateSelectors(item, byPresence, run);
@@ -275,12 +286,13 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   /** Visits every item that the selector could match. An item may be visited more than once. */
   #forEachCandidate(selector: S, term: RequiredTerm | undefined, visit: (item: I) => void): void {
     if (selector.impossible) return;
-    const index = term === undefined ? undefined : this.#keyIndexes[term.key];
+    const index = term === undefined ? undefined : this.#keyIndexes.get(term.key);
     if (term === undefined || index === undefined) {
       for (const item of this.#items.values()) if (item.indexed) visit(item);
       return;
     }
     const visitChildren = (parent: LabelParent): void => forEachIn(parent.children, visit as (item: object) => void);
+    if (this.#changingParent !== undefined) visitChildren(this.#changingParent);
     const visitValue = (value: string): void => {
       forEachIn(index.items.get(value), visit);
       forEachIn(index.parents.get(value), visitChildren);
@@ -298,7 +310,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
    */
   #plan(selector: S): RequiredTerm | undefined {
     const key = this.#keyToIndex(selector);
-    if (key >= 0) {
+    if (key !== -1) {
       this.#buildKeyIndexes(new Set([key]));
       this.#useKey(selector, key);
     }
@@ -322,7 +334,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
 
   /** Estimates the number of items that satisfy a term. Returns Infinity if the term's label is not indexed. */
   #countCandidates(term: RequiredTerm): number {
-    const index = this.#keyIndexes[term.key];
+    const index = this.#keyIndexes.get(term.key);
     if (index === undefined) return Number.POSITIVE_INFINITY;
     let count = 0;
     const countChildren = (parent: LabelParent): void => void (count += bagSize(parent.children));
@@ -339,12 +351,12 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   }
 
   /** Returns the ID of a label that is worth indexing for this selector, or -1 if there is none. */
-  #keyToIndex(selector: S): number {
+  #keyToIndex(selector: S): LabelKey {
     if (selector.impossible || selector.terms.length === 0 || this.#items.size <= SMALL_SCAN) return -1;
     let best: RequiredTerm | undefined;
     let fewest = Number.POSITIVE_INFINITY;
     for (const term of selector.terms) {
-      if (this.#keyIndexes[term.key] !== undefined) fewest = Math.min(fewest, this.#countCandidates(term));
+      if (this.#keyIndexes.get(term.key) !== undefined) fewest = Math.min(fewest, this.#countCandidates(term));
       else if (best === undefined || (term.values?.length ?? Infinity) < (best.values?.length ?? Infinity)) best = term;
     }
     // Building an index scans all items, so skip it if an existing index is selective enough.
@@ -352,16 +364,16 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     return best.key;
   }
 
-  #useKey(selector: S, key: number): void {
+  #useKey(selector: S, key: LabelKey): void {
     const oldKey = selector.scanKey;
     if (oldKey === key) return;
     selector.scanKey = key;
-    const index = this.#keyIndexes[key];
+    const index = this.#keyIndexes.get(key);
     if (index !== undefined) {
       index.refCount++;
       this.#idleKeys.delete(key);
     }
-    const oldIndex = this.#keyIndexes[oldKey];
+    const oldIndex = this.#keyIndexes.get(oldKey);
     if (oldIndex !== undefined && --oldIndex.refCount === 0) this.#idleKeys.add(oldKey);
   }
 
@@ -369,28 +381,29 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     for (const oldest of this.#idleKeys) {
       if (this.#idleKeys.size <= MAX_IDLE_KEYS) return;
       this.#idleKeys.delete(oldest);
-      this.#keyIndexes[oldest] = undefined;
+      this.#keyIndexes.delete(oldest);
     }
   }
 
-  #buildKeyIndexes(keys: ReadonlySet<number>): void {
+  #buildKeyIndexes(keys: ReadonlySet<LabelKey>): void {
     if (keys.size === 0) return;
     for (const key of keys) {
-      this.#keyIndexes[key] = new KeyIndex();
+      this.#keyIndexes.set(key, new KeyIndex());
       this.#idleKeys.add(key);
     }
     for (const item of this.#items.values()) {
       const { labels } = item;
       for (let i = 0; i < labels.length; i += 2) {
-        const key = labels[i] as number;
-        if (keys.has(key)) addToBag((this.#keyIndexes[key] as KeyIndex<I>).items, labels[i + 1] as string, item);
+        const key = labels[i] as LabelKey;
+        if (keys.has(key)) addToBag((this.#keyIndexes.get(key) as KeyIndex<I>).items, labels[i + 1] as string, item);
       }
     }
     for (const parent of this.#parents.values()) {
       const { labels } = parent;
       for (let i = 0; i < labels.length; i += 2) {
-        const key = labels[i] as number;
-        if (keys.has(key)) addToBag((this.#keyIndexes[key] as KeyIndex<I>).parents, labels[i + 1] as string, parent);
+        const key = labels[i] as LabelKey;
+        if (keys.has(key))
+          addToBag((this.#keyIndexes.get(key) as KeyIndex<I>).parents, labels[i + 1] as string, parent);
       }
     }
   }
@@ -398,7 +411,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   #indexOwnLabels(item: I, add: boolean): void {
     const { labels } = item;
     for (let i = 0; i < labels.length; i += 2) {
-      const index = this.#keyIndexes[labels[i] as number];
+      const index = this.#keyIndexes.get(labels[i] as LabelKey);
       if (index === undefined) continue;
       if (add) addToBag(index.items, labels[i + 1] as string, item);
       else removeFromBag(index.items, labels[i + 1] as string, item);
@@ -408,7 +421,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   #indexParent(parent: LabelParent, add: boolean): void {
     const { labels } = parent;
     for (let i = 0; i < labels.length; i += 2) {
-      const index = this.#keyIndexes[labels[i] as number];
+      const index = this.#keyIndexes.get(labels[i] as LabelKey);
       if (index === undefined) continue;
       if (add) addToBag(index.parents, labels[i + 1] as string, parent);
       else removeFromBag(index.parents, labels[i + 1] as string, parent);

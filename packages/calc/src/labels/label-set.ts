@@ -6,6 +6,11 @@ import type { LabelMap } from "@bulrush/model";
  */
 export type LabelSet = readonly (number | string)[];
 
+/** Identifies a label name: an integer ID, or the name itself once the IDs are used up. */
+export type LabelKey = number | string;
+
+const MAX_IDS = 1 << 16;
+
 export const NO_LABELS: LabelSet = Object.freeze([]) as LabelSet;
 
 /** Number of slots in the string interning pool; must be a power of two. Collisions only increase memory use. */
@@ -14,7 +19,7 @@ const POOL_SIZE = 1 << 13;
 /**
  * Assigns integer IDs to label names and converts label maps to label sets.
  *
- * IDs are never reused or released, because a cluster has few distinct label names. Label values have no IDs.
+ * IDs are never released, so their number is bounded: a tenant can invent label names. Label values have no IDs.
  */
 export class LabelKeys {
   readonly #ids = new Map<string, number>();
@@ -25,10 +30,10 @@ export class LabelKeys {
     return this.#ids.size;
   }
 
-  idOf(name: string): number {
+  idOf(name: string): LabelKey {
     let id = this.#ids.get(name);
-    if (id === undefined) this.#ids.set(name, (id = this.#ids.size));
-    return id;
+    if (id === undefined && this.#ids.size < MAX_IDS) this.#ids.set(name, (id = this.#ids.size));
+    return id ?? name;
   }
 
   makeSet(labels: LabelMap): LabelSet {
@@ -65,4 +70,24 @@ export function sameLabels(a: LabelSet, b: LabelSet): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
   return true;
+}
+
+/** Maximum length of a label set that is searched linearly. */
+const MAX_SCANNED = 64;
+const lookupTables = new WeakMap<LabelSet, Map<LabelKey, string>>();
+
+/** Returns a label's value, in time that does not grow with the number of labels. */
+export function labelValue(labels: LabelSet, key: LabelKey): string | undefined {
+  if (labels.length > MAX_SCANNED) return lookupTable(labels).get(key);
+  for (let i = 0; i < labels.length; i += 2) if (labels[i] === key) return labels[i + 1] as string;
+  return undefined;
+}
+
+function lookupTable(labels: LabelSet): Map<LabelKey, string> {
+  let table = lookupTables.get(labels);
+  if (table === undefined) {
+    lookupTables.set(labels, (table = new Map()));
+    for (let i = 0; i < labels.length; i += 2) table.set(labels[i] as LabelKey, labels[i + 1] as string);
+  }
+  return table;
 }

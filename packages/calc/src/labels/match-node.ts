@@ -1,6 +1,6 @@
 import { unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "@bulrush/selector";
-import type { LabelKeys, LabelSet } from "./label-set.ts";
+import { type LabelKey, type LabelKeys, type LabelSet, labelValue } from "./label-set.ts";
 
 /**
  * Maximum number of values in an `in` or `not in` term that are scanned linearly. Hashing a string costs as much as
@@ -14,7 +14,7 @@ const MAX_LISTED = 8;
  */
 export class MatchNode {
   readonly op: Op;
-  readonly key: number;
+  readonly key: LabelKey;
   readonly value: string;
   /** The values of an `in` or `not in` term, if there are at most MAX_LISTED. */
   readonly valueList: readonly string[];
@@ -22,7 +22,7 @@ export class MatchNode {
   readonly valueSet: ReadonlySet<string> | undefined;
   readonly operands: readonly MatchNode[];
 
-  constructor(op: Op, key: number, value: string, values: ReadonlySet<string>, operands: readonly MatchNode[]) {
+  constructor(op: Op, key: LabelKey, value: string, values: ReadonlySet<string>, operands: readonly MatchNode[]) {
     this.op = op;
     this.key = key;
     this.value = value;
@@ -78,15 +78,12 @@ export interface Labeled {
 }
 
 /** Returns the item's own value for a label, or else the value from the first profile that has the label. */
-function effectiveLabel(item: Labeled, key: number): string | undefined {
-  const ownLabels = item.labels;
-  for (let i = 0; i < ownLabels.length; i += 2) if (ownLabels[i] === key) return ownLabels[i + 1] as string;
+function effectiveLabel(item: Labeled, key: LabelKey): string | undefined {
   const { parents } = item;
-  for (let p = 0; p < parents.length; p++) {
-    const inherited = (parents[p] as { readonly labels: LabelSet }).labels;
-    for (let i = 0; i < inherited.length; i += 2) if (inherited[i] === key) return inherited[i + 1] as string;
-  }
-  return undefined;
+  let value = labelValue(item.labels, key);
+  for (let p = 0; value === undefined && p < parents.length; p++)
+    value = labelValue((parents[p] as { readonly labels: LabelSet }).labels, key);
+  return value;
 }
 
 function hasValue(node: MatchNode, value: string): boolean {

@@ -1,4 +1,5 @@
 import type { IndexedSelector, RequiredTerm } from "./indexed.ts";
+import type { LabelKey } from "./label-set.ts";
 
 interface KeyBucket<S> {
   readonly byValue: Map<string, S[]>;
@@ -15,7 +16,7 @@ interface KeyBucket<S> {
  */
 export class SelectorIndex<S extends IndexedSelector> {
   /** Selector buckets, indexed by label ID. */
-  readonly #keys: (KeyBucket<S> | undefined)[] = [];
+  readonly #keys = new Map<LabelKey, KeyBucket<S>>();
   /** Selectors that require no particular label. They must be evaluated against every item. */
   readonly unindexed: S[] = [];
 
@@ -35,8 +36,8 @@ export class SelectorIndex<S extends IndexedSelector> {
       this.unindexed.push(selector);
       return;
     }
-    let bucket = this.#keys[best.key];
-    if (bucket === undefined) this.#keys[best.key] = bucket = { byValue: new Map(), present: [] };
+    let bucket = this.#keys.get(best.key);
+    if (bucket === undefined) this.#keys.set(best.key, (bucket = { byValue: new Map(), present: [] }));
     if (best.values === undefined) bucket.present.push(selector);
     else
       for (const value of best.values) {
@@ -54,7 +55,7 @@ export class SelectorIndex<S extends IndexedSelector> {
       return;
     }
     selector.indexTerm = undefined;
-    const bucket = this.#keys[term.key];
+    const bucket = this.#keys.get(term.key);
     if (bucket === undefined) return;
     if (term.values === undefined) swapRemove(bucket.present, selector);
     else
@@ -64,22 +65,22 @@ export class SelectorIndex<S extends IndexedSelector> {
         swapRemove(list, selector);
         if (list.length === 0) bucket.byValue.delete(value);
       }
-    if (bucket.byValue.size === 0 && bucket.present.length === 0) this.#keys[term.key] = undefined;
+    if (bucket.byValue.size === 0 && bucket.present.length === 0) this.#keys.delete(term.key);
   }
 
   /** Returns the selectors indexed by this label and value. The caller must not modify the result. */
-  getByValue(key: number, value: string): readonly S[] | undefined {
-    return this.#keys[key]?.byValue.get(value);
+  getByValue(key: LabelKey, value: string): readonly S[] | undefined {
+    return this.#keys.get(key)?.byValue.get(value);
   }
 
   /** Returns the selectors indexed by this label's presence. The caller must not modify the result. */
-  getByKey(key: number): readonly S[] | undefined {
-    return this.#keys[key]?.present;
+  getByKey(key: LabelKey): readonly S[] | undefined {
+    return this.#keys.get(key)?.present;
   }
 
   /** Estimates how many selectors would be evaluated for an item that satisfies the term. */
   #cost(term: RequiredTerm): number {
-    const bucket = this.#keys[term.key];
+    const bucket = this.#keys.get(term.key);
     // The 0.5 penalty breaks ties in favor of terms that restrict the label's value.
     if (bucket === undefined) return term.values === undefined ? 0.5 : 0;
     if (term.values === undefined) return bucket.present.length + bucket.byValue.size + 0.5;

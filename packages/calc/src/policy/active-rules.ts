@@ -1,31 +1,33 @@
-import { assert } from "@bulrush/base";
+import { assert, messageOf } from "@bulrush/base";
 import {
   type HostEndpoint,
   type Policy,
   type PolicyKey,
   type ProfileRules,
-  type Rule,
   sameValue,
   type WorkloadEndpoint,
 } from "@bulrush/model";
-import type { DataplaneRule } from "@bulrush/proto";
-import { parseSelector } from "@bulrush/selector";
-import { forEachIn, withElement, withoutElement } from "../labels/bag.ts";
+import { parseSelector, type Selector, tryParseSelector } from "@bulrush/selector";
+import { bagSize, forEachIn, withElement, withoutElement } from "../labels/bag.ts";
 import { LabelIndex } from "../labels/label-index.ts";
 import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
-import { identifyRules, policySeed, profileSeed } from "../rules/rule-ids.ts";
-import { scanRule } from "../rules/scan-rule.ts";
-import type { SpecCache } from "../rules/spec-cache.ts";
+import { type CompiledRules, compileRules, DENY_ALL, type RuleLists } from "../rules/compile-rules.ts";
+import { policySeed, profileSeed } from "../rules/rule-ids.ts";
+import { SpecCache } from "../rules/spec-cache.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
+import type { IpSetSpec } from "../sets/ip-set-spec.ts";
+import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
+import type { NamespaceBudget } from "./namespace-budget.ts";
 import {
   type EndpointKey,
   LocalEndpoint,
   PolicyGroup,
   PolicyState,
   ProfileState,
+  type Rejection,
   sameContent,
   samePlacement,
 } from "./policy-state.ts";
@@ -44,9 +46,6 @@ export interface PlacementListener {
 /** Empty rule lists that all profiles without rules share, to save memory. */
 const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
 
-/** Fail-closed rules for a profile that does not exist. */
-const MISSING_PROFILE: ProfileRules = { inbound_rules: [{ action: "deny" }], outbound_rules: [{ action: "deny" }] };
-
 /**
  * Tracks the active policies and profiles, which apply to at least one local endpoint. Policies with the same selector
  * are matched as a group.
@@ -54,12 +53,20 @@ const MISSING_PROFILE: ProfileRules = { inbound_rules: [{ action: "deny" }], out
  * Activation is deferred until `flush`, so a policy stays active if it loses its last endpoint and gains another
  * between flushes.
  *
+ * A policy that cannot be compiled, or that exceeds its namespace's budget, denies all traffic of its endpoints.
+ *
  * Invariant: after a flush, the sequencer has the current rules of exactly the needed policies and referenced profiles,
  * and the IP sets of those rules are retained.
  */
 export class ActiveRules {
   readonly #keys: LabelKeys;
-  readonly #cache: SpecCache;
+  readonly #cache = new SpecCache();
+  readonly #services: ServiceIndex;
+  readonly #createBudget: ((namespace: string) => NamespaceBudget) | undefined;
+  readonly #budgets = new Map<string, NamespaceBudget>();
+  #bindingChurn = 0;
+  readonly #selectorErrors = new Map<PolicyState, string>();
+  readonly #rejections = new Map<PolicyState | ProfileState, Rejection>();
   readonly #sets: IpSetRegistry;
   readonly #sequencer: EventSequencer;
   readonly #listener: PlacementListener;
@@ -76,13 +83,15 @@ export class ActiveRules {
   constructor(
     keys: LabelKeys,
     profiles: ProfileLabels,
-    cache: SpecCache,
+    services: ServiceIndex,
     sets: IpSetRegistry,
     sequencer: EventSequencer,
     listener: PlacementListener,
+    createBudget: ((namespace: string) => NamespaceBudget) | undefined,
   ) {
     this.#keys = keys;
-    this.#cache = cache;
+    this.#services = services;
+    this.#createBudget = createBudget;
     this.#sets = sets;
     this.#sequencer = sequencer;
     this.#listener = listener;
@@ -90,10 +99,12 @@ export class ActiveRules {
       {
         onMatchStarted: (group, endpoint) => {
           if (group.matchCount === 1) this.#markPoliciesDirty(group);
+          this.#bindingChurn += bagSize(group.policies);
           listener.onEndpointDirty(endpoint);
         },
         onMatchStopped: (group, endpoint) => {
           if (group.matchCount === 0) this.#markPoliciesDirty(group);
+          this.#bindingChurn += bagSize(group.policies);
           listener.onEndpointDirty(endpoint);
         },
       },
@@ -108,6 +119,10 @@ export class ActiveRules {
 
   get endpointCount(): number {
     return this.#endpoints.size;
+  }
+
+  get rejections(): Iterable<Rejection> {
+    return this.#rejections.values();
   }
 
   get evaluations(): number {
@@ -166,7 +181,8 @@ export class ActiveRules {
     if (old !== undefined && value !== undefined && sameValue(old, value)) return;
     policy.value = value;
     const selectorUnchanged = value !== undefined && old !== undefined && value.selector === old.selector;
-    const group = selectorUnchanged ? oldGroup : value && this.#groupOf(value.selector ?? "");
+    if (!selectorUnchanged && this.#selectorErrors.delete(policy)) policy.sentSelector = "";
+    const group = selectorUnchanged ? oldGroup : value && this.#groupOf(this.#parseSelector(policy));
     policy.group = group;
     if (group !== oldGroup) {
       if (group !== undefined) group.policies = withElement(group.policies, policy);
@@ -197,7 +213,18 @@ export class ActiveRules {
    * Queues updates for active policies and profiles, and removals for inactive ones. IP sets are flushed separately.
    */
   flush(): void {
-    for (const policy of this.#dirtyPolicies) if (policy.isNeeded) this.#activatePolicy(policy);
+    this.#invalidateServices(this.#services.review());
+    const changed = new Map<PolicyState, CompiledRules | undefined>();
+    for (const policy of this.#dirtyPolicies) {
+      if (policy.isNeeded && this.#takeChange(policy)) {
+        const compiled = this.#compilePolicy(policy);
+        policy.sets = compiled.sets;
+        changed.set(policy, compiled);
+      }
+      this.#budgetOf(policy.id.namespace)?.onPolicyChanged(policy);
+    }
+    this.#reviewBudgets((policy) => changed.set(policy, changed.get(policy)));
+    for (const [policy, compiled] of changed) this.#sendPolicy(policy, compiled);
     for (const profile of this.#dirtyProfiles) if (profile.refCount > 0) this.#activateProfile(profile);
     for (const policy of this.#dirtyPolicies) if (!policy.isNeeded) this.#deactivatePolicy(policy);
     for (const profile of this.#dirtyProfiles) if (profile.refCount === 0) this.#deactivateProfile(profile);
@@ -209,9 +236,52 @@ export class ActiveRules {
     forEachIn(group.policies, (policy) => this.#dirtyPolicies.add(policy));
   }
 
-  #groupOf(selectorText: string): PolicyGroup {
+  #budgetOf(namespace: string): NamespaceBudget | undefined {
+    if (namespace === "" || this.#createBudget === undefined) return undefined;
+    let budget = this.#budgets.get(namespace);
+    if (budget === undefined) this.#budgets.set(namespace, (budget = this.#createBudget(namespace)));
+    return budget;
+  }
+
+  #reviewBudgets(onChanged: (policy: PolicyState) => void): void {
+    const decide = (policy: PolicyState, exceeded: string | undefined): void => {
+      if (policy.exceeded === exceeded) return;
+      policy.exceeded = exceeded;
+      if (policy.group !== undefined) this.#listener.onGroupDirty(policy.group);
+      onChanged(policy);
+    };
+    for (const [namespace, budget] of this.#budgets) {
+      budget.review(this.#bindingChurn, decide);
+      if (budget.isEmpty) this.#budgets.delete(namespace);
+    }
+  }
+
+  /** Forces the policies and profiles that use one of the services to be compiled again. */
+  #invalidateServices(services: ReadonlySet<string>): void {
+    if (services.size === 0) return;
+    const isAffected = (spec: IpSetSpec): boolean => spec.kind === "service" && services.has(spec.service);
+    for (const policy of this.#policies.values().filter(({ sets }) => sets.some(isAffected))) {
+      policy.sentSelector = "";
+      this.#dirtyPolicies.add(policy);
+    }
+    for (const profile of this.#profiles.values().filter(({ sentSets }) => sentSets.some(isAffected))) {
+      profile.sentRules = undefined;
+      this.#dirtyProfiles.add(profile);
+    }
+  }
+
+  /** Parses a policy's selector. An invalid selector is recorded, and selects every endpoint in the policy's scope. */
+  #parseSelector(policy: PolicyState): Selector {
     // Bypass the selector cache because most policy selectors are unique.
-    const selector = parseSelector(selectorText);
+    const result = tryParseSelector(policy.value?.selector ?? "");
+    if (result.ok) return result.selector;
+    this.#selectorErrors.set(policy, result.error.message);
+    policy.sentSelector = "";
+    const { namespace } = policy.id;
+    return parseSelector(namespace && `projectcalico.org/namespace == "${namespace}"`);
+  }
+
+  #groupOf(selector: Selector): PolicyGroup {
     let group = this.#groups.get(selector.text);
     if (group === undefined) {
       group = new PolicyGroup(++this.#lastGroupId, selector, this.#keys);
@@ -236,24 +306,45 @@ export class ActiveRules {
     this.#dirtyProfiles.add(profile);
   }
 
-  #activatePolicy(policy: PolicyState): void {
-    const { value } = policy;
-    if (value === undefined) return;
-    const selector = policy.group?.text ?? "";
-    const { sentValue, sentSelector } = policy;
+  /** Marks a policy's current version as sent. Returns whether its message differs from the previous version's. */
+  #takeChange(policy: PolicyState): boolean {
+    const { value, sentValue, sentSelector } = policy;
     policy.sentValue = value;
-    policy.sentSelector = selector;
-    if (sentValue !== undefined && sentSelector === selector && sameContent(sentValue, value)) return;
-    const tier = policy.tier;
-    const used = new Set<string>();
-    const inbound = this.#scan(value.inbound_rules, policySeed("in", tier, policy.id), used);
-    const outbound = this.#scan(value.outbound_rules, policySeed("out", tier, policy.id), used);
+    policy.sentSelector = policy.group?.text ?? "";
+    return !(value && sentValue && sentSelector === policy.sentSelector && sameContent(sentValue, value));
+  }
+
+  #compilePolicy(policy: PolicyState, problem = this.#selectorErrors.get(policy)): CompiledRules {
+    return this.#compile(policy.value ?? {}, (direction) => policySeed(direction, policy.tier, policy.id), problem);
+  }
+
+  /** Compiles rules. Substitutes deny-all rules if `problem` is given or the compiler throws. */
+  #compile(lists: Partial<RuleLists>, seedOf: (direction: "in" | "out") => string, problem?: string): CompiledRules {
+    const { oversized } = this.#services;
+    if (problem !== undefined) return { ...compileRules(DENY_ALL, seedOf, this.#cache, oversized), problem };
+    try {
+      return compileRules(lists, seedOf, this.#cache, oversized);
+    } catch (error) {
+      return this.#compile(lists, seedOf, messageOf(error));
+    }
+  }
+
+  #sendPolicy(policy: PolicyState, precompiled: CompiledRules | undefined): void {
+    const { value, tier, exceeded, sentSelector: selector } = policy;
+    if (value === undefined) return;
+    const compiled =
+      exceeded === undefined
+        ? (precompiled ?? this.#compilePolicy(policy))
+        : this.#compilePolicy(
+            policy,
+            `The policies of namespace ${policy.id.namespace} exceed ${exceeded} on this node`,
+          );
     this.#sequencer.policies.update(policy.text, {
       msg: "ActivePolicyUpdate",
       id: policy.id,
       policy: {
-        inbound_rules: inbound,
-        outbound_rules: outbound,
+        inbound_rules: compiled.rules.inbound_rules,
+        outbound_rules: compiled.rules.outbound_rules,
         untracked: value.untracked ?? false,
         pre_dnat: value.pre_dnat ?? false,
         namespace: value.namespace ?? policy.id.namespace,
@@ -262,33 +353,29 @@ export class ActiveRules {
         perf_hints: value.performance_hints ?? [],
       },
     });
-    for (const id of policy.sentSets) this.#sets.release(id);
-    policy.sentSets = [...used];
+    this.#commit(policy, compiled);
   }
 
   #deactivatePolicy(policy: PolicyState): void {
     if (policy.value === undefined) this.#policies.delete(policy.text);
     if (policy.sentValue === undefined) return;
     this.#sequencer.policies.remove(policy.text, { msg: "ActivePolicyRemove", id: policy.id });
-    for (const id of policy.sentSets) this.#sets.release(id);
-    policy.sentSets = [];
+    this.#commit(policy, undefined);
+    policy.sets = policy.sentSets;
     policy.sentValue = undefined;
   }
 
   #activateProfile(profile: ProfileState): void {
     const { name } = profile;
-    const rules = this.#profileRules.get(name) ?? MISSING_PROFILE;
+    const rules = this.#profileRules.get(name) ?? DENY_ALL;
     if (profile.active && sameValue(profile.sentRules, rules)) return;
-    const used = new Set<string>();
-    const inbound = this.#scan(rules.inbound_rules, profileSeed("in", name), used);
-    const outbound = this.#scan(rules.outbound_rules, profileSeed("out", name), used);
+    const compiled = this.#compile(rules, (direction) => profileSeed(direction, name));
     this.#sequencer.profiles.update(name, {
       msg: "ActiveProfileUpdate",
       id: name,
-      profile: { inbound_rules: inbound, outbound_rules: outbound },
+      profile: compiled.rules,
     });
-    for (const id of profile.sentSets) this.#sets.release(id);
-    profile.sentSets = [...used];
+    this.#commit(profile, compiled);
     profile.sentRules = rules;
     profile.active = true;
   }
@@ -297,25 +384,20 @@ export class ActiveRules {
     this.#profiles.delete(profile.name);
     if (!profile.active) return;
     this.#sequencer.profiles.remove(profile.name, { msg: "ActiveProfileRemove", id: profile.name });
-    for (const id of profile.sentSets) this.#sets.release(id);
-    profile.sentSets = [];
+    this.#commit(profile, undefined);
     profile.sentRules = undefined;
     profile.active = false;
   }
 
-  /** Converts rules to dataplane rules. Retains each IP set once per policy or profile and adds its ID to `used`. */
-  #scan(rules: readonly Rule[] | undefined, seed: string, used: Set<string>): DataplaneRule[] {
-    const out: Omit<DataplaneRule, "rule_id">[] = [];
-    for (const rule of rules ?? []) {
-      const scanned = scanRule(rule, this.#cache);
-      for (const spec of scanned.sets) {
-        if (used.has(spec.id)) continue;
-        used.add(spec.id);
-        this.#sets.retain(spec);
-      }
-      out.push(scanned.rule);
-    }
-    return identifyRules(seed, out);
+  /** Records the IP sets and the problem of the rules that were just sent, or clears them after a removal. */
+  #commit(owner: PolicyState | ProfileState, compiled: CompiledRules | undefined): void {
+    const { sets = [], problem: reason } = compiled ?? {};
+    for (const spec of sets) this.#sets.retain(spec);
+    for (const { id } of owner.sentSets) this.#sets.release(id);
+    owner.sentSets = sets;
+    const id = owner instanceof PolicyState ? owner.id : { kind: "Profile", namespace: "", name: owner.name };
+    if (reason === undefined) this.#rejections.delete(owner);
+    else this.#rejections.set(owner, { ...id, reason });
   }
 }
 

@@ -12,6 +12,7 @@ import type { Selector } from "@bulrush/selector";
 import type { Bag } from "../labels/bag.ts";
 import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import type { LabelKeys } from "../labels/label-set.ts";
+import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import { policyIdText } from "../state/id-text.ts";
 
 /** The performance hint that activates a policy on every host, even if it selects no local endpoint. */
@@ -44,9 +45,13 @@ export class PolicyState {
   value: Policy | undefined;
   group: PolicyGroup | undefined;
   sentValue: Policy | undefined;
-  /** Canonical text of the policy's selector when the policy was last sent to the dataplane. */
+  /** Canonical text of the policy's selector when the policy was last sent. Empty text forces a resend. */
   sentSelector = "";
-  sentSets: readonly string[] = NO_SETS;
+  sentSets: readonly IpSetSpec[] = NO_SETS;
+  /** The IP sets that the policy needs. Unlike `sentSets`, this includes the sets of a policy that is over budget. */
+  sets: readonly IpSetSpec[] = NO_SETS;
+  /** The name of the limit that the policy exceeds. It then denies all traffic. */
+  exceeded: string | undefined;
 
   constructor(key: PolicyKey) {
     this.id = { name: key.name, namespace: key.namespace, kind: key.kind };
@@ -86,7 +91,7 @@ export class PolicyState {
   }
 }
 
-const NO_SETS: readonly string[] = [];
+const NO_SETS: readonly IpSetSpec[] = [];
 
 /** Returns true if two versions of a policy have the same position in an endpoint's policy lists. */
 export function samePlacement(a: Policy, b: Policy): boolean {
@@ -121,11 +126,19 @@ export class ProfileState {
   refCount = 0;
   active = false;
   sentRules: ProfileRules | undefined;
-  sentSets: readonly string[] = NO_SETS;
+  sentSets: readonly IpSetSpec[] = NO_SETS;
 
   constructor(name: string) {
     this.name = name;
   }
+}
+
+/** An object that this node does not enforce as written. `namespace` is empty for a cluster-scoped object. */
+export interface Rejection {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly reason: string;
 }
 
 export type EndpointKey = Extract<Key, { readonly type: "WorkloadEndpoint" | "HostEndpoint" }>;

@@ -1,6 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import type { Tier } from "@bulrush/model";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
+import { isStaged } from "../state/id-text.ts";
 import type { PolicyState } from "./policy-state.ts";
 
 /** A tier and the policies in it that apply to an endpoint, in evaluation order. */
@@ -106,13 +107,22 @@ function select(
   withEgress = true,
 ): readonly TierInfo[] {
   const out: TierInfo[] = [];
+  // A policy that is over budget denies everything. Omitting the policies after it keeps the lists short.
+  let [isIngressOpen, isEgressOpen] = [true, withEgress];
   for (const tier of tiers) {
     const ingress: PolicyID[] = [];
     const egress: PolicyID[] = [];
     for (const policy of tier.policies) {
-      if (!predicate(policy)) continue;
-      if (policy.appliesTo("ingress")) ingress.push(policy.id);
-      if (withEgress && policy.appliesTo("egress")) egress.push(policy.id);
+      const fits = policy.exceeded === undefined;
+      if (!predicate(policy) || (!fits && isStaged(policy.id))) continue;
+      if (isIngressOpen && policy.appliesTo("ingress")) {
+        ingress.push(policy.id);
+        isIngressOpen = fits;
+      }
+      if (isEgressOpen && policy.appliesTo("egress")) {
+        egress.push(policy.id);
+        isEgressOpen = fits;
+      }
     }
     if (ingress.length + egress.length === 0) continue;
     out.push({

@@ -81,8 +81,10 @@ export interface PodNetwork {
 
 /** Parses a Node's pod CIDRs, keeping their order. Malformed entries are skipped. */
 export function podNetworks(podCidrs: readonly string[] = []): PodNetwork[] {
+  // The status of a Node is not validated.
+  if (!Array.isArray(podCidrs)) return [];
   return podCidrs.flatMap((text) => {
-    const parsed = parseCidr(text);
+    const parsed = typeof text === "string" ? parseCidr(text) : undefined;
     if (parsed === undefined) return [];
     const cidr = maskCidr(parsed);
     return [{ family: cidr.family, cidr: formatCidr(cidr), tunnelAddress: formatAddress(cidr) }];

@@ -3,6 +3,9 @@ import type { DataplaneRule, IcmpMatch, IPVersion, PortRange, RuleProtocol } fro
 import { ALL_SELECTOR, type IpSetSpec, type NamedPortProtocol } from "../sets/ip-set-spec.ts";
 import type { SpecCache } from "./spec-cache.ts";
 
+/** A short list of port names has one IP set per name, which other rules can share. A longer list has one IP set. */
+const MAX_SEPARATE_NAMES = 4;
+
 /** A mutable dataplane rule under construction. */
 type Draft = { -readonly [K in keyof Omit<DataplaneRule, "rule_id">]: DataplaneRule[K] };
 
@@ -112,8 +115,12 @@ function scanSide(cache: SpecCache, sets: IpSetSpec[], protocol: NamedPortProtoc
     sets.push(spec);
     return spec.id;
   };
-  const named = ports?.names.map((name) => use(cache.namedPortSet(portSelector, protocol, name)));
-  const notNamed = notPorts?.names.map((name) => use(cache.namedPortSet(portSelector, protocol, name)));
+  const useNames = (names: readonly string[]): string[] =>
+    (names.length > MAX_SEPARATE_NAMES ? [names] : names.map((name) => [name])).map((group) =>
+      use(cache.namedPortSet(portSelector, protocol, group)),
+    );
+  const named = ports && useNames(ports.names);
+  const notNamed = notPorts && useNames(notPorts.names);
   // Named port sets already contain only the selected endpoints, which makes the selector's IP set redundant.
   const impliedByPorts = ports !== undefined && ports.names.length > 0 && ports.ranges.length === 0;
   return {

@@ -8,13 +8,15 @@ import {
   serviceSet,
 } from "../sets/ip-set-spec.ts";
 
-/** Maximum number of entries per cache. A full cache is cleared, which only costs recomputation. */
+/** Bounds on the number and total text length of the entries. A full cache is cleared, which only costs recomputation. */
 const MAX_ENTRIES = 1 << 15;
+const MAX_CHARACTERS = 1 << 22;
 
 /** Caches parsed selectors and IP set IDs, because thousands of rules often repeat a few selectors. */
 export class SpecCache {
-  #selectors = new Map<string, SelectorSetSpec>();
-  #portAndServiceSets = new Map<string, IpSetSpec>();
+  readonly #selectors = new Map<string, SelectorSetSpec>();
+  readonly #portAndServiceSets = new Map<string, IpSetSpec>();
+  #characters = 0;
 
   /** Returns the parsed selector. Throws a SelectorError for invalid text, which validation should have rejected. */
   selector(text: string): Selector {
@@ -25,25 +27,36 @@ export class SpecCache {
     let spec = this.#selectors.get(text);
     if (spec === undefined) {
       spec = selectorSet(parseSelector(text));
-      if (this.#selectors.size >= MAX_ENTRIES) this.#selectors = new Map();
+      this.#makeRoom(text);
       this.#selectors.set(text, spec);
     }
     return spec;
   }
 
-  namedPortSet(selector: Selector, protocol: NamedPortProtocol, port: string): IpSetSpec {
-    return this.#getOrCreate(`${selector.text} ${protocol} ${port}`, () => namedPortSet(selector, protocol, port));
+  namedPortSet(selector: Selector, protocol: NamedPortProtocol, names: readonly string[]): IpSetSpec {
+    return this.#getOrCreate(`${selector.id} ${protocol} ${names.join()}`, () =>
+      namedPortSet(selector, protocol, names),
+    );
   }
 
   serviceSet(service: string, withPorts: boolean): IpSetSpec {
     return this.#getOrCreate(`${withPorts ? "ports" : "addresses"} ${service}`, () => serviceSet(service, withPorts));
   }
 
+  #makeRoom(key: string): void {
+    this.#characters += key.length;
+    if (this.#characters <= MAX_CHARACTERS && this.#selectors.size + this.#portAndServiceSets.size < MAX_ENTRIES)
+      return;
+    this.#selectors.clear();
+    this.#portAndServiceSets.clear();
+    this.#characters = key.length;
+  }
+
   #getOrCreate(key: string, create: () => IpSetSpec): IpSetSpec {
     let spec = this.#portAndServiceSets.get(key);
     if (spec === undefined) {
       spec = create();
-      if (this.#portAndServiceSets.size >= MAX_ENTRIES) this.#portAndServiceSets = new Map();
+      this.#makeRoom(key);
       this.#portAndServiceSets.set(key, spec);
     }
     return spec;

@@ -53,7 +53,7 @@ export class IpSetRegistry {
     return this.#entries.size;
   }
 
-  /** Creates newly referenced IP sets and removes unreferenced sets. */
+  /** Creates newly referenced IP sets, removes unreferenced sets and updates the members of the others. */
   flush(): void {
     const fromSelectors: ActiveIpSet[] = [];
     for (const entry of this.#dirty) {
@@ -73,6 +73,7 @@ export class IpSetRegistry {
       }
     }
     this.#dirty.clear();
-    this.#members.addSets(fromSelectors);
+    this.#members.flush(fromSelectors);
+    this.#services.flush();
   }
 }

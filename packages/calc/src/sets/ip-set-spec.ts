@@ -19,13 +19,13 @@ export interface SelectorSetSpec {
   readonly selector: Selector;
 }
 
-/** An IP set of the (address, protocol, port) tuples for a named port on the endpoints that match a selector. */
+/** An IP set of the (address, protocol, port) tuples for named ports on the endpoints that match a selector. */
 export interface NamedPortSetSpec {
   readonly kind: "named-port";
   readonly id: string;
   readonly selector: Selector;
   readonly protocol: NamedPortProtocol;
-  readonly port: string;
+  readonly names: ReadonlySet<string>;
 }
 
 /** An IP set of a service's endpoints: (address, protocol, port) tuples if `withPorts` is true, otherwise addresses. */
@@ -46,8 +46,14 @@ export function selectorSet(selector: Selector): SelectorSetSpec {
   return { kind: "selector", id: selector.id, selector };
 }
 
-export function namedPortSet(selector: Selector, protocol: NamedPortProtocol, port: string): NamedPortSetSpec {
-  return { kind: "named-port", id: setId("n", `${selector.id},${protocol},${port}`), selector, protocol, port };
+export function namedPortSet(
+  selector: Selector,
+  protocol: NamedPortProtocol,
+  port: string | readonly string[],
+): NamedPortSetSpec {
+  const names = new Set([port].flat().sort());
+  const id = setId("n", `${selector.id},${protocol},${[...names].join()}`);
+  return { kind: "named-port", id, selector, protocol, names };
 }
 
 export function serviceSet(service: string, withPorts: boolean): ServiceSetSpec {

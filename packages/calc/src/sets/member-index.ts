@@ -1,7 +1,8 @@
-import { assert } from "@bulrush/base";
+import { assert, must } from "@bulrush/base";
 import { formatAddress, parseCidr } from "@bulrush/ip";
-import type { EndpointPort } from "@bulrush/model";
-import { IndexedItem, IndexedSelector } from "../labels/indexed.ts";
+import { type EndpointPort, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
+import type { Selector } from "@bulrush/selector";
+import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
 import { LabelIndex } from "../labels/label-index.ts";
 import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
@@ -11,10 +12,24 @@ import { NO_NETS } from "./nets.ts";
 
 export const NO_PORTS: readonly EndpointPort[] = [];
 
+/** Number of pending match changes at which the index asks to be flushed. */
+const MAX_PENDING = 100_000;
+
+/** The addresses and named ports that an item contributes to IP sets. */
+interface Contribution {
+  readonly nets: readonly string[];
+  readonly ports: readonly EndpointPort[];
+}
+
 /** A selector and the address and named port IP sets derived from it. */
-class MemberSelector extends IndexedSelector {
-  addressSet: ActiveIpSet | undefined;
-  namedPortSets: readonly ActiveIpSet[] = [];
+export class MemberSelector extends IndexedSelector {
+  sets: readonly ActiveIpSet[] = [];
+  refCount = 0;
+  /** True until the first flush, while every match is still a pending change. */
+  isNew = true;
+  /** Upper bounds on the size of an address IP set and of a named port IP set. Every match costs at least 1. */
+  addressCost = 0;
+  portCost = 0;
 }
 
 /** An endpoint or network set, with the addresses and ports that it contributes to matching IP sets. */
@@ -26,7 +41,10 @@ class MemberItem extends IndexedItem<MemberSelector> {
 /**
  * Populates selector and named port IP sets from all endpoints and network sets in the cluster.
  *
- * Invariant: a member's reference count equals the number of matching items that contribute it.
+ * Matches and costs are updated at once, but members only on `flush`. In between, the graph removes the IP sets that
+ * have become too expensive, so their members are never expanded.
+ *
+ * Invariant: after a flush, a member's reference count equals the number of matching items that contribute it.
  */
 export class MemberIndex {
   readonly #keys: LabelKeys;
@@ -34,19 +52,22 @@ export class MemberIndex {
   /** Active selectors, keyed by canonical text. */
   readonly #selectors = new Map<string, MemberSelector>();
   readonly #index: LabelIndex<MemberItem, MemberSelector>;
+  /** The items that changed since the last flush, with what each had contributed to the selector's IP sets. */
+  readonly #pending = new Map<MemberSelector, Map<MemberItem, Contribution | undefined>>();
+  #pendingCount = 0;
+  readonly #namespaceCosts = new Map<string, number>();
+  /** The cost of all items, each counted once. */
+  totalCost = 0;
+  /** Running totals of the absolute changes to the cost of items and of IP sets. */
+  itemChurn = 0;
+  matchChurn = 0;
 
   constructor(keys: LabelKeys, profiles: ProfileLabels) {
     this.#keys = keys;
     this.#index = new LabelIndex(
       {
-        onMatchStarted: (selector, item) => {
-          if (selector.addressSet !== undefined) addMembers(selector.addressSet, item.nets, item.ports);
-          for (const set of selector.namedPortSets) addMembers(set, item.nets, item.ports);
-        },
-        onMatchStopped: (selector, item) => {
-          if (selector.addressSet !== undefined) removeMembers(selector.addressSet, item.nets, item.ports);
-          for (const set of selector.namedPortSets) removeMembers(set, item.nets, item.ports);
-        },
+        onMatchStarted: (selector, item) => this.#onMatch(selector, item, 1),
+        onMatchStopped: (selector, item) => this.#onMatch(selector, item, -1),
       },
       this.#items,
       profiles,
@@ -61,8 +82,18 @@ export class MemberIndex {
     return this.#selectors.size;
   }
 
+  /** Whether the caller should flush before it applies more updates, to bound memory. */
+  get isFull(): boolean {
+    return this.#pendingCount >= MAX_PENDING;
+  }
+
   get evaluations(): number {
     return this.#index.evaluations;
+  }
+
+  /** Returns the cost of a namespace's items. The empty name stands for cluster-scoped items. */
+  costOf(namespace: string): number {
+    return this.#namespaceCosts.get(namespace) ?? 0;
   }
 
   /**
@@ -78,20 +109,16 @@ export class MemberIndex {
   ): boolean {
     let item = this.#items.get(path);
     const isNew = item === undefined;
-    if (item === undefined) {
-      item = new MemberItem();
+    if (item === undefined) this.#items.set(path, (item = new MemberItem()));
+    else this.#count(item, -1);
+    if (!sameStrings(item.nets, nets) || !samePorts(item.ports, ports)) {
+      for (const selector of item.matches) this.#onMatch(selector, item, -1);
       item.nets = nets;
       item.ports = ports;
-      this.#items.set(path, item);
-    } else if (!sameStrings(item.nets, nets) || !samePorts(item.ports, ports)) {
-      const { nets: oldNets, ports: oldPorts } = item;
-      item.nets = nets;
-      item.ports = ports;
-      // Add the new members first, so that an unchanged member's reference count never drops to zero.
-      for (const selector of item.matches) this.#forEachSet(selector, (set) => addMembers(set, nets, ports));
-      for (const selector of item.matches) this.#forEachSet(selector, (set) => removeMembers(set, oldNets, oldPorts));
+      for (const selector of item.matches) this.#onMatch(selector, item, 1);
     }
     this.#index.setItem(item, labels, profiles);
+    this.#count(item, 1);
     return isNew;
   }
 
@@ -100,6 +127,7 @@ export class MemberIndex {
     const item = this.#items.get(path);
     if (item === undefined) return false;
     this.#items.delete(path);
+    this.#count(item, -1);
     this.#index.removeItem(item);
     return true;
   }
@@ -109,57 +137,109 @@ export class MemberIndex {
     for (const [path, { nets }] of this.#items) if (path.startsWith("/calico/v1/host/")) yield [path, nets];
   }
 
-  /** Reevaluates the items that inherit labels from the changed profile. */
-  onProfileChanged(name: string): void {
-    this.#index.onProfileChanged(name);
+  /** Reevaluates the items that inherit labels from the changed profile. `afterItem` may flush the index. */
+  onProfileChanged(name: string, afterItem: () => void): void {
+    this.#index.onProfileChanged(name, afterItem);
   }
 
-  /** Starts tracking newly active IP sets and populates them with their current members. */
-  addSets(sets: readonly ActiveIpSet[]): void {
-    const newSelectors = new Set<MemberSelector>();
-    for (const set of sets) {
-      const { spec } = set;
-      assert(spec.kind !== "service", () => `IP set ${set.id} is not based on a selector`);
-      let selector = this.#selectors.get(spec.selector.text);
-      const isIndexed = selector !== undefined && !newSelectors.has(selector);
-      if (selector === undefined) {
-        selector = new MemberSelector(spec.selector, this.#keys);
-        this.#selectors.set(selector.text, selector);
-        newSelectors.add(selector);
-      }
-      if (spec.kind === "selector") selector.addressSet = set;
-      else selector.namedPortSets = [...selector.namedPortSets, set];
-      if (isIndexed) this.#index.forEachMatch(selector, (item) => addMembers(set, item.nets, item.ports));
-    }
-    this.#index.addSelectors([...newSelectors]);
+  /** Tracks the matches and costs of a selector until `release`. Call `flush` before the next item changes. */
+  retain(parsed: Selector): MemberSelector {
+    const selector = this.#selectorOf(parsed);
+    if (selector.refCount++ === 0) this.#index.addSelector(selector);
+    return selector;
+  }
+
+  release(selector: MemberSelector): void {
+    if (--selector.refCount > 0) return;
+    this.#selectors.delete(selector.text);
+    this.#pending.delete(selector);
+    this.#index.removeSelector(selector);
   }
 
   /** Stops tracking an IP set, without reporting the removal of individual members. */
   removeSet(set: ActiveIpSet): void {
-    const { spec } = set;
-    assert(spec.kind !== "service", () => `IP set ${set.id} is not based on a selector`);
-    const selector = this.#selectors.get(spec.selector.text);
-    assert(selector !== undefined, () => `IP set ${set.id} was removed but not added`);
-    if (spec.kind === "selector") selector.addressSet = undefined;
-    else selector.namedPortSets = selector.namedPortSets.filter((other) => other !== set);
-    if (selector.addressSet !== undefined || selector.namedPortSets.length > 0) return;
-    this.#selectors.delete(selector.text);
-    this.#index.removeSelector(selector);
+    const selector = must(this.#selectors.get(selectorOfSet(set).text), `the selector of IP set ${set.id}`);
+    selector.sets = selector.sets.filter((other) => other !== set);
+    this.release(selector);
   }
 
-  #forEachSet(selector: MemberSelector, visit: (set: ActiveIpSet) => void): void {
-    if (selector.addressSet !== undefined) visit(selector.addressSet);
-    for (const set of selector.namedPortSets) visit(set);
+  /** Applies the pending changes to the tracked IP sets, and starts tracking `newSets`. */
+  flush(newSets: readonly ActiveIpSet[]): void {
+    const additions = Map.groupBy(newSets, (set) => this.#selectorOf(selectorOfSet(set)));
+    const unindexed = [...additions.keys()].filter(({ refCount }) => refCount === 0);
+    for (const [selector, sets] of additions) {
+      selector.refCount += sets.length;
+      if (!selector.isNew) continue;
+      selector.sets = sets.slice();
+      additions.delete(selector);
+    }
+    this.#index.addSelectors(unindexed);
+    for (const [selector, changes] of this.#pending) {
+      selector.isNew = false;
+      for (const set of selector.sets) {
+        // Add the new members first, so that an unchanged member's reference count never drops to zero.
+        for (const item of changes.keys()) if (hasMatch(item.matches, selector)) addMembers(set, item);
+        for (const old of changes.values()) if (old !== undefined) removeMembers(set, old);
+      }
+    }
+    this.#pending.clear();
+    this.#pendingCount = 0;
+    for (const [selector, sets] of additions) {
+      selector.sets = selector.sets.concat(sets);
+      this.#index.forEachMatch(selector, (item) => sets.forEach((set) => addMembers(set, item)));
+    }
+  }
+
+  #selectorOf(parsed: Selector): MemberSelector {
+    let selector = this.#selectors.get(parsed.text);
+    if (selector === undefined) {
+      this.#selectors.set(parsed.text, (selector = new MemberSelector(parsed, this.#keys)));
+      this.#pending.set(selector, new Map());
+    }
+    return selector;
+  }
+
+  #onMatch(selector: MemberSelector, item: MemberItem, sign: 1 | -1): void {
+    if (selector.refCount === 0) return;
+    selector.addressCost += sign * (item.nets.length || 1);
+    selector.portCost += sign * itemCost(item);
+    if (!selector.isNew) this.matchChurn += itemCost(item) * (selector.sets.length || 1);
+    let changes = this.#pending.get(selector);
+    if (changes === undefined) this.#pending.set(selector, (changes = new Map()));
+    if (changes.has(item)) return;
+    changes.set(item, sign > 0 ? undefined : { nets: item.nets, ports: item.ports });
+    this.#pendingCount++;
+  }
+
+  #count(item: MemberItem, sign: 1 | -1): void {
+    const profile = item.parents.find(({ name }) => name.startsWith(NAMESPACE_PROFILE_PREFIX));
+    const namespace = profile?.name.slice(NAMESPACE_PROFILE_PREFIX.length) ?? "";
+    const cost = itemCost(item);
+    const total = this.costOf(namespace) + sign * cost;
+    if (total === 0) this.#namespaceCosts.delete(namespace);
+    else this.#namespaceCosts.set(namespace, total);
+    this.totalCost += sign * cost;
+    this.itemChurn += cost;
   }
 }
 
-function addMembers(set: ActiveIpSet, nets: readonly string[], ports: readonly EndpointPort[]): void {
+/** Bounds the work and the members that an item adds to any one IP set. */
+function itemCost({ nets, ports }: Contribution): number {
+  return (nets.length || 1) * (ports.length || 1);
+}
+
+function selectorOfSet({ spec }: ActiveIpSet): Selector {
+  assert(spec.kind !== "service", () => `IP set ${spec.id} is not based on a selector`);
+  return spec.selector;
+}
+
+function addMembers(set: ActiveIpSet, { nets, ports }: Contribution): void {
   const { spec } = set;
   if (spec.kind !== "named-port") for (let i = 0; i < nets.length; i++) set.add(nets[i] as string);
   else for (const member of portMembers(spec, nets, ports)) set.add(member);
 }
 
-function removeMembers(set: ActiveIpSet, nets: readonly string[], ports: readonly EndpointPort[]): void {
+function removeMembers(set: ActiveIpSet, { nets, ports }: Contribution): void {
   const { spec } = set;
   if (spec.kind !== "named-port") for (let i = 0; i < nets.length; i++) set.remove(nets[i] as string);
   else for (const member of portMembers(spec, nets, ports)) set.remove(member);
@@ -173,7 +253,7 @@ function portMembers(
 ): ReadonlySet<string> {
   const out = new Set<string>();
   for (const port of ports) {
-    if (port.name !== spec.port) continue;
+    if (!spec.names.has(port.name)) continue;
     const protocol = portProtocol(port.protocol);
     if (protocol === undefined || (spec.protocol !== "any" && spec.protocol !== protocol)) continue;
     for (const net of nets) {

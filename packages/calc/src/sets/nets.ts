@@ -19,8 +19,11 @@ export function hostNets(...lists: readonly (readonly string[])[]): readonly str
       // A valid IPv4 address has only one spelling, so it needs no reformatting.
       const isCanonical =
         address.family === 4 && text.length === slash + 3 && text.endsWith("/32") && !text.includes(":");
-      pushUnique(out, text, isCanonical ? text : formatCidr(cidrOf(address)));
+      const canonical = isCanonical ? text : formatCidr(cidrOf(address));
+      // Reuse the input string if it is already canonical, to save memory.
+      out.push(text === canonical ? text : canonical);
     }
+  if (out.length > 1) return [...new Set(out)];
   // Copy the array to release its spare capacity, because it is retained for every endpoint in the cluster.
   return out.length === 0 ? NO_NETS : out.slice();
 }
@@ -35,9 +38,4 @@ export function maskedNets(list: readonly string[]): readonly string[] {
     else out.add(formatCidr(maskCidr(cidr)));
   }
   return out.size === 0 ? NO_NETS : [...out];
-}
-
-/** Appends a CIDR unless it is a duplicate. Reuses the input string if it is already canonical, to save memory. */
-function pushUnique(out: string[], text: string, canonical: string): void {
-  if (!out.includes(canonical)) out.push(text === canonical ? text : canonical);
 }

@@ -7,107 +7,151 @@ import type { ActiveIpSet } from "./active-ip-set.ts";
 const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 interface Slice {
+  readonly namespace: string;
   /** The owning service, as `namespace/name`. */
   readonly service: string;
-  /** IP set members with ports, such as "10.0.0.1,tcp:80". */
-  readonly portMembers: readonly string[];
-  /** IP set members without ports, such as "10.0.0.1/32". */
-  readonly addressMembers: readonly string[];
+  readonly addresses: readonly string[];
+  /** Protocols and ports, such as "tcp:80". */
+  readonly ports: readonly string[];
 }
 
-interface ServiceSets {
-  withPorts: ActiveIpSet | undefined;
-  withoutPorts: ActiveIpSet | undefined;
+interface Namespace {
+  readonly services: Map<string, Set<Slice>>;
+  /** Number of address and port pairs in all slices. */
+  cost: number;
+  oversized: readonly string[];
 }
 
 /**
  * Populates service IP sets from EndpointSlices. Endpoints are included regardless of readiness, so that policy still
- * matches traffic to terminating endpoints.
+ * matches traffic to terminating endpoints. A slice is expanded only on `flush`, and only if a rule uses its service.
  *
- * Invariant: `#slicesByService` lists each service's current slices, and each slice holds one reference per member.
+ * Invariant: after a flush, each slice that `#sets` lists for an IP set holds one reference per member.
  */
 export class ServiceIndex {
+  /**
+   * The services that have more than an equal share of the limit, in namespaces that exceed the limit. Their IP sets
+   * with ports are empty.
+   */
+  readonly oversized: Set<string> = new Set();
+  readonly #maxMembers: number;
   readonly #slices = new Map<string, Slice>();
-  readonly #slicesByService = new Map<string, Set<Slice>>();
-  readonly #sets = new Map<string, ServiceSets>();
+  readonly #namespaces = new Map<string, Namespace>();
+  /** The IP sets of each service that rules use, and the slices that each set contains. */
+  readonly #sets = new Map<string, Map<ActiveIpSet, ReadonlySet<Slice>>>();
+  readonly #dirtyServices = new Set<string>();
+  readonly #dirtyNamespaces = new Map<string, Namespace>();
+
+  /** @param maxMembers Maximum number of address and port pairs per namespace. */
+  constructor(maxMembers: number) {
+    this.#maxMembers = maxMembers;
+  }
 
   /** Sets the EndpointSlice identified by `namespace/name`; `undefined` removes it. */
   setSlice(name: string, resource: EndpointSliceResource | undefined): void {
     const old = this.#slices.get(name);
-    const next = resource === undefined ? undefined : readSlice(resource);
+    const next = resource && readSlice(resource);
     if (next === undefined) this.#slices.delete(name);
-    else {
-      this.#slices.set(name, next);
-      let slices = this.#slicesByService.get(next.service);
-      if (slices === undefined) this.#slicesByService.set(next.service, (slices = new Set()));
-      slices.add(next);
-      this.#updateMembers(next, true);
-    }
-    if (old === undefined) return;
-    const slices = this.#slicesByService.get(old.service);
-    slices?.delete(old);
-    if (slices?.size === 0) this.#slicesByService.delete(old.service);
-    this.#updateMembers(old, false);
+    else this.#slices.set(name, next);
+    if (next !== undefined) this.#count(next, 1);
+    if (old !== undefined) this.#count(old, -1);
   }
 
   addSet(set: ActiveIpSet): void {
-    const { spec } = set;
-    assert(spec.kind === "service", () => `IP set ${set.id} is not a service IP set`);
-    let sets = this.#sets.get(spec.service);
-    if (sets === undefined) this.#sets.set(spec.service, (sets = { withPorts: undefined, withoutPorts: undefined }));
-    if (spec.withPorts) sets.withPorts = set;
-    else sets.withoutPorts = set;
-    for (const slice of this.#slicesByService.get(spec.service) ?? [])
-      for (const member of spec.withPorts ? slice.portMembers : slice.addressMembers) set.add(member);
+    const service = serviceOf(set);
+    this.#sets.set(service, new Map(this.#sets.get(service)).set(set, new Set()));
+    this.#dirtyServices.add(service);
   }
 
   removeSet(set: ActiveIpSet): void {
-    const { spec } = set;
-    assert(spec.kind === "service", () => `IP set ${set.id} is not a service IP set`);
-    const sets = this.#sets.get(spec.service);
-    if (sets === undefined) return;
-    if (spec.withPorts) sets.withPorts = undefined;
-    else sets.withoutPorts = undefined;
-    if (sets.withPorts === undefined && sets.withoutPorts === undefined) this.#sets.delete(spec.service);
+    const sets = this.#sets.get(serviceOf(set));
+    sets?.delete(set);
+    if (sets?.size === 0) this.#sets.delete(serviceOf(set));
   }
 
-  #updateMembers(slice: Slice, add: boolean): void {
-    const sets = this.#sets.get(slice.service);
-    if (sets === undefined) return;
-    for (const [set, members] of [
-      [sets.withPorts, slice.portMembers],
-      [sets.withoutPorts, slice.addressMembers],
-    ] as const) {
-      if (set === undefined) continue;
-      for (const member of members)
-        if (add) set.add(member);
-        else set.remove(member);
+  /** Updates `oversized` and returns the services that entered or left it. Call it before `flush`. */
+  review(): ReadonlySet<string> {
+    const changed = new Set<string>();
+    for (const [name, namespace] of this.#dirtyNamespaces) {
+      const before = new Set(namespace.oversized);
+      const share = this.#maxMembers / namespace.services.size;
+      namespace.oversized = (namespace.cost > this.#maxMembers ? [...namespace.services] : [])
+        .filter(([, slices]) => [...slices].reduce((sum, slice) => sum + sliceCost(slice), 0) > share)
+        .map(([service]) => service);
+      for (const service of before.symmetricDifference(new Set(namespace.oversized))) {
+        if (!this.oversized.delete(service)) this.oversized.add(service);
+        this.#dirtyServices.add(service);
+        changed.add(service);
+      }
+      if (namespace.services.size === 0) this.#namespaces.delete(name);
     }
+    this.#dirtyNamespaces.clear();
+    return changed;
+  }
+
+  flush(): void {
+    for (const service of this.#dirtyServices) {
+      const sets = this.#sets.get(service);
+      if (sets === undefined) continue;
+      const slices = this.#namespaces.get(service.slice(0, service.indexOf("/")))?.services.get(service);
+      for (const [set, old] of sets) {
+        const withPorts = set.type === "IP_AND_PORT";
+        const next = new Set(withPorts && this.oversized.has(service) ? [] : slices);
+        for (const slice of next.difference(old)) for (const member of expand(slice, withPorts)) set.add(member);
+        for (const slice of old.difference(next)) for (const member of expand(slice, withPorts)) set.remove(member);
+        sets.set(set, next);
+      }
+    }
+    this.#dirtyServices.clear();
+  }
+
+  #count(slice: Slice, sign: 1 | -1): void {
+    const namespace: Namespace = this.#namespaces.get(slice.namespace) ?? {
+      services: new Map(),
+      cost: 0,
+      oversized: [],
+    };
+    const slices = namespace.services.get(slice.service) ?? new Set();
+    if (sign > 0) namespace.services.set(slice.service, slices.add(slice));
+    else if (slices.delete(slice) && slices.size === 0) namespace.services.delete(slice.service);
+    namespace.cost += sign * sliceCost(slice);
+    this.#namespaces.set(slice.namespace, namespace);
+    this.#dirtyNamespaces.set(slice.namespace, namespace);
+    this.#dirtyServices.add(slice.service);
   }
 }
 
-/** Extracts the IP set members of an EndpointSlice. Returns `undefined` if the slice has no service name label. */
-function readSlice(resource: EndpointSliceResource): Slice | undefined {
-  const name = resource.metadata.labels?.[SERVICE_NAME_LABEL];
-  if (!name) return undefined;
-  const portMembers = new Set<string>();
-  const addressMembers = new Set<string>();
-  for (const endpoint of resource.endpoints ?? []) {
-    for (const text of endpoint.addresses ?? []) {
-      const address = parseAddress(text);
-      if (address === undefined) continue;
-      addressMembers.add(formatCidr(cidrOf(address)));
-      for (const port of resource.ports ?? []) {
-        const protocol = (port.protocol ?? "TCP").toLowerCase();
-        if (port.port === undefined || port.port === null) continue;
-        if (protocol !== "tcp" && protocol !== "udp" && protocol !== "sctp") continue;
-        portMembers.add(`${formatAddress(address)},${protocol}:${port.port}`);
-      }
-    }
+function serviceOf({ spec }: ActiveIpSet): string {
+  assert(spec.kind === "service", () => `IP set ${spec.id} is not a service IP set`);
+  return spec.service;
+}
+
+function sliceCost({ addresses, ports }: Slice): number {
+  return addresses.length * ports.length;
+}
+
+/** Yields IP set members such as "10.0.0.1,tcp:80" or, without ports, "10.0.0.1/32". */
+function* expand(slice: Slice, withPorts: boolean): Iterable<string> {
+  for (const text of slice.addresses) {
+    const address = parseAddress(text);
+    if (address === undefined) continue;
+    const canonical = withPorts ? formatAddress(address) : formatCidr(cidrOf(address));
+    if (withPorts) for (const port of slice.ports) yield `${canonical},${port}`;
+    else yield canonical;
   }
-  return {
-    service: `${resource.metadata.namespace ?? ""}/${name}`,
-    portMembers: [...portMembers],
-    addressMembers: [...addressMembers],
-  };
+}
+
+/** Extracts the addresses and ports of an EndpointSlice. Returns `undefined` if the slice has no service name label. */
+function readSlice(resource: EndpointSliceResource): Slice | undefined {
+  const { labels, namespace = "" } = resource.metadata;
+  const name = labels?.[SERVICE_NAME_LABEL];
+  if (!name) return undefined;
+  const ports = new Set<string>();
+  for (const port of resource.ports ?? []) {
+    const protocol = (port.protocol ?? "TCP").toLowerCase();
+    if (port.port === undefined || port.port === null) continue;
+    if (protocol === "tcp" || protocol === "udp" || protocol === "sctp") ports.add(`${protocol}:${port.port}`);
+  }
+  const addresses = (resource.endpoints ?? []).flatMap((endpoint) => endpoint.addresses ?? []);
+  return { namespace, service: `${namespace}/${name}`, addresses, ports: [...ports] };
 }

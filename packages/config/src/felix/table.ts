@@ -41,6 +41,36 @@ const STARTUP = settings(
       default: "/var/run/calico/bulrush-agent.sock",
       doc: "Unix socket for `bulrushctl drift` and `bulrushctl flows`, accessible only to root; `none` disables it.",
     },
+    NamespaceMaxIPSets: {
+      type: felix.positive(1_000_000_000),
+      default: 2000,
+      critical: false,
+      doc: "Maximum number of IP sets that one namespace's policies use on a node.",
+    },
+    NamespaceMaxIPSetMembers: {
+      type: felix.positive(1_000_000_000),
+      default: 100_000,
+      critical: false,
+      doc: "Maximum number of IP set members that one namespace's policies use on a node, beyond an allowance that grows with the cluster.",
+    },
+    NamespaceMaxSelectorTerms: {
+      type: felix.positive(1_000_000_000),
+      default: 20_000,
+      critical: false,
+      doc: "Maximum number of label conditions in the rule selectors that one namespace uses on a node.",
+    },
+    NamespaceMaxPolicyBindings: {
+      type: felix.positive(1_000_000_000),
+      default: 25_000,
+      critical: false,
+      doc: "Maximum number of pairs of a policy and a pod that it selects, per namespace and node.",
+    },
+    NamespaceMaxServiceMembers: {
+      type: felix.positive(1_000_000_000),
+      default: 200_000,
+      critical: false,
+      doc: "Maximum number of pairs of an address and a port in one namespace's EndpointSlices.",
+    },
     TunnelAddresses: {
       type: felix.toggle,
       default: "Disabled",

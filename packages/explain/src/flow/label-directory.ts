@@ -10,7 +10,7 @@ import {
   type Update,
 } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
-import { explainMismatch, type LabelReader, type Selector, tryParseSelector } from "@bulrush/selector";
+import { explainMismatch, type LabelReader, type Selector, tryParseSelectorCached } from "@bulrush/selector";
 import type { UnselectedPolicy } from "./flow.ts";
 import type { Direction } from "./evaluate-policies.ts";
 
@@ -39,7 +39,6 @@ export class LabelDirectory {
   /** Policies, keyed by datastore path. */
   readonly #policies = new Map<string, { readonly key: PolicyKey; readonly value: Policy }>();
   readonly #profiles = new Map<string, ReadonlyMap<string, string>>();
-  readonly #selectors = new Map<string, Selector | undefined>();
 
   constructor() {
     this.#dispatcher.on("Policy", (key, value, path) => {
@@ -140,11 +139,8 @@ export class LabelDirectory {
   }
 
   #selector(text: string): Selector | undefined {
-    if (!this.#selectors.has(text)) {
-      const parsed = tryParseSelector(text);
-      this.#selectors.set(text, parsed.ok ? parsed.selector : undefined);
-    }
-    return this.#selectors.get(text);
+    const parsed = tryParseSelectorCached(text);
+    return parsed.ok ? parsed.selector : undefined;
   }
 }
 

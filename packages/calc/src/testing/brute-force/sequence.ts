@@ -107,6 +107,7 @@ function randomConfig(d: Choices): CalcGraphConfig {
   const isRouting = d.chance(0.7);
   const enabled = (p: number): boolean => isRouting && d.chance(p);
   return {
+    limits: DEFAULT_CALC_CONFIG.limits,
     suppressOverlaps: d.chance(0.7),
     istioAmbient: d.chance(0.3),
     routeSource: d.pick(["CalicoIPAM", "CalicoIPAM", "WorkloadIPs"]),

@@ -1,0 +1,57 @@
+import type { Rejection } from "@bulrush/calc";
+import type { Logger, Metrics } from "@bulrush/service";
+
+/** Bounds the metric series, and the log lines per update, of one namespace. The admin API lists every policy. */
+const MAX_NAMED_PER_NAMESPACE = 100;
+
+type Stage = "graph" | "dataplane";
+
+/**
+ * Reports the policies that failed closed on this node in the log, a metric and the admin API. They do not affect
+ * readiness, because a tenant could then block the agent's rollout.
+ */
+export class RejectedPolicies {
+  readonly #logger: Logger;
+  readonly #current: Record<Stage, readonly Rejection[]> = { graph: [], dataplane: [] };
+
+  constructor(logger: Logger, metrics: Metrics) {
+    this.#logger = logger;
+    metrics.gaugeFamilyFrom(
+      {
+        name: "bulrush_agent_rejected_policies",
+        help: "1 for each policy that failed closed on this node, up to 100 per namespace",
+        labels: ["kind", "namespace", "name"],
+      },
+      () => bounded(this.list()).map(({ kind, namespace, name }) => [{ kind, namespace, name }, 1]),
+    );
+  }
+
+  list(): Rejection[] {
+    return [...this.#current.graph, ...this.#current.dataplane];
+  }
+
+  /** Replaces the rejections of one pipeline stage and logs the changes. */
+  update(stage: Stage, next: readonly Rejection[]): void {
+    const old = this.#current[stage];
+    if (old.length === next.length && old.every((rejection, i) => rejection === next[i])) return;
+    this.#current[stage] = next;
+    for (const rejection of bounded(without(next, old)))
+      this.#logger.warn("Policy failed closed", { policy: idOf(rejection), reason: rejection.reason });
+    for (const rejection of bounded(without(old, next)))
+      this.#logger.info("Policy is no longer rejected", { policy: idOf(rejection) });
+  }
+}
+
+function idOf({ kind, namespace, name }: Rejection): string {
+  return namespace === "" ? `${kind} ${name}` : `${kind} ${namespace}/${name}`;
+}
+
+function without(list: readonly Rejection[], others: readonly Rejection[]): Rejection[] {
+  const ids = new Set(others.map(idOf));
+  return list.filter((rejection) => !ids.has(idOf(rejection)));
+}
+
+function bounded(list: readonly Rejection[]): Rejection[] {
+  const groups = Map.groupBy(list, ({ namespace }) => namespace);
+  return [...groups.values()].flatMap((group) => group.slice(0, MAX_NAMED_PER_NAMESPACE));
+}

@@ -1,0 +1,219 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Policy, Rule } from "@bulrush/model";
+import { LabelKeys, labelValue } from "../labels/label-set.ts";
+import { AMBIENT_SET } from "../policy/endpoint-data.ts";
+import { labelMap, policy, profileLabels, setId, slice, workload } from "../testing/fixtures.ts";
+import { freshState, GraphHarness, HOST, type KV, runSequence, type State } from "../testing/harness.ts";
+import { type CalcGraphConfig, DEFAULT_CALC_CONFIG, type NamespaceLimits } from "./config.ts";
+
+const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
+const address = (i: number): string => `10.${i >> 16}.${(i >> 8) & 255}.${i & 255}`;
+const limits = (values: Partial<NamespaceLimits>) => ({ limits: { ...DEFAULT_CALC_CONFIG.limits, ...values } });
+const distinctRules = (count: number, selector = "all()"): Rule[] =>
+  times(count, (i) => ({ src_selector: `${selector} && !has(x${i})` }));
+
+function pod(namespace: string, i: number, host = HOST, names = ["p0"]): KV {
+  const labels = labelMap({ "projectcalico.org/namespace": namespace });
+  const ports = names.map((name, n) => ({ name, protocol: "tcp" as const, port: n + 1 }));
+  return workload(
+    `${namespace}-${i}`,
+    { labels, ports, profile_ids: [`kns.${namespace}`], ipv4_nets: [`${address(i)}/32`] },
+    host,
+  );
+}
+
+function guestNets(count: number): KV {
+  const value = {
+    nets: times(count, (i) => `${address(i + 10)}/32`),
+    labels: labelMap({}),
+    profile_ids: ["kns.guest"],
+  };
+  return { key: { type: "NetworkSet", name: "guest/nets" }, value };
+}
+
+function namespaced(namespace: string, name: string, rules: Rule[], more: Partial<Policy> = {}): KV {
+  const selector = `projectcalico.org/namespace == '${namespace}'`;
+  return policy(name, { selector, inbound_rules: rules, ...more }, "NetworkPolicy", namespace);
+}
+
+const BASE = [pod("shop", 1), pod("guest", 2), namespaced("shop", "victim", distinctRules(1))];
+
+/** Applies the states in turn, each on top of BASE, and describes the result. */
+function run(states: State[], config: Partial<CalcGraphConfig> = {}) {
+  const harness = new GraphHarness(HOST, config);
+  harness.inSync();
+  const messages = states.flatMap((state) => {
+    harness.setState([...BASE, ...state]);
+    harness.flush();
+    return harness.messages;
+  });
+  const policies = messages.filter((message) => message.msg === "ActivePolicyUpdate");
+  const sets = messages.filter((message) => message.msg === "IPSetUpdate");
+  return {
+    harness,
+    rejected: harness.graph
+      .rejections()
+      .map(({ name }) => name)
+      .sort(),
+    rules: (name: string) => policies.findLast(({ id }) => id.name === name)?.policy.inbound_rules ?? [],
+    initialMembers: (setId: string | undefined) => sets.findLast(({ id }) => id === setId)?.members,
+  };
+}
+
+const wideSlice = (addresses: number, ports: number): KV =>
+  slice(
+    "wide",
+    "wide",
+    times(addresses, address),
+    times(ports, (i) => ({ port: i + 1 })),
+  );
+const SERVICE_POLICY = policy("admin", {
+  inbound_rules: [
+    { action: "allow", dst_service_ns: "default", dst_service: "wide" },
+    { action: "deny", dst_service_ns: "default", dst_service: "wide" },
+    { action: "allow", dst_service_ns: "default", dst_service: "small" },
+  ],
+});
+
+test("does not expand an EndpointSlice that no rule uses", () => {
+  assert.deepEqual(run([[wideSlice(5000, 4000)]], limits({ serviceMembers: Infinity })).rejected, []);
+});
+
+test("fails closed only for the rules that name an oversized Service", () => {
+  const { rejected, rules, initialMembers } = run([
+    [SERVICE_POLICY, wideSlice(5000, 4000), slice("s", "small", ["10.9.0.1"])],
+  ]);
+  const [allow, deny, other] = rules("admin");
+  assert.deepEqual(rejected, ["admin"]);
+  assert.deepEqual(initialMembers(allow?.dst_ip_port_set_ids?.[0]), []);
+  assert.equal(deny?.dst_ip_port_set_ids, undefined);
+  assert.equal(initialMembers(deny?.dst_ip_set_ids?.[0])?.length, 5000);
+  assert.deepEqual(initialMembers(other?.dst_ip_port_set_ids?.[0]), ["10.9.0.1,tcp:80"]);
+});
+
+test("uses one IP set for a long list of port names", () => {
+  const names = namespaced("guest", "names", [{ protocol: "tcp", dst_ports: times(130_000, (i) => `n${i % 500}`) }]);
+  const { rules, initialMembers } = run([[names, pod("guest", 3, "remote", ["n1", "other", "n499"])]]);
+  assert.deepEqual(rules("names")[0]?.dst_named_port_ip_set_ids?.map(initialMembers), [
+    ["10.0.0.3,tcp:1", "10.0.0.3,tcp:3"],
+  ]);
+});
+
+const HALF = `a == '${"b".repeat(600_000)}'`;
+const manyTerms = times(21_000, (i) => `has(a${i})`).join("||");
+const portRules = times(1000, (i): Rule => ({ protocol: "tcp", dst_ports: [`p${i}`] }));
+const ATTACKS: Record<string, readonly [policy: KV, reason: RegExp, objects?: State]> = {
+  "selectors that are too long once joined": [
+    namespaced("guest", "bad", [{ src_selector: HALF, "!src_selector": HALF }]),
+    /Cannot parse/,
+  ],
+  "an invalid selector": [namespaced("guest", "bad", [{}], { selector: "((" }), /Cannot parse/],
+  "too many IP sets": [namespaced("guest", "bad", distinctRules(2001)), /MaxIPSets/],
+  "too many selector terms": [namespaced("guest", "bad", [{ src_selector: manyTerms }]), /MaxSelectorTerms/],
+  "many selectors of a large NetworkSet": [
+    namespaced("guest", "bad", distinctRules(1000)),
+    /MaxIPSetMembers/,
+    [guestNets(20_000)],
+  ],
+  "many named ports of many pods": [
+    namespaced("guest", "bad", portRules),
+    /MaxIPSetMembers/,
+    times(200, (i) => pod("guest", i + 10, "remote")),
+  ],
+};
+for (const [title, [bad, reason, objects = []]] of Object.entries(ATTACKS))
+  test(`closes only the policy with ${title}`, () => {
+    const good = namespaced("guest", "good", distinctRules(1));
+    const { harness, rejected, rules } = run([
+      [good, bad],
+      [good, bad, ...objects],
+    ]);
+    assert.deepEqual(rejected, ["bad"]);
+    assert.match(harness.graph.rejections()[0]?.reason ?? "", reason);
+    assert.deepEqual(
+      ["bad", "good", "victim"].flatMap(rules).map(({ action }) => action),
+      ["deny", "allow", "allow"],
+    );
+    assert.equal(harness.graph.activity.activeIpSets, 1);
+    harness.setState([]);
+    harness.flush();
+    assert.deepEqual([harness.graph.rejections(), harness.graph.activity.indexedSelectors], [[], 0]);
+  });
+
+test("does not charge a namespace for another tenant's addresses", () => {
+  assert.deepEqual(
+    run([[namespaced("shop", "wide", distinctRules(8)), guestNets(1000)]], limits({ members: 10 })).rejected,
+    [],
+  );
+});
+
+test("admits a policy that is active only because of a hint last", () => {
+  const hint = { selector: "has(nobody)", performance_hints: ["AssumeNeededOnEveryNode"] } as const;
+  const state = [
+    namespaced("guest", "a", [{ src_selector: "has(a)" }], hint),
+    namespaced("guest", "b", distinctRules(2)),
+  ];
+  assert.deepEqual(run([state], limits({ ipSets: 2 })).rejected, ["a"]);
+});
+
+test("bounds the matches that one profile update starts", () => {
+  const objects = [
+    namespaced("guest", "bad", [...distinctRules(2, "has(off)"), ...distinctRules(1000, "has(on)")]),
+    ...times(2000, (i) => pod("guest", i + 10, "remote")),
+  ];
+  const states = ["off", "on"].map((label) => [...objects, profileLabels("kns.guest", { [label]: "" })]);
+  const { harness, rejected } = run(states, limits({ members: 5000 }));
+  assert.deepEqual(rejected, ["bad"]);
+  assert.ok(harness.graph.activity.selectorEvaluations < 500_000);
+  assert.deepEqual(harness.normalized, freshState([...BASE, ...(states[1] ?? [])], limits({ members: 5000 })));
+});
+
+test("gives an endpoint one closed policy when its namespace has too many bindings", () => {
+  const policies = times(6, (i) => namespaced("guest", `p${i}`, [{}]));
+  const { harness, rejected } = run([policies, [...policies, pod("guest", 3)]], limits({ bindings: 3 }));
+  const updates = harness.messages.filter((message) => message.msg === "WorkloadEndpointUpdate");
+  assert.equal(rejected.length, 6);
+  assert.deepEqual(
+    updates.map(({ endpoint }) => endpoint.tiers[0]?.ingress_policies.length),
+    [1, 1],
+  );
+});
+
+test("rejects and readmits policies independently of the update order", () => {
+  const policies = [SERVICE_POLICY, ...times(3, (i) => namespaced("guest", `p${i}`, distinctRules(i + 1)))];
+  const extras = [[guestNets(1), wideSlice(2, 2)], [guestNets(9), wideSlice(3, 3)], [guestNets(30)], [pod("guest", 3)]];
+  runSequence(
+    extras.map((extra) => [...BASE, ...policies, ...extra]),
+    () => {},
+    limits({ members: 10, bindings: 2, serviceMembers: 5 }),
+  );
+});
+
+test("reports an update that throws and applies the others", () => {
+  const broken = { key: { type: "NetworkSet", name: "broken" }, value: { nets: 1 } } as unknown as KV;
+  const { rejected, rules } = run([[broken, namespaced("shop", "later", [{}])]]);
+  assert.match(rejected.join(), /broken$/);
+  assert.equal(rules("later").length, 1);
+});
+
+test("bounds the number of interned label names", () => {
+  const keys = new LabelKeys();
+  const labels = keys.makeSet(new Map(times(70_000, (i) => [`k${i}`, `v${i}`])));
+  assert.equal(keys.size, 65_536);
+  assert.deepEqual(
+    ["k1", "k69999", "none"].map((name) => labelValue(labels, keys.idOf(name))),
+    ["v1", "v69999", undefined],
+  );
+});
+
+test("populates the ambient mesh IP set when a rule has the same selector", () => {
+  const labels = labelMap({ "projectcalico.org/orchestrator": "k8s", "istio.io/dataplane-mode": "ambient" });
+  const { text } = AMBIENT_SET.selector;
+  const state = [
+    workload("mesh", { labels, ipv4_nets: ["10.9.0.1/32"] }),
+    namespaced("guest", "p", [{ src_selector: text }]),
+  ];
+  const { initialMembers } = run([state], { istioAmbient: true });
+  for (const id of [AMBIENT_SET.id, setId.selector(text)]) assert.deepEqual(initialMembers(id), ["10.9.0.1/32"]);
+});

@@ -1,0 +1,64 @@
+import type { Rule } from "@bulrush/model";
+import type { DataplaneRule } from "@bulrush/proto";
+import type { IpSetSpec } from "../sets/ip-set-spec.ts";
+import { identifyRules } from "./rule-ids.ts";
+import { type ScannedRule, scanRule } from "./scan-rule.ts";
+import type { SpecCache } from "./spec-cache.ts";
+
+/** The rules of a policy or profile. */
+export interface RuleLists<R = Rule> {
+  readonly inbound_rules: readonly R[];
+  readonly outbound_rules: readonly R[];
+}
+
+export interface CompiledRules {
+  readonly rules: RuleLists<DataplaneRule>;
+  /** The distinct IP sets that the rules reference. */
+  readonly sets: readonly IpSetSpec[];
+  /** Why some rules were replaced with more restrictive ones, if they were. */
+  readonly problem: string | undefined;
+}
+
+/** The rules of a rejected policy and of a missing profile. */
+export const DENY_ALL: RuleLists = { inbound_rules: [{ action: "deny" }], outbound_rules: [{ action: "deny" }] };
+
+/**
+ * Converts rules to dataplane rules. It changes no graph state, so the caller can recover if it throws.
+ *
+ * A rule whose destination is one of the `oversized` Services fails closed for that Service only, because the Service
+ * may belong to another tenant: an allow rule matches nothing, and a deny or pass rule denies all ports of its addresses.
+ */
+export function compileRules(
+  lists: Partial<RuleLists>,
+  seedOf: (direction: "in" | "out") => string,
+  cache: SpecCache,
+  oversized: ReadonlySet<string>,
+): CompiledRules {
+  const sets = new Map<string, IpSetSpec>();
+  let problem: string | undefined;
+  const scan = (rule: Rule): ScannedRule["rule"] => {
+    const service = rule.dst_service && `${rule.dst_service_ns ?? ""}/${rule.dst_service}`;
+    let scanned = scanRule(rule, cache);
+    if (service && oversized.has(service)) {
+      problem ??= `The addresses and ports of Service ${service} exceed NamespaceMaxServiceMembers`;
+      // The Service's own IP set is empty, which is safe for allow and log rules.
+      if (scanned.rule.action === "deny" || scanned.rule.action === "pass")
+        scanned = denyAddresses(scanned, cache.serviceSet(service, false));
+    }
+    for (const spec of scanned.sets) sets.set(spec.id, spec);
+    return scanned.rule;
+  };
+  const rules = {
+    inbound_rules: identifyRules(seedOf("in"), (lists.inbound_rules ?? []).map(scan)),
+    outbound_rules: identifyRules(seedOf("out"), (lists.outbound_rules ?? []).map(scan)),
+  };
+  return { rules, sets: [...sets.values()], problem };
+}
+
+function denyAddresses(scanned: ScannedRule, addresses: IpSetSpec): ScannedRule {
+  const { dst_ip_port_set_ids: replaced, ...rule } = scanned.rule;
+  return {
+    rule: { ...rule, action: "deny", dst_ip_set_ids: [...(rule.dst_ip_set_ids ?? []), addresses.id] },
+    sets: [...scanned.sets.filter(({ id }) => !replaced?.includes(id)), addresses],
+  };
+}
