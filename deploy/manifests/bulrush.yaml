@@ -14,6 +14,19 @@ metadata:
   namespace: kube-system
 ---
 # Source: bulrush/templates/typha/rbac.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-viewer
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-viewer
+  name: bulrush-viewer
+  namespace: kube-system
+---
+# Source: bulrush/templates/typha/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -120,6 +133,35 @@ rules:
     - get
     - list
     - watch
+  # Lets Typha check the tokens of agents and admin API clients. Reviews store nothing.
+  - nonResourceURLs: [/openid/v1/jwks]
+    verbs: [get]
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+  - apiGroups: [authorization.k8s.io]
+    resources: [subjectaccessreviews]
+    verbs: [create]
+  # Lets bulrushctl in a Typha pod read the admin API.
+  - apiGroups: [bulrush.io]
+    resources: [typha-admin]
+    verbs: [get]
+---
+# Source: bulrush/templates/typha/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-viewer
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-viewer
+  name: bulrush-viewer
+rules:
+  - apiGroups: [bulrush.io]
+    resources: [typha-admin]
+    verbs: [get]
 ---
 # Source: bulrush/templates/typha/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -139,6 +181,26 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: bulrush-typha
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/typha/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-viewer
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-viewer
+  name: bulrush-viewer
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-viewer
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-viewer
     namespace: "kube-system"
 ---
 # Source: bulrush/templates/typha/service.yaml
@@ -273,6 +335,12 @@ spec:
               value: kubernetes.io/os == 'linux'
             - name: TYPHA_SHUTDOWNTIMEOUTSECS
               value: "280"
+            - name: TYPHA_AGENTSERVICEACCOUNT
+              value: bulrush-agent
+            - name: TYPHA_ADMINAUTHENTICATION
+              value: kubernetes
+            - name: BULRUSH_ADMIN_TOKEN_FILE
+              value: /etc/bulrush/token/token
             - name: TYPHA_CAFILE
               value: /etc/bulrush/tls/ca.crt
             - name: TYPHA_SERVERCERTFILE
@@ -312,6 +380,7 @@ spec:
               memory: 256Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
       volumes:
         - name: tls
           projected:
@@ -326,6 +395,11 @@ spec:
                   name: typha-ca
                   items:
                     - {key: caBundle, path: ca.crt}
+        - name: token
+          projected:
+            sources:
+              # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
+              - serviceAccountToken: {path: token, audience: bulrush-admin, expirationSeconds: 86400}
 ---
 # Source: bulrush/templates/agent/rbac.yaml
 apiVersion: v1
@@ -479,6 +553,8 @@ spec:
               value: /etc/bulrush/tls/tls.crt
             - name: FELIX_TYPHAKEYFILE
               value: /etc/bulrush/tls/tls.key
+            - name: FELIX_TYPHATOKENFILE
+              value: /etc/bulrush/token/token
             - name: FELIX_TYPHACN
               value: typha-server
             - name: FELIX_TYPHAURISAN
@@ -508,6 +584,7 @@ spec:
             timeoutSeconds: 10
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
             - {name: state, mountPath: /var/lib/bulrush}
             - {name: var-run-calico, mountPath: /var/run/calico}
             - {name: var-lib-calico, mountPath: /var/lib/calico}
@@ -528,6 +605,11 @@ spec:
                   name: typha-ca
                   items:
                     - {key: caBundle, path: ca.crt}
+        - name: token
+          projected:
+            sources:
+              # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
+              - serviceAccountToken: {path: token, audience: bulrush-typha, expirationSeconds: 86400}
         - name: state
           hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
         - name: var-run-calico

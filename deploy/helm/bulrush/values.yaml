@@ -60,6 +60,10 @@ budgets:
   object: 250000
   namespace: 1000000
 
+# Agents prove their node name to Typha with a ServiceAccount token. Has no effect before Kubernetes 1.30.
+nodeIdentity:
+  enabled: true
+
 typha:
   # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
   replicas: auto

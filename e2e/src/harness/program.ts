@@ -13,7 +13,7 @@ export type Env = Readonly<Record<string, string>>;
 const PROGRAMS = {
   "bulrush-typha": {
     entry: "packages/typha/bin/bulrush-typha.ts",
-    defaults: { TYPHA_LOGFILEPATH: "none", TYPHA_LOGSEVERITYSYS: "none" },
+    defaults: { TYPHA_ADMINAUTHENTICATION: "none", TYPHA_LOGFILEPATH: "none", TYPHA_LOGSEVERITYSYS: "none" },
   },
   "bulrush-agent": {
     entry: "packages/agent/bin/bulrush-agent.ts",

@@ -2,6 +2,7 @@ import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
 import { followGuide } from "../harness/real-cluster/guide.ts";
 import {
+  expectAuthentication,
   expectMinimalCapabilities,
   expectNoAlerts,
   expectQuietLogs,
@@ -43,6 +44,7 @@ async function checkPolicies(cluster: Cluster, mode: ProxyMode): Promise<number>
 async function shortInstall(cluster: Cluster, network: Network): Promise<Record<string, number>> {
   await addNodes(cluster, network, 2);
   await install(cluster, network);
+  await expectAuthentication(cluster);
   await deployWorkloads(cluster);
   const paths = await checkPolicies(cluster, "iptables");
   await uninstall(cluster, network);
@@ -53,6 +55,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   await addNodes(cluster, network, 1);
   await install(cluster, network);
   await expectMinimalCapabilities(cluster, network);
+  await expectAuthentication(cluster);
   await followGuide(cluster, "policy");
 
   await addNodes(cluster, network, 1);

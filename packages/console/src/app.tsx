@@ -8,6 +8,7 @@ import { ClientsPage } from "./pages/clients-page.tsx";
 import { ExplainPage } from "./pages/explain-page.tsx";
 import { LimitPage } from "./pages/limit-page.tsx";
 import { PoliciesPage } from "./pages/policies-page.tsx";
+import { SignInPage } from "./pages/sign-in-page.tsx";
 import { StreamsPage } from "./pages/streams-page.tsx";
 import { ServerHeader } from "./components/server-header.tsx";
 
@@ -37,6 +38,7 @@ export function App(): JSX.Element {
   useEffect(() => {
     document.title = `${TITLES[page]} · ${status.value?.name ?? "Bulrush"}`;
   }, [page, status.value?.name]);
+  if (status.needsToken === true) return <SignInPage reason={status.error} />;
   return (
     <>
       <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), main.current?.focus())}>

@@ -3,6 +3,7 @@ export {
   HealthAggregator,
   type HealthReporter,
 } from "./health/aggregator.ts";
+export { FairPool } from "./fair-pool.ts";
 export { serveHealth } from "./health/health-server.ts";
 export { liveServer } from "./http/live-server.ts";
 export { type Reply, type Routes, simpleRouter, textReply } from "./http/router.ts";

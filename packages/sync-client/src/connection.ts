@@ -78,6 +78,7 @@ export class Connection {
         [SYNC_SUBPROTOCOL],
         {
           ...(tls === undefined ? {} : { createConnection: () => this.#connectTLS(tls) }),
+          headers: tls?.token === undefined ? {} : { authorization: `Bearer ${tls.token}` },
           perMessageDeflate: false,
           maxPayload: SERVER_MESSAGE_LIMITS.maxFrameBytes,
           followRedirects: false,

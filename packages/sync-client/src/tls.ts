@@ -12,6 +12,8 @@ export interface TLSMaterial {
   readonly serverCN?: string;
   /** A URI that the server's certificate must have among its alternative names. */
   readonly serverURISAN?: string;
+  /** A bearer token that proves the client's node name. It is sent only to a verified server. */
+  readonly token?: string;
 }
 
 /** TLS credentials, or a function that loads them before each dial. A load error fails only that dial. */
@@ -24,6 +26,7 @@ export interface TLSParameters {
   readonly keyFile?: string | undefined;
   readonly serverCN?: string | undefined;
   readonly serverURISAN?: string | undefined;
+  readonly tokenFile?: string | undefined;
 }
 
 /**
@@ -33,8 +36,8 @@ export interface TLSParameters {
  * so that a forgotten parameter never disables encryption.
  */
 export function tlsFromParameters(parameters: TLSParameters): (() => Promise<TLSMaterial>) | undefined {
-  const { caFile = "", certFile = "", keyFile = "", serverCN = "", serverURISAN = "" } = parameters;
-  if ([caFile, certFile, keyFile, serverCN, serverURISAN].every((value) => value === "")) return undefined;
+  const { caFile = "", certFile = "", keyFile = "", serverCN = "", serverURISAN = "", tokenFile = "" } = parameters;
+  if ([caFile, certFile, keyFile, serverCN, serverURISAN, tokenFile].every((value) => value === "")) return undefined;
   const missing = [
     ...(caFile === "" ? ["CA file"] : []),
     ...(certFile === "" ? ["certificate file"] : []),
@@ -55,6 +58,7 @@ export function tlsFromParameters(parameters: TLSParameters): (() => Promise<TLS
       key: key as Buffer,
       ...(serverCN === "" ? {} : { serverCN }),
       ...(serverURISAN === "" ? {} : { serverURISAN }),
+      ...(tokenFile === "" ? {} : { token: (await readMaterial(tokenFile)).toString().trim() }),
     };
   };
 }

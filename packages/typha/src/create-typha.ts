@@ -7,6 +7,7 @@ import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulru
 import { serveAdminApi } from "./admin/admin-api.ts";
 import { TyphaHealth } from "./admin/health.ts";
 import { adminViews } from "./admin/views.ts";
+import { type AuthDependencies, createAuth } from "./auth/create-auth.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
 import type { TyphaConfig } from "./config/typha-table.ts";
 import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore-connection.ts";
@@ -20,7 +21,7 @@ import { createServerMetrics } from "./server/server-metrics.ts";
 import { SyncServer } from "./server/sync-server.ts";
 
 /** Services of the surrounding process. The caller keeps ownership of them. */
-export interface TyphaDependencies extends DatastoreOpeners {
+export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
   readonly clock: Clock;
   /** Returns a number in [0, 1). */
   readonly random: () => number;
@@ -63,7 +64,7 @@ type Lifecycle =
 export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha {
   const stopping = new AbortController();
   const adminListening = Promise.withResolvers<AddressInfo | undefined>();
-  const { datastore, pipelines, server, listener, balance, health, views } = wire(config, deps, stopping.signal);
+  const { datastore, pipelines, server, listener, balance, health, views, auth } = wire(config, deps, stopping.signal);
   let lifecycle: Lifecycle = { name: "created" };
 
   function serveAdmin(): HttpServerHandle | undefined {
@@ -73,6 +74,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
       host: config.AdminHost || "0.0.0.0",
       port: config.AdminPort === RANDOM_PORT ? 0 : config.AdminPort,
       tls: syncTlsSettings(config),
+      authorizer: auth.authorizer,
       consoleDir: config.ConsoleDir,
       clock: deps.clock,
       logger: deps.logger,
@@ -89,6 +91,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     for (const pipeline of pipelines) await pipeline.stop();
     await datastore.close();
     await admin?.close();
+    auth.close();
     adminListening.resolve(undefined);
     health.close();
   }
@@ -98,6 +101,7 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
     adminListening: adminListening.promise,
     start() {
       assert(lifecycle.name === "created", "Typha can only be started once");
+      auth.start(stopping.signal);
       listener.start();
       balance?.balancer.start();
       health.report();
@@ -188,6 +192,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   });
   const balancer = balance?.balancer;
 
+  const auth = createAuth(config, deps);
   const listener = new SyncListener({
     host: config.ServerHost,
     port: syncPort(config),
@@ -198,6 +203,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     logger,
     log: server.log,
     metrics: serverMetrics,
+    identifyNode: auth.identifyNode,
     onAccepted: (transport, deadlineMs) => server.accept(transport, deadlineMs),
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
     load: balancer && ((reserve) => balancer.load(reserve)),
@@ -226,5 +232,5 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
   });
 
   const views = adminViews({ ...deps, settings, datastore, pipelines, server, nodes, balancer, stopping });
-  return { datastore, pipelines, server, listener, balance, health, views };
+  return { datastore, pipelines, server, listener, balance, health, views, auth };
 }

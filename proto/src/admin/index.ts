@@ -18,3 +18,4 @@ export type {
   ServerLoad,
   StatusView,
 } from "./schemas.ts";
+export { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "./auth.ts";

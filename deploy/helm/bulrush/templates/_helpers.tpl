@@ -157,6 +157,20 @@ readinessProbe:
       {{- end }}
 {{- end }}
 
+{{/* Non-empty if Typha checks node names. ServiceAccount tokens name the pod's node since Kubernetes 1.30. */}}
+{{- define "bulrush.nodeIdentity" -}}
+{{ if and .Values.nodeIdentity.enabled (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
+{{- end }}
+
+{{/* The volume with a ServiceAccount token that only Typha accepts. Argument: the audience. */}}
+{{- define "bulrush.tokenVolume" -}}
+- name: token
+  projected:
+    sources:
+      # A long lifetime lets a node that is cut off from the API server keep reconnecting to Typha.
+      - serviceAccountToken: {path: token, audience: {{ . }}, expirationSeconds: 86400}
+{{- end }}
+
 {{/*
 A ServiceAccount with its roles and bindings. Takes a dict: root, name, and optionally component, Role and ClusterRole
 (rules as YAML) and hook (the Helm events during which the objects exist).

@@ -29,6 +29,24 @@ export async function expectMinimalCapabilities(cluster: Cluster, network: Netwo
   }
 }
 
+/** Asserts that the admin API and the sync port accept bulrushctl only with a matching token. */
+export async function expectAuthentication(cluster: Cluster): Promise<void> {
+  const exec = (workload: string, command: string): Promise<string> =>
+    cluster.kubectl("exec", "--namespace=kube-system", workload, "--", "sh", "-c", `${command} 2>&1 || true`);
+  assert.match(await exec("deployment/calico-typha", "bulrushctl clients"), /felix/);
+  assert.match(await exec("deployment/calico-typha", "bulrushctl clients --token-file /dev/null"), /HTTP 401/);
+  const typha = await cluster.kubectl(
+    "get",
+    "pods",
+    "--namespace=kube-system",
+    "--selector=k8s-app=calico-typha",
+    "--output=jsonpath={.items[0].status.podIP}",
+  );
+  const watch = `bulrushctl watch --syncer felix --once --addr ${typha}:5473`;
+  assert.match(await exec("daemonset/bulrush-agent", watch), /kns\.kube-system/);
+  assert.match(await exec("daemonset/bulrush-agent", `${watch} --hostname other --timeout 10`), /hostname must be/);
+}
+
 /** Starts Prometheus with the chart's alert rules. It scrapes the current endpoints of the chart's metrics Services. */
 export async function startPrometheus(cluster: Cluster): Promise<void> {
   // Debian builds Prometheus without Kubernetes service discovery.

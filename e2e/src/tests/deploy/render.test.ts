@@ -138,19 +138,30 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
       const canWrite = (name: string): boolean =>
         objects
           .filter(({ kind, metadata }) => kind.endsWith("Role") && metadata.name === name)
-          .flatMap((role) => (role["rules"] as V1PolicyRule[]).flatMap(({ verbs }) => verbs))
+          .flatMap((role) => role["rules"] as V1PolicyRule[])
+          // Reviews are queries and store nothing.
+          .filter(({ resources = [] }) => !["tokenreviews", "subjectaccessreviews"].includes(resources.join()))
+          .flatMap(({ verbs }) => verbs)
           .some((verb) => !["get", "list", "watch"].includes(verb));
       assert.equal(canWrite("bulrush-typha"), false);
       assert.equal(canWrite("bulrush-agent"), ["networking", "WireGuard"].includes(variant));
     });
 
-    test("mounts the agent's volumes in the cleanup pod, except the certificates that Helm has already deleted", () => {
+    test("mounts the agent's volumes in the cleanup pod, except the credentials that Helm has already deleted", () => {
       const pods = podsOf(objects);
-      const expected = pods.get("bulrush-agent")?.volumes?.filter(({ name }) => name !== "tls");
+      const expected = pods.get("bulrush-agent")?.volumes?.filter(({ name }) => name !== "tls" && name !== "token");
       assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, expected);
     });
   });
 }
+
+test("requires node identity by default, where tokens name their node", async () => {
+  const account = async (...args: string[]): Promise<string | undefined> =>
+    envOf(containerOf(await render(args), "calico-typha"))["TYPHA_AGENTSERVICEACCOUNT"];
+  assert.equal(await account(), "bulrush-agent");
+  assert.equal(await account("--kube-version=1.29.0"), undefined);
+  assert.equal(await account("--set=nodeIdentity.enabled=false"), undefined);
+});
 
 test("cleans up only after an uninstall, and not with cleanupOnUninstall=false", async () => {
   const { metadata } = find(await render(), "Job", "bulrush-cleanup");

@@ -43,6 +43,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
     keyFile: config.TyphaKeyFile,
     serverCN: config.TyphaCN,
     serverURISAN: config.TyphaURISAN,
+    tokenFile: config.TyphaTokenFile,
   });
   return (callbacks) => {
     const discovery = startDiscovery();

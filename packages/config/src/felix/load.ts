@@ -28,6 +28,7 @@ function missingDependencies(values: FelixConfig): string[] {
   const { TyphaKeyFile, TyphaCertFile, TyphaCAFile, TyphaCN, TyphaURISAN } = values;
   return [
     ...incompleteTls({ TyphaKeyFile, TyphaCertFile, TyphaCAFile, "TyphaCN or TyphaURISAN": TyphaCN + TyphaURISAN }),
+    ...(values.TyphaTokenFile !== "" && TyphaCAFile === "" ? ["TyphaTokenFile requires the Typha TLS settings"] : []),
     ...(["NetworkingEnabled", "CNIGateEnabled"] as const)
       .filter((name) => values[name] && values.CNIConfDir === "")
       .map((name) => `${name} requires CNIConfDir, usually /etc/cni/net.d`),

@@ -31,6 +31,10 @@ const STARTUP = settings(
     TyphaCAFile: { type: existingFile(), doc: "CA of Typha's certificate." },
     TyphaCN: { type: text(), doc: "Common name that Typha's certificate must have." },
     TyphaURISAN: { type: text(), doc: "URI SAN that Typha's certificate must have, unless `TyphaCN` matches." },
+    TyphaTokenFile: {
+      type: existingFile(),
+      doc: "ServiceAccount token that proves this node's name to Typha. Read before each connection. Requires TLS.",
+    },
     StateDir: {
       type: text("path"),
       default: "/var/lib/bulrush",

@@ -1,22 +1,27 @@
 import { useEffect, useState } from "preact/hooks";
+import { authHeaders } from "./token.ts";
 
 /** The last successful response from a polled URL, and the error if the latest request failed. */
 export interface Polled<T> {
   readonly value: T | undefined;
   readonly error: string | undefined;
+  /** Whether the latest request failed for lack of an authorized token. */
+  readonly needsToken?: boolean;
   /** The time at which `value` was fetched, in Unix milliseconds. */
   readonly atMs: number;
 }
 
 const POLL_INTERVAL_MS = 2000;
 
-/** Fetches JSON. For an HTTP error status, throws an Error with the server's error message. */
+/** Fetches JSON. For an HTTP error status, throws an Error with the server's message and the status as its cause. */
 export async function fetchJson<T>(url: string, signal?: AbortSignal): Promise<T> {
-  const response = await fetch(url, signal && { signal });
+  const response = await fetch(url, { headers: authHeaders(), signal: signal ?? null });
   const body: unknown = await response.json().catch(() => undefined);
   if (response.ok) return body as T;
   const message = (body as { error?: unknown } | undefined)?.error;
-  throw new Error(typeof message === "string" ? message : `${url} returned HTTP ${response.status}`);
+  throw new Error(typeof message === "string" ? message : `${url} returned HTTP ${response.status}`, {
+    cause: response.status,
+  });
 }
 
 /** Polls `url` every two seconds while the page is visible. Keeps the last successful response after a failure. */
@@ -32,7 +37,8 @@ export function usePolled<T>(url: string): Polled<T> {
       } catch (error) {
         if (abort.signal.aborted) return;
         const text = error instanceof TypeError ? "Cannot reach this Typha" : (error as Error).message;
-        setPolled((last) => ({ ...last, error: text }));
+        const { cause } = error as Error;
+        setPolled((last) => ({ ...last, error: text, needsToken: cause === 401 || cause === 403 }));
       }
       if (!abort.signal.aborted) timer = window.setTimeout(() => void poll(), POLL_INTERVAL_MS);
     };

@@ -12,8 +12,8 @@ function send(message: WorkerResponse): void {
   postMessage(message);
 }
 
-async function load(): Promise<void> {
-  const response = await fetch("/api/v1/snapshot/felix");
+async function load(headers: Record<string, string>): Promise<void> {
+  const response = await fetch("/api/v1/snapshot/felix", { headers });
   if (!response.ok || response.body === null) {
     const body = (await response.json().catch(() => ({}))) as { error?: string };
     throw new Error(body.error ?? `Failed to load the snapshot: HTTP ${response.status}`);
@@ -37,7 +37,7 @@ async function load(): Promise<void> {
 
 addEventListener("message", ({ data }: MessageEvent<WorkerRequest>) => {
   if (data.type === "load") {
-    load().catch((error: unknown) => send({ type: "failed", message: (error as Error).message }));
+    load(data.headers).catch((error: unknown) => send({ type: "failed", message: (error as Error).message }));
     return;
   }
   const result = graph?.explain(data.flow) ?? { ok: false, problem: "No snapshot is loaded yet" };

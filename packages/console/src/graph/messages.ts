@@ -12,7 +12,7 @@ export interface FlowInput {
 
 /** A message from the page to the web worker that runs the calculation graph. */
 export type WorkerRequest =
-  | { readonly type: "load" }
+  | { readonly type: "load"; readonly headers: Record<string, string> }
   | { readonly type: "explain"; readonly id: number; readonly flow: FlowInput };
 
 /** A message to the page from the web worker that runs the calculation graph. */

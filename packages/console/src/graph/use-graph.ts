@@ -1,4 +1,5 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
+import { authHeaders } from "../data/token.ts";
 import type { FlowInput, ExplainResult, WorkerResponse, LoadedSnapshot, WorkerRequest } from "./messages.ts";
 
 /** The interface through which console pages use the web worker that runs the calculation graph. */
@@ -27,7 +28,7 @@ export function useGraph(isEnabled: boolean): GraphView {
   const send = useCallback((message: WorkerRequest) => worker.current?.postMessage(message), []);
   const load = useCallback(() => {
     setState((last) => ({ ...last, progress: "Requesting the snapshot", error: undefined }));
-    send({ type: "load" });
+    send({ type: "load", headers: authHeaders() });
   }, []);
   const explain = useCallback(
     (flow: FlowInput) =>

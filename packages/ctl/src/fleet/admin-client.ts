@@ -6,6 +6,7 @@ import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
+import { adminToken } from "./admin-token.ts";
 
 /** Command-line options for connecting to Typha's admin API. */
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
@@ -13,6 +14,11 @@ export const ADMIN_OPTIONS: readonly OptionSpec[] = [
     name: "admin",
     value: "URL",
     doc: "URL of a Typha admin API. Repeat for each replica. https requires the TLS options. Default: http://localhost:9097.",
+  },
+  {
+    name: "token-file",
+    value: "FILE",
+    doc: "Bearer token for the admin API. Default: BULRUSH_ADMIN_TOKEN_FILE, or a token of ServiceAccount bulrush-viewer, requested with your kubeconfig.",
   },
   ...TLS_OPTIONS,
 ];
@@ -34,17 +40,28 @@ export async function adminClients(args: Arguments, io: CommandIo): Promise<read
   const tls = urls.some((url) => url.startsWith("https:"))
     ? await tlsFromParameters(tlsParameters(args, io))?.()
     : undefined;
-  return urls.map((url) => adminClient(url, tls));
+  return urls.map((url) => adminClient(url, tls, (challenge) => adminToken(args, io, challenge)));
 }
 
-function adminClient(text: string, tls: TLSMaterial | undefined): AdminClient {
+function adminClient(
+  text: string,
+  tls: TLSMaterial | undefined,
+  getToken: (challenge: string) => Promise<string>,
+): AdminClient {
   if (!/^https?:\/\//.test(text) || !URL.canParse(text)) throw usageError(`--admin ${text} is not an http(s) URL`);
   const url = text.replace(/\/+$/, "");
   if (url.startsWith("https:") && tls === undefined)
     throw usageError(`${url} needs --ca-file, --cert-file and --key-file`);
+  let token: string | undefined;
   const call = async (method: "GET" | "POST", path: string, body: unknown): Promise<unknown> => {
     try {
-      return JSON.parse(await send(`${url}${path}`, method, body, tls)) as unknown;
+      let response = await send(`${url}${path}`, method, body, tls, token);
+      if (response.status === 401) {
+        token = await getToken(response.challenge);
+        response = await send(`${url}${path}`, method, body, tls, token);
+      }
+      if (response.status !== 200) throw new Error(`HTTP ${response.status}: ${response.text.slice(0, 500)}`);
+      return JSON.parse(response.text) as unknown;
     } catch (error) {
       const isRefused = error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
       const hint = isRefused
@@ -60,7 +77,13 @@ function adminClient(text: string, tls: TLSMaterial | undefined): AdminClient {
   };
 }
 
-async function send(url: string, method: string, body: unknown, tls: TLSMaterial | undefined): Promise<string> {
+async function send(
+  url: string,
+  method: string,
+  body: unknown,
+  tls: TLSMaterial | undefined,
+  token: string | undefined,
+): Promise<{ status: number; challenge: string; text: string }> {
   const payload = body === undefined ? undefined : JSON.stringify(body);
   const options: RequestOptions = {
     method,
@@ -72,6 +95,7 @@ async function send(url: string, method: string, body: unknown, tls: TLSMaterial
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request =
       tls === undefined ? httpRequest(url, options) : httpsRequest(url, { ...options, ...tlsOptions(tls) });
+    if (token !== undefined) request.setHeader("authorization", `Bearer ${token}`);
     request.on("timeout", () => request.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)));
     request.on("response", resolve);
     request.on("error", reject);
@@ -84,6 +108,5 @@ async function send(url: string, method: string, body: unknown, tls: TLSMaterial
     if ((bytes += chunk.length) > MAX_RESPONSE_BYTES) throw new Error("the response exceeds the size limit");
   }
   const text = Buffer.concat(chunks).toString("utf8");
-  if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode ?? 0}: ${text.slice(0, 500)}`);
-  return text;
+  return { status: response.statusCode ?? 0, challenge: response.headers["www-authenticate"] ?? "", text };
 }

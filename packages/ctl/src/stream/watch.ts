@@ -25,10 +25,11 @@ export const watch: Command = {
       doc: `Typha's sync address. The name may resolve to several replicas. Default: FELIX_TYPHAADDR, else localhost:${SYNC_PORT}.`,
     },
     ...TLS_OPTIONS,
+    { name: "token-file", value: "FILE", doc: "Token that proves the node name. Default: FELIX_TYPHATOKENFILE." },
     {
       name: "hostname",
       value: "NAME",
-      doc: "Hostname to report to Typha. Default: the local hostname followed by -bulrushctl.",
+      doc: "Hostname to report to Typha. Default: the local hostname followed by -bulrushctl, or NODE/bulrushctl with a token.",
     },
     { name: "once", doc: "Print the current state and exit when the stream is in sync." },
     { name: "timeout", value: "SECS", doc: "Seconds to wait for in-sync with --once. Default: 60." },
@@ -47,7 +48,9 @@ export const watch: Command = {
 async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
   outputFormat(args, FORMATS, "ndjson");
   const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR") ?? `localhost:${SYNC_PORT}`;
-  const tls = tlsFromParameters(tlsParameters(args, io));
+  const tokenFile = args.get("token-file") ?? settingOf(io.env, "FELIX_TYPHATOKENFILE");
+  const tls = tlsFromParameters({ ...tlsParameters(args, io), tokenFile });
+  const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
   const timeoutMs = timeoutOf(args);
   const clock = systemClock({ keepAlive: true });
   const done = Promise.withResolvers<void>();
@@ -63,7 +66,7 @@ async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
   const client = createSyncClient({
     servers: addressServers(address),
     ...(tls !== undefined && { tls }),
-    hostname: args.get("hostname") ?? `${hostname()}-bulrushctl`,
+    hostname: args.get("hostname") ?? (tokenFile === undefined ? `${hostname()}-bulrushctl` : `${node}/bulrushctl`),
     info: "bulrushctl watch",
     syncer: syncerOf(args),
     clock,

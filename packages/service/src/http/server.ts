@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
-import { type AddressInfo, connect } from "node:net";
+import { type AddressInfo, connect, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { FairPool } from "../fair-pool.ts";
 import type { Logger } from "../log/logger.ts";
 import { createHttpsServer, type HttpTlsOptions } from "./tls.ts";
 
@@ -13,7 +14,7 @@ interface ServerOptions {
   readonly handler: RequestListener;
   /** TLS settings. Without them, the server uses plain HTTP. */
   readonly tls?: HttpTlsOptions | undefined;
-  /** Limit on concurrent connections; further connections are refused. Defaults to 64. */
+  /** Limit on concurrent connections. Defaults to 64. */
   readonly maxConnections?: number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -36,6 +37,8 @@ export interface HttpServerHandle<Address = AddressInfo> {
 
 const RETRY_MS = 1000;
 const MAX_CONNECTIONS = 64;
+/** Node starts all pipelined requests at once, so one packet could otherwise queue thousands of responses. */
+const MAX_PIPELINED_REQUESTS = 4;
 const TIMEOUTS = { handshakeTimeout: 10_000, headersTimeout: 10_000, requestTimeout: 10_000 };
 
 /** Serves HTTP or HTTPS on a TCP port. */
@@ -43,6 +46,7 @@ export function serveHttp(options: ServerOptions & TcpAddress): HttpServerHandle
   // Bind localhost as 127.0.0.1. The name may resolve to ::1 only, and some health probes connect only over IPv4.
   const host = options.host === "localhost" ? "127.0.0.1" : options.host;
   return serve(options, async (server) => {
+    shareConnections(server, options.maxConnections ?? MAX_CONNECTIONS);
     await once(server.listen({ port: options.port, ...(host !== "" && { host }) }), "listening");
     const address = server.address() as AddressInfo;
     options.logger.info("Listening", { server: options.name, address: address.address, port: address.port });
@@ -53,6 +57,7 @@ export function serveHttp(options: ServerOptions & TcpAddress): HttpServerHandle
 /** Serves HTTP on a Unix socket that only its owner can open. Replaces a socket left behind by a dead process. */
 export function serveUnixSocket(path: string, options: ServerOptions): HttpServerHandle<string> {
   return serve(options, async (server) => {
+    server.maxConnections = options.maxConnections ?? MAX_CONNECTIONS;
     mkdirSync(dirname(path), { recursive: true });
     if (await isInUse(path)) throw new Error(`Another process is listening on ${path}`);
     rmSync(path, { force: true });
@@ -63,7 +68,8 @@ export function serveUnixSocket(path: string, options: ServerOptions): HttpServe
 }
 
 function serve<Address>(options: ServerOptions, bind: (server: Server) => Promise<Address>): HttpServerHandle<Address> {
-  const { handler, tls, clock } = options;
+  const { tls, clock } = options;
+  const handler = limitPipelining(options.handler);
   const logger = options.logger.child({ server: options.name });
   const listening = Promise.withResolvers<Address>();
   const closing = new AbortController();
@@ -75,7 +81,6 @@ function serve<Address>(options: ServerOptions, bind: (server: Server) => Promis
       try {
         server =
           tls === undefined ? createServer(TIMEOUTS, handler) : createHttpsServer(TIMEOUTS, tls, handler, logger);
-        server.maxConnections = options.maxConnections ?? MAX_CONNECTIONS;
         listening.resolve(await bind(server));
         return server.on("error", (error) => logger.warn("Failed to accept a connection", { error }));
       } catch (error) {
@@ -98,6 +103,37 @@ function serve<Address>(options: ServerOptions, bind: (server: Server) => Promis
       server?.close();
       server?.closeAllConnections();
     },
+  };
+}
+
+/** Bounds the connections of a server. At the limit, the address with the most connections loses its oldest. */
+function shareConnections(server: Server, capacity: number): void {
+  const pool = new FairPool<Socket>(capacity);
+  server.on("connection", (socket) => {
+    socket.once("close", () => pool.delete(socket));
+    pool.add(socket.remoteAddress ?? "", socket)?.destroy();
+  });
+  // Loopback clients share an address. Count busy connections separately, so that idle ones do not evict them.
+  server.prependListener("request", ({ socket }, response) => {
+    const address = socket.remoteAddress ?? "";
+    const moveTo = (peer: string): void => {
+      if (pool.delete(socket)) pool.add(peer, socket);
+    };
+    moveTo(`${address} busy`);
+    response.once("close", () => moveTo(address));
+  });
+}
+
+function limitPipelining(handler: RequestListener): RequestListener {
+  const inFlight = new WeakMap<Socket, number>();
+  return (request, response) => {
+    const { socket } = request;
+    const count = inFlight.get(socket) ?? 0;
+    if (count >= MAX_PIPELINED_REQUESTS) socket.destroy();
+    if (socket.destroyed) return;
+    inFlight.set(socket, count + 1);
+    response.once("close", () => inFlight.set(socket, (inFlight.get(socket) ?? 1) - 1));
+    handler(request, response);
   };
 }
 

@@ -89,6 +89,21 @@ test("serveHttp() uses a rotated certificate for the next connection and ignores
   }
 });
 
+test("serveHttp() loads a replacement certificate only once it is valid", async (t) => {
+  const files = { keyFile: join(directory, "early.key"), certFile: join(directory, "early.crt") };
+  copyFileSync(data("server.key"), files.keyFile);
+  copyFileSync(data("server.pem"), files.certFile);
+  const { server } = start("NoClientCert", files);
+  t.after(() => server.close());
+  const { port } = await server.listening;
+  const now = t.mock.method(Date, "now", () => 0);
+  copyFileSync(data("client.key"), files.keyFile);
+  copyFileSync(data("client.pem"), files.certFile);
+  assert.equal((await scrape(port, "none")).peer, "server");
+  now.mock.restore();
+  assert.equal((await scrape(port, "none")).peer, "client");
+});
+
 test("serveHttp() logs the path of a key file that is missing at startup", async () => {
   const { server, logger } = start("NoClientCert", { keyFile: "/nonexistent.key", certFile: data("server.pem") });
   const failure = logger.records.find((record) => record.level === "warn");

@@ -26,7 +26,7 @@ export interface HttpTlsOptions {
 
 /**
  * Creates an HTTPS server that reloads its certificate files when they change. Invalid or expired replacements are
- * logged and ignored.
+ * logged and ignored. A replacement that is not valid yet is loaded when it becomes valid.
  *
  * @throws ServiceError SERVICE_TLS if the initial files cannot be loaded.
  */
@@ -38,6 +38,8 @@ export function createHttpsServer(
 ): Server {
   const files = [tls.keyFile, tls.certFile, tls.caFile].filter((path) => path !== "");
   let loaded = fingerprint(files);
+  /** When a replacement that is not valid yet becomes valid. */
+  let retryAtMs = Infinity;
   const server = createServer({
     ...options,
     ...loadCertificates(tls),
@@ -55,11 +57,16 @@ export function createHttpsServer(
   server.prependListener("connection", () => {
     try {
       const current = fingerprint(files);
-      if (current === loaded) return;
+      if (current === loaded && Date.now() < retryAtMs) return;
       loaded = current;
+      retryAtMs = Infinity;
       const context = loadCertificates(tls);
-      const { validTo } = new X509Certificate(context.cert);
+      const { validFrom, validTo } = new X509Certificate(context.cert);
       if (Date.parse(validTo) <= Date.now()) throw new Error(`${tls.certFile} expired at ${validTo}`);
+      if (Date.parse(validFrom) > Date.now()) {
+        retryAtMs = Date.parse(validFrom);
+        throw new Error(`${tls.certFile} is not valid before ${validFrom}`);
+      }
       server.setSecureContext(context);
     } catch (error) {
       logger.warn("Failed to reload certificates; keeping the previous ones", { error });
@@ -73,12 +80,13 @@ function loadCertificates({ keyFile, certFile, caFile }: HttpTlsOptions): Secure
     const context = {
       key: readFileSync(keyFile),
       cert: readFileSync(certFile),
-      ...(caFile !== "" && { ca: readFileSync(caFile) }),
+      // Without an explicit list, Node would trust client certificates from public CAs.
+      ca: caFile === "" ? [] : [readFileSync(caFile)],
       minVersion: "TLSv1.2" as const,
     };
     createSecureContext(context);
     // createSecureContext ignores a malformed CA, which would lock out every client.
-    if (context.ca !== undefined) void new X509Certificate(context.ca);
+    for (const ca of context.ca) void new X509Certificate(ca);
     return context;
   } catch (cause) {
     const files = `key "${keyFile}", certificate "${certFile}" and CA "${caFile}"`;
@@ -92,7 +100,7 @@ function clientRefusal(socket: Socket, mode: ClientAuthMode): string | undefined
   const hasCertificate = Object.keys(socket.getPeerCertificate()).length > 0;
   if (!hasCertificate) return mode === "VerifyClientCertIfGiven" ? undefined : "A client certificate is required";
   if (mode === "RequireAnyClientCert" || socket.authorized) return undefined;
-  return `The client certificate is not accepted: ${socket.authorizationError?.message ?? "unknown reason"}`;
+  return `The client certificate is not accepted: ${String(socket.authorizationError)}`;
 }
 
 /** Returns a string that changes when any of the files is written, replaced or removed. */

@@ -1,3 +1,4 @@
+import { setImmediate as nextIteration } from "node:timers/promises";
 import type { Clock } from "@bulrush/base";
 import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { liveServer } from "../http/live-server.ts";
@@ -43,7 +44,14 @@ export function startMetrics(
   const runtime = createRuntimeRegistry();
   let settings = initial;
 
-  async function scrape(): Promise<Reply> {
+  // Concurrent scrapes share one result, so a flood costs one collection per event loop iteration.
+  let pending: Promise<Reply> | undefined;
+  const scrape = (): Promise<Reply> =>
+    (pending ??= nextIteration()
+      .then(collect)
+      .finally(() => (pending = undefined)));
+
+  async function collect(): Promise<Reply> {
     const enabled = runtime
       .getMetricsAsArray()
       .filter(({ name }) =>

@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import type { ServerResponse } from "node:http";
 import { isIPv4 } from "node:net";
 import { resolve } from "node:path";
 import type { Clock } from "@bulrush/base";
@@ -12,7 +13,8 @@ import {
   ROUTES,
   type StatusView,
 } from "@bulrush/proto/admin";
-import { type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
+import { FairPool, type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
+import type { AdminAuthorizer } from "../auth/admin-authorizer.ts";
 import { createHttpApp, type HttpApp, requestListener } from "../server/http-app.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { snapshotBody, type SnapshotView } from "./snapshot-body.ts";
@@ -32,6 +34,8 @@ export interface AdminApiOptions extends AdminViews {
   /** Port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly tls: SyncTlsSettings | undefined;
+  /** Checks the bearer token of every API request. If absent, no token is required. */
+  readonly authorizer?: AdminAuthorizer | undefined;
   /** Directory of the built console, or empty for none. */
   readonly consoleDir: string;
   /** Idle time after which a snapshot download is aborted. Default: 30 seconds. */
@@ -46,6 +50,8 @@ const MAX_SNAPSHOTS = 2;
 /** Maximum body size of a compare request. It fits 10,000 KVs with the longest paths. */
 const MAX_COMPARE_BYTES = 24 * 1024 * 1024;
 const LOOPBACK_HOSTS: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "[::1]"]);
+/** Routes of the console's static files. They hold no cluster data, and include the sign-in form. */
+const PUBLIC_ROUTES: ReadonlySet<string | undefined> = new Set(["/", "/*"]);
 const CONSOLE_HEADERS = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; worker-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -67,6 +73,8 @@ export function serveAdminApi(options: AdminApiOptions): HttpServerHandle | unde
   }
   const app = createHttpApp(logger);
   if (isLoopback) preventDnsRebinding(app);
+  app.decorateRequest("user", "");
+  if (options.authorizer !== undefined) requireToken(app, options.authorizer);
   addJsonRoutes(app, options);
   addSnapshotRoute(app, options);
   addConsole(app, options);
@@ -86,6 +94,26 @@ function preventDnsRebinding(app: HttpApp): void {
   app.addHook("onRequest", async (request, reply) => {
     if (!LOOPBACK_HOSTS.has(request.host.replace(/:\d+$/, "")))
       await reply.code(403).send({ error: "The Host header must be localhost, 127.0.0.1 or [::1]" });
+  });
+}
+
+function requireToken(app: HttpApp, authorizer: AdminAuthorizer): void {
+  app.addHook("onRequest", (request, reply, proceed) => {
+    if (PUBLIC_ROUTES.has(request.routeOptions.url)) {
+      proceed();
+      return;
+    }
+    void authorizer.authorize(request.headers.authorization, request.ip).then((decision) => {
+      // Handlers release resources on the close event, which they would miss.
+      if (request.socket.destroyed) return;
+      if ("user" in decision) {
+        request.setDecorator("user", decision.user);
+        proceed();
+        return;
+      }
+      if (decision.status === 401) void reply.header("www-authenticate", authorizer.challenge);
+      void reply.code(decision.status).send({ error: decision.error });
+    });
   });
 }
 
@@ -114,16 +142,18 @@ function addJsonRoutes(app: HttpApp, views: AdminViews): void {
 }
 
 function addSnapshotRoute(app: HttpApp, { snapshot, stalledReaderMs = 30_000 }: AdminApiOptions): void {
-  let downloads = 0;
+  const downloads = new FairPool<ServerResponse>(MAX_SNAPSHOTS);
   app.route({
     ...ROUTES.snapshot,
-    handler: ({ params }, reply) => {
-      if (downloads >= MAX_SNAPSHOTS)
+    handler: (request, reply) => {
+      const { params } = request;
+      const evicted = downloads.offer(request.getDecorator<string>("user") || request.ip, reply.raw);
+      if (evicted === reply.raw)
         return reply.code(503).header("retry-after", "5").send({ error: "Too many snapshot downloads; try again" });
+      evicted?.destroy();
+      reply.raw.once("close", () => downloads.delete(reply.raw));
       const view = snapshot(params.syncer);
       if (view === undefined) return reply.code(404).send({ error: `Unknown syncer type ${params.syncer}` });
-      downloads++;
-      reply.raw.once("close", () => downloads--);
       // Detect stalled downloads with the socket's idle timeout. It counts partial progress of a large write as
       // activity, so a slow reader is not disconnected.
       reply.raw.setTimeout(stalledReaderMs, () => reply.raw.destroy());

@@ -14,7 +14,11 @@ export async function openApiDocument(): Promise<object> {
       openapi: "3.1.0",
       info: { title: "Bulrush Typha", version: "v1" },
       tags: [
-        { name: "admin", description: "Served on AdminPort. Requires mutual TLS unless AdminHost is loopback." },
+        {
+          name: "admin",
+          description:
+            "Served on AdminPort. Requires mutual TLS unless AdminHost is loopback. In a cluster, also requires a bearer token; see AdminAuthentication.",
+        },
         { name: "health", description: "Served on HealthPort." },
         { name: "metrics", description: "Served on PrometheusMetricsPort." },
         { name: "sync", description: "Served on ServerPort, beside the WebSocket sync protocol." },

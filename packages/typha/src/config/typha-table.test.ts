@@ -149,6 +149,8 @@ const ROWS: readonly Row[] = [
   ["ServerWriteTimeoutSecs", SECONDS, 120],
   ["ServerHost", HOST, ""],
   ["ServerPort", PORT, 0],
+  ["AgentServiceAccount", TEXT, ""],
+  ["AdminAuthentication", enumType(["auto", "kubernetes", "none"], "none"), "auto"],
   ["AdminHost", HOST, "localhost"],
   ["AdminPort", PORT, 9097],
   ["AgentNodeSelector", TEXT, "kubernetes.io/os != 'windows'"],
@@ -189,7 +191,7 @@ const TLS_ROWS: readonly Row[] = [
 const DATASTORE_ROW: Row = ["DatastoreType", enumType(["kubernetes", "etcdv3", "file"]), ""];
 
 /** Settings for which falling back to the default value would disable TLS or widen access. */
-const CRITICAL = /^(Etcd.*|Server(Host|.*File)|CAFile|PrometheusMetrics(Host|ClientAuth))$/;
+const CRITICAL = /^AdminAuthentication$|^(Etcd.*|Server(Host|.*File)|CAFile|PrometheusMetrics(Host|ClientAuth))$/;
 
 const load = (name: string, text: string): ReturnType<typeof loadTyphaConfig> =>
   loadTyphaConfig({ env: { [`TYPHA_${name.toUpperCase()}`]: text }, fileExists: (path) => path !== "/missing" });

@@ -89,7 +89,17 @@ export const TYPHA_TABLE = {
     type: text(),
     doc: "URI SAN that a client certificate must have. If `ClientCN` is also set, either match is sufficient.",
   },
+  AgentServiceAccount: {
+    type: text(),
+    doc: "Name of the agents' ServiceAccount in `K8sNamespace`. If set, each client must prove its node name with a token of this account for the audience `bulrush-typha`. Requires Kubernetes 1.30.",
+  },
 
+  AdminAuthentication: {
+    type: oneOf(["auto", "kubernetes", "none"]),
+    default: "auto",
+    critical: true,
+    doc: "`kubernetes` requires a bearer token whose user may get `typha-admin.bulrush.io`, on loopback too. `auto` means `kubernetes` with the Kubernetes datastore, or with etcd in a pod.",
+  },
   AdminHost: {
     type: host(),
     default: "localhost",
@@ -114,7 +124,7 @@ export const TYPHA_TABLE = {
   MaxConnectionsUpperLimit: {
     type: int({ min: 1 }),
     default: 10_000,
-    doc: "Hard connection limit. Further clients are rejected.",
+    doc: "Hard connection limit. At the limit, a new client replaces a connection of a peer that has more than its share, or is rejected.",
   },
   MaxConnectionsLowerLimit: { type: int({ min: 1 }), default: 400, doc: "Minimum of the computed connection limit." },
   ConnectionRebalancingMode: {

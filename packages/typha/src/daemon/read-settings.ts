@@ -2,6 +2,7 @@ import {
   type DatastoreConfig,
   datastoreConfigFromEnvironment,
   DatastoreError,
+  type KubernetesDatastoreConfig,
   withEtcdSettings,
 } from "@bulrush/datastore";
 import type { SettingsReadResult } from "@bulrush/service";
@@ -30,9 +31,12 @@ export function readSettings(
 export function servicesConfig(
   env: Readonly<Record<string, string | undefined>>,
   datastore: DatastoreConfig,
-): DatastoreConfig {
+): KubernetesDatastoreConfig {
   if (datastore.type === "kubernetes") return datastore;
-  return datastoreConfigFromEnvironment({ ...env, TYPHA_DATASTORETYPE: "kubernetes" }, "TYPHA_");
+  return datastoreConfigFromEnvironment(
+    { ...env, TYPHA_DATASTORETYPE: "kubernetes" },
+    "TYPHA_",
+  ) as KubernetesDatastoreConfig;
 }
 
 /**

@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { systemClock } from "@bulrush/base";
 import { keepNurserySmall } from "@bulrush/base/heap";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
+import { openTransport } from "@bulrush/kube";
 import {
   createLogger,
   createMetrics,
@@ -121,6 +122,9 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     openDatastore: (onProblems) => openDatastore(datastore, { clock, logger, onProblems }),
     openWriter: () => openDatastoreWriter(datastore, { clock, logger }),
     openServices: async () => openDatastoreWriter(servicesConfig(options.env, datastore), { clock, logger }),
+    openKubernetes: async () => openTransport(servicesConfig(options.env, datastore), clock),
+    isInCluster:
+      datastore.type === "kubernetes" || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in options.env),
     serverName: hostname(),
   });
   shutdown.onStop("typha", () => typha.stop());

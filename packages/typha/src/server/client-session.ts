@@ -41,8 +41,8 @@ export interface SessionContext extends StreamContext {
   /** Rate-limited log for events that peers can trigger. */
   readonly log: RateLimitedLog;
   readonly caches: ReadonlyMap<SyncerType, SnapshotCache>;
-  /** Returns the reason to reject a valid hello, or undefined to admit the client. */
-  checkAdmission(): { readonly code: RejectCode; readonly reason: string } | undefined;
+  /** Returns the reason to reject a valid hello, or undefined after reserving a slot for the client. */
+  admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   /** Whether this server has yet to read the datastore up to a client's revision. */
   isBehind(type: SyncerType, revision: number): boolean;
@@ -265,7 +265,7 @@ export class ClientSession {
       this.reject("unsupported-version", reason);
     } else if (cache === undefined) this.reject("unknown-syncer", `Syncer type ${message.syncer} is not served`);
     else {
-      const refusal = this.#context.checkAdmission();
+      const refusal = this.#context.admit(this, message);
       if (refusal !== undefined) this.reject(refusal.code, refusal.reason);
       else this.#admit(message, cache);
     }

@@ -9,7 +9,13 @@ function enqueueMany(
   count: number,
 ): { permits: (HandshakePermit | undefined)[]; started: number[] } {
   const started: number[] = [];
-  const permits = Array.from({ length: count }, (_, i) => limiter.enqueue(() => started.push(i)));
+  const permits = Array.from({ length: count }, (_, i) =>
+    limiter.enqueue(
+      "a",
+      () => started.push(i),
+      () => {},
+    ),
+  );
   return { permits, started };
 }
 
@@ -38,11 +44,19 @@ test("HandshakeLimiter releases the slot of a handshake after 100 ms", async () 
   assert.equal(limiter.total, 129);
 });
 
-test("HandshakeLimiter rejects handshakes while 4,096 are pending", () => {
-  const limiter = new HandshakeLimiter(new ManualClock(0));
-  const { permits } = enqueueMany(limiter, 4097);
-  assert.ok(permits[4095] !== undefined);
-  assert.equal(permits[4096], undefined);
-  permits[4000]?.done();
-  assert.ok(limiter.enqueue(() => {}) !== undefined);
+test("HandshakeLimiter starts a second peer within 100 ms while the first floods it", async () => {
+  const clock = new ManualClock(0);
+  const limiter = new HandshakeLimiter(clock);
+  const events: string[] = [];
+  enqueueMany(limiter, 4400);
+  limiter.enqueue(
+    "b",
+    () => events.push("started"),
+    () => events.push("evicted"),
+  );
+  await clock.advance(100);
+  assert.deepEqual(events, ["started"]);
+  enqueueMany(limiter, 4400);
+  assert.deepEqual(events, ["started"]);
+  assert.equal(limiter.total, 4096);
 });

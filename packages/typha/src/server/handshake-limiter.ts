@@ -1,4 +1,5 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
+import { FairPool } from "@bulrush/service";
 
 /** Maximum number of concurrent handshakes. Each blocks the event loop for about 1 ms. */
 const MAX_RUNNING = 64;
@@ -15,22 +16,24 @@ export interface HandshakePermit {
 
 interface Entry {
   state: "waiting" | "running" | "slow" | "done";
+  readonly peer: string;
   readonly start: () => void;
+  readonly evict: () => void;
   cancelTimer: CancelTimer;
 }
 
 /**
  * Limits concurrent handshakes, so that a reconnect storm does not stall existing streams. A stalled peer cannot block
- * other peers, because it loses its slot after 100 ms.
+ * other peers, because it loses its slot after 100 ms, and peers take turns.
  *
- * Invariant: `#running` counts the running entries and `#total` the unfinished entries. `#waiting` is a FIFO queue that
- * may still contain canceled entries.
+ * Invariant: `#running` counts the running entries and `#unfinished` holds all but the done ones. `#waiting` holds a
+ * non-empty FIFO queue per peer, in the order of their turns.
  */
 export class HandshakeLimiter {
   readonly #clock: Clock;
-  readonly #waiting: Entry[] = [];
+  readonly #waiting = new Map<string, Set<Entry>>();
+  readonly #unfinished = new FairPool<Entry>(MAX_TOTAL);
   #running = 0;
-  #total = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -38,27 +41,33 @@ export class HandshakeLimiter {
 
   /** Number of unfinished handshakes. */
   get total(): number {
-    return this.#total;
+    return this.#unfinished.size;
   }
 
   /**
-   * Calls `start` as soon as a slot is free, possibly synchronously. Returns undefined if too many handshakes are
-   * pending.
+   * Calls `start` as soon as a slot is free, possibly synchronously. If too many handshakes are pending, the oldest
+   * one of the peer with the most is ended, and its `evict` is called.
    */
-  enqueue(start: () => void): HandshakePermit | undefined {
-    if (this.#total >= MAX_TOTAL) return undefined;
-    const entry: Entry = { state: "waiting", start, cancelTimer: () => {} };
-    this.#total++;
-    this.#waiting.push(entry);
+  enqueue(peer: string, start: () => void, evict: () => void): HandshakePermit {
+    const entry: Entry = { state: "waiting", peer, start, evict, cancelTimer: () => {} };
+    this.#waiting.set(peer, (this.#waiting.get(peer) ?? new Set<Entry>()).add(entry));
+    const evicted = this.#unfinished.add(peer, entry);
+    if (evicted !== undefined) {
+      this.#end(evicted);
+      evicted.evict();
+    }
     this.#startQueued();
     return { done: () => this.#end(entry) };
   }
 
   #startQueued(): void {
     while (this.#running < MAX_RUNNING) {
-      const entry = this.#waiting.shift();
-      if (entry === undefined) return;
-      if (entry.state !== "waiting") continue;
+      const [queue] = this.#waiting.values();
+      const [entry] = queue ?? [];
+      if (queue === undefined || entry === undefined) return;
+      queue.delete(entry);
+      this.#waiting.delete(entry.peer);
+      if (queue.size > 0) this.#waiting.set(entry.peer, queue);
       entry.state = "running";
       this.#running++;
       entry.cancelTimer = this.#clock.after(SLOW_MS, () => {
@@ -75,7 +84,9 @@ export class HandshakeLimiter {
     entry.cancelTimer();
     const wasRunning = entry.state === "running";
     entry.state = "done";
-    this.#total--;
+    this.#unfinished.delete(entry);
+    const queue = this.#waiting.get(entry.peer);
+    if (queue?.delete(entry) === true && queue.size === 0) this.#waiting.delete(entry.peer);
     if (!wasRunning) return;
     this.#running--;
     this.#startQueued();

@@ -14,7 +14,7 @@ interface ListenerOptions extends SyncEndpointOptions {
   readonly random: () => number;
   /** Receives an authenticated client. Its hello must arrive before `deadlineMs` (monotonic). */
   readonly onAccepted: (transport: Transport, deadlineMs: number) => void;
-  /** Receives a client whose certificate was refused, to send it the reason. */
+  /** Receives a client whose certificate or token was refused, to send it the reason. */
   readonly onRefused: (transport: Transport, reason: string) => void;
 }
 
@@ -157,12 +157,10 @@ export class SyncListener {
     metrics.accepted.inc();
     // Socket errors can be ignored, because a close event follows every error.
     socket.on("error", () => {});
-    const permit = this.#limiter.enqueue(() =>
-      setImmediate(() => {
-        if (!socket.destroyed) endpoint.accept(socket);
-      }),
-    );
-    if (permit === undefined) {
+    const start = (): void => {
+      if (!socket.destroyed) endpoint.accept(socket);
+    };
+    const evict = (): void => {
       metrics.rejected("overload");
       log.warn("Rejected connection: too many pending handshakes", {
         peer,
@@ -170,8 +168,8 @@ export class SyncListener {
         open: this.#limiter.total,
       });
       socket.destroy();
-      return;
-    }
+    };
+    const permit = this.#limiter.enqueue(socket.remoteAddress, () => setImmediate(start), evict);
     const cancelTimeout = clock.after(timeoutMs, () => {
       metrics.rejected("handshake-timeout");
       log.warn("Handshake timed out", { peer, code: "handshake-timeout", timeoutMs });

@@ -6,6 +6,7 @@ import { type Clock, hasCode, must } from "@bulrush/base";
 import { SYNC_PATH } from "@bulrush/proto";
 import { ROUTES, type ServerLoad } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
+import type { NodeIdentity } from "../auth/node-identity.ts";
 import { clientCertificateProblem } from "./client-identity.ts";
 import { createHttpApp, requestListener } from "./http-app.ts";
 import type { RateLimitedLog } from "./rate-limited-log.ts";
@@ -26,6 +27,8 @@ export interface SyncEndpointOptions {
   /** Rate-limited log for events that unauthenticated peers can cause. */
   readonly log: RateLimitedLog;
   readonly metrics: ServerMetrics;
+  /** Checks the Authorization header of an upgrade; never rejects. Undefined if node identity is disabled. */
+  readonly identifyNode?: ((authorization: string | undefined) => Promise<NodeIdentity>) | undefined;
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
 }
@@ -56,7 +59,7 @@ export class SyncEndpoint {
   readonly #peers = new WeakMap<Socket, Peer>();
 
   /**
-   * @param onUpgraded Also receives peers with a refused certificate, so that the reason can be sent to them.
+   * @param onUpgraded Also receives peers with a refused certificate or token, so that the reason can be sent to them.
    * @throws TyphaError TYPHA_TLS_FILE if the certificate files cannot be loaded.
    */
   constructor(options: SyncEndpointOptions, onUpgraded: (transport: Transport, refusal: string | undefined) => void) {
@@ -74,12 +77,16 @@ export class SyncEndpoint {
     this.#server.on("request", this.#createRoutes());
     this.#server.on("upgrade", (request, socket, head) => {
       const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
-      const result = upgrade(request, socket, head, peer.name);
-      if ("problem" in result) peer.requestProblem = result.problem;
-      else {
-        this.#peers.delete(request.socket);
-        onUpgraded(result.transport, peer.refusal);
-      }
+      const finish = ({ node, refusal }: NodeIdentity): void => {
+        const result = upgrade(request, socket, head, peer.name, node);
+        if ("problem" in result) peer.requestProblem = result.problem;
+        else {
+          this.#peers.delete(request.socket);
+          onUpgraded(result.transport, refusal);
+        }
+      };
+      if (peer.refusal !== undefined || options.identifyNode === undefined) finish({ refusal: peer.refusal });
+      else void options.identifyNode(request.headers.authorization).then(finish);
     });
   }
 

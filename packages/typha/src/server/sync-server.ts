@@ -1,6 +1,6 @@
 import type { Clock } from "@bulrush/base";
-import { frameMessage, type GoodbyeCode, type RejectCode, type SyncerType } from "@bulrush/proto";
-import type { Logger } from "@bulrush/service";
+import { frameMessage, type GoodbyeCode, type Hello, type RejectCode, type SyncerType } from "@bulrush/proto";
+import { FairPool, type Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientRegistry } from "./client-registry.ts";
 import { type RetryHints, ClientSession, type SessionContext } from "./client-session.ts";
@@ -71,8 +71,10 @@ const RETRY_AFTER_MS: Partial<Record<RejectCode | GoodbyeCode, number>> = {
 const DEFAULT_RETRY_AFTER_MS = 5000;
 /** Pings sent within this interval share one encoded frame. */
 const PING_REUSE_MS = 50;
-/** Maximum number of WebSocket connections that have not sent a hello. Further connections are closed. */
+/** Maximum number of WebSocket connections that have not sent a hello, or were rejected and are closing. */
 const MAX_AWAITING_HELLO = 4096;
+/** Maximum number of streams of one authenticated node. An agent needs one per syncer type. */
+const MAX_STREAMS_PER_NODE = 16;
 /**
  * A replica that has lost contact with the datastore sheds clients gradually. The shedding rate is the number of
  * remaining clients divided by this period.
@@ -98,6 +100,8 @@ export class SyncServer {
   readonly #context: SessionContext;
   readonly #sessions = new Set<ClientSession>();
   readonly #registry = new ClientRegistry<ClientSession>();
+  readonly #unadmitted = new FairPool<ClientSession>(MAX_AWAITING_HELLO);
+  readonly #slots: FairPool<ClientSession>;
   readonly #streams: ReadonlyMap<SyncerType, ServedStream>;
   readonly #unsubscribes: (() => void)[] = [];
   readonly #log: RateLimitedLog;
@@ -114,6 +118,7 @@ export class SyncServer {
   constructor(options: SyncServerOptions) {
     this.#options = options;
     const { clock, random, defer, logger, metrics, settings } = options;
+    this.#slots = new FairPool(settings.maxConnections);
     this.#log = new RateLimitedLog(clock, logger);
     this.#idPrefix = Math.floor(random() * 0x1_0000_0000)
       .toString(16)
@@ -128,7 +133,7 @@ export class SyncServer {
       settings,
       log: this.#log,
       caches: new Map(options.streams.map(({ cache }) => [cache.syncer, cache])),
-      checkAdmission: () => this.#checkAdmission(),
+      admit: (session, hello) => this.#admit(session, hello),
       retryHints: (code) => this.#retryHints(code),
       pingFrame: (type) => this.#pingFrame(type),
       isBehind: (type, revision) => this.#isBehind(type, revision),
@@ -174,11 +179,6 @@ export class SyncServer {
    * which defaults to one handshake timeout from now.
    */
   accept(transport: Transport, handshakeDeadlineMs?: number): void {
-    if (this.#sessions.size - this.#registry.count >= MAX_AWAITING_HELLO) {
-      this.#options.metrics.rejected("overload");
-      transport.destroy();
-      return;
-    }
     this.#newSession(transport, handshakeDeadlineMs).start();
   }
 
@@ -212,6 +212,11 @@ export class SyncServer {
     const deadline = deadlineMs ?? clock.monotonicMs() + settings.handshakeTimeoutMs;
     const session = new ClientSession(this.#context, transport, id, deadline);
     this.#sessions.add(session);
+    const evicted = this.#unadmitted.add(ownerOf(transport), session);
+    if (evicted !== undefined) {
+      this.#options.metrics.rejected("overload");
+      evicted.transport.destroy();
+    }
     return session;
   }
 
@@ -236,14 +241,29 @@ export class SyncServer {
     );
   }
 
-  #checkAdmission(): { readonly code: RejectCode; readonly reason: string } | undefined {
+  #admit(
+    session: ClientSession,
+    { hostname }: Hello,
+  ): { readonly code: RejectCode; readonly reason: string } | undefined {
     if (this.#drain !== undefined) return { code: "shutting-down", reason: "The server is shutting down" };
-    const { maxConnections } = this.#options.settings;
-    if (this.#registry.count < maxConnections) return undefined;
-    return {
-      code: "too-many-connections",
-      reason: `The server has reached its limit of ${maxConnections} connections`,
-    };
+    const { node } = session.transport;
+    const owner = ownerOf(session.transport);
+    if (node !== undefined) {
+      // Tools on a node connect as "NODE/tool", which is never the name of a Node.
+      if (hostname !== node && !hostname.startsWith(`${node}/`))
+        return {
+          code: "identity",
+          reason: `The client's hostname must be ${node}, the node that its token is bound to`,
+        };
+      if (this.#slots.countOf(owner) >= MAX_STREAMS_PER_NODE)
+        return { code: "too-many-connections", reason: `Node ${node} already has ${MAX_STREAMS_PER_NODE} connections` };
+    }
+    const reason = `The server has reached its limit of ${this.#options.settings.maxConnections} connections`;
+    const evicted = this.#slots.offer(owner, session);
+    if (evicted === session) return { code: "too-many-connections", reason };
+    evicted?.goodbye("rebalancing", `${reason}, and this peer has the most`);
+    this.#unadmitted.delete(session);
+    return undefined;
   }
 
   #retryHints(code: RejectCode | GoodbyeCode): RetryHints {
@@ -311,6 +331,8 @@ export class SyncServer {
 
   #onClosed(session: ClientSession): void {
     this.#sessions.delete(session);
+    this.#unadmitted.delete(session);
+    this.#slots.delete(session);
     if (session.hello !== undefined && session.stream !== undefined) {
       this.#registry.remove(session);
       this.#options.metrics.stream(session.hello.syncer).streaming.add(-1);
@@ -349,4 +371,9 @@ export class SyncServer {
     if (peers.length === 0) return;
     session.goodbye("stale", `No response from the datastore for ${Math.round(ageMs / 1000)} s`, peers);
   }
+}
+
+/** Returns whose share of the capacity a connection uses: its authenticated node, or else its address. */
+function ownerOf({ node, peer }: Transport): string {
+  return node === undefined ? peer.replace(/:\d+$/, "") : `node ${node}`;
 }

@@ -38,6 +38,7 @@ export function createWebsocketUpgrader(): (
   socket: Duplex,
   head: Buffer,
   peer: string,
+  node: string | undefined,
 ) => UpgradeResult {
   const options: ServerOptions<typeof SyncSocket> & Readonly<Record<string, unknown>> = {
     noServer: true,
@@ -57,11 +58,11 @@ export function createWebsocketUpgrader(): (
     WebSocket: SyncSocket,
   };
   const server = new WebSocketServer(options);
-  return (request, socket, head, peer) => {
+  return (request, socket, head, peer, node) => {
     let result: UpgradeResult | undefined;
     // `ws` calls the handleUpgrade callback synchronously, because the verifyClient hook is synchronous.
     server.handleUpgrade(request, socket, head, (websocket) => {
-      result = { transport: new WebsocketTransport(websocket, socket, peer) };
+      result = { transport: new WebsocketTransport(websocket, socket, peer, node) };
     });
     return result ?? checkUpgrade(request) ?? { problem: "Invalid WebSocket handshake" };
   };
@@ -86,13 +87,15 @@ function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status:
  */
 class WebsocketTransport implements Transport {
   readonly peer: string;
+  readonly node: string | undefined;
   readonly #websocket: SyncSocket;
   readonly #socket: Duplex;
 
-  constructor(websocket: SyncSocket, socket: Duplex, peer: string) {
+  constructor(websocket: SyncSocket, socket: Duplex, peer: string, node: string | undefined) {
     this.#websocket = websocket;
     this.#socket = socket;
     this.peer = peer;
+    this.node = node;
     // Errors need no cleanup of their own, because a close event follows every error.
     websocket.on("error", () => {});
   }

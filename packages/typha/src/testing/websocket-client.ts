@@ -28,10 +28,16 @@ export interface TestClient {
 }
 
 /** Connects to a sync server on loopback and sends `hello`, if given. */
-export function dial(port: number, tls: ConnectionOptions | undefined, hello?: Hello): TestClient {
+export function dial(
+  port: number,
+  tls: ConnectionOptions | undefined,
+  hello?: Hello,
+  localAddress = "127.0.0.1",
+): TestClient {
   const scheme = tls === undefined ? "ws" : "wss";
   const socket = new WebSocket(`${scheme}://127.0.0.1:${port}${SYNC_PATH}`, SYNC_SUBPROTOCOL, {
     perMessageDeflate: false,
+    localAddress,
     ...tls,
   });
   const messages: ServerMessage[] = [];

@@ -79,6 +79,7 @@ resources:
 - {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}
 - {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
 - {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
+- {name: FELIX_TYPHATOKENFILE, value: /etc/bulrush/token/token}
 - {name: FELIX_TYPHACN, value: {{ .Values.certs.typha.commonName | quote }}}
 {{- if eq .Values.certs.from "existing" }}
 - name: FELIX_TYPHAURISAN

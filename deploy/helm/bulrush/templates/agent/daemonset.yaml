@@ -42,7 +42,9 @@ spec:
           {{- include "bulrush.probes" 9099 | nindent 10 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
             {{- include "bulrush.agent.volumeMounts" . | nindent 12 }}
       volumes:
         {{- include "bulrush.tlsVolume" (list . "node-certs") | nindent 8 }}
+        {{- include "bulrush.tokenVolume" "bulrush-typha" | nindent 8 }}
         {{- include "bulrush.agent.volumes" . | nindent 8 }}

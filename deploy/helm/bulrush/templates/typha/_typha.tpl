@@ -76,6 +76,12 @@ would put an evicted replica back on the node that is being drained, and leave a
 - {name: TYPHA_AGENTNODESELECTOR, value: {{ include "bulrush.agent.nodeSelector" . | quote }}}
 # The shutdown timeout is shorter than the grace period, so that Typha drains its clients before it is killed.
 - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "280"}
+{{- if include "bulrush.nodeIdentity" . }}
+- {name: TYPHA_AGENTSERVICEACCOUNT, value: bulrush-agent}
+{{- end }}
+- {name: TYPHA_ADMINAUTHENTICATION, value: kubernetes}
+# For "kubectl exec ... bulrushctl".
+- {name: BULRUSH_ADMIN_TOKEN_FILE, value: /etc/bulrush/token/token}
 - {name: TYPHA_CAFILE, value: /etc/bulrush/tls/ca.crt}
 - {name: TYPHA_SERVERCERTFILE, value: /etc/bulrush/tls/tls.crt}
 - {name: TYPHA_SERVERKEYFILE, value: /etc/bulrush/tls/tls.key}

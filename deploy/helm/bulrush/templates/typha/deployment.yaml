@@ -62,9 +62,11 @@ spec:
             {{- toYaml $typha.resources | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
       {{- /* No emptyDir: it would make "kubectl drain" refuse the node without an extra flag. */}}
       volumes:
         {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
+        {{- include "bulrush.tokenVolume" "bulrush-admin" | nindent 8 }}
 {{- if and $typha.podDisruptionBudget.enabled (or $typha.autoscaler.enabled (ge $replicas 3)) }}
 ---
 apiVersion: policy/v1

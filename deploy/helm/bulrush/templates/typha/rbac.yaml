@@ -1,2 +1,22 @@
-{{- $rules := (.Files.Get "files/typha-role.yaml" | fromYaml).rules | toYaml -}}
-{{ include "bulrush.rbac" (dict "root" . "name" "bulrush-typha" "component" "calico-typha" "ClusterRole" $rules) }}
+{{- define "bulrush.viewer.rules" -}}
+- apiGroups: [bulrush.io]
+  resources: [typha-admin]
+  verbs: [get]
+{{- end }}
+{{- define "bulrush.typha.rules" -}}
+{{ (.Files.Get "files/typha-role.yaml" | fromYaml).rules | toYaml }}
+# Lets Typha check the tokens of agents and admin API clients. Reviews store nothing.
+- nonResourceURLs: [/openid/v1/jwks]
+  verbs: [get]
+- apiGroups: [authentication.k8s.io]
+  resources: [tokenreviews]
+  verbs: [create]
+- apiGroups: [authorization.k8s.io]
+  resources: [subjectaccessreviews]
+  verbs: [create]
+# Lets bulrushctl in a Typha pod read the admin API.
+{{ include "bulrush.viewer.rules" . }}
+{{- end -}}
+{{ include "bulrush.rbac" (dict "root" . "name" "bulrush-typha" "component" "calico-typha" "ClusterRole" (include "bulrush.typha.rules" .)) }}
+---
+{{ include "bulrush.rbac" (dict "root" . "name" "bulrush-viewer" "ClusterRole" (include "bulrush.viewer.rules" .)) }}

@@ -1,0 +1,161 @@
+/** Node identity and admin API authorization, with a real API server, real Typha processes and the chart's RBAC. */
+import assert from "node:assert/strict";
+import { sign } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { buildConsole } from "@bulrush/console";
+import { runCli } from "@bulrush/ctl/testing";
+import type { SyncClient } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
+import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
+import { skipWithoutKube } from "../../harness/kube/binaries.ts";
+import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
+import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { Program } from "../../harness/program.ts";
+import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
+import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
+import { DEPLOY, parseObjects } from "./chart.ts";
+
+const WAIT = { timeoutMs: 120_000, intervalMs: 100 };
+const certificates = issueSyncTls();
+const typhas: Program[] = [];
+const clients: SyncClient[] = [];
+let kube: KubeServer;
+let first: { port: number; admin: string };
+let second: typeof first;
+
+async function startTypha(kubeconfig: string, site: string): Promise<typeof first> {
+  const [port = 0, adminPort = 0] = await freePorts(2);
+  const env = {
+    ...typhaTlsEnv(certificates.server),
+    KUBECONFIG: kubeconfig,
+    TYPHA_SERVERPORT: String(port),
+    TYPHA_ADMINPORT: String(adminPort),
+    TYPHA_ADMINAUTHENTICATION: "auto",
+    TYPHA_AGENTSERVICEACCOUNT: "bulrush-agent",
+    TYPHA_CONSOLEDIR: site,
+    TYPHA_SHUTDOWNTIMEOUTSECS: "0.1",
+  };
+  typhas.push(Program.start({ name: "bulrush-typha", logFile: join(tempDirectory(), "typha.log"), env }));
+  const admin = `http://127.0.0.1:${adminPort}`;
+  await waitFor("the admin API", async () => (await status(ADMIN_TOKEN, `${admin}/api/v1/status`)) === 200, WAIT);
+  return { port, admin };
+}
+
+/** Requests a token. If `isBound`, it is bound to the account's pod on node elm, as the kubelet's tokens are. */
+async function token(account: string, audience: string, isBound = true): Promise<string> {
+  const boundObjectRef = isBound ? { apiVersion: "v1", kind: "Pod", name: account } : undefined;
+  const path = `/api/v1/namespaces/kube-system/serviceaccounts/${account}/token`;
+  const { body } = await kube.admin.request("POST", path, { spec: { audiences: [audience], boundObjectRef } });
+  return (body as { status: { token: string } }).status.token;
+}
+
+/** Signs a copy of a token that expired an hour ago. The API server issues none for less than ten minutes. */
+function expire(original: string): string {
+  const [header, payload = ""] = original.split(".");
+  const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as { iat: number };
+  const text = `${header}.${Buffer.from(JSON.stringify({ ...claims, exp: claims.iat - 3600 })).toString("base64url")}`;
+  return `${text}.${sign("sha256", Buffer.from(text), readFileSync(kube.files.serviceAccountKey)).toString("base64url")}`;
+}
+
+/** Returns "accepted" and stays connected, or returns the error. */
+async function connect(hostname: string, bearer: string | undefined, { port } = first): Promise<string> {
+  const tls = { ...certificates.client, serverCN: SERVER_NAME, ...(bearer !== undefined && { token: bearer }) };
+  let result: string | undefined;
+  const client = startTestClient(
+    { servers: [{ host: "127.0.0.1", port }], hostname, tls },
+    { onSequence: () => void (result = "accepted") },
+  );
+  await waitFor("Typha's answer", () => (result ??= client.state().lastError?.message) !== undefined, WAIT);
+  if (result === "accepted") clients.push(client);
+  else await client.stop();
+  return result ?? "";
+}
+
+async function status(bearer: string | undefined, url = `${first.admin}/api/v1/status`): Promise<number> {
+  const headers = bearer === undefined ? {} : { authorization: `Bearer ${bearer}` };
+  const response = await fetch(url, { headers }).catch(() => undefined);
+  await response?.arrayBuffer();
+  return response?.status ?? 0;
+}
+
+describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
+  before(async () => {
+    kube = await KubeServer.start();
+    for (const object of parseObjects(readFileSync(join(DEPLOY, "manifests/bulrush.yaml"), "utf8")))
+      if (/ServiceAccount|Role/.test(object.kind)) await kube.admin.create(object);
+    await kube.admin.create({ apiVersion: "v1", kind: "Node", metadata: { name: "elm" } });
+    for (const name of ["bulrush-agent", "bulrush-viewer"]) {
+      const spec = { nodeName: "elm", serviceAccountName: name, containers: [{ name, image: name }] };
+      await kube.admin.create({ apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "kube-system" }, spec });
+    }
+    const kubeconfig = kube.kubeconfigFor("typha", await kube.admin.createToken("kube-system", "bulrush-typha"));
+    const site = tempDirectory();
+    await buildConsole(site);
+    second = await startTypha(kubeconfig, site);
+    first = await startTypha(kubeconfig, site);
+  });
+  after(async () => {
+    await Promise.all([...clients, ...typhas].map((running) => running.stop()));
+    await kube.stop();
+  });
+
+  test("a client connects only as the node that its agent token is bound to", async () => {
+    const elm = await token("bulrush-agent", "bulrush-typha");
+    assert.equal(await connect("elm", elm), "accepted");
+    assert.match(await connect("oak", elm), /hostname must be elm/);
+    assert.match(await connect("elm", undefined), /set TyphaTokenFile/);
+    assert.match(await connect("elm", "garbage"), /Failed to verify/);
+    assert.match(await connect("elm", expire(elm)), /"exp"/);
+    assert.match(await connect("elm", await token("bulrush-agent", "other")), /"aud"/);
+    assert.match(await connect("elm", await token("bulrush-agent", "bulrush-typha", false)), /names no node/);
+    assert.match(await connect("elm", await token("bulrush-viewer", "bulrush-typha")), /belongs to/);
+    const results = await Promise.all(Array.from({ length: 20 }, (_, i) => connect(`elm/${i}`, elm)));
+    assert.equal(results.filter((result) => result.includes("already has 16")).length, 5);
+  });
+
+  test("the admin API requires an authorized token on loopback", async () => {
+    for (const path of ["api/v1/snapshot/felix", "api/v1/clients", "%61pi/v1/status"])
+      assert.equal(await status(undefined, `${first.admin}/${path}`), 401, path);
+    assert.equal(await status("garbage"), 401);
+    assert.equal(await status(await token("bulrush-viewer", "other")), 401);
+    assert.equal(await status(await token("bulrush-agent", "bulrush-admin")), 403);
+    assert.equal(await status(await kube.admin.createToken("kube-system", "bulrush-agent")), 403);
+    assert.equal(await status(await token("bulrush-typha", "bulrush-admin", false)), 200);
+  });
+
+  test("a flood of invalid tokens does not lock out a viewer at the same address", async () => {
+    const viewer = await token("bulrush-viewer", "bulrush-admin");
+    const flood = Array.from({ length: 100 }, (_, i) => status(`garbage-${i}`));
+    assert.equal(await status(viewer), 200);
+    await Promise.all(flood);
+  });
+
+  test("bulrushctl gets a token with a client certificate", async () => {
+    const { caFile, certFile, keyFile } = kube.files.admin;
+    const env = { K8S_API_ENDPOINT: kube.url, K8S_CA_FILE: caFile, K8S_CERT_FILE: certFile, K8S_KEY_FILE: keyFile };
+    const { code, err } = await runCli(["clients", "--admin", first.admin], "", env);
+    assert.equal(code, 0, err);
+    assert.match((await runCli(["clients", "--admin", first.admin])).err, /set --token-file/);
+  });
+
+  test("the console asks for a token and then loads the snapshot", { skip: skipWithoutBrowser() }, async (t) => {
+    const page = await launchPage();
+    t.after(() => page.browser().close());
+    await page.goto(`${first.admin}/#/policies`);
+    await (await page.waitForSelector("input[type=password]"))?.focus();
+    await page.keyboard.sendCharacter(await token("bulrush-viewer", "bulrush-admin"));
+    await page.keyboard.press("Enter");
+    await page.waitForFunction("/\\d+ keys/.test(document.querySelector('main')?.innerText)");
+  });
+
+  test("without the API server, an expired token still proves its node to a replica that never saw it", async () => {
+    const elm = expire(await token("bulrush-agent", "bulrush-typha"));
+    const viewer = await token("bulrush-viewer", "bulrush-admin");
+    await kube.apiserver.kill();
+    assert.equal(await connect("elm", elm, second), "accepted");
+    assert.match(await connect("oak", elm, second), /hostname must be elm/);
+    assert.equal(await status(viewer), 503);
+  });
+});

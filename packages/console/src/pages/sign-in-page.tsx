@@ -1,0 +1,26 @@
+import type { JSX } from "preact";
+import { useRef } from "preact/hooks";
+import { saveToken } from "../data/token.ts";
+
+/** Asks for a bearer token. `reason` is the server's refusal, which says how to get one. */
+export function SignInPage({ reason }: { readonly reason: string | undefined }): JSX.Element {
+  const field = useRef<HTMLInputElement>(null);
+  const signIn = (event: Event): void => {
+    event.preventDefault();
+    // A token copied from a terminal can contain line breaks and other characters that a header cannot.
+    saveToken((field.current?.value ?? "").replace(/[^!-~]/g, ""));
+    location.reload();
+  };
+  return (
+    <main id="main">
+      <h1>Sign in</h1>
+      <p role="alert">{reason}</p>
+      <form onSubmit={signIn}>
+        <label>
+          Token <input ref={field} type="password" autoComplete="off" required />
+        </label>{" "}
+        <button type="submit">Sign in</button>
+      </form>
+    </main>
+  );
+}

@@ -1,0 +1,31 @@
+import { readFile } from "node:fs/promises";
+import { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "@bulrush/proto/admin";
+import type { Arguments } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { settingOf } from "../tls/tls-options.ts";
+
+/** The shortest lifetime that Kubernetes allows. */
+const TOKEN_SECS = 600;
+
+/**
+ * Returns a token in response to Typha's WWW-Authenticate header: the configured one, or else a new token of the viewer
+ * ServiceAccount. That works with any kind of kubeconfig, and never reveals the user's own credentials to Typha.
+ */
+export async function adminToken(args: Arguments, io: CommandIo, challenge: string): Promise<string> {
+  const file = args.get("token-file") ?? settingOf(io.env, "BULRUSH_ADMIN_TOKEN_FILE");
+  if (file !== undefined) return (await readFile(file, "utf8")).trim();
+  const namespace = /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
+  if (namespace === undefined) throw new Error("the server requires a token; set --token-file");
+  // The Kubernetes client is slow to load.
+  const { connect, kubernetesSettings, request } = await import("../install/kubernetes.ts");
+  const response = connect(kubernetesSettings(io)).then(({ transport }) =>
+    transport.fetch({
+      op: "Create token",
+      method: "POST",
+      path: `/api/v1/namespaces/${namespace}/serviceaccounts/${ADMIN_SERVICE_ACCOUNT}/token`,
+      body: JSON.stringify({ spec: { audiences: [ADMIN_AUDIENCE], expirationSeconds: TOKEN_SECS } }),
+    }),
+  );
+  const operation = `create a token for ServiceAccount ${namespace}/${ADMIN_SERVICE_ACCOUNT} (to use your own, set --token-file)`;
+  return ((await request(operation, response)) as { status: { token: string } }).status.token;
+}

@@ -1,0 +1,38 @@
+import type { Clock } from "@bulrush/base";
+import type { KubeTransport } from "@bulrush/kube";
+import type { TyphaConfig } from "../config/typha-table.ts";
+import { AdminAuthorizer } from "./admin-authorizer.ts";
+import { identifyNode } from "./node-identity.ts";
+import { type KubeFetch, TokenVerifier } from "./token-verifier.ts";
+
+export interface AuthDependencies {
+  readonly clock: Clock;
+  /** Connects to the API server that issues tokens. Typha closes the transport. If absent, no token is accepted. */
+  readonly openKubernetes?: () => Promise<KubeTransport>;
+  /** Whether `AdminAuthentication: auto` requires a token. */
+  readonly isInCluster?: boolean;
+}
+
+/** Creates the authentication of the sync port and the admin API. Each is undefined if the settings disable it. */
+export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInCluster }: AuthDependencies) {
+  const { AdminAuthentication: mode, AgentServiceAccount: account, K8sNamespace: namespace } = config;
+  let transport: KubeTransport | undefined;
+  const fetch: KubeFetch = async (request) => {
+    // Concurrent first requests each open a transport. Only one is used, and the others hold no connection.
+    const opened = transport ?? (await openKubernetes?.());
+    if (opened === undefined) throw new Error("No Kubernetes API is configured");
+    return (transport ??= opened).fetch(request);
+  };
+  const verifier = new TokenVerifier(fetch, clock);
+  const agentUser = `system:serviceaccount:${namespace}:${account}`;
+  const protectsAdmin = mode === "kubernetes" || (mode === "auto" && isInCluster === true);
+  return {
+    identifyNode:
+      account === "" ? undefined : (header: string | undefined) => identifyNode(verifier, agentUser, header),
+    authorizer: protectsAdmin ? new AdminAuthorizer({ fetch, verifier, clock, namespace }) : undefined,
+    start(stopping: AbortSignal): void {
+      if (account !== "") void verifier.run(stopping);
+    },
+    close: () => transport?.close(),
+  };
+}

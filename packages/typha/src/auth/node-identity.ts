@@ -1,0 +1,41 @@
+import * as v from "valibot";
+import { messageOf } from "@bulrush/base";
+import { bearerToken, type TokenVerifier } from "./token-verifier.ts";
+
+/** The node that a sync client has proved to run on, or the reason to reject the client. */
+export interface NodeIdentity {
+  readonly node?: string;
+  readonly refusal?: string | undefined;
+}
+
+/** The API server refuses tokens for this audience, so Typha cannot use them to act as an agent. */
+const AUDIENCE = "bulrush-typha";
+const NODE_CLAIM = v.object({ "kubernetes.io": v.object({ node: v.object({ name: v.string() }) }) });
+
+/**
+ * Returns the node named in a client's token. The token must belong to `user`, the agents' ServiceAccount, because
+ * any tenant can get a token of its own for any node and audience. Never rejects.
+ */
+export async function identifyNode(
+  verifier: TokenVerifier,
+  user: string,
+  authorization: string | undefined,
+): Promise<NodeIdentity> {
+  const token = bearerToken(authorization);
+  if (token === undefined)
+    return { refusal: `A ServiceAccount token with audience ${AUDIENCE} is required; set TyphaTokenFile` };
+  try {
+    const claims = await verifier.verify(token, AUDIENCE);
+    if (claims.sub !== user) return { refusal: `The token belongs to ${claims.sub}, not to ${user}` };
+    if (!v.is(NODE_CLAIM, claims))
+      return { refusal: "The token names no node; it must be bound to a Pod or Node, on Kubernetes 1.30 or later" };
+    return { node: claims["kubernetes.io"].node.name };
+  } catch (error) {
+    // The message can quote the token's header, and must fit in a reject message.
+    return {
+      refusal: `Failed to verify the token: ${messageOf(error)
+        .slice(0, 300)
+        .replace(/[^ -~]/g, "?")}`,
+    };
+  }
+}

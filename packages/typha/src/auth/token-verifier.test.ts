@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { ManualClock } from "@bulrush/testkit";
+import { TokenVerifier } from "./token-verifier.ts";
+
+/** Returns a new public key and a token that it verifies for the first hour of Unix time. */
+async function issue(kid: string): Promise<{ key: object; token: string }> {
+  const { publicKey, privateKey } = await generateKeyPair("ES256");
+  const token = await new SignJWT({ sub: "agent", aud: "typha", exp: 3600 })
+    .setProtectedHeader({ alg: "ES256", kid })
+    .sign(privateKey);
+  return { key: { ...(await exportJWK(publicKey)), kid }, token };
+}
+
+test("an expired token is accepted during an outage and for ten minutes afterward", async () => {
+  const { key, token } = await issue("a");
+  const clock = new ManualClock(0);
+  let isUp = true;
+  const verifier = new TokenVerifier(async () => (isUp ? { keys: [key] } : assert.fail("down")), clock);
+  await verifier.verify(token, "typha");
+  isUp = false;
+  await clock.advance(7_200_000);
+  await verifier.verify(token, "typha");
+  await assert.rejects(verifier.verify(token, "other"), /"aud"/);
+  await assert.rejects(verifier.verify((await issue("a")).token, "typha"), /signature/);
+  isUp = true;
+  await clock.advance(599_000);
+  await verifier.verify(token, "typha");
+  await clock.advance(1000);
+  await assert.rejects(verifier.verify(token, "typha"), /"exp"/);
+});
+
+test("an unknown key reloads the keys, at most once per second", async () => {
+  const [before, after] = [await issue("a"), await issue("b")];
+  const clock = new ManualClock(0);
+  let keys = [before.key];
+  const verifier = new TokenVerifier(async () => ({ keys }), clock);
+  await verifier.verify(before.token, "typha");
+  keys = [after.key];
+  await assert.rejects(verifier.verify(after.token, "typha"));
+  await clock.advance(1000);
+  await verifier.verify(after.token, "typha");
+  await assert.rejects(verifier.verify(before.token, "typha"));
+});

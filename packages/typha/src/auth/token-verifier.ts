@@ -1,0 +1,109 @@
+import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTPayload, jwtVerify } from "jose";
+import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { KubeError, type KubeTransport } from "@bulrush/kube";
+
+/** Sends a request to the Kubernetes API server and returns the decoded response. */
+export type KubeFetch = KubeTransport["fetch"];
+
+const REFRESH_INTERVAL_MS = 60_000;
+/** Minimum time between refreshes, because any client can trigger one. */
+const MIN_REFRESH_INTERVAL_MS = 1000;
+/** Well below the handshake timeout, because a handshake may wait for a refresh. */
+const REQUEST_TIMEOUT_MS = 3000;
+/** Time that kubelets get to renew expired tokens after an outage. */
+const RENEWAL_GRACE_MS = 600_000;
+const CLOCK_SKEW_SECS = 60;
+
+/** Returns the token of an `Authorization: Bearer` header. */
+export function bearerToken(authorization: string | undefined): string | undefined {
+  return /^Bearer +(\S+)$/i.exec(authorization ?? "")?.[1];
+}
+
+/**
+ * Verifies ServiceAccount tokens against cached copies of the cluster's public keys, so it works without the API server.
+ * Kubelets cannot renew tokens during an outage, so expiry is not enforced during one or shortly after it.
+ */
+export class TokenVerifier {
+  readonly #fetch: KubeFetch;
+  readonly #clock: Clock;
+  #keys = createLocalJWKSet({ keys: [] });
+  #keysProblem: string | undefined;
+  #lastOutageMs = -Infinity;
+  #nextRefreshMs = -Infinity;
+  #refreshed: Promise<unknown> = Promise.resolve();
+
+  constructor(fetch: KubeFetch, clock: Clock) {
+    this.#fetch = fetch;
+    this.#clock = clock;
+  }
+
+  /** Keeps the keys current until `signal` aborts, so that a replica has them before an outage. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#refresh();
+      const delayMs = this.#keysProblem === undefined ? REFRESH_INTERVAL_MS : REQUEST_TIMEOUT_MS;
+      await sleep(this.#clock, delayMs, signal).catch(() => {});
+    }
+  }
+
+  /** Returns the claims of a token. Rejects if its signature, audience or validity period is wrong. */
+  async verify(token: string, audience: string): Promise<JWTPayload> {
+    try {
+      return await this.#verifyOffline(token, audience);
+    } catch (error) {
+      if (!(error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWTExpired)) throw error;
+    }
+    // The keys may have been rotated, or an outage may have begun.
+    await this.#refresh();
+    return this.#verifyOffline(token, audience).catch((cause: unknown) => {
+      if (cause instanceof errors.JWKSNoMatchingKey && this.#keysProblem !== undefined)
+        throw new Error(this.#keysProblem, { cause });
+      throw cause;
+    });
+  }
+
+  async #verifyOffline(token: string, audience: string): Promise<JWTPayload> {
+    const isInGrace = this.#clock.monotonicMs() - this.#lastOutageMs < RENEWAL_GRACE_MS;
+    const { payload } = await jwtVerify(token, this.#keys, {
+      audience,
+      requiredClaims: ["exp", "sub"],
+      currentDate: new Date(this.#clock.nowMs()),
+      clockTolerance: isInGrace ? Number.MAX_SAFE_INTEGER : CLOCK_SKEW_SECS,
+    });
+    return payload;
+  }
+
+  #refresh(): Promise<unknown> {
+    if (this.#clock.monotonicMs() >= this.#nextRefreshMs) {
+      this.#nextRefreshMs = Infinity;
+      this.#refreshed = Promise.all([this.#loadKeys(), this.#detectOutage()]).then(() => {
+        this.#nextRefreshMs = this.#clock.monotonicMs() + MIN_REFRESH_INTERVAL_MS;
+      });
+    }
+    return this.#refreshed;
+  }
+
+  async #loadKeys(): Promise<void> {
+    try {
+      this.#keys = createLocalJWKSet((await this.#get("/openid/v1/jwks")) as JSONWebKeySet);
+      this.#keysProblem = undefined;
+    } catch (error) {
+      this.#keysProblem = `Typha cannot load the cluster's signing keys: ${messageOf(error)}`;
+    }
+  }
+
+  /** Reads an object, because an API server that has lost etcd still serves its keys but issues no tokens. */
+  async #detectOutage(): Promise<void> {
+    try {
+      await this.#get("/api/v1/namespaces/default");
+    } catch (error) {
+      const isAnswer = error instanceof KubeError && [403, 404].includes(Number(error.data["status"]));
+      if (!isAnswer) this.#lastOutageMs = this.#clock.monotonicMs();
+    }
+  }
+
+  #get(path: string): Promise<unknown> {
+    const headers = { accept: "application/json, application/jwk-set+json" };
+    return this.#fetch({ op: `Get ${path}`, path, headers, timeoutMs: REQUEST_TIMEOUT_MS, skipRateLimit: true });
+  }
+}

@@ -1,0 +1,5 @@
+/** Audience of ServiceAccount tokens for the admin API. The Kubernetes API server does not accept such tokens. */
+export const ADMIN_AUDIENCE = "bulrush-admin";
+
+/** Name of the chart's ServiceAccount and ClusterRole that may only read the admin API. */
+export const ADMIN_SERVICE_ACCOUNT = "bulrush-viewer";
