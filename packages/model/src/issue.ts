@@ -13,7 +13,7 @@ export interface Issue {
    * but enforces the field as written.
    */
   readonly enforceable?: true;
-  /** The stable identifier of a warning. */
+  /** The stable identifier of a warning, or of an error that callers need to recognize. */
   readonly code?: string;
 }
 

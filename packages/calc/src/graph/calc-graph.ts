@@ -37,6 +37,7 @@ import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { EndpointClaims, type EndpointConflict } from "./endpoint-claims.ts";
 import type { CalcMessage } from "./message.ts";
+import { OverBudgetPeers } from "./over-budget-peers.ts";
 
 /** Options of a calculation graph. They cannot change after construction. */
 export interface CalcGraphOptions {
@@ -127,6 +128,7 @@ export class CalcGraph {
   readonly #hostname: string;
   readonly #dispatcher = new Dispatcher();
   readonly #claims: EndpointClaims;
+  readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
   readonly #keys = new LabelKeys();
   readonly #profileLabels = new ProfileLabels();
   readonly #sequencer: EventSequencer;
@@ -187,7 +189,7 @@ export class CalcGraph {
     });
     this.#claims = new EndpointClaims({
       hostname: options.hostname,
-      forward: (update) => this.#dispatcher.dispatch(update),
+      forward: (update) => this.#overBudgetPeers.onUpdate(update),
       listEndpoints: () => this.#members.endpoints(),
       onConflict: options.onConflict,
     });
@@ -228,6 +230,7 @@ export class CalcGraph {
   /** Sends the changes since the last flush to the sink. */
   flush(): void {
     this.#claims.flush();
+    this.#overBudgetPeers.flush();
     this.#rules.flush();
     this.#sets.flush();
     this.#routes?.flush();

@@ -1,6 +1,6 @@
 import { messageOf } from "@bulrush/base";
-import { type Budgets, DEFAULT_BUDGETS, FREE_COST, overBudgetIssue } from "../budget/budgets.ts";
-import { enforcementCost, validationCost } from "../budget/cost.ts";
+import { type Budgets, DEFAULT_BUDGETS, FREE_COST, isOverBudget, overBudgetIssue } from "../budget/budgets.ts";
+import { enforcementCost, ISSUE_COST, validationCost } from "../budget/cost.ts";
 import { placeholderOf } from "../budget/placeholder.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
 import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
@@ -89,19 +89,42 @@ export function toItem(resource: Resource, options: ConversionOptions = {}): Con
     if (mapping.name) name = mapping.name(resource);
     if (name === undefined) return undefined;
     const { budgets = DEFAULT_BUDGETS } = options;
-    const cost = info.namespaced ? validationCost(kind, resource) : 0;
-    const input = cost > budgets.object ? placeholderOf(kind, resource, "object") : resource;
-    const found = input ? validateResource(input) : [];
-    const usable = input && found.some(isBlocking) ? fallbackOf(kind, input, found) : input;
+    const { input, found } = info.namespaced
+      ? validateWithinBudget(kind, resource, budgets.object)
+      : { input: resource, found: validateResource(resource) };
+    const usable =
+      input && found.some((issue) => isBlocking(issue) && !isOverBudget(issue))
+        ? fallbackOf(kind, input, found)
+        : input;
     const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
     const issues = boundedIssues(found.concat(converted.issues ?? []));
-    if (input !== resource) issues.unshift(overBudgetIssue("object", cost, budgets.object));
     const item = { kind, namespace, name, subject, value: converted.resource, issues };
     return info.namespaced ? withinBudget(item, subject.namespace, budgets) : item;
   } catch (error) {
     const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];
     return { kind, namespace, name: name ?? subject.name, subject, value: undefined, issues };
   }
+}
+
+/** Validates a resource, or its placeholder if validation would exceed `budget`. Returns that input and its issues. */
+function validateWithinBudget(
+  kind: DatastoreKind,
+  resource: Resource,
+  budget: number,
+): { input: Resource | undefined; found: readonly Issue[] } {
+  let cost = validationCost(kind, resource);
+  let found: readonly Issue[] = [];
+  if (cost <= budget) {
+    const maxIssues = Math.ceil(budget / ISSUE_COST);
+    found = validateResource(resource, maxIssues);
+    if (found[0]?.code !== "too-many-issues") return { input: resource, found };
+    cost += maxIssues * ISSUE_COST;
+  }
+  const input = placeholderOf(kind, resource, "object");
+  return {
+    input,
+    found: [overBudgetIssue("object", cost, budget), ...found, ...(input ? validateResource(input) : [])],
+  };
 }
 
 /** Applies the object budget to a converted item, and sets the charge to its namespace. */

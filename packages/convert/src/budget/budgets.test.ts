@@ -152,6 +152,16 @@ void test("keeps blocking issues when it truncates the issues of an object", () 
   assert.deepEqual([issues?.length, issues?.[0]?.path.at(-1)], [101, 500]);
 });
 
+void test("stops validating an object whose issues exceed the budget", () => {
+  const ingress = [{ action: "Deny", source: { nets: times(3000, () => "bad") } }];
+  const { policy, codes } = convert([calico("NetworkPolicy", { selector: "has(db)", ingress })]);
+  assert.deepEqual(codes, ["over-budget", "too-many-issues"]);
+  assert.deepEqual(
+    policy,
+    convert([calico("NetworkPolicy", { selector: "has(db)", ingress: [{ action: "Deny" }] })]).policy,
+  );
+});
+
 void test("admits the cheapest objects of each namespace", () => {
   const pods = [
     pod({ name: "a", labels: labels(300) }),

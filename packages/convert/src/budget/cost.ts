@@ -21,16 +21,23 @@ const COST = {
   /** A value in a policy, which takes longer to validate and becomes kernel state. */
   policyValue: 4,
   label: 10,
+  /** Agents parse a selector for each rule, even if rules share its IP set. */
+  repeatedSelectorCharacter: 1 / 8,
   rule: 50,
   set: 100,
   /** A pod address beyond one per IP family. It needs a route and joins every IP set that selects the pod. */
   extraAddress: 1000,
 } as const;
 
+/** The cost of reporting one invalid field and building the fallback without it. */
+export const ISSUE_COST = 100;
+
 /** Returns the cost of validating a resource, which may have any shape. */
 export function validationCost(kind: DatastoreKind, resource: Resource): number {
-  const weight = RECOVERY[kind]?.policy ? COST.policyValue : 1;
-  return Math.ceil(weight * sizeOf(resource) + labelCost(resource.metadata.labels));
+  const labels = labelCost(resource.metadata.labels);
+  if (!RECOVERY[kind]?.policy) return Math.ceil(labels + sizeOf(resource));
+  const { ingress, egress } = isObject(resource.spec) ? resource.spec : {};
+  return Math.ceil(labels + COST.policyValue * sizeOf(resource) + COST.rule * (count(ingress) + count(egress)));
 }
 
 /** Returns the cost of distributing and enforcing a validated v3 resource. */
@@ -56,8 +63,8 @@ function labelCost(labels: unknown): number {
   return isObject(labels) ? Object.keys(labels).length * COST.label : 0;
 }
 
-function count(list: readonly unknown[] | undefined): number {
-  return list?.length ?? 0;
+function count(list: unknown): number {
+  return Array.isArray(list) ? list.length : 0;
 }
 
 function expansionCost(kind: DatastoreKind, resource: Resource): number {
@@ -88,7 +95,9 @@ function policyCost(spec: GlobalNetworkPolicySpec): number {
     cost += COST.rule * (1 + countNames(source?.ports)) * (1 + countNames(destination?.ports));
     for (const side of [source, destination]) {
       if (!side) continue;
-      selectors.add(selectorText(side));
+      const text = selectorText(side);
+      if (selectors.has(text)) cost += text.length * COST.repeatedSelectorCharacter;
+      selectors.add(text);
       cost += COST.set * (countNames(side.ports) + countNames(side.notPorts));
       for (const entries of [side.nets, side.notNets, side.ports, side.notPorts].map(count))
         cost += entries * COST.policyValue + (entries > 1 ? COST.rule : 0);

@@ -6,11 +6,11 @@ import type { Schema } from "./builders.ts";
 const MAX_ISSUES = 50_000;
 const MAX_SHOWN_LENGTH = 80;
 
-/** Returns at most one issue per field, or a single issue for the whole value if there are over {@link MAX_ISSUES}. */
-export function validate(schema: Schema, value: unknown): readonly Issue[] {
+/** Returns at most one issue per field, or a single issue for the whole value if there are over `maxIssues`. */
+export function validate(schema: Schema, value: unknown, maxIssues: number = MAX_ISSUES): readonly Issue[] {
   let count = 0;
   const message = (issue: v.GenericIssue): string => {
-    if (++count > MAX_ISSUES) throw new RangeError("Too many issues");
+    if (++count > maxIssues) throw new RangeError("Too many issues");
     if (issue.type === "raw_check") return issue.expected ?? "";
     if (issue.input === undefined) return "Required field is missing";
     return `Expected ${issue.expected}, found ${describeValue(issue.input)}`;
@@ -19,8 +19,8 @@ export function validate(schema: Schema, value: unknown): readonly Issue[] {
     const { issues } = v.safeParse(schema, value, { message });
     return issues === undefined ? [] : onePerField(issues.map(toIssue));
   } catch (error) {
-    if (count <= MAX_ISSUES) throw error;
-    return [errorAt([], `More than ${MAX_ISSUES} invalid fields`)];
+    if (count <= maxIssues) throw error;
+    return [{ ...errorAt([], `More than ${maxIssues} invalid fields`), code: "too-many-issues" }];
   }
 }
 

@@ -35,9 +35,11 @@ function validateByKind(value: unknown, check: (info: KindInfo) => readonly Issu
  *
  * A constraint between fields is checked only when those fields' object has no type errors. A caller that removes
  * invalid fields must therefore validate the result again.
+ *
+ * @param maxIssues Beyond this many issues, validation stops and returns only the error `too-many-issues`.
  */
-export function validateResource(resource: unknown): readonly Issue[] {
-  return validateByKind(resource, ({ schema }) => validate(schema, resource));
+export function validateResource(resource: unknown, maxIssues?: number): readonly Issue[] {
+  return validateByKind(resource, ({ schema }) => validate(schema, resource, maxIssues));
 }
 
 function envelope(namespace: Schema): Schema {

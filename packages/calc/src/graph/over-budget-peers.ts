@@ -1,0 +1,128 @@
+import {
+  type LabelMap,
+  NAMESPACE_PROFILE_PREFIX,
+  type NetworkSet,
+  OVER_BUDGET_LABEL,
+  type Policy,
+  type ProfileResource,
+  type Resource,
+  type Rule,
+  type StringMap,
+  type Update,
+} from "@bulrush/model";
+import { tryParseSelectorCached } from "@bulrush/selector";
+
+/** With more over-budget network sets in a namespace, every selector is assumed to match one. This bounds the work. */
+const MAX_EVALUATED_SETS = 16;
+
+/** The values of each namespace, by key path. Empty namespaces are absent. */
+type ByNamespace<T> = Map<string, Map<string, T>>;
+
+/**
+ * Keeps deny and pass rules closed when a NetworkSet or EndpointSlice that they match is over budget and has therefore
+ * arrived without its addresses. Such a rule denies every peer. Only policies in the object's own namespace are changed,
+ * so that a tenant cannot cut off another namespace by exceeding a budget.
+ */
+export class OverBudgetPeers {
+  readonly #next: (update: Update) => void;
+  /** Policies with deny or pass rules, as received. */
+  readonly #policies: ByNamespace<Update> = new Map();
+  readonly #setLabels: ByNamespace<LabelMap> = new Map();
+  readonly #serviceNames: ByNamespace<string> = new Map();
+  readonly #namespaceLabels = new Map<string, StringMap>();
+  readonly #dirty = new Set<string>();
+
+  constructor(next: (update: Update) => void) {
+    this.#next = next;
+  }
+
+  /** Forwards an update of any type. */
+  onUpdate(update: Update): void {
+    const { key, path, value } = update;
+    if (key.type === "Policy" && key.namespace !== "") {
+      const policy = value as Policy | undefined;
+      const isTracked = policy?.inbound_rules?.some(restricts) || policy?.outbound_rules?.some(restricts);
+      store(this.#policies, key.namespace, path, isTracked ? update : undefined);
+      return this.#next(isTracked ? this.#close(key.namespace, update) : update);
+    }
+    if (key.type === "NetworkSet" && key.name.includes("/")) {
+      const labels = (value as NetworkSet | undefined)?.labels;
+      const namespace = key.name.slice(0, key.name.indexOf("/"));
+      if (store(this.#setLabels, namespace, path, labels?.has(OVER_BUDGET_LABEL) ? labels : undefined))
+        this.#dirty.add(namespace);
+    } else if (key.type === "Resource" && key.kind === "KubernetesEndpointSlice") {
+      const labels = (value as Resource | undefined)?.metadata?.labels;
+      const service = labels?.[OVER_BUDGET_LABEL] && labels["kubernetes.io/service-name"];
+      if (store(this.#serviceNames, key.namespace, path, service)) this.#dirty.add(key.namespace);
+    } else if (key.type === "Resource" && key.kind === "Profile" && key.name.startsWith(NAMESPACE_PROFILE_PREFIX)) {
+      const labels = (value as ProfileResource | undefined)?.spec?.labelsToApply;
+      const namespace = key.name.slice(NAMESPACE_PROFILE_PREFIX.length);
+      if (labels) this.#namespaceLabels.set(namespace, labels);
+      else this.#namespaceLabels.delete(namespace);
+      if (this.#setLabels.has(namespace)) this.#dirty.add(namespace);
+    }
+    this.#next(update);
+  }
+
+  /** Forwards the policies of each namespace whose over-budget objects have changed. */
+  flush(): void {
+    for (const namespace of this.#dirty)
+      for (const update of this.#policies.get(namespace)?.values() ?? [])
+        this.#next(this.#close(namespace, { ...update, type: "updated" }));
+    this.#dirty.clear();
+  }
+
+  #close(namespace: string, update: Update): Update {
+    if (!this.#setLabels.has(namespace) && !this.#serviceNames.has(namespace)) return update;
+    const services = new Set(this.#serviceNames.get(namespace)?.values());
+    const close = (rule: Rule): Rule => {
+      if (!restricts(rule)) return rule;
+      const unknown = (["src", "dst"] as const).flatMap((side) => [
+        ...(this.#selectsSet(namespace, rule[`${side}_selector`]) ? [`${side}_selector`, `!${side}_selector`] : []),
+        ...(rule[`${side}_service_ns`] === namespace && services.has(rule[`${side}_service`] ?? "")
+          ? [`${side}_service`]
+          : []),
+      ]);
+      if (unknown.length === 0) return rule;
+      return {
+        ...Object.fromEntries(Object.entries(rule).filter(([field]) => !unknown.includes(field))),
+        action: "deny",
+      };
+    };
+    const policy = update.value as Policy;
+    const rules = {
+      inbound_rules: (policy.inbound_rules ?? []).map(close),
+      outbound_rules: (policy.outbound_rules ?? []).map(close),
+    };
+    return { ...update, value: { ...policy, ...rules } };
+  }
+
+  #selectsSet(namespace: string, text: string | undefined): boolean {
+    const sets = this.#setLabels.get(namespace);
+    if (!text || sets === undefined) return false;
+    if (sets.size > MAX_EVALUATED_SETS) return true;
+    const parsed = tryParseSelectorCached(text);
+    const inherited = new Map(Object.entries(this.#namespaceLabels.get(namespace) ?? {}));
+    return sets
+      .values()
+      .some(
+        (labels) =>
+          !parsed.ok ||
+          labels.get(OVER_BUDGET_LABEL) === "labels" ||
+          parsed.selector.evaluate({ get: (name) => labels.get(name) ?? inherited.get(name) }),
+      );
+  }
+}
+
+function restricts({ action }: Rule): boolean {
+  return action === "deny" || action === "pass" || action === "next-tier";
+}
+
+/** Sets or deletes a value. Returns false if there was nothing to delete. */
+function store<T>(all: ByNamespace<T>, namespace: string, path: string, value: T | undefined): boolean {
+  const values = all.get(namespace);
+  if (value !== undefined) all.set(namespace, (values ?? new Map<string, T>()).set(path, value));
+  else if (!values?.delete(path)) return false;
+  if (values?.size === 0) all.delete(namespace);
+  return true;
+}
