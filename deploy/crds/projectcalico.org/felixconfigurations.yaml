@@ -395,6 +395,9 @@ spec:
                 interfaceRefreshInterval:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
+                netlinkTimeout:
+                  type: string
+                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 istioDSCPMark:
                   x-kubernetes-int-or-string: true
                   minimum: 0
@@ -721,9 +724,6 @@ spec:
                       message: not a regular expression
                 logSeveritySys:
                   type: string
-                netlinkTimeout:
-                  type: string
-                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 policySyncPathPrefix:
                   type: string
                 requireMTUFile:

@@ -105,15 +105,19 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   );
   logger.info("Starting", { hostname: config.FelixHostname, settings: explicit });
 
+  const netlink = () => ({ timeoutMs: Math.max(0, settings.current.values.NetlinkTimeoutSecs * 1000) });
   const metrics = createMetrics();
   const metricsServer = startMetrics(config, { metrics, clock, logger });
   shutdown.onStop("metrics server", () => metricsServer.close());
-  shutdown.onStop("rule counters", registerRuleMetrics(metrics, logger));
+  shutdown.onStop(
+    "rule counters",
+    registerRuleMetrics(metrics, logger, () => openNftConnection(netlink())),
+  );
   registerWireguardMetrics({
     metrics,
     logger,
     settings: () => settings.current.values,
-    readDevices: readWireguardDevices,
+    readDevices: (names) => readWireguardDevices(names, netlink()),
   });
 
   const context = { clock, random: Math.random, logger, health, metrics, hasRules: () => kernelHasRules(logger) };
@@ -151,7 +155,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
       report: () => agent.dataplane?.report(),
       rejected: () => agent.rejected.list(),
       explain: (flow) => agent.explain(flow),
-      staged: () => agent.dataplane?.staged(readTrackedFlows()),
+      staged: () => agent.dataplane?.staged(readTrackedFlows(netlink())),
       flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
     });
     shutdown.onStop("admin socket", closeSocket);

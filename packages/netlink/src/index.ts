@@ -26,7 +26,7 @@ export type { RoutingRule } from "./route/rule.ts";
 export type { OperationFailure, RouteConnection } from "./route/route-connection.ts";
 export type { RouteEvent, RouteMonitor, RouteMonitorOptions } from "./route/route-monitor.ts";
 export type { VxlanLink } from "./route/vxlan.ts";
-export { NetlinkSocket } from "./socket/netlink-socket.ts";
+export { type ConnectionOptions, NetlinkSocket } from "./socket/netlink-socket.ts";
 export { type Filter, type Qdisc, QDISC_INGRESS, QDISC_ROOT, type TokenBucket } from "./tc/qdisc.ts";
 export { openMonitor } from "./socket/open-monitor.ts";
 export { openWireguard } from "./wireguard/open-wireguard.ts";

@@ -1,5 +1,5 @@
 import { busiest, readRuleCounters } from "@bulrush/dataplane";
-import { type NftConnection, openNftConnection } from "@bulrush/nftables";
+import type { NftConnection } from "@bulrush/nftables";
 import type { Logger, Metrics } from "@bulrush/service";
 
 /** Limits the cardinality of rule metrics. Further rules are summed into one "(others)" series per direction. */
@@ -9,13 +9,13 @@ const MAX_RULES = 1000;
  * Registers per-rule packet and byte counters, which are read from the kernel on each scrape and omitted if the read
  * fails. Returns a function that closes the netlink connection.
  */
-export function registerRuleMetrics(metrics: Metrics, logger: Logger): () => void {
+export function registerRuleMetrics(metrics: Metrics, logger: Logger, open: () => NftConnection): () => void {
   let nft: NftConnection | undefined;
   let snapshot: { readonly counters: ReturnType<typeof busiest> } = { counters: [] };
   // The packet metric is collected first and refreshes the counters, so both metrics share one kernel read per scrape.
   const refresh = (): void => {
     try {
-      nft ??= openNftConnection();
+      nft ??= open();
       snapshot = { counters: busiest(readRuleCounters(nft), MAX_RULES) };
     } catch (error) {
       logger.warn("Failed to read rule counters", { error });

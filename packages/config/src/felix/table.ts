@@ -1,7 +1,7 @@
+import * as felix from "./types.ts";
 import { commonSettings } from "../common-settings.ts";
 import { settings, type SettingsTable, type ValuesOf } from "../setting.ts";
 import { authority, bool, existingFile, int, listOf, oneOf, optional, orNone, seconds, text } from "../types.ts";
-import * as felix from "./types.ts";
 import { UNSUPPORTED } from "./unsupported.ts";
 
 const HOST_INTERFACES = "^((en|wl|ww|sl|ib)[Pcopsvx].*|(eth|wlan|wwan).*)";
@@ -34,6 +34,12 @@ const STARTUP = settings(
     TyphaTokenFile: {
       type: existingFile(),
       doc: "ServiceAccount token that proves this node's name to Typha. Read before each connection. Requires TLS.",
+    },
+    NamespaceMaxRulesetCost: {
+      type: felix.positive(1_000_000_000),
+      default: 100_000,
+      critical: false,
+      doc: "Maximum nftables cost of one namespace's policies on a node: about 8 per rule, 4 per selector, 1 per port or CIDR, and 100 per distinct list of ports or CIDRs.",
     },
     StateDir: {
       type: text("path"),
@@ -334,6 +340,7 @@ const NETWORKING = settings(
     IpsetsRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of IP sets; 0 disables it." },
     RouteRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of routes; 0 disables it." },
     InterfaceRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of interfaces; 0 disables it." },
+    NetlinkTimeoutSecs: { type: seconds(), default: 10, doc: "Time limit of a netlink request; 0 disables it." },
     IstioDSCPMark: { type: felix.dscp, default: 23, doc: "DSCP of the first TCP packet between ambient workloads." },
   },
 );

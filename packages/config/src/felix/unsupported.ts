@@ -131,7 +131,6 @@ export const UNSUPPORTED: SettingsTable = {
   ...unsupported("node ports need no rules", { KubeNodePortRanges: listOf(portRange, arrayField(portRange.field, 7)) }),
   ...unsupported("log lines have no file names", { LogDebugFilenameRegex: regExp }),
   ...unsupported("there is no syslog output", { LogSeveritySys: text() }),
-  ...unsupported("netlink requests are synchronous", { NetlinkTimeoutSecs: seconds() }),
   ...unsupported("there is no policy-sync socket", { PolicySyncPathPrefix: text() }),
   ...unsupported("it is not implemented", { RequireMTUFile: bool() }),
   ...unsupported("usage reports are not sent", {

@@ -1,4 +1,4 @@
-import type { WorkloadEndpointID } from "@bulrush/proto";
+import type { PolicyID, WorkloadEndpointID } from "@bulrush/proto";
 import type { Protection } from "./protection.ts";
 
 /**
@@ -17,7 +17,15 @@ export interface DataplaneStatus {
    * that apply.
    */
   readonly protection: Protection;
+  /** The policies that fail closed as of the latest apply. Absent while the dataplane is not ready. */
+  readonly rejectedPolicies?: readonly RejectedPolicy[];
   readonly counters: Readonly<DataplaneCounters>;
+}
+
+/** A policy that drops the traffic that reaches it, because its rules could not be programmed. */
+export interface RejectedPolicy {
+  readonly id: PolicyID;
+  readonly reason: string;
 }
 
 /** Cumulative counters since startup, and current object counts. */

@@ -73,6 +73,7 @@ export function dataplaneConfig(settings: FelixConfig) {
     wireguardKeepaliveSeconds: Math.max(0, Math.round(settings.WireguardPersistentKeepAlive)),
     liveMigrationConvergenceMs: toMs(settings.LiveMigrationRouteConvergenceTime),
     localReachabilityRefreshMs: toMs(settings.LocalSubnetL2ReachabilityRefreshInterval),
+    netlinkTimeoutMs: toMs(settings.NetlinkTimeoutSecs),
     nftablesRefreshMs: toMs(settings.NftablesRefreshInterval),
     ipsetsRefreshMs: toMs(settings.IpsetsRefreshInterval),
     routeRefreshMs: toMs(settings.RouteRefreshInterval),

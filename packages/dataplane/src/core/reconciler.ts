@@ -3,7 +3,7 @@ import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../api/drift-report.ts";
 import type { Log } from "../api/handle.ts";
 import type { ProtectionProblem } from "../api/protection.ts";
-import type { DataplaneCounters, FromDataplane } from "../api/status.ts";
+import type { DataplaneCounters, FromDataplane, RejectedPolicy } from "../api/status.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { AddressRemoval, RouteChange } from "../kernel/interface-monitor.ts";
 import type { Interfaces } from "../kernel/interfaces.ts";
@@ -94,6 +94,8 @@ export class ApplyContext {
    * reported again in every apply until it is resolved.
    */
   readonly protection: { workloads: number; problems: readonly ProtectionProblem[] } = { workloads: 0, problems: [] };
+  /** The policies that currently fail closed. Like problems, they must be reported in every apply. */
+  readonly rejectedPolicies: RejectedPolicy[] = [];
   requeueAtMs: number | undefined;
 
   constructor({ counters, kernel, log }: Pick<Host, "counters" | "kernel" | "log">, nowMs: number) {

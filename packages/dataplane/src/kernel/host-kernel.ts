@@ -1,4 +1,5 @@
 import {
+  type ConnectionOptions,
   openAnnouncementWatch,
   openConntrack,
   openLogMonitor,
@@ -27,7 +28,7 @@ const SYS_DIRECTORY = "BULRUSH_SYS_DIR";
  *
  * @throws CodedError from the netlink or nftables package if a socket cannot be opened.
  */
-export function openHostKernel(): Kernel {
+export function openHostKernel(options: ConnectionOptions = {}): Kernel {
   const opened: { close: () => void }[] = [];
   const track = <T extends { close: () => void }>(connection: T): T => {
     opened.push(connection);
@@ -38,14 +39,14 @@ export function openHostKernel(): Kernel {
   };
   try {
     return {
-      nft: track(openNftConnection()),
-      firewall: track(openFirewallReader()),
-      routes: track(openRouteConnection()),
-      conntrack: track(openConntrack()),
+      nft: track(openNftConnection(options)),
+      firewall: track(openFirewallReader(options)),
+      routes: track(openRouteConnection(options)),
+      conntrack: track(openConntrack(options)),
       sysctls: procSysctls(process.env[SYSCTL_DIRECTORY] || undefined),
       virtualDevices: virtualDevices(process.env[SYS_DIRECTORY] || undefined),
       files: hostFiles(),
-      wireguard: { open: () => openWireguard(), newKey: newWireguardKey },
+      wireguard: { open: () => openWireguard(options), newKey: newWireguardKey },
       openAnnouncementWatch,
       openNeighborResponder,
       openMonitor: (callbacks) => openRouteMonitor({ groups: ["links", "addresses", "routes"], ...callbacks }),

@@ -4,7 +4,7 @@ import { type DriftRepair, type DriftReport, MAX_DRIFT_ITEMS } from "../api/drif
 import { DataplaneError } from "../api/errors.ts";
 import type { DataplaneEvents } from "../api/handle.ts";
 import type { Protection } from "../api/protection.ts";
-import type { FromDataplane } from "../api/status.ts";
+import type { FromDataplane, RejectedPolicy } from "../api/status.ts";
 import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.ts";
 import { repeat } from "../core/repeat.ts";
 import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
@@ -32,6 +32,7 @@ export interface ApplyResult {
   readonly failures: readonly (ApplyFailure & { readonly reconciler: string })[];
   readonly messages: readonly FromDataplane[];
   readonly protection: Protection;
+  readonly rejectedPolicies: readonly RejectedPolicy[];
   /** Monotonic time by which the next apply must run; `Infinity` if none is needed. */
   readonly requeueAtMs: number;
 }
@@ -125,6 +126,7 @@ export class Pipeline {
     return {
       failures,
       messages: contexts.flatMap(({ messages }) => messages),
+      rejectedPolicies: contexts.flatMap(({ rejectedPolicies }) => rejectedPolicies),
       protection: {
         workloads: contexts.reduce((sum, { protection }) => sum + protection.workloads, 0),
         problems: contexts.flatMap(({ protection }) => protection.problems),

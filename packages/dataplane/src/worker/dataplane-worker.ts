@@ -11,7 +11,7 @@ const port = must(parentPort, "the parent of the worker");
 const { options } = workerData as WorkerData;
 const post = (message: FromWorker): void => port.postMessage(message);
 
-const kernel = openHostKernel();
+const kernel = openHostKernel({ timeoutMs: options.config.netlinkTimeoutMs });
 const dataplane = createDataplane({
   config: options.config,
   kernel,

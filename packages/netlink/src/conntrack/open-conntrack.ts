@@ -5,7 +5,7 @@ import type { MessageReader } from "../message/message-reader.ts";
 import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { AF_UNSPEC } from "../route/constants.ts";
 import { kernelFamily, mustAddress } from "../route/text-codec.ts";
-import { NetlinkSocket } from "../socket/netlink-socket.ts";
+import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
 import { CTA, decodeFlow, flowMatches, type ParsedFilter, parseFilter, writeFilter } from "./flow-codec.ts";
 import type { ConntrackConnection, Flow, FlowFilter } from "./flow.ts";
 
@@ -19,14 +19,14 @@ const CT_DELETE = (1 << 8) | 2;
  */
 const MAX_FILTERED_DELETE_ADDRESSES = 4;
 
-interface ConntrackOptions {
+interface ConntrackOptions extends ConnectionOptions {
   /** "auto" (the default) tries the kernel's filtered delete (Linux 6.9). "listed" always deletes flow by flow. */
   readonly deletion?: "auto" | "listed";
 }
 
 /** Opens a conntrack connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openConntrack(options: ConntrackOptions = {}): ConntrackConnection {
-  return createConntrack(NetlinkSocket.open(NETLINK_NETFILTER), options.deletion);
+  return createConntrack(NetlinkSocket.open(NETLINK_NETFILTER, options), options.deletion);
 }
 
 /** Creates a conntrack connection that takes ownership of `socket`. */

@@ -3,7 +3,7 @@ import { hasErrno, NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NETLINK_ROUTE, NLM_F } from "../message/header.ts";
 import { errorFromAck } from "../message/kernel-ack.ts";
 import { MessageWriter } from "../message/message-writer.ts";
-import { NetlinkSocket } from "../socket/netlink-socket.ts";
+import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
 import { decodeFilter } from "../tc/filter-codec.ts";
 import { decodeQdisc, writeTcBody } from "../tc/qdisc-codec.ts";
 import { type Filter, INGRESS_HANDLE, type Qdisc } from "../tc/qdisc.ts";
@@ -28,11 +28,13 @@ import { kernelFamily } from "./text-codec.ts";
  * batches block the thread for longer, and each failed operation uses about 1 KiB of the receive buffer.
  */
 const OPERATIONS_PER_WRITE = 200;
+/** A pod with NET_ADMIN can give itself any number of addresses, so only the first ones are read. */
+const MAX_PEER_ADDRESSES = 256;
 const RT_TABLE_MAIN = 254;
 
 /** Opens an rtnetlink connection in the current network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
-export function openRouteConnection(): RouteConnection {
-  const socket = NetlinkSocket.open(NETLINK_ROUTE);
+export function openRouteConnection(options: ConnectionOptions = {}): RouteConnection {
+  const socket = NetlinkSocket.open(NETLINK_ROUTE, options);
   const batch = new MessageWriter(16 * 1024);
 
   function links(): Link[] {
@@ -68,6 +70,7 @@ export function openRouteConnection(): RouteConnection {
         RTM.GETADDR,
         (writer) => writeAddressFilter(writer, AF_UNSPEC, parent, parentNamespaceId),
         (message) => (message.type === RTM.NEWADDR ? decodeAddress(message) : undefined),
+        MAX_PEER_ADDRESSES,
       );
       return { mac, addresses: found.map(({ address }) => address.slice(0, address.indexOf("/"))) };
     } catch (error) {

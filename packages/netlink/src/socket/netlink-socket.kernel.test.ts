@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { closeSync, openSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { hasCode } from "@bulrush/base";
 import { kernelTests } from "@bulrush/testkit";
@@ -31,7 +33,52 @@ function failingRequests(socket: NetlinkSocket, count: number): { bytes: Uint8Ar
   return { bytes: writer.bytes, seqs, last };
 }
 
+function listLinks(socket: NetlinkSocket, limit?: number): number[] {
+  return socket.dump(
+    "List links",
+    RTM_GETLINK,
+    (writer) => writeLinkBody(writer),
+    ({ type }) => type,
+    limit,
+  );
+}
+
+/** Runs a function while there are so many links that their dump needs several datagrams. */
+function withManyLinks(run: () => void): void {
+  const commands = Array.from({ length: 60 }, (_, i) => `link add many${i} group 7 type veth peer name peer${i}\n`);
+  execFileSync("ip", ["-batch", "-"], { input: commands.join("") });
+  try {
+    run();
+  } finally {
+    execFileSync("ip", ["link", "del", "group", "7"]);
+  }
+}
+
 kernelTests(import.meta.filename, () => {
+  test("stays usable after a dump that timed out or reached its limit", () =>
+    withManyLinks(() => {
+      let [nowMs, stepMs] = [0, 1000];
+      const socket = open({ timeoutMs: 1000, clock: { monotonicMs: () => (nowMs += stepMs) } });
+      assert.throws(() => listLinks(socket), { code: "NETLINK_TIMEOUT" });
+      stepMs = 0;
+      assert.equal(listLinks(socket, 2).length, 2);
+      assert.ok(listLinks(socket).length > 120);
+      socket.close();
+    }));
+
+  test("reopens a socket after three consecutive failures", () => {
+    // The kernel assigns the lowest free descriptor, so the socket gets the one that was just closed.
+    open().close();
+    const fd = openSync("/dev/null", "r");
+    closeSync(fd);
+    const socket = open();
+    closeSync(fd);
+    assert.equal(openSync("/dev/null", "r"), fd);
+    for (let i = 0; i < 3; i++) assert.throws(() => listLinks(socket), { errnoName: "EBADF" });
+    assert.notEqual(listLinks(socket).length, 0);
+    socket.close();
+  });
+
   test("request() throws NETLINK_REFUSED with the errno and the operation", () => {
     const socket = open();
     assert.throws(

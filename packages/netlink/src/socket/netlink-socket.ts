@@ -1,6 +1,6 @@
 import { readSync, writeSync } from "node:fs";
-import { hasCode } from "@bulrush/base";
-import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
+import { type Clock, hasCode, systemClock } from "@bulrush/base";
+import { hasErrno, NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NLM_F, NLMSG } from "../message/header.ts";
 import { decodeKernelAck, type KernelAck, errorFromAck } from "../message/kernel-ack.ts";
 import { malformed } from "../message/malformed.ts";
@@ -9,7 +9,14 @@ import { MessageWriter } from "../message/message-writer.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 import { bindFd, closeFd, growBuffer, openSocketFd, SOCKET, trySetOption } from "../system/socket-fd.ts";
 
-export interface NetlinkSocketOptions {
+/** The options that every kind of netlink connection accepts. */
+export interface ConnectionOptions {
+  /** The time limit for reading a response, including the restarts of a dump. Defaults to 10 s; 0 disables it. */
+  readonly timeoutMs?: number;
+}
+
+export interface NetlinkSocketOptions extends ConnectionOptions {
+  readonly clock?: Pick<Clock, "monotonicMs">;
   /** Enables strict request checking and kernel-side dump filtering (NETLINK_GET_STRICT_CHK). Defaults to true. */
   readonly strictDumps?: boolean;
   /** Requested buffer sizes, by default 1 MiB for sending and 4 MiB for receiving. The kernel may grant less. */
@@ -37,6 +44,9 @@ const RECEIVE_BYTES = 32 * 1024;
 /** The kernel's netlink_sendmsg() limits a write to the send buffer size minus this overhead. */
 const SEND_OVERHEAD_BYTES = 32;
 const MAX_DUMP_ATTEMPTS = 8;
+const DEFAULT_TIMEOUT_MS = 10_000;
+/** The number of consecutive failed requests after which the socket is replaced. */
+const MAX_FAILURES = 3;
 
 /**
  * A netlink socket for synchronous requests. The kernel processes a request during the write call, so the response is
@@ -44,6 +54,9 @@ const MAX_DUMP_ATTEMPTS = 8;
  *
  * The socket is neither thread-safe nor reentrant: callbacks must not use it. It remains usable after errors. A receive
  * buffer overflow loses responses, so the caller must read the kernel state to learn the outcome.
+ *
+ * After a timeout or repeated failures, the next request opens a new socket in the calling thread's network namespace.
+ * A write cannot time out, because the kernel does not let it be interrupted.
  *
  * Invariant: no dump or request is in progress between calls. Responses with stale sequence numbers are discarded.
  */
@@ -55,21 +68,35 @@ export class NetlinkSocket {
   /** Reusable request buffer, which `request` and `dump` reset. */
   readonly writer: MessageWriter = new MessageWriter();
   readonly #buffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
-  #fd: number;
+  readonly #protocol: number;
+  readonly #options: NetlinkSocketOptions;
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  /** The file descriptor, or -1 if the socket is closed or must be reopened. */
+  #fd = -1;
+  #isClosed = false;
+  #failures = 0;
   #seq = 0;
 
-  private constructor(fd: number, sendBufferBytes: number, receiveBufferBytes: number) {
-    this.#fd = fd;
-    this.maxSendBytes = sendBufferBytes - SEND_OVERHEAD_BYTES;
-    this.receiveBufferBytes = receiveBufferBytes;
+  private constructor(protocol: number, options: NetlinkSocketOptions) {
+    this.#protocol = protocol;
+    this.#options = options;
+    this.#clock = options.clock ?? systemClock();
+    const { sendBytes, receiveBytes } = this.#connect();
+    this.maxSendBytes = sendBytes - SEND_OVERHEAD_BYTES;
+    this.receiveBufferBytes = receiveBytes;
   }
 
   /** Opens and binds a socket. The caller closes it. Throws NETLINK_SYSCALL. */
   static open(protocol: number, options: NetlinkSocketOptions = {}): NetlinkSocket {
+    return new NetlinkSocket(protocol, options);
+  }
+
+  #connect(): { readonly sendBytes: number; readonly receiveBytes: number } {
+    const options = this.#options;
     const fd = openSocketFd({
       domain: AF_NETLINK,
       type: SOCKET.SOCK_RAW | SOCKET.SOCK_NONBLOCK,
-      protocol,
+      protocol: this.#protocol,
     });
     try {
       // Extended acknowledgments, capped acknowledgments and strict checking are optional, so errors are ignored.
@@ -79,7 +106,8 @@ export class NetlinkSocket {
       const sendBytes = growBuffer(fd, "send", options.sendBufferBytes ?? 1024 * 1024);
       const receiveBytes = growBuffer(fd, "receive", options.receiveBufferBytes ?? 4 * 1024 * 1024);
       bindFd(fd, sockaddrNetlink(0));
-      return new NetlinkSocket(fd, sendBytes, receiveBytes);
+      this.#fd = fd;
+      return { sendBytes, receiveBytes };
     } catch (error) {
       closeFd(fd);
       throw error;
@@ -94,15 +122,39 @@ export class NetlinkSocket {
 
   /** Closes the socket. Idempotent. A later `send` throws NETLINK_CLOSED. */
   close(): void {
-    if (this.#fd < 0) return;
-    closeFd(this.#fd);
+    this.#isClosed = true;
+    this.#disconnect();
+  }
+
+  /** Drops the kernel socket, along with its queued responses and any unfinished dump. */
+  #disconnect(): void {
+    if (this.#fd >= 0) closeFd(this.#fd);
     this.#fd = -1;
+    this.#failures = 0;
+  }
+
+  /** Runs a request and counts its failure. A rejection is not a failure, except EBUSY, which a stuck dump causes. */
+  #track<T>(request: () => T): T {
+    try {
+      const result = request();
+      this.#failures = 0;
+      return result;
+    } catch (error) {
+      if (hasCode(error, NETLINK_ERROR_CODES.refused) && !hasErrno(error, "EBUSY")) this.#failures = 0;
+      else if (hasCode(error, NETLINK_ERROR_CODES.timeout) || ++this.#failures >= MAX_FAILURES) this.#disconnect();
+      throw error;
+    }
+  }
+
+  #deadlineMs(): number {
+    return this.#clock.monotonicMs() + ((this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS) || Infinity);
   }
 
   /** Sends encoded messages in one write. Throws NETLINK_TOO_LARGE and sends nothing if they exceed `maxSendBytes`. */
   send(op: string, bytes: Uint8Array): void {
-    if (this.#fd < 0)
+    if (this.#isClosed)
       throw new NetlinkError(`${op} failed: socket is closed`, { code: NETLINK_ERROR_CODES.closed, op });
+    if (this.#fd < 0) this.#connect();
     try {
       writeSync(this.#fd, bytes);
     } catch (error) {
@@ -158,18 +210,20 @@ export class NetlinkSocket {
     this.writer.message(type, flags | NLM_F.REQUEST | NLM_F.ACK, seq);
     build(this.writer);
     this.writer.endMessage();
-    this.send(op, this.writer.bytes);
-    let ack: KernelAck | undefined;
-    this.#receiveUntil(op, (message) => {
-      if (message.seq !== seq) return false;
-      if (message.type !== NLMSG.ERROR) {
-        onMessage?.(message);
-        return false;
-      }
-      ack = decodeKernelAck(message);
-      return true;
+    this.#track(() => {
+      this.send(op, this.writer.bytes);
+      let ack: KernelAck | undefined;
+      this.#receiveUntil(op, this.#deadlineMs(), (message) => {
+        if (message.seq !== seq) return false;
+        if (message.type !== NLMSG.ERROR) {
+          onMessage?.(message);
+          return false;
+        }
+        ack = decodeKernelAck(message);
+        return true;
+      });
+      if (ack !== undefined && ack.errno !== 0) throw errorFromAck(op, ack);
     });
-    if (ack !== undefined && ack.errno !== 0) throw errorFromAck(op, ack);
   }
 
   /**
@@ -178,36 +232,40 @@ export class NetlinkSocket {
    */
   exchange(op: string, bytes: Uint8Array, lastSeq: number, isInBatch: (seq: number) => boolean): ExchangeResult {
     const rejections: KernelAck[] = [];
-    this.send(op, bytes);
-    try {
-      this.#receiveUntil(op, (message) => {
-        if (message.type !== NLMSG.ERROR || !isInBatch(message.seq)) return false;
-        const ack = decodeKernelAck(message);
-        if (ack.errno !== 0) rejections.push(ack);
-        return ack.seq === lastSeq;
-      });
-    } catch (error) {
-      if (hasCode(error, NETLINK_ERROR_CODES.overrun)) return { rejections, lost: true };
-      // If the kernel rejects the whole batch, it responds only to the first message.
-      if (rejections.length === 0 || !hasCode(error, NETLINK_ERROR_CODES.noResponse)) throw error;
-    }
-    return { rejections, lost: false };
+    return this.#track(() => {
+      this.send(op, bytes);
+      try {
+        this.#receiveUntil(op, this.#deadlineMs(), (message) => {
+          if (message.type !== NLMSG.ERROR || !isInBatch(message.seq)) return false;
+          const ack = decodeKernelAck(message);
+          if (ack.errno !== 0) rejections.push(ack);
+          return ack.seq === lastSeq;
+        });
+      } catch (error) {
+        if (hasCode(error, NETLINK_ERROR_CODES.overrun)) return { rejections, lost: true };
+        // If the kernel rejects the whole batch, it responds only to the first message.
+        if (rejections.length === 0 || !hasCode(error, NETLINK_ERROR_CODES.noResponse)) throw error;
+      }
+      return { rejections, lost: false };
+    });
   }
 
   /**
    * Dumps kernel objects. `decode` converts each message, or returns `undefined` to skip it. A dump that a concurrent
-   * change interrupts is restarted, so the result is never partial.
+   * change interrupts is restarted, so the result is complete unless it has `limit` items.
    *
-   * @throws NetlinkError NETLINK_DUMP_INTERRUPTED after eight interrupted attempts.
+   * @throws NetlinkError NETLINK_DUMP_INTERRUPTED after eight interrupted attempts, or NETLINK_TIMEOUT.
    */
   dump<T>(
     op: string,
     type: number,
     build: (writer: MessageWriter) => void,
     decode: (message: MessageReader) => T | undefined,
+    limit: number = Infinity,
   ): T[] {
+    const bounds = { limit, deadlineMs: this.#deadlineMs() };
     for (let attempt = 0; attempt < MAX_DUMP_ATTEMPTS; attempt++) {
-      const list = this.#dumpOnce(op, type, build, decode);
+      const list = this.#track(() => this.#dumpOnce(op, type, build, decode, bounds));
       if (list !== undefined) return list;
     }
     throw new NetlinkError(`${op} failed: interrupted by concurrent changes ${MAX_DUMP_ATTEMPTS} times`, {
@@ -221,6 +279,7 @@ export class NetlinkSocket {
     type: number,
     build: (writer: MessageWriter) => void,
     decode: (message: MessageReader) => T | undefined,
+    { deadlineMs, limit }: { readonly deadlineMs: number; readonly limit: number },
   ): T[] | undefined {
     const seq = this.nextSeq();
     this.writer.reset();
@@ -232,8 +291,9 @@ export class NetlinkSocket {
     let interrupted = false;
     let firstError: unknown;
     // Read the dump to its end even after an error. Otherwise the next dump would fail with EBUSY.
-    this.#receiveUntil(op, (message) => {
+    this.#receiveUntil(op, deadlineMs, (message) => {
       if (message.seq !== seq) return false;
+      if (list.length >= limit) return true;
       if ((message.flags & NLM_F.DUMP_INTR) !== 0) interrupted = true;
       if (message.type === NLMSG.ERROR || message.type === NLMSG.DONE) {
         const ack = decodeDumpEnd(message);
@@ -249,13 +309,14 @@ export class NetlinkSocket {
       }
       return false;
     });
+    if (list.length >= limit) this.#disconnect();
     if (interrupted) return undefined;
     if (firstError !== undefined) throw firstError as Error;
     return list;
   }
 
   /** Passes received messages to `onMessage` until it returns true. */
-  #receiveUntil(op: string, onMessage: (message: MessageReader) => boolean): void {
+  #receiveUntil(op: string, deadlineMs: number, onMessage: (message: MessageReader) => boolean): void {
     let overrun: NetlinkError | undefined;
     for (;;) {
       let datagram: MessageReader | undefined;
@@ -278,6 +339,8 @@ export class NetlinkSocket {
         if (overrun !== undefined) throw overrun;
         return;
       }
+      if (this.#clock.monotonicMs() >= deadlineMs)
+        throw new NetlinkError(`${op} failed: timed out`, { code: NETLINK_ERROR_CODES.timeout, op });
     }
     if (overrun !== undefined) throw overrun;
     throw new NetlinkError(`${op} failed: no response from the kernel`, { code: NETLINK_ERROR_CODES.noResponse, op });

@@ -1,7 +1,7 @@
 import { hasErrno } from "../errors.ts";
 import { decodeFamilyId, GENL_ID_CTRL, writeFamilyRequest } from "../generic/generic-codec.ts";
 import { NETLINK_GENERIC } from "../message/header.ts";
-import { NetlinkSocket } from "../socket/netlink-socket.ts";
+import { type ConnectionOptions, NetlinkSocket } from "../socket/netlink-socket.ts";
 import { decodeDevice, joinDevices, WG_GENL_NAME, writeDeviceChange, writeDeviceRequest } from "./wireguard-codec.ts";
 import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeerChange } from "./wireguard.ts";
 
@@ -14,13 +14,15 @@ const PEER_OVERHEAD = 3;
  * Opens a WireGuard netlink connection in the current network namespace, or returns `undefined` if the kernel lacks
  * WireGuard. The caller closes the connection. Throws NETLINK_SYSCALL.
  */
-export function openWireguard(): WireguardConnection | undefined {
-  const socket = NetlinkSocket.open(NETLINK_GENERIC);
-  const family = findFamily(socket, WG_GENL_NAME);
-  if (family === undefined) {
-    socket.close();
-    return undefined;
+export function openWireguard(options: ConnectionOptions = {}): WireguardConnection | undefined {
+  const socket = NetlinkSocket.open(NETLINK_GENERIC, options);
+  let family: number | undefined;
+  try {
+    family = findFamily(socket, WG_GENL_NAME);
+  } finally {
+    if (family === undefined) socket.close();
   }
+  if (family === undefined) return undefined;
   return {
     device(name): WireguardDevice | undefined {
       try {

@@ -1,4 +1,5 @@
 import {
+  type ConnectionOptions,
   AttributeReader,
   hasErrno,
   type MessageReader,
@@ -30,8 +31,8 @@ export interface FirewallReader {
 }
 
 /** Opens a reader for the calling thread's network namespace. The caller closes it. */
-export function openFirewallReader(): FirewallReader {
-  const socket = NetlinkSocket.open(NETLINK_NETFILTER, {});
+export function openFirewallReader(options: ConnectionOptions = {}): FirewallReader {
+  const socket = NetlinkSocket.open(NETLINK_NETFILTER, options);
   return {
     list: () =>
       (["ip", "ip6", "inet"] as const).flatMap((family) =>

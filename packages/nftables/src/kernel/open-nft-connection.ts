@@ -1,5 +1,6 @@
 import { messageOf } from "@bulrush/base";
 import {
+  type ConnectionOptions,
   errnoName,
   type KernelAck,
   MessageWriter,
@@ -20,7 +21,7 @@ import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
 import { listCountedRules, listFlowtables, listTables, readTableOnce } from "./read-table.ts";
 
-export interface NftConnectionOptions {
+export interface NftConnectionOptions extends ConnectionOptions {
   /**
    * The requested send buffer size, which limits the size of a transaction. Defaults to 64 MiB, enough for about
    * 300,000 messages or 4 million IPv4 set elements.
@@ -39,6 +40,7 @@ const MAX_RETAINED_BUFFER_BYTES = 1024 * 1024;
  */
 export function openNftConnection(options: NftConnectionOptions = {}): NftConnection {
   const socket = NetlinkSocket.open(NETLINK_NETFILTER, {
+    ...options,
     sendBufferBytes: options.sendBufferBytes ?? SEND_BUFFER_BYTES,
   });
   let batch = new MessageWriter(64 * 1024);
@@ -216,6 +218,7 @@ function translateError(error: NetlinkError, bytes: number): NftError | NetlinkE
         },
       );
     case NETLINK_ERROR_CODES.noResponse:
+    case NETLINK_ERROR_CODES.timeout:
     case NETLINK_ERROR_CODES.malformed:
       return unknownOutcomeError(bytes, error);
     default:

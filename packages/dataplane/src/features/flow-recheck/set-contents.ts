@@ -5,13 +5,14 @@ import type { SetState } from "@bulrush/nftables";
 export class SetContents {
   readonly #sets: ReadonlyMap<string, SetState>;
   readonly #lengths = new Map<string, readonly number[]>();
+  readonly #portRanges = new Map<string, readonly number[][]>();
 
   constructor(sets: ReadonlyMap<string, SetState>) {
     this.#sets = sets;
   }
 
   /**
-   * Returns whether the named set contains `key`, or `undefined` if the set does not exist. The key is an address, or
+   * Returns whether the named set contains `key`, or `undefined` if the set does not exist. The key is an address, a port, or
    * the fields of a concatenation joined by " . ".
    */
   has(name: string, key: string): boolean | undefined {
@@ -19,7 +20,17 @@ export class SetContents {
     if (set === undefined) return undefined;
     if (set.elements.has(key)) return true;
     if (!set.interval) return false;
+    if (set.key[0] === "inet_service")
+      return this.#portRangesOf(set).some(([first = 0, last = 0]) => first <= Number(key) && Number(key) <= last);
     return this.#lengthsOf(set).some((length) => set.elements.has(canonicalCidr(`${key}/${length}`) ?? ""));
+  }
+
+  #portRangesOf({ elements, name }: SetState): readonly number[][] {
+    const ranges =
+      this.#portRanges.get(name) ??
+      [...elements].filter((text) => text.includes("-")).map((text) => text.split("-").map(Number));
+    this.#portRanges.set(name, ranges);
+    return ranges;
   }
 
   #lengthsOf(set: SetState): readonly number[] {

@@ -3,7 +3,7 @@ import type { Link, Route } from "@bulrush/netlink";
 import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
-import { withoutOverlaps } from "../policy/managers/without-overlaps.ts";
+import { withoutOverlaps } from "../policy/render/without-overlaps.ts";
 import { singleAddress } from "../routes/address-owners.ts";
 
 /** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */

@@ -12,6 +12,7 @@ export class PolicyReconciler implements Reconciler {
   readonly managers: RulesetManagers;
   readonly programmer: RulesetProgrammer;
   readonly #watch: DriftWatch;
+  #failedObjects: ReadonlySet<string> = new Set();
 
   /** `onGap` is called before a write that restores missing rules. Its operations become part of that write. */
   constructor(host: Host, onGap: () => readonly NftOperation[]) {
@@ -46,20 +47,33 @@ export class PolicyReconciler implements Reconciler {
 
   queueResync(): void {
     this.programmer.queueRefresh();
+    for (const table of this.managers.allTables) table.retryFailed();
   }
 
   /** @throws DataplaneError DATAPLANE_PROGRAM if the kernel keeps rejecting the ruleset. */
-  async apply({ counters, repair }: ApplyContext): Promise<void> {
+  async apply(context: ApplyContext): Promise<void> {
+    const { counters, repair } = context;
     do {
       this.managers.completeDeferredWork();
       await this.programmer.apply();
     } while (this.managers.hasDeferredRemovals);
+    this.#reportFailures(context);
     // Set the repair report without updating the drift counters, which `RulesetProgrammer` has already done. For a
     // deleted table, the counters include every object in it, while the report lists only the table.
     Object.assign(repair, this.#watch.takeRepair());
     const [ip, ip6] = [...this.managers.tables.values()].map((table) => table.counts());
     for (const kind of ["chains", "rules", "sets"] as const)
       counters[kind] = { ip: ip?.[kind] ?? 0, ip6: ip6?.[kind] ?? 0 };
+  }
+
+  /** Passes failed policies to the agent, which reports them, and logs other objects when they start to fail. */
+  #reportFailures({ log, rejectedPolicies }: ApplyContext): void {
+    const failures = this.managers.failures();
+    for (const { object, policy, reason } of failures.values())
+      if (policy !== undefined) rejectedPolicies.push({ id: policy, reason });
+      else if (!this.#failedObjects.has(object))
+        log("error", "Failed to program rules; dropping the object's traffic", { object, error: reason });
+    this.#failedObjects = new Set(failures.keys());
   }
 
   inspect(): readonly DriftItem[] {

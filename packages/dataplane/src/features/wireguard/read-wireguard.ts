@@ -1,10 +1,13 @@
-import { openWireguard, type WireguardDevice } from "@bulrush/netlink";
+import { type ConnectionOptions, openWireguard, type WireguardDevice } from "@bulrush/netlink";
 
 /**
  * Returns the named WireGuard devices without their private keys, omitting missing devices. Throws on netlink errors.
  */
-export function readWireguardDevices(names: readonly string[]): readonly Omit<WireguardDevice, "privateKey">[] {
-  const wireguard = openWireguard();
+export function readWireguardDevices(
+  names: readonly string[],
+  options?: ConnectionOptions,
+): readonly Omit<WireguardDevice, "privateKey">[] {
+  const wireguard = openWireguard(options);
   if (wireguard === undefined) return [];
   try {
     return names.flatMap((name) => {

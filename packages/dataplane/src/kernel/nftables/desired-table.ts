@@ -1,13 +1,16 @@
-import { assert, compareStrings, must } from "@bulrush/base";
-import type {
-  ChainState,
-  FlowtableState,
-  KeyField,
-  SetState,
-  TableFamily,
-  TableState,
-  VerdictMapState,
+import { assert, compareStrings, messageOf, must } from "@bulrush/base";
+import {
+  type ChainState,
+  type FlowtableState,
+  type KeyField,
+  ruleKey,
+  type SetState,
+  type TableFamily,
+  type TableState,
+  type VerdictMapState,
 } from "@bulrush/nftables";
+import type { PolicyID } from "@bulrush/proto";
+import { isConstantSet } from "./constant-set.ts";
 import { DesiredSet } from "./desired-set.ts";
 import {
   chainKey,
@@ -22,6 +25,20 @@ import {
 type Rendered =
   | { readonly kind: "chain"; readonly state: ChainState; readonly references: ReadonlySet<ObjectKey> }
   | { readonly kind: "map"; readonly state: VerdictMapState; readonly references: ReadonlySet<ObjectKey> };
+
+/** Lets a chain fail closed by itself. Without a guard, a failure blocks the transaction that all chains share. */
+export interface ChainGuard {
+  /** The policy, profile or endpoint that owns the chain, as shown in logs: for example "policy np/default/web". */
+  readonly object: string;
+  readonly policy?: PolicyID | undefined;
+  /** The rules that replace the chain's own if they cannot be rendered or the kernel rejects them. */
+  readonly fallback: ChainState["rules"];
+}
+
+/** A live chain that has its fallback rules. */
+export interface ChainFailure extends ChainGuard {
+  readonly reason: string;
+}
 
 /**
  * The desired state of one nftables table. Managers register chains, maps and sets. An object is rendered and
@@ -39,6 +56,11 @@ export class DesiredTable {
   readonly name: string;
   /** If true, the table exists in the kernel only while it has a base chain. */
   readonly onDemand: boolean;
+  /** Returns the guard of a chain that is referenced but not registered. Without one, {@link renderPending} throws. */
+  guardMissingChain: (name: string) => ChainGuard | undefined = () => undefined;
+  readonly #guards = new Map<ObjectKey, ChainGuard>();
+  readonly #failures = new Map<ObjectKey, ChainFailure>();
+  readonly #constantSets = new Set<ObjectKey>();
   readonly #renderers = new Map<ObjectKey, () => Rendered>();
   readonly #sets = new Map<ObjectKey, DesiredSet>();
   readonly #flowtables = new Map<ObjectKey, FlowtableState>();
@@ -80,15 +102,46 @@ export class DesiredTable {
   }
 
   /** Adds or replaces a regular chain. {@link renderPending} calls `render`, but only if the chain is reachable. */
-  registerChain(name: string, render: () => ChainState): void {
+  registerChain(name: string, render: () => ChainState, guard?: ChainGuard): void {
+    setOrDelete(this.#guards, chainKey(name), guard);
     this.#register(chainKey(name), () => {
       const state = render();
-      return { kind: "chain", state, references: chainReferences(state) };
+      // Compile each rule now, so that an error can be attributed to the chain. Planning reuses the cached result.
+      if (guard !== undefined) for (const rule of state.rules) ruleKey(rule, this.family);
+      this.#defineConstantSets(state);
+      return renderedChain(state);
     });
   }
 
   unregisterChain(name: string): void {
-    this.#renderers.delete(chainKey(name));
+    const key = chainKey(name);
+    this.#renderers.delete(key);
+    this.#guards.delete(key);
+    if (this.#isLive(key) && this.guardMissingChain(name) !== undefined) this.#stale.add(key);
+  }
+
+  get failures(): Iterable<ChainFailure> {
+    return this.#failures.values();
+  }
+
+  /**
+   * Gives up on chains and sets that the kernel rejects. Each guarded chain that is rejected or uses a rejected set gets
+   * its fallback rules, until it is registered again or {@link retryFailed} is called.
+   */
+  failClosed(reasons: ReadonlyMap<ObjectKey, string>): void {
+    for (const [key, guard] of this.#guards) {
+      const rendered = this.#rendered.get(key);
+      if (rendered === undefined) continue;
+      const rejectedSet = [...rendered.references].find((target) => target.startsWith("set ") && reasons.has(target));
+      const reason = reasons.get(rejectedSet ?? key);
+      if (reason !== undefined) this.#setRendered(key, this.#fallBack(key, guard, reason));
+    }
+    this.renderPending();
+  }
+
+  /** Makes the next {@link renderPending} try the failed chains again. */
+  retryFailed(): void {
+    for (const key of this.#failures.keys()) this.#stale.add(key);
   }
 
   registerMap(state: VerdictMapState): void {
@@ -127,14 +180,47 @@ export class DesiredTable {
   renderPending(): void {
     for (const key of this.#stale) {
       this.#stale.delete(key);
-      if (!this.#isLive(key)) continue;
-      const rendered = must(this.#renderers.get(key), `${key}, which a live chain refers to,`)();
-      const before = this.#rendered.get(key);
-      this.#rendered.set(key, rendered);
-      this.#dirty.add(key);
-      for (const target of rendered.references) this.#retain(target);
-      for (const target of before?.references ?? []) this.#release(target);
+      if (this.#isLive(key)) this.#setRendered(key, this.#render(key));
     }
+  }
+
+  #render(key: ObjectKey): Rendered {
+    this.#failures.delete(key);
+    const render = this.#renderers.get(key);
+    if (render === undefined) {
+      const guard = must(this.guardMissingChain(nameOf(key)), `${key}, which a live chain refers to,`);
+      return this.#fallBack(key, guard, "An endpoint refers to it, but its rules were not received");
+    }
+    try {
+      return render();
+    } catch (error) {
+      const guard = this.#guards.get(key);
+      if (guard === undefined) throw error;
+      return this.#fallBack(key, guard, messageOf(error));
+    }
+  }
+
+  #fallBack(key: ObjectKey, guard: ChainGuard, reason: string): Rendered {
+    this.#failures.set(key, { ...guard, reason });
+    return renderedChain({ name: nameOf(key), rules: guard.fallback });
+  }
+
+  #setRendered(key: ObjectKey, rendered: Rendered): void {
+    const before = this.#rendered.get(key);
+    this.#rendered.set(key, rendered);
+    this.#dirty.add(key);
+    for (const target of rendered.references) this.#retain(target);
+    for (const target of before?.references ?? []) this.#release(target);
+  }
+
+  #defineConstantSets({ rules }: ChainState): void {
+    for (const { statements } of rules)
+      for (const statement of statements) {
+        if (statement.kind !== "match" || !isConstantSet(statement.right)) continue;
+        const { elements, interval, key, name } = statement.right.contents;
+        if (!this.#constantSets.has(setKey(name))) this.set(name, key, interval).replace(elements);
+        this.#constantSets.add(setKey(name));
+      }
   }
 
   /**
@@ -172,7 +258,7 @@ export class DesiredTable {
       const rendered = this.#rendered.get(key);
       if (rendered?.kind === "chain") desired.chains.set(rendered.state.name, rendered.state);
       else if (rendered?.kind === "map") desired.maps.set(rendered.state.name, rendered.state);
-      const name = key.slice(key.indexOf(" ") + 1);
+      const name = nameOf(key);
       const chain = key.startsWith("chain ") ? this.#appliedChains.get(name) : undefined;
       if (chain !== undefined) current.chains.set(name, chain);
       const map = key.startsWith("map ") ? this.#appliedMaps.get(name) : undefined;
@@ -226,7 +312,7 @@ export class DesiredTable {
   /** Records that the kernel now matches {@link state}. */
   markApplied(): void {
     for (const key of this.#dirty) {
-      const name = key.slice(key.indexOf(" ") + 1);
+      const name = nameOf(key);
       const rendered = this.#rendered.get(key);
       if (key.startsWith("chain ")) setOrDelete(this.#appliedChains, name, rendered?.state as ChainState | undefined);
       else if (key.startsWith("map "))
@@ -281,11 +367,21 @@ export class DesiredTable {
       return;
     }
     this.#referenceCounts.delete(key);
+    this.#failures.delete(key);
+    if (this.#constantSets.delete(key)) this.#sets.delete(key);
     this.#dirty.add(key);
     const rendered = this.#rendered.get(key);
     this.#rendered.delete(key);
     for (const target of rendered?.references ?? []) this.#release(target);
   }
+}
+
+function renderedChain(state: ChainState): Rendered {
+  return { kind: "chain", state, references: chainReferences(state) };
+}
+
+function nameOf(key: ObjectKey): string {
+  return key.slice(key.indexOf(" ") + 1);
 }
 
 interface MutableTable extends TableState {

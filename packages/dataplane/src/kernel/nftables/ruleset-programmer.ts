@@ -16,6 +16,7 @@ import type { Log } from "../../api/handle.ts";
 import type { DataplaneCounters } from "../../api/status.ts";
 import type { DesiredTable } from "./desired-table.ts";
 import type { DriftWatch } from "./drift-watch.ts";
+import { chainKey, type ObjectKey, setKey } from "./references.ts";
 import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
 import { stageIntervalSets, stageTableActivation } from "./stage-transaction.ts";
@@ -33,7 +34,7 @@ import {
 const MAX_ATTEMPTS = 10;
 /** The attempt number from which a failing ruleset write rebuilds the nftables tables from scratch. */
 const REBUILD_FROM_ATTEMPT = 7;
-/** The number of failed attempts after which unsupported tables are skipped, if they enforce no policy. */
+/** The number of failed attempts after which drift is ruled out as the cause, and the rejected parts are left out. */
 const SKIP_FROM_ATTEMPT = 3;
 const INITIAL_BACKOFF_MS = 1;
 /** The errors that the kernel returns for an unsupported family, chain type or statement. */
@@ -76,8 +77,9 @@ export interface ProgrammerOptions {
  * A rebuild writes a standby copy of each table without hooks, moves the hooks to the copy atomically, and then moves
  * them back the same way (table-swap.ts). Packets never see missing rules or a partly filled set.
  *
- * After three failed attempts, unsupported tables that enforce no policy are skipped until restart. After the last
- * attempt, the tables that the kernel did not reject are written on their own.
+ * After three failed attempts, rejected chains fail closed if they have a guard, and unsupported tables that enforce no
+ * policy are skipped until restart. After the last attempt, the tables that the kernel did not reject are written on
+ * their own.
  *
  * A failed transaction changes nothing. New interval sets are written first (stage-transaction.ts), and an oversized
  * transaction is split (split-transaction.ts). Both sequences are safe to interrupt.
@@ -152,7 +154,11 @@ export class RulesetProgrammer {
           error: error.message,
           ...error.data,
         });
-        if (attempt >= SKIP_FROM_ATTEMPT) this.#skipUnsupported(error);
+        if (attempt >= SKIP_FROM_ATTEMPT) {
+          this.#skipUnsupported(error);
+          for (const table of this.#tables)
+            table.failClosed(rejectedObjects(error, table, attempt >= REBUILD_FROM_ATTEMPT));
+        }
         if (attempt === MAX_ATTEMPTS) this.#programRemaining(error);
         if (attempt === MAX_ATTEMPTS)
           throw new DataplaneError(
@@ -430,6 +436,22 @@ export class RulesetProgrammer {
 
 function isTooLarge(error: unknown): error is NftError {
   return error instanceof NftError && error.code === NFT_ERROR_CODES.tooLarge;
+}
+
+/** Returns the table's chains and sets whose contents the kernel rejected, each with the reason. */
+function rejectedObjects(error: CodedError, table: DesiredTable, isRebuild: boolean): Map<ObjectKey, string> {
+  const reasons = new Map<ObjectKey, string>();
+  for (const { errnoName, operation } of error instanceof NftError ? error.failures : []) {
+    const [kind, family, , name = ""] = operation.split(" ");
+    // No chain is to blame if the table itself is rejected.
+    if (family === table.family && kind === "add-table") return new Map();
+    // ENOENT usually means that another process has just deleted an object. In a rebuild, it means a missing module.
+    if (family !== table.family || (errnoName === "ENOENT" && !isRebuild)) continue;
+    const reason = `The kernel rejected ${operation}: ${errnoName}`;
+    if (kind === "add-rule") reasons.set(chainKey(name), reason);
+    else if (kind === "add-set" || kind === "add-elements") reasons.set(setKey(name), reason);
+  }
+  return reasons;
 }
 
 /** Returns the table families of the rejected operations, such as "arp" for "add-chain arp calico-arp cali-OUTPUT". */

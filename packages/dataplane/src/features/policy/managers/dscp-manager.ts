@@ -7,7 +7,7 @@ import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { DSCP_SET, dscpChain } from "../render/dscp-chain.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
-import { withoutOverlaps } from "./without-overlaps.ts";
+import { withoutOverlaps } from "../render/without-overlaps.ts";
 
 /**
  * Maintains the rules that set a DSCP on endpoint traffic leaving the cluster. If endpoints share an address, the
@@ -51,7 +51,11 @@ export class DscpManager implements Manager {
     for (const [family, table] of this.#tables) {
       const byDscp = new Map<number, string[]>();
       for (const [address, dscp] of dscpByAddress)
-        if (address.includes(":") === (family === 6)) byDscp.set(dscp, [...(byDscp.get(dscp) ?? []), address]);
+        if (address.includes(":") === (family === 6)) {
+          const addresses = byDscp.get(dscp) ?? [];
+          addresses.push(address);
+          byDscp.set(dscp, addresses);
+        }
       present[family] = byDscp.size > 0;
       const chain = dscpChain(byDscp, family);
       table.registerChain(chain.name, () => chain);

@@ -15,7 +15,7 @@ import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import type { PacketRatesManager } from "./packet-rates-manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
-import { withoutOverlaps } from "./without-overlaps.ts";
+import { withoutOverlaps } from "../render/without-overlaps.ts";
 import type { WorkloadChainsManager } from "./workload-chains-manager.ts";
 
 type Pool = IPAMPoolUpdate["pool"];

@@ -13,7 +13,7 @@ import { type HostEndpointMatch, matchHostEndpoints } from "./host-endpoint-matc
 import type { Manager } from "./manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
-import type { RenderGuard } from "./render-guard.ts";
+import { dropOnFailure } from "./render-guard.ts";
 
 /** Describes one host endpoint dispatch chain and the endpoint chains that it leads to. */
 interface Variant {
@@ -97,7 +97,6 @@ export class HostEndpointsManager implements Manager {
   /** Fires each time host endpoints are matched to interfaces again. */
   readonly onMatchChange: Listeners<HostEndpointMatch> = new Listeners();
   readonly #config: DataplaneConfig;
-  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #interfaces: Interfaces;
   readonly #pods: PodNetworkManager;
@@ -113,9 +112,7 @@ export class HostEndpointsManager implements Manager {
     interfaces: Interfaces,
     groups: PolicyGroups,
     pods: PodNetworkManager,
-    guard: RenderGuard,
   ) {
-    this.#guard = guard;
     this.#pods = pods;
     pods.onTopologyChange.add(() => {
       this.#dirty = true;
@@ -198,11 +195,10 @@ export class HostEndpointsManager implements Manager {
     const failsafe = direction === "ingress" ? CHAIN.failsafeIn : CHAIN.failsafeOut;
     const target = { name, layer, ...(kind === "forward" ? {} : { failsafeChain: failsafe }) };
     const input = { ...target, direction, kind, adminUp: true, tiers, profiles: endpoint.profile_ids };
-    const chain = this.#guard.render({ ...target, object: `host endpoint ${id}` }, () =>
-      renderEndpointChain(input, this.#config),
-    );
-    this.#registered.add(chain.name);
-    for (const table of this.#tables.values()) table.registerChain(chain.name, () => chain);
+    const guard = dropOnFailure(`host endpoint ${id}`, kind === "forward" ? undefined : layered(layer, failsafe));
+    this.#registered.add(layered(layer, name));
+    for (const table of this.#tables.values())
+      table.registerChain(layered(layer, name), () => renderEndpointChain(input, this.#config), guard);
     return name;
   }
 }

@@ -1,5 +1,5 @@
 import { must } from "@bulrush/base";
-import { CidrTrie, containsCidr, type Family, parseAddress, parseCidr } from "@bulrush/ip";
+import { CidrTrie, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import type { KeyField } from "@bulrush/nftables";
 import type { IPSetType, ToDataplane } from "@bulrush/proto";
 import { Listeners } from "../../../kernel/listeners.ts";
@@ -198,24 +198,24 @@ export class IpSetsManager implements Manager {
         if (kernelSet.isApplied && kernelSet.has(element) && retained.get(kernelSet)?.has(element) === true)
           this.#deferredRemovals.defer(kernelSet, element);
         else kernelSet.delete(element);
-      for (const { element, set: kernelSet } of additions) this.#addElement(kernelSet, element);
+      for (const { element, set: kernelSet } of additions) {
+        if (this.#deferredRemovals.isPending) this.#deferredRemovals.cancel(kernelSet, element);
+        kernelSet.add(element);
+      }
+      for (const { net } of set.kernelSets.values()) if (net !== undefined) this.#removeOverlapped(net, additions);
     });
   }
 
-  #addElement(kernelSet: DesiredSet, element: string): void {
-    if (!this.#deferredRemovals.isPending) {
-      kernelSet.add(element);
-      return;
+  /** Stops deferring the removal of CIDRs that overlap an added CIDR, because the kernel rejects overlaps. */
+  #removeOverlapped(net: DesiredSet, additions: readonly SetEntry[]): void {
+    const deferred = this.#deferredRemovals.pendingElements(net);
+    if (deferred.length === 0) return;
+    const added = networkTrie(additions.filter(({ set }) => set === net).map(({ element }) => element));
+    for (const element of deferred) {
+      if (!overlaps(added, element)) continue;
+      net.delete(element);
+      this.#deferredRemovals.cancel(net, element);
     }
-    this.#deferredRemovals.cancel(kernelSet, element);
-    // The kernel rejects overlapping CIDRs in an interval set.
-    if (kernelSet.interval)
-      for (const deferred of this.#deferredRemovals.pendingElements(kernelSet))
-        if (overlap(deferred, element)) {
-          kernelSet.delete(deferred);
-          this.#deferredRemovals.cancel(kernelSet, deferred);
-        }
-    kernelSet.add(element);
   }
 
   /** Runs a membership change, marks the kernel sets dirty, and fires `onShapeChange` if necessary. */
@@ -258,7 +258,7 @@ function listKernelSets({ main, net }: KernelSets): DesiredSet[] {
 
 /**
  * Returns the removals that must be deferred: addresses that an added CIDR covers, and CIDRs that cover an added
- * address (unless an added CIDR overlaps them).
+ * address.
  */
 function findRetained(
   { kernelSets }: IpSet,
@@ -280,8 +280,6 @@ function findRetained(
         const network = set === main ? lookup(removedCidrs, element) : undefined;
         if (network !== undefined) replacedCidrs.add(network);
       }
-    for (const network of replacedCidrs)
-      if (networks.some((other) => overlap(network, other))) replacedCidrs.delete(network);
     retained.set(main, new Set(covered.map(({ element }) => element))).set(net, replacedCidrs);
   }
   return retained;
@@ -301,8 +299,7 @@ function lookup(trie: CidrTrie<string>, element: string): string | undefined {
   return address === undefined ? undefined : trie.lookup(address)?.[1];
 }
 
-function overlap(a: string, b: string): boolean {
-  const [first, second] = [parseCidr(a), parseCidr(b)];
-  if (first === undefined || second === undefined) return false;
-  return containsCidr(first, second) || containsCidr(second, first);
+function overlaps(trie: CidrTrie<string>, element: string): boolean {
+  const cidr = must(parseCidr(element), "a CIDR");
+  return trie.ancestors(cidr).next().done !== true || trie.descendants(cidr).next().done !== true;
 }

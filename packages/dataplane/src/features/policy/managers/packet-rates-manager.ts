@@ -7,7 +7,7 @@ import { type Direction, packetRateChain } from "../render/names.ts";
 import { packetRateDispatch, renderPacketRate } from "../render/packet-rates.ts";
 import { qosLimits } from "../render/qos-rules.ts";
 import type { Manager } from "./manager.ts";
-import type { RenderGuard } from "./render-guard.ts";
+import { dropOnFailure } from "./render-guard.ts";
 
 const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
@@ -19,14 +19,12 @@ const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 export class PacketRatesManager implements Manager {
   /** Fires when the first packet rate limit is added or the last is removed. */
   readonly onPresenceChange: Listeners<boolean> = new Listeners();
-  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #dirty = new Set<string>();
   readonly #rates: Readonly<Record<Direction, Map<string, string>>> = { ingress: new Map(), egress: new Map() };
 
-  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints, guard: RenderGuard) {
-    this.#guard = guard;
+  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
     this.#tables = tables;
     this.#endpoints = endpoints;
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
@@ -57,23 +55,19 @@ export class PacketRatesManager implements Manager {
     const rates = this.#rates[direction];
     const workload = this.#endpoints.ownerOf(name);
     const { packets } = qosLimits(workload?.endpoint.qos_controls, direction);
+    const chain = layered("filter", packetRateChain(direction, name));
     const previous = rates.get(name);
     if (workload === undefined || packets === undefined) {
       if (!rates.delete(name)) return false;
-      const chain = layered("filter", packetRateChain(direction, name));
       for (const table of this.#tables.values()) table.unregisterChain(chain);
       return true;
     }
     const text = JSON.stringify(packets);
     if (text === previous) return false;
     rates.set(name, text);
-    const target = {
-      object: describeWorkload(workload),
-      layer: "filter",
-      name: packetRateChain(direction, name),
-    } as const;
-    const chain = this.#guard.render(target, () => renderPacketRate(name, direction, packets));
-    for (const table of this.#tables.values()) table.registerChain(chain.name, () => chain);
+    const guard = dropOnFailure(describeWorkload(workload));
+    for (const table of this.#tables.values())
+      table.registerChain(chain, () => renderPacketRate(name, direction, packets), guard);
     return previous === undefined;
   }
 }

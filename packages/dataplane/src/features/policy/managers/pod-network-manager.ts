@@ -8,7 +8,8 @@ import type { Topology } from "../render/topology.ts";
 import { POD_SETS } from "../render/workload-match.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { Manager } from "./manager.ts";
-import type { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
+import { dropOnFailure } from "./render-guard.ts";
+import { describeWorkload, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 
 /** The addresses and interface names that identify local pods whose interfaces lack a workload prefix. */
 export interface PodNetwork {
@@ -88,12 +89,13 @@ export class PodNetworkManager implements Manager {
     if (!this.#isBridgeTableStale) return;
     this.#isBridgeTableStale = false;
     const table = this.bridgeTable;
-    const { chains, maps } = renderBridgeTable(this.#endpoints.bridged(), this.#network.gateways);
+    const { chains, maps, owners } = renderBridgeTable(this.#endpoints.bridged(), this.#network.gateways);
     if (isDeepStrictEqual(chains, this.#bridgeChains)) return;
     const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));
     for (const chain of chains) {
       removed.delete(chain.name);
-      if (chain.base === undefined) table.registerChain(chain.name, () => chain);
+      const pod = owners.get(chain);
+      if (pod !== undefined) table.registerChain(chain.name, () => chain, dropOnFailure(describeWorkload(pod)));
       else table.registerBaseChain(chain);
     }
     for (const { base, name } of removed.values())

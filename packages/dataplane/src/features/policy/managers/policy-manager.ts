@@ -2,11 +2,12 @@ import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
-import { shortPolicyId } from "../render/names.ts";
-import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
+import { ownerOfChain, shortPolicyId } from "../render/names.ts";
+import { isStaged, type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
-import type { RenderGuard } from "./render-guard.ts";
+import { dropOnFailure } from "./render-guard.ts";
+import { RulesetBudget } from "./ruleset-budget.ts";
 
 /** The chains of a policy or profile, and the IP sets that its rules reference. */
 interface Owner {
@@ -22,31 +23,37 @@ interface Owner {
  */
 export class PolicyManager implements Manager {
   readonly #config: DataplaneConfig;
-  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
+  readonly #budget: RulesetBudget;
   readonly #owners = new Map<string, Owner>();
   readonly #ownersBySet = new Map<string, Set<string>>();
   readonly #stale = new Set<string>();
 
-  constructor(config: DataplaneConfig, tables: DesiredTables, ipSets: IpSetsManager, guard: RenderGuard) {
-    this.#guard = guard;
+  constructor(config: DataplaneConfig, tables: DesiredTables, ipSets: IpSetsManager) {
     this.#config = config;
+    this.#budget = new RulesetBudget(config.NamespaceMaxRulesetCost);
     this.#tables = tables;
     this.#ipSets = ipSets;
-    ipSets.onShapeChange.add((id) => {
-      for (const owner of this.#ownersBySet.get(id) ?? []) this.#stale.add(owner);
-    });
+    ipSets.onShapeChange.add((id) => this.#onSetChange(id));
+    for (const table of tables.values())
+      table.guardMissingChain = (name) => {
+        const object = ownerOfChain(name);
+        return object === undefined ? undefined : dropOnFailure(object);
+      };
   }
 
   onUpdate(message: ToDataplane): void {
     switch (message.msg) {
       case "ActivePolicyUpdate": {
         const { inbound_rules, outbound_rules } = message.policy;
+        if (!isStaged(message.id))
+          this.#budget.set(message.id.namespace, ownerKey(message.id), inbound_rules.concat(outbound_rules));
         this.#put(ownerKey(message.id), policyChains(message.id, message.policy), inbound_rules, outbound_rules);
         return;
       }
       case "ActivePolicyRemove":
+        this.#budget.delete(message.id.namespace, ownerKey(message.id));
         this.#remove(ownerKey(message.id));
         return;
       case "ActiveProfileUpdate": {
@@ -58,13 +65,22 @@ export class PolicyManager implements Manager {
       case "ActiveProfileRemove":
         this.#remove(`profile ${message.id}`);
         return;
+      case "IPSetUpdate":
+      case "IPSetRemove":
+        this.#onSetChange(message.id);
+        return;
       default:
     }
   }
 
   completeDeferredWork(): void {
+    for (const key of this.#budget.settle()) this.#stale.add(key);
     for (const key of this.#stale) this.#register(key, this.#owners.get(key)?.chains ?? []);
     this.#stale.clear();
+  }
+
+  #onSetChange(id: string): void {
+    for (const owner of this.#ownersBySet.get(id) ?? []) this.#stale.add(owner);
   }
 
   #put(key: string, chains: readonly PolicyChain[], ...rules: readonly (readonly DataplaneRule[])[]): void {
@@ -94,12 +110,17 @@ export class PolicyManager implements Manager {
   }
 
   #register(object: string, chains: readonly PolicyChain[]): void {
+    const owner = chains[0]?.owner;
+    const guard = { ...dropOnFailure(object), policy: owner?.kind === "policy" ? owner.id : undefined };
     for (const [family, table] of this.#tables)
       for (const chain of chains)
-        table.registerChain(layered(chain.layer, chain.name), () =>
-          this.#guard.render({ ...chain, object, family }, () =>
-            renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family)),
-          ),
+        table.registerChain(
+          layered(chain.layer, chain.name),
+          () => {
+            this.#budget.check(object);
+            return renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family));
+          },
+          guard,
         );
   }
 }

@@ -3,26 +3,24 @@ import { describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { formatRule } from "@bulrush/nftables/testing";
 import type { DataplaneRule, ToDataplane } from "@bulrush/proto";
-import type { Log } from "../../../api/handle.ts";
 import { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import { Interfaces } from "../../../kernel/interfaces.ts";
 import { testConfig } from "../../../testing/config.ts";
 import { policy, policyId, rule, tier, workload } from "../../../testing/messages.ts";
 import { INITIAL_MESSAGES } from "../../../testing/single-pod-fixture.ts";
-import { RenderGuard } from "./render-guard.ts";
+import { dropOnFailure } from "./render-guard.ts";
 import { RulesetManagers } from "./ruleset-managers.ts";
 
 const BAD = policyId("np/default/bad");
 const FALLBACK = 'counter drop comment "Failed to render rules"';
 const VICTIM = workload("b", { profile_ids: ["kns.default"], tiers: [tier("default", [BAD])] });
 
-describe("RenderGuard", () => {
+describe("guarded chains", () => {
   const setUp = () => {
     const reported: unknown[] = [];
     const endpoints = new WorkloadEndpoints();
     const config = testConfig();
-    const log: Log = (_level, _message, fields) => reported.push(fields?.["object"]);
-    const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log });
+    const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log: () => {} });
     /** Returns the rules of every chain of both families after these messages. */
     const render = (...messages: readonly ToDataplane[]): Map<string, string[]> => {
       for (const message of messages) {
@@ -30,6 +28,7 @@ describe("RenderGuard", () => {
         managers.onUpdate(message);
       }
       managers.completeDeferredWork();
+      for (const object of managers.failures().keys()) reported.push(object);
       const chains = new Map<string, string[]>();
       for (const table of managers.tables.values())
         for (const { name, rules } of table.state().chains.values())
@@ -54,6 +53,16 @@ describe("RenderGuard", () => {
     { fault: "an unknown protocol", ...inPolicy, bad: invalid({ protocol: { name: "nonsense" } }) },
     { fault: "a port out of range", ...inPolicy, bad: invalid({ dst_ports: [{ first: 70_000, last: 70_000 }] }) },
     {
+      fault: "a listed port out of range",
+      ...inPolicy,
+      bad: invalid({ dst_ports: [80, 70_000].map((first) => ({ first, last: first })) }),
+    },
+    {
+      fault: "rules that were removed while in use",
+      ...inPolicy,
+      bad: { msg: "ActivePolicyRemove", id: BAD } as const,
+    },
+    {
       fault: "a fractional packet rate",
       ...inEndpoint,
       good: limited("egressPacketRate", 1),
@@ -67,7 +76,7 @@ describe("RenderGuard", () => {
     },
   ];
   for (const { bad, chain, fault, good, object } of CASES)
-    it(`drops only the traffic of an object with ${fault}, logs it once, and recovers`, () => {
+    it(`drops only the traffic of an object with ${fault}, reports it, and recovers`, () => {
       const { render, reported } = setUp();
       const before = render(...INITIAL_MESSAGES, valid, VICTIM, good);
       const changed = [...render(bad)].filter(([name, rules]) => !isDeepStrictEqual(rules, before.get(name)));
@@ -81,8 +90,7 @@ describe("RenderGuard", () => {
     });
 
   it("keeps a host endpoint's failsafe ports open", () => {
-    const target = { object: "host endpoint h", layer: "filter", name: "c", failsafeChain: "failsafe" } as const;
-    const { rules } = new RenderGuard().render(target, () => assert.fail("bug"));
+    const rules = dropOnFailure("host endpoint h", "filter-failsafe").fallback;
     assert.deepEqual(
       rules.map((rendered) => formatRule(rendered, "ip")),
       ["jump filter-failsafe", FALLBACK],

@@ -1,7 +1,6 @@
 import type { ToDataplane } from "@bulrush/proto";
-import type { Log } from "../../../api/handle.ts";
 import type { Host } from "../../../core/reconciler.ts";
-import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
+import type { ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
@@ -15,7 +14,6 @@ import { PacketRatesManager } from "./packet-rates-manager.ts";
 import { PodNetworkManager } from "./pod-network-manager.ts";
 import { PolicyGroups } from "./policy-groups.ts";
 import { PolicyManager } from "./policy-manager.ts";
-import { RenderGuard } from "./render-guard.ts";
 import { WorkloadChainsManager } from "./workload-chains-manager.ts";
 
 /**
@@ -35,13 +33,10 @@ export class RulesetManagers implements Manager {
   readonly ipSets: IpSetsManager;
   readonly hostEndpoints: HostEndpointsManager;
   readonly pods: PodNetworkManager;
-  readonly #log: Log;
-  readonly #guard = new RenderGuard();
   readonly #arp: ArpManager;
   readonly #managers: readonly Manager[];
 
   constructor({ config, endpoints, interfaces, log }: Pick<Host, "config" | "endpoints" | "interfaces" | "log">) {
-    this.#log = log;
     this.tables = createDesiredTables(config.ipv6Support);
     this.ipSets = new IpSetsManager(this.tables, (set, member) =>
       log("error", "Ignoring invalid IP set member", { set, member }),
@@ -49,9 +44,9 @@ export class RulesetManagers implements Manager {
     this.#arp = new ArpManager(endpoints);
     this.pods = new PodNetworkManager(this.tables, endpoints);
     const groups = new PolicyGroups(config, this.tables);
-    this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods, this.#guard);
-    const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups, this.#guard);
-    const packetRates = new PacketRatesManager(this.tables, endpoints, this.#guard);
+    this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods);
+    const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups);
+    const packetRates = new PacketRatesManager(this.tables, endpoints);
     const floatingIps = new FloatingIpsManager(config, this.tables, endpoints);
     const dscp = new DscpManager(this.tables, this.ipSets, endpoints);
     const { hostEndpoints, ipSets, tables } = this;
@@ -77,7 +72,7 @@ export class RulesetManagers implements Manager {
       dscp,
       ...exceptions,
       fixed,
-      new PolicyManager(config, this.tables, this.ipSets, this.#guard),
+      new PolicyManager(config, this.tables, this.ipSets),
       groups,
       this.#arp,
     ];
@@ -101,6 +96,10 @@ export class RulesetManagers implements Manager {
   completeDeferredWork(): void {
     for (const manager of this.#managers) manager.completeDeferredWork();
     for (const table of this.allTables) table.renderPending();
-    this.#guard.report(this.#log);
+  }
+
+  /** Returns one failure for each policy, profile or endpoint that currently fails closed, by `object`. */
+  failures(): Map<string, ChainFailure> {
+    return new Map(this.allTables.flatMap((table) => [...table.failures].map((failure) => [failure.object, failure])));
   }
 }

@@ -22,7 +22,7 @@ import { CHAIN } from "../render/topology.ts";
 import { hairpinMatch } from "../render/workload-match.ts";
 import type { Manager } from "./manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
-import type { RenderGuard } from "./render-guard.ts";
+import { dropOnFailure } from "./render-guard.ts";
 
 const LAYER = "filter";
 const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
@@ -36,7 +36,6 @@ export class WorkloadChainsManager implements Manager {
   /** Fires when the host gains its first admin-down workload or loses its last. */
   readonly onAdminDownChange: Listeners<boolean> = new Listeners();
   readonly #config: DataplaneConfig;
-  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #groups: PolicyGroups;
@@ -49,14 +48,7 @@ export class WorkloadChainsManager implements Manager {
   /** Whether the dispatch maps contain bridged pod addresses, which can change while the interface name does not. */
   #hasBridged = false;
 
-  constructor(
-    config: DataplaneConfig,
-    tables: DesiredTables,
-    endpoints: WorkloadEndpoints,
-    groups: PolicyGroups,
-    guard: RenderGuard,
-  ) {
-    this.#guard = guard;
+  constructor(config: DataplaneConfig, tables: DesiredTables, endpoints: WorkloadEndpoints, groups: PolicyGroups) {
     this.#config = config;
     this.#tables = tables;
     this.#endpoints = endpoints;
@@ -104,7 +96,7 @@ export class WorkloadChainsManager implements Manager {
 
   #register(name: string, workload: LocalWorkload): void {
     const { endpoint } = workload;
-    const owner = { object: describeWorkload(workload), layer: LAYER } as const;
+    const guard = dropOnFailure(describeWorkload(workload));
     for (const direction of DIRECTIONS) {
       const chainName = endpointChain("workload", direction, name);
       const tiers = this.#groups.group(endpoint.tiers, direction);
@@ -113,35 +105,35 @@ export class WorkloadChainsManager implements Manager {
       for (const table of this.#tables.values())
         if (connections === undefined) table.unregisterChain(layered(LAYER, limitName));
         else
-          table.registerChain(layered(LAYER, limitName), () =>
-            this.#guard.render({ ...owner, name: limitName }, () =>
-              renderConnectionLimit(name, direction, connections, this.#config),
-            ),
+          table.registerChain(
+            layered(LAYER, limitName),
+            () => renderConnectionLimit(name, direction, connections, this.#config),
+            guard,
           );
       this.#groups.setReferences(chainName, LAYER, direction, tiers);
       const render = (family: Family): ChainState =>
-        this.#guard.render({ ...owner, name: chainName, family }, () =>
-          renderEndpointChain(
-            {
-              name: chainName,
-              layer: LAYER,
-              direction,
-              kind: "workload",
-              hairpin: hairpinMatch(workload, direction === "egress" ? "out" : "in", family),
-              bindingRecord: formatBindingRecord(workload),
-              adminUp: endpoint.state === "active",
-              tiers,
-              profiles: endpoint.profile_ids,
-              ...(connections === undefined ? {} : { connectionLimitChain: limitName }),
-            },
-            this.#config,
-          ),
+        renderEndpointChain(
+          {
+            name: chainName,
+            layer: LAYER,
+            direction,
+            kind: "workload",
+            hairpin: hairpinMatch(workload, direction === "egress" ? "out" : "in", family),
+            bindingRecord: formatBindingRecord(workload),
+            adminUp: endpoint.state === "active",
+            tiers,
+            profiles: endpoint.profile_ids,
+            ...(connections === undefined ? {} : { connectionLimitChain: limitName }),
+          },
+          this.#config,
         );
       // Only a bridged pod's chain differs by IP family. For other pods, the IPv4 and IPv6 tables share one object.
       let shared: ChainState | undefined;
       for (const [family, table] of this.#tables)
-        table.registerChain(layered(LAYER, chainName), () =>
-          workload.attachment?.kind === "bridged" ? render(family) : (shared ??= render(family)),
+        table.registerChain(
+          layered(LAYER, chainName),
+          () => (workload.attachment?.kind === "bridged" ? render(family) : (shared ??= render(family))),
+          guard,
         );
     }
   }

@@ -56,12 +56,14 @@ const DENY = [COUNTER, verdict(DROP)];
 export interface BridgeRuleset {
   /** The bridge table's base chains and the chains of each pod's bridge port. */
   readonly chains: readonly ChainState[];
+  /** The pod that each chain other than the base chains belongs to. */
+  readonly owners: ReadonlyMap<ChainState, BridgedWorkload>;
   readonly maps: readonly VerdictMapState[];
 }
 
 /** Renders the bridge table. `gateways` are the host's own addresses on pod bridges, which no port may claim. */
 export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: readonly string[]): BridgeRuleset {
-  if (pods.length === 0) return { chains: [], maps: [] };
+  if (pods.length === 0) return { chains: [], owners: new Map(), maps: [] };
   const addresses = pods.flatMap(({ endpoint }) => addressesOf(endpoint));
   const macs = pods.map(({ attachment }) => attachment.mac);
   const portMap = (name: string, direction: Direction): VerdictMapState => ({
@@ -71,6 +73,11 @@ export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: re
   });
   const fromPort = rule({ kind: "vmap", key: meta("iifname"), map: FROM_PORT });
   const toPort = rule({ kind: "vmap", key: meta("oifname"), map: TO_PORT });
+  const owners = new Map<ChainState, BridgedWorkload>();
+  for (const pod of pods) {
+    for (const egress of portChains(pod, "egress", fromPodRules(pod))) owners.set(egress, pod);
+    for (const ingress of portChains(pod, "ingress", toPodRules(pod))) owners.set(ingress, pod);
+  }
   const denyPodMacs = whenOneOf([], "ether saddr", macs, DENY);
   return {
     // The chain of a pod's bridge port always ends in a verdict, so the rules after the verdict map lookup apply only
@@ -82,11 +89,9 @@ export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: re
         ...whenOneOf([IPV4], "ip daddr", ipv4(addresses), DENY),
         ...whenOneOf([IPV6], "ip6 daddr", ipv6(addresses), DENY),
       ]),
-      ...pods.flatMap((pod) => [
-        ...portChains(pod, "egress", fromPodRules(pod)),
-        ...portChains(pod, "ingress", toPodRules(pod)),
-      ]),
+      ...owners.keys(),
     ],
+    owners,
     maps: [portMap(FROM_PORT, "egress"), portMap(TO_PORT, "ingress")],
   };
 }

@@ -50,6 +50,12 @@ export function profileChain(direction: Direction, profile: string): string {
   return boundedName(direction === "ingress" ? "cali-pri-" : "cali-pro-", profile);
 }
 
+/** Returns "policy ID" or "profile NAME" for the full name of a policy or profile chain, and otherwise `undefined`. */
+export function ownerOfChain(name: string): string | undefined {
+  const [, kind, id] = /^[a-z]+-cali-(pr?)[io]-(.+)$/.exec(name) ?? [];
+  return id === undefined ? undefined : `${kind === "p" ? "policy" : "profile"} ${id}`;
+}
+
 /** Endpoint chain name prefixes for workloads, host endpoints, and traffic forwarded through host endpoints. */
 const ENDPOINT_PREFIX = {
   workload: { ingress: "cali-tw-", egress: "cali-fw-" },

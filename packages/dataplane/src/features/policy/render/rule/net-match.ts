@@ -1,7 +1,12 @@
 import { must } from "@bulrush/base";
 import { type Family, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
-import { address, inNet, notInNet, type Side } from "../statements.ts";
+import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
+import { address, addressKey, inNet, match, notInNet, type Side } from "../statements.ts";
+import { withoutOverlaps } from "../without-overlaps.ts";
+
+/** Longer CIDR lists use a set. A few comparisons are cheaper for the kernel to program than another set. */
+export const MAX_INLINE_NETS = 4;
 
 /** The condition that one field of a policy rule places on packets of one IP family. */
 export type FieldMatch =
@@ -31,6 +36,17 @@ function netsOfFamily(nets: readonly string[], family: Family): string[] {
   return [...texts];
 }
 
+function lookUpNets(side: Side, op: "==" | "!=", nets: readonly string[], family: Family): FieldMatch {
+  const elements = withoutOverlaps(nets).map((net) => net.replace(family === 4 ? "/32" : "/128", ""));
+  const set = constantSet(
+    "cali-nets",
+    addressKey(family),
+    elements.some((net) => net.includes("/")),
+    elements,
+  );
+  return { kind: "all", statements: [match(address(side, family), op, set)] };
+}
+
 const isCatchAll = (net: string): boolean => net.endsWith("/0");
 
 /** Matches addresses in any of the CIDRs. A list that has only CIDRs of the other IP family matches nothing. */
@@ -38,6 +54,7 @@ export function matchNets(side: Side, nets: readonly string[] | undefined, famil
   if (nets === undefined || nets.length === 0) return ALWAYS;
   const familyNets = netsOfFamily(nets, family);
   if (familyNets.some(isCatchAll)) return ALWAYS;
+  if (familyNets.length > MAX_INLINE_NETS) return lookUpNets(side, "==", familyNets, family);
   return anyOf(familyNets.map((net) => [inNet(address(side, family), net)]));
 }
 
@@ -49,5 +66,6 @@ export function matchNoNets(side: Side, nets: readonly string[] | undefined, fam
   if (nets === undefined || nets.length === 0) return ALWAYS;
   const familyNets = netsOfFamily(nets, family);
   if (familyNets.length === 0 || familyNets.some(isCatchAll)) return NEVER;
+  if (familyNets.length > MAX_INLINE_NETS) return lookUpNets(side, "!=", familyNets, family);
   return { kind: "all", statements: familyNets.map((net) => notInNet(address(side, family), net)) };
 }

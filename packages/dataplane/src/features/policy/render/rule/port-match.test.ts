@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { PortRange } from "@bulrush/proto";
 import fc from "fast-check";
-import { mergePorts, portBlocks } from "./port-match.ts";
+import { mergePorts } from "./port-match.ts";
 
 const ranges = fc.array(
   fc
@@ -25,25 +25,4 @@ it("mergePorts() covers the same ports, ascending and without overlaps", () => {
       }
     }),
   );
-});
-
-it("portBlocks() preserves order and uses at most 15 slots per block, counting a range as two", () => {
-  fc.assert(
-    fc.property(ranges, (list) => {
-      const blocks = portBlocks(list);
-      assert.deepEqual(blocks.flat(), list);
-      for (const block of blocks) {
-        const slots = block.reduce((sum, { first, last }) => sum + (first === last ? 1 : 2), 0);
-        assert.ok(slots <= 15);
-      }
-    }),
-  );
-});
-
-it("portBlocks() fills a block before it starts the next", () => {
-  const single = (count: number): PortRange[] =>
-    Array.from({ length: count }, (_, i) => ({ first: i * 2, last: i * 2 }));
-  assert.deepEqual(portBlocks(single(15)).length, 1);
-  assert.deepEqual(portBlocks(single(16)).length, 2);
-  assert.deepEqual(portBlocks([]).length, 0);
 });

@@ -1,32 +1,19 @@
+import { assert } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Right, Statement } from "@bulrush/nftables";
 import type { PortRange } from "@bulrush/proto";
+import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
 import type { SetLookup } from "../set-shape.ts";
 import { addressAndPort, inSet, isPort, match, notInSet, port, type Side } from "../statements.ts";
 import { anyOf, ALWAYS, type FieldMatch } from "./net-match.ts";
 
-/** Number of slots in each block into which a rule's port list is split. A port takes one slot and a range two. */
-const BLOCK_SLOTS = 15;
+/**
+ * Longer port lists use an interval set. The kernel stores other port sets as bitmaps, which take quadratic time to
+ * fill: 5 s for 30,000 ports.
+ */
+const MAX_BITMAP_PORTS = 64;
 
-/** Splits a port list into ordered blocks of at most 15 slots. A single port takes one slot and a range takes two. */
-export function portBlocks(ports: readonly PortRange[]): PortRange[][] {
-  const blocks: PortRange[][] = [];
-  let slots = BLOCK_SLOTS;
-  for (const range of ports) {
-    const needed = range.first === range.last ? 1 : 2;
-    let block = blocks.at(-1);
-    if (block === undefined || slots + needed > BLOCK_SLOTS) {
-      block = [];
-      blocks.push(block);
-      slots = 0;
-    }
-    block.push(range);
-    slots += needed;
-  }
-  return blocks;
-}
-
-/** Sorts port ranges and merges overlaps, because the kernel rejects overlapping ranges in an anonymous set. */
+/** Sorts port ranges and merges overlaps, because the kernel rejects overlapping ranges in a set. */
 export function mergePorts(ports: readonly PortRange[]): PortRange[] {
   const merged: PortRange[] = [];
   for (const range of ports.toSorted((a, b) => a.first - b.first || a.last - b.last)) {
@@ -38,13 +25,27 @@ export function mergePorts(ports: readonly PortRange[]): PortRange[] {
   return merged;
 }
 
-function blockOperand(block: readonly PortRange[]): Right {
-  const [only, second] = block;
+/** Returns one match for the whole port list, or no match for an empty list. */
+function comparePorts(side: Side, op: "==" | "!=", ports: readonly PortRange[] = []): Statement[] {
+  return ports.length === 0 ? [] : [match(port(side), op, portsOperand(mergePorts(ports)))];
+}
+
+function portsOperand(ranges: readonly PortRange[]): Right {
+  const [only, second] = ranges;
   if (only !== undefined && second === undefined)
     return only.first === only.last
       ? { kind: "value", value: only.first }
       : { kind: "range", first: only.first, last: only.last };
-  return { kind: "anonymous", elements: block.map((range) => (range.first === range.last ? range.first : range)) };
+  const interval = ranges.length > MAX_BITMAP_PORTS || ranges.some(({ first, last }) => first !== last);
+  const elements = ranges.map(({ first, last }) => {
+    // Set elements are encoded only with the whole transaction, where an error could not be traced to this rule.
+    assert(
+      first === (first & 0xffff) && last === (last & 0xffff) && first <= last,
+      () => `Invalid ports ${first}-${last}`,
+    );
+    return first === last ? `${first}` : `${first}-${last}`;
+  });
+  return constantSet("cali-ports", "inet_service", interval, elements);
 }
 
 /** Matches packets whose source or destination port is any of the numeric or named ports. */
@@ -59,9 +60,7 @@ export function matchPorts(
   const [only] = ports ?? [];
   if (ports?.length === 1 && only !== undefined && only.first === only.last && (namedSetIds?.length ?? 0) === 0)
     return { kind: "all", statements: [isPort(side, only.first)] };
-  const alternatives: Statement[][] = portBlocks(mergePorts(ports ?? [])).map((block) => [
-    match(port(side), "==", blockOperand(block)),
-  ]);
+  const alternatives = comparePorts(side, "==", ports).map((statement) => [statement]);
   for (const id of namedSetIds ?? [])
     for (const name of sets(id).names) alternatives.push([inSet(addressAndPort(side, family), name)]);
   return alternatives.length === 0 ? ALWAYS : anyOf(alternatives);
@@ -77,12 +76,16 @@ export function matchNoPorts(
 ): Statement[] {
   if (ports === undefined && namedSetIds === undefined) return [];
   return [
-    ...portBlocks(mergePorts(ports ?? [])).map((block) => match(port(side), "!=", blockOperand(block))),
+    ...comparePorts(side, "!=", ports),
     ...(namedSetIds ?? []).flatMap((id) => sets(id).names.map((name) => notInSet(addressAndPort(side, family), name))),
   ];
 }
 
 /** Matches TCP, UDP and SCTP, whose headers start with the source and destination ports. */
 export function hasPorts(): Statement {
-  return match({ kind: "meta", key: "l4proto" }, "==", { kind: "anonymous", elements: ["tcp", "udp", "sctp"] });
+  return match(
+    { kind: "meta", key: "l4proto" },
+    "==",
+    constantSet("cali-protocols", "inet_proto", false, ["tcp", "udp", "sctp"]),
+  );
 }

@@ -34,7 +34,7 @@ function renderRule(rule: DataplaneRule, index: number, context: RuleContext, ou
   if (matched === undefined) return;
   const { before, condition } = matchBlocks(matched.groups, context.config.marks);
   const matches = condition.length === 0 ? matched.statements : [...condition, ...matched.statements];
-  if (before.length > 0) out.push(...before);
+  for (const blockRule of before) out.push(blockRule);
   const { action } = rule;
   if (action === "deny" || action === "log") out.push(...renderFlowLog(action, index, matches, context));
   out.push({ statements: matches.concat(actionStatements(rule, context)), comment: ruleComment(index, rule) });

@@ -66,11 +66,11 @@ function addExclusions(draft: Draft, rule: DataplaneRule, family: Family, sets: 
     const isSource = side === "src";
     if (!add(draft, matchNoNets(side, isSource ? rule.not_src_net : rule.not_dst_net, family))) return false;
     const ids = isSource ? rule.not_src_ip_set_ids : rule.not_dst_ip_set_ids;
-    if (ids !== undefined) draft.statements.push(...matchNoSets(address(side, family), ids, sets));
+    if (ids !== undefined) add(draft, { kind: "all", statements: matchNoSets(address(side, family), ids, sets) });
     const ports = isSource ? rule.not_src_ports : rule.not_dst_ports;
     const named = isSource ? rule.not_src_named_port_ip_set_ids : rule.not_dst_named_port_ip_set_ids;
     if (ports !== undefined || named !== undefined)
-      draft.statements.push(...matchNoPorts(side, ports, named, family, sets));
+      add(draft, { kind: "all", statements: matchNoPorts(side, ports, named, family, sets) });
   }
   return true;
 }
