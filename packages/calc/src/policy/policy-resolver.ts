@@ -6,7 +6,7 @@ import { workloadIdText } from "../state/id-text.ts";
 import type { ActiveRules, PlacementListener } from "./active-rules.ts";
 import { type ComputedData, hostMessage, workloadId, workloadMessage } from "./endpoint-message.ts";
 import type { LocalEndpoint, PolicyGroup, PolicyState } from "./policy-state.ts";
-import { comparePolicies, type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
+import { type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
 
 /** The inputs of the last message queued for an endpoint. */
 interface SentEndpoint {
@@ -37,7 +37,6 @@ export class PolicyResolver implements PlacementListener {
   #tiersDirty = false;
   #listsStale = false;
   #lists = new Map<string, TierLists>();
-  #sortedGroups = new WeakMap<PolicyGroup, PolicyState[]>();
   readonly #sent = new Map<string, SentEndpoint>();
   readonly #computed = new Map<string, ComputedData>();
 
@@ -82,10 +81,7 @@ export class PolicyResolver implements PlacementListener {
   /** Recomputes the dirty endpoints. Must not be called before the first in-sync status. */
   flush(rules: ActiveRules): void {
     if (this.#tiersDirty) for (const endpoint of rules.endpoints) this.onEndpointDirty(endpoint);
-    if (this.#tiersDirty || this.#listsStale) {
-      this.#lists.clear();
-      this.#sortedGroups = new WeakMap();
-    }
+    if (this.#tiersDirty || this.#listsStale) this.#lists.clear();
     this.#tiersDirty = false;
     this.#listsStale = false;
     for (const group of this.#dirtyGroups) rules.forEachEndpoint(group, (endpoint) => this.onEndpointDirty(endpoint));
@@ -145,22 +141,12 @@ export class PolicyResolver implements PlacementListener {
     let lists = this.#lists.get(signature);
     if (lists === undefined) {
       const policies: PolicyState[] = [];
-      for (const group of endpoint.matches) for (const policy of this.#sortedPolicies(group)) policies.push(policy);
+      for (const group of endpoint.matches) forEachIn(group.policies, (policy) => policies.push(policy));
       lists = new TierLists(policies, this.#tiers);
       if (this.#lists.size >= MAX_LISTS) this.#lists = new Map();
       this.#lists.set(signature, lists);
     }
     return lists;
-  }
-
-  /** Sorts a group's policies once, so that sorting each endpoint's policies only has to merge sorted runs. */
-  #sortedPolicies(group: PolicyGroup): readonly PolicyState[] {
-    const cached = this.#sortedGroups.get(group);
-    if (cached !== undefined) return cached;
-    const policies: PolicyState[] = [];
-    forEachIn(group.policies, (policy) => policies.push(policy));
-    this.#sortedGroups.set(group, policies.sort(comparePolicies));
-    return policies;
   }
 }
 

@@ -69,8 +69,7 @@ export function compareOrders(a: number | undefined, b: number | undefined): num
   return x === y ? 0 : x < y ? -1 : 1;
 }
 
-/** Compares two policies of one tier by evaluation order. */
-export function comparePolicies(a: PolicyState, b: PolicyState): number {
+function comparePolicies(a: PolicyState, b: PolicyState): number {
   return compareOrders(a.value?.order, b.value?.order) || compareStrings(a.sortKey, b.sortKey);
 }
 
