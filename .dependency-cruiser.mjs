@@ -14,7 +14,7 @@ const LAYERS = [
 
 /** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */
 const FOLDER_LAYERS = {
-  convert: [["item"], ["fail-closed", "kubernetes"], ["v1"], ["boundary"], ["store"]],
+  convert: [["item"], ["fail-closed", "kubernetes"], ["v1"], ["budget"], ["boundary"], ["store"]],
   dataplane: [
     ["config"],
     ["api"],

@@ -16,14 +16,6 @@ export const BUDGET_VARIABLES = { object: "BULRUSH_OBJECT_BUDGET", namespace: "B
 /** The part of each object's cost that is not charged to its namespace. Ordinary objects cost less. */
 export const FREE_COST = 1000;
 
-/** An object's claim on the budget of its namespace. */
-export interface Charge {
-  readonly namespace: string;
-  readonly amount: number;
-  /** The namespace's budget. */
-  readonly limit: number;
-}
-
 const CODE = "over-budget";
 
 /** Returns the blocking error for an object that does not fit a budget. */

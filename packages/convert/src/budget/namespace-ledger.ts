@@ -1,8 +1,8 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { compareStrings } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
-import type { ConvertedItem } from "../item/item.ts";
-import { type Charge, FREE_COST, overBudgetIssue } from "./budgets.ts";
+import type { Charge, ConvertedItem } from "../item/item.ts";
+import { FREE_COST, overBudgetIssue } from "./budgets.ts";
 import { placeholderOf } from "./placeholder.ts";
 
 /** Limits the compressed values kept per namespace. An item rejected beyond it stays rejected until it is set again. */

@@ -1,5 +1,4 @@
 import type { DatastoreKind, Issue, Resource } from "@bulrush/model";
-import type { Charge } from "../budget/budgets.ts";
 
 /** Identifies a datastore item. `namespace` is empty for cluster-scoped kinds. */
 export interface ItemKey {
@@ -13,6 +12,14 @@ export interface ItemSubject {
   readonly kind: string;
   readonly namespace: string;
   readonly name: string;
+}
+
+/** An object's claim on the budget of its namespace. */
+export interface Charge {
+  readonly namespace: string;
+  readonly amount: number;
+  /** The namespace's budget. */
+  readonly limit: number;
 }
 
 /** A stored resource after validation, in its v3 form. */

@@ -5,7 +5,7 @@ import type { EntityRule } from "@bulrush/model";
 import { parseSelector } from "@bulrush/selector";
 import fc from "fast-check";
 import { normalizeCidr } from "../item/addresses.ts";
-import { entitySelector } from "../v1/selector.ts";
+import { entitySelector } from "../item/selector.ts";
 import { mergePeers } from "./merge-peers.ts";
 
 function contains(outer: string, inner: string): boolean {

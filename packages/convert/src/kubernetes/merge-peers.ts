@@ -1,6 +1,6 @@
 import { type Cidr, compareCidrs, containsCidr, formatCidr, parseCidr } from "@bulrush/ip";
 import type { EntityRule } from "@bulrush/model";
-import { entitySelector } from "../v1/selector.ts";
+import { entitySelector } from "../item/selector.ts";
 
 /** Half of the parser's limit. Longer unions are not merged. */
 const MAX_UNION_LENGTH = 524_288;

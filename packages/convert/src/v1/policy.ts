@@ -11,7 +11,7 @@ import {
 } from "@bulrush/model";
 import { type Converter, type KeyValue, passThrough } from "./converter.ts";
 import { convertRules } from "./rule.ts";
-import { appliesToSelector } from "./selector.ts";
+import { appliesToSelector } from "../item/selector.ts";
 import { sortedMap } from "./sorted-map.ts";
 
 /** Converts a v3 policy of any kind to v1. A staged policy with `stagedAction: Delete` has no v1 form. */

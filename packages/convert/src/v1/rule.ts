@@ -11,7 +11,7 @@ import {
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
 import { sortedMap } from "./sorted-map.ts";
-import { entitySelector } from "./selector.ts";
+import { entitySelector } from "../item/selector.ts";
 
 const ACTIONS = { allow: "allow", deny: "deny", log: "log", pass: "next-tier" } as const;
 
