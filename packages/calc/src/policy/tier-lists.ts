@@ -69,7 +69,7 @@ export function compareOrders(a: number | undefined, b: number | undefined): num
   return x === y ? 0 : x < y ? -1 : 1;
 }
 
-function comparePolicies(a: PolicyState, b: PolicyState): number {
+export function comparePolicies(a: PolicyState, b: PolicyState): number {
   return compareOrders(a.value?.order, b.value?.order) || compareStrings(a.sortKey, b.sortKey);
 }
 
