@@ -16,6 +16,7 @@ import { oracleVxlan } from "./oracle-vxlan.ts";
 import { policyOnly } from "./policy-only.ts";
 import { randomKernel } from "./random-kernel.ts";
 import { realCluster } from "./real-cluster.ts";
+import { restore } from "./restore.ts";
 import { rollingRestart } from "./rolling-restart.ts";
 import { semanticsKernel } from "./semantics-kernel.ts";
 import type { Scenario } from "./scenario.ts";
@@ -35,6 +36,7 @@ export const SCENARIOS: readonly Scenario[] = [
   agentKill,
   agentChaos,
   coldStart,
+  restore,
   bareHost,
   liveConfig,
   direct,

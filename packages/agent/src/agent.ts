@@ -18,16 +18,21 @@ import { type AgentMetrics, registerAgentMetrics } from "./report/agent-metrics.
 import { ProtectionLog } from "./report/protection-log.ts";
 import { RejectedPolicies } from "./report/rejected-policies.ts";
 import { SerialQueue } from "./serial-queue.ts";
-import type { RestoredState, Source, SourceFactory } from "./source/source.ts";
+import { type RestartableSource, restartableSource } from "./source/restartable-source.ts";
+import type { RestoredState, SourceFactory } from "./source/source.ts";
+import { resumeSaving } from "./state/resume-saving.ts";
 import type { StateStore } from "./state/state-store.ts";
 
 /** Calico's exit code for a configuration change that needs a new process. */
 export const EXIT_RESTART = 129;
 /**
- * How long the agent waits for Typha or the datastore before it uses the state saved on disk. The agent waits only if
- * the kernel already has rules.
+ * How long the agent waits for Typha or the datastore before it uses the state saved on disk. Current data is
+ * preferred, because the saved state may be outdated or from another cluster. On a cold start, workloads are blocked
+ * during the wait.
  */
-const SAVED_STATE_GRACE_MS = 10_000;
+const SAVED_STATE_GRACE_MS = { warm: 10_000, cold: 2000 };
+/** A start that is stopped after this long without programming the kernel counts as hung. */
+const HUNG_START_MS = 15_000;
 
 /**
  * Dependencies of the agent. The agent closes `state` and stops the update source and dataplanes that it creates. The
@@ -99,7 +104,8 @@ export class Agent {
   readonly #listeners: readonly AgentListener[];
   readonly #metrics: AgentMetrics;
   readonly #driver: CalcDriver;
-  readonly #source: Source;
+  readonly #source: RestartableSource;
+  readonly #stopping = new AbortController();
   readonly #health: AgentHealth;
   readonly #protectionLog: ProtectionLog;
   readonly #reloads = new SerialQueue();
@@ -108,7 +114,13 @@ export class Agent {
    * Time at which the previous run saved the state that this run restored. Cleared once the agent is in sync with the
    * datastore.
    */
-  #restored: { readonly savedAt: Date; readonly cancelGrace?: () => void } | undefined;
+  #restored: { readonly savedAt: Date; readonly cancelGrace: () => void } | undefined;
+  /** Monotonic time from which an unfinished start counts as failed. */
+  #startDeadlineMs = Infinity;
+  #clusterGuid: unknown;
+  #hasReadyFlag = false;
+  /** True while a running agent waits for a rebuilt datastore to be initialized. */
+  #isPaused = false;
 
   constructor(options: AgentOptions) {
     const { clock, health, log, logger } = options;
@@ -126,15 +138,16 @@ export class Agent {
       logDropped: () => log?.dropped ?? 0,
     });
     this.rejected = new RejectedPolicies(logger, options.metrics);
+    const validate = createWireValidator(this.#onInvalid);
     this.#driver = new CalcDriver({
       hostname,
       clock,
-      validate: createWireValidator(this.#onInvalid),
+      validate: (updates) => this.#trackCluster(validate(updates)),
       store: options.state,
       begin: (contents) => this.#begin(contents),
       events: this.#graphEvents(),
     });
-    this.#source = options.source(this.#driver);
+    this.#source = restartableSource(options.source, this.#driver);
     this.#health = new AgentHealth({ health, clock, graph: () => this.#readiness() });
     this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
   }
@@ -154,15 +167,34 @@ export class Agent {
    * sync.
    */
   async start(): Promise<void> {
-    void this.#source.start(await this.#restore());
+    const { clock, logger, random, state } = this.#options;
+    const restored = await this.#restore().catch(this.#onStartFailed);
+    if (this.#stopping.signal.aborted) return;
+    void this.#source.start(restored);
+    if (state === undefined) return;
+    // Being killed while waiting for the source says nothing about the saved state.
+    void state.confirmStart();
+    void resumeSaving({
+      clock,
+      random,
+      signal: this.#stopping.signal,
+      canResume: async () => (await state.canResume()) && this.#readiness().ready && this.#source.report().connected,
+      resume: () => {
+        // The agent keeps no copy of its input in memory, so a new base snapshot must come from the source.
+        logger.info("Requesting a full snapshot to resume saving state");
+        return this.#source.restart(() => this.#driver.reset());
+      },
+    });
   }
 
   /** Stops receiving datastore updates and stops the dataplane, leaving the kernel's rules in place. */
   async stop(): Promise<void> {
-    this.#restored?.cancelGrace?.();
+    this.#stopping.abort();
+    this.#restored?.cancelGrace();
     this.#driver.stop();
     await this.#source.stop();
     await this.dataplane?.stop();
+    if (this.#options.clock.monotonicMs() < this.#startDeadlineMs) await this.#options.state?.confirmStart();
     await this.#options.state?.close();
     await this.#options.settings.flush();
     this.#protectionLog.stop();
@@ -172,6 +204,8 @@ export class Agent {
   async #restore(): Promise<RestoredState | undefined> {
     const { clock, hasRules, logger, state } = this.#options;
     const buffer = new SnapshotBuffer();
+    await state?.checkPreviousStart();
+    await state?.attemptStart();
     const saved = await state?.restore((updates) => buffer.add(updates));
     if (saved === undefined) return undefined;
     const updates = [...buffer.values()];
@@ -179,15 +213,41 @@ export class Agent {
     const savedAt = new Date(saved.atMs);
     const isCold = hasRules?.() === false;
     logger.info("Restored saved state", { savedAt, keys: updates.length, coldStart: isCold });
-    this.#restored = {
-      savedAt,
-      ...(!isCold && { cancelGrace: clock.after(SAVED_STATE_GRACE_MS, this.#useSavedState) }),
-    };
-    if (isCold) this.#useSavedState();
+    const { FelixHostname } = this.#options.settings.current.values;
+    // Nothing protects host endpoints during the wait of a cold start.
+    const isUrgent = isCold && updates.some(({ key }) => key.type === "HostEndpoint" && key.hostname === FelixHostname);
+    const graceMs = isUrgent ? 0 : SAVED_STATE_GRACE_MS[isCold ? "cold" : "warm"];
+    const cancelGrace = clock.after(graceMs, () => void this.#useSavedState().catch(this.#onStartFailed));
+    this.#restored = { savedAt, cancelGrace };
     return { updates, atMs: saved.atMs };
   }
 
-  readonly #useSavedState = (): void => void this.#driver.beginFromSavedState();
+  async #useSavedState(): Promise<void> {
+    await this.#options.state?.attemptStart();
+    await this.#driver.beginFromSavedState();
+  }
+
+  readonly #onStartFailed = (error: unknown): undefined => {
+    this.#startDeadlineMs = -Infinity;
+    this.#stopping.abort();
+    this.#driver.stop();
+    this.#options.logger.fatal("Failed to start from the saved state; the next start will not use it", { error });
+    this.#options.shutdown.request({ reason: "saved state failed", exitCode: 1 });
+  };
+
+  /** Follows the cluster's identity and ready flag, and sets aside restored state of another cluster. */
+  #trackCluster(updates: readonly Update[]): readonly Update[] {
+    for (const { key, value } of updates) {
+      if (key.type === "ReadyFlag") this.#hasReadyFlag = value !== undefined;
+      if (key.type !== "GlobalConfig" || key.name !== "ClusterGUID" || value === undefined) continue;
+      if (this.#restored !== undefined && (this.#clusterGuid ?? value) !== value) {
+        this.#restored.cancelGrace();
+        void this.#options.state?.setAside("The saved state belongs to another cluster");
+      }
+      this.#clusterGuid = value;
+    }
+    return updates;
+  }
 
   /** Prepares the settings and the dataplane for a new graph. Returns undefined if the graph cannot start yet. */
   async #begin(updates: Iterable<Update>): Promise<GraphSetup | undefined> {
@@ -214,11 +274,13 @@ export class Agent {
     if (dataplane === undefined) return undefined;
     const { graph, encapsulation } = probeGraphConfig(probe, values);
     this.#state = { phase: "running", dataplane, encapsulation };
+    this.#startDeadlineMs = Math.min(this.#startDeadlineMs, this.#options.clock.monotonicMs() + HUNG_START_MS);
     this.#health.watch(dataplane);
     return { graph, dataplane, filter: (update) => this.#rejectSpoofing(update, values) };
   }
 
   async #onConfig(message: ConfigUpdate): Promise<void> {
+    if (this.#isPaused) return;
     const change = this.#options.settings.propose(datastoreLayers(message.source_to_raw_config));
     const fields = { settings: change.changed };
     if (change.reload.has("restart")) this.#restart("config changed", fields);
@@ -232,6 +294,7 @@ export class Agent {
   }
 
   async #onEncapsulation(encapsulation: Encapsulation): Promise<void> {
+    if (this.#isPaused) return;
     if (this.#state.phase === "running" && !isDeepStrictEqual(this.#state.encapsulation, encapsulation))
       await this.#rebuild("encapsulation changed", { encapsulation });
   }
@@ -256,8 +319,8 @@ export class Agent {
     const { logger, shutdown, state } = this.#options;
     const isRebuilt = state?.report().saving && (await this.#driver.rebuild((onUpdates) => state.reread(onUpdates)));
     if (shutdown.signal.aborted) return;
-    if (isRebuilt) logger.info("Rebuilt the calculation graph", { reason, ...fields });
-    else this.#restart(reason, fields);
+    if (!isRebuilt) this.#restart(reason, fields);
+    else if (!this.#isPaused) logger.info("Rebuilt the calculation graph", { reason, ...fields });
   }
 
   #restart(reason: string, fields: LogFields): undefined {
@@ -293,6 +356,7 @@ export class Agent {
     const { detail } = this.#source.report();
     if (this.#state.phase === "waiting")
       return { ready: false, detail: `${this.#state.reason}, ${collected} keys so far, ${detail}` };
+    if (this.#isPaused) return { ready: false, detail: `the datastore is not initialized, ${detail}` };
     if (!running) return { ready: false, detail: `calculating policy, ${detail}` };
     if (this.#restored === undefined) return { ready: status === "in-sync", detail: `${status}, ${detail}` };
     return { ready: false, detail: `enforcing the state saved at ${this.#restored.savedAt.toISOString()}, ${detail}` };
@@ -316,7 +380,7 @@ export class Agent {
   };
 
   #graphEvents(): CalcDriverEvents {
-    const { logger, shutdown } = this.#options;
+    const { logger, shutdown, state } = this.#options;
     return {
       onProcessed: (updates, durationMs) => {
         this.#metrics.onProcessed(updates, durationMs);
@@ -333,13 +397,14 @@ export class Agent {
       onStatus: (status) => {
         this.#metrics.onStatus(status);
         if (status === "in-sync") {
-          this.#restored?.cancelGrace?.();
+          this.#restored?.cancelGrace();
           this.#restored = undefined;
         }
         logger.info("Datastore sync status changed", { status });
         this.#health.onGraphChange();
       },
       onRunning: () => {
+        this.#isPaused = false;
         for (const listener of this.#listeners) listener.onInSync?.();
         this.#health.onGraphChange();
       },
@@ -347,7 +412,13 @@ export class Agent {
       onEncapsulation: (message) => this.#queueReload(() => this.#onEncapsulation(message)),
       onDatastoreNotReady: () => {
         logger.warn("The datastore is no longer ready");
-        shutdown.request({ reason: "datastore not ready", exitCode: 1 });
+        if (this.#hasReadyFlag || !state?.report().saving)
+          shutdown.request({ reason: "datastore not ready", exitCode: 1 });
+        else if (!this.#isPaused) {
+          // A rebuilt datastore has no ready flag at first. The new graph starts when the flag is set.
+          this.#isPaused = true;
+          this.#queueReload(() => this.#rebuild("datastore not initialized", {}));
+        }
       },
     };
   }
@@ -368,10 +439,13 @@ export class Agent {
       onApplied: (sequence) => this.#source.ack(sequence),
       onMessage: (message) => {
         for (const listener of this.#listeners) listener.onDataplane?.(message);
-        if (message.msg === "DataplaneInSync") logger.info("Initial policy programming complete");
+        if (message.msg !== "DataplaneInSync") return;
+        void this.#options.state?.confirmStart();
+        logger.info("Initial policy programming complete");
       },
       onLog: (level, message, fields) => logger[level](message, fields),
       onFatal: (error) => {
+        this.#startDeadlineMs = -Infinity;
         logger.fatal("The dataplane failed", { error });
         this.#options.shutdown.request({ reason: "dataplane failed", exitCode: 1 });
       },

@@ -34,6 +34,7 @@ import { collectAfterStart } from "./heap/collect-after-start.ts";
 import { registerRuleMetrics } from "./report/rule-metrics.ts";
 import { registerWireguardMetrics } from "./report/wireguard-metrics.ts";
 import { chooseSource } from "./source/choose-source.ts";
+import { closeWorkloads, recordWorkloadScope } from "./state/cold-start.ts";
 import { StateStore } from "./state/state-store.ts";
 
 const PROGRAM = "bulrush-agent";
@@ -55,7 +56,8 @@ const HEAP_GROWTH_PERCENT = 40;
  *                                     bulrushctl ─> admin socket ─┘
  * ```
  *
- * The health server starts first, so that probes can report invalid settings. These are reread every second until they
+ * On a host without rules, workload traffic is blocked before anything else can fail.
+ * The health server starts next, so that probes can report invalid settings. These are reread every second until they
  * are corrected. Components stop in reverse order.
  */
 export async function runDaemon(options: ProcessOptions): Promise<number> {
@@ -75,6 +77,8 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     HealthEnabled ? serveHealth({ health, host, port, clock, logger }) : undefined,
   );
   shutdown.onStop("health server", () => healthServer.close());
+  const hadRules = kernelHasRules(logger);
+  if (!hadRules) closeWorkloads(readLocalSettings(options).loaded.values, logger);
   const initial = await waitForValidSettings({
     clock,
     logger,
@@ -120,7 +124,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     readDevices: (names) => readWireguardDevices(names, netlink()),
   });
 
-  const context = { clock, random: Math.random, logger, health, metrics, hasRules: () => kernelHasRules(logger) };
+  const context = { clock, random: Math.random, logger, health, metrics, hasRules: () => hadRules };
   const controllers = createControllers({ ...context, config, env: options.env });
   for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
   const servers: AgentListener = {
@@ -141,7 +145,12 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     log,
     shutdown,
     state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
-    listeners: [servers, collectAfterStart(clock, collectGarbage), ...Object.values(controllers)],
+    listeners: [
+      servers,
+      recordWorkloadScope(config, logger),
+      collectAfterStart(clock, collectGarbage),
+      ...Object.values(controllers),
+    ],
     async startDataplane(values, events) {
       worker = await startDataplaneWorker({ config: values }, { ...events, onFlows: (batch) => flows.add(batch) });
       return worker;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Update } from "@bulrush/model";
@@ -56,6 +56,7 @@ async function startOn(directory: string, hasRules: boolean): Promise<AgentRig> 
   const rig = agentRig({}, undefined, { stateDirectory: directory, hasRules: () => hasRules });
   rig.report = { connected: false, detail: "not connected to Typha, retrying" };
   await rig.started;
+  if (!hasRules) await rig.clock.advance(2000);
   return rig;
 }
 
@@ -66,7 +67,7 @@ const workloads = (messages: readonly ToDataplane[]): string[] =>
   });
 const graphRow = (rig: AgentRig): string => /^CalculationGraph.*$/m.exec(rig.health.summary().text)?.[0] ?? "";
 
-test("enforces the saved state immediately when the kernel has no rules, and reports it in readiness", async () => {
+test("enforces the saved state after two seconds when the kernel has no rules, and reports it in readiness", async () => {
   const directory = newDirectory();
   await saveState(directory, pod("a"), pod("b", "10.0.0.2"));
   const rig = await startOn(directory, false);
@@ -174,5 +175,101 @@ test("exits with 129 when a graph setting changes and the state cannot be saved"
   await rig.clock.advance(100);
   await waitFor(() => rig.requests.length > 0);
   assert.deepEqual(rig.requests, [{ reason: "config changed", exitCode: EXIT_RESTART }]);
+  await rig.agent.stop();
+});
+
+const isCalculated = (rig: AgentRig): boolean => rig.dataplane.sent.some(({ msg }) => msg === "InSync");
+
+const FAILED_STARTS: Readonly<Record<string, (rig: AgentRig) => Promise<void>>> = {
+  "was killed": () => Promise.resolve(),
+  "hung until it was stopped": async (rig) => {
+    await rig.clock.advance(90_000);
+    await rig.agent.stop();
+  },
+  "crashed the dataplane": async (rig) => {
+    rig.dataplane.events?.onFatal?.(new Error("out of memory"));
+    await rig.agent.stop();
+  },
+};
+for (const [title, fail] of Object.entries(FAILED_STARTS))
+  test(`sets the saved state aside after a start that ${title}`, async () => {
+    const directory = newDirectory();
+    await saveState(directory, pod("a"));
+    const failed = await startOn(directory, false);
+    await waitFor(() => isCalculated(failed));
+    await fail(failed);
+    const next = await startOn(directory, false);
+    assert.deepEqual([next.restored, next.dataplane.starts], [undefined, []]);
+    assert.ok(existsSync(join(directory, "rejected.base")));
+    await next.sync([readyFlag(), pod("b")]);
+    await next.agent.stop();
+    assert.deepEqual(await savedWorkloads(directory), ["+shop/b"]);
+    await failed.agent.stop();
+  });
+
+async function savedWorkloads(directory: string): Promise<string[]> {
+  const rig = await startOn(directory, false);
+  await waitFor(() => isCalculated(rig));
+  await rig.agent.stop();
+  return workloads(rig.dataplane.sent);
+}
+
+test("exits, and does not use the saved state again, if starting from it throws", async () => {
+  const directory = newDirectory();
+  await saveState(directory, pod("a"));
+  const listeners = [{ onUpdates: () => assert.fail("poison") }];
+  const rig = agentRig({}, undefined, { stateDirectory: directory, listeners });
+  await rig.started;
+  await rig.clock.advance(10_000);
+  await waitFor(() => rig.requests.length > 0);
+  assert.deepEqual(rig.requests, [{ reason: "saved state failed", exitCode: 1 }]);
+  await rig.agent.stop();
+  const next = await startOn(directory, false);
+  assert.equal(next.restored, undefined);
+  await next.agent.stop();
+});
+
+test("does not enforce the saved state of another cluster", async () => {
+  const directory = newDirectory();
+  await saveState(directory, setting("ClusterGUID", "old"), pod("a"));
+  const rig = await startOn(directory, true);
+  await rig.source.onUpdates([setting("ClusterGUID", "new")]);
+  await rig.clock.advance(60_000);
+  assert.deepEqual(rig.dataplane.starts, []);
+  await rig.sync([deletionOf(pod("a")), pod("b")]);
+  await rig.agent.stop();
+  assert.ok(existsSync(join(directory, "rejected.base")));
+  assert.deepEqual(await savedWorkloads(directory), ["+shop/b"]);
+});
+
+test("resumes saving when the directory accepts writes again", async () => {
+  const obstacle = join(newDirectory(), "file");
+  writeFileSync(obstacle, "");
+  const directory = join(obstacle, "state");
+  const rig = await startOn(directory, true);
+  rig.report = { connected: true, detail: "" };
+  await rig.sync([readyFlag(), pod("a")]);
+  await rig.source.onSequence(7);
+  rmSync(obstacle);
+  await rig.clock.advance(5000);
+  await waitFor(() => rig.sourceStopped);
+  await rig.sync([readyFlag(), pod("b")]);
+  rig.dataplane.events?.onApplied?.(7);
+  await rig.agent.stop();
+  assert.deepEqual([rig.requests, rig.acks], [[], []]);
+  assert.deepEqual(await savedWorkloads(directory), ["+shop/b"]);
+});
+
+test("waits without exiting while a rebuilt datastore has no ready flag", async () => {
+  const rig = await startOn(newDirectory(), true);
+  await rig.sync([readyFlag(), pod("a")]);
+  await rig.source.onUpdates([deletionOf(readyFlag())]);
+  await rig.clock.advance(100);
+  rig.dataplane.sent.length = 0;
+  await rig.source.onUpdates([deletionOf(pod("a")), pod("b")]);
+  assert.match(graphRow(rig), /NOT READY +the datastore is not initialized/);
+  await rig.source.onUpdates([readyFlag()]);
+  await waitFor(() => isCalculated(rig));
+  assert.deepEqual([workloads(rig.dataplane.sent), rig.requests], [["+shop/b"], []]);
   await rig.agent.stop();
 });

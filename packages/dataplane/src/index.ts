@@ -8,6 +8,7 @@ export type { FlowBatch, FlowRecord } from "./api/flow-record.ts";
 export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierReport } from "./api/host-report.ts";
 export type { DataplaneEvents, DataplaneHandle, InspectableDataplane } from "./api/handle.ts";
 export { PROTECTION_PROBLEM_KINDS, type Protection, type ProtectionProblem } from "./api/protection.ts";
+export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type { DataplaneCounters, DataplaneStatus, EndpointStatus, FromDataplane } from "./api/status.ts";
 export { VXLAN_DEVICE } from "./kernel/interface-names.ts";

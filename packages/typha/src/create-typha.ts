@@ -158,6 +158,7 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     ...deps,
     mode: config.InitializeDatastore,
     newGuid: () => newEpoch().replaceAll("-", ""),
+    isUninitialized: () => pipelines.some(({ lacksReadyFlag }) => lacksReadyFlag),
     onProblemChanged: () => health.report(),
     onOpen(driver) {
       const createSource = datastoreSyncer(driver, clock, logger);

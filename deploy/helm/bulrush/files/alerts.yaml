@@ -218,6 +218,16 @@ groups:
           description: >-
             The agent's log names the failed operation and the kernel's error.
             See docs/how-to/troubleshooting.md#missing-kernel-features.
+      - alert: AgentStateNotSaved
+        expr: bulrush_state_saved == 0 and bulrush_state_failed == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The agent on {{ $labels.instance }} cannot save its state.
+          description: >-
+            After a reboot, the node's pods have no network until the agent reaches Typha. Check the free space in StateDir.
+            See docs/how-to/backup-and-restore.md#saved-state-on-nodes.
       - alert: AgentDriftDetected
         expr: increase(bulrush_dataplane_drift_total[30m]) > 0
         labels:

@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { CertificateAuthority, freePorts, tempDirectory } from "@bulrush/testkit";
 import { execa } from "execa";
@@ -116,6 +116,24 @@ export class EtcdServer {
     const target = revision ?? (await this.revision());
     await this.ctl("compact", String(target));
     return target;
+  }
+
+  /** Copies the data directory and returns the path of the copy. */
+  backUp(): string {
+    const backup = tempDirectory();
+    this.daemon.pause();
+    cpSync(join(this.directory, "data"), backup, { recursive: true });
+    this.daemon.resume();
+    return backup;
+  }
+
+  /** Restarts etcd with the data of `backup`, or without data. The address and cluster ID stay the same. */
+  async restore(backup: string | undefined): Promise<void> {
+    const data = join(this.directory, "data");
+    await this.daemon.kill();
+    rmSync(data, { recursive: true });
+    if (backup !== undefined) cpSync(backup, data, { recursive: true });
+    await this.daemon.restart();
   }
 
   /** Kills etcd and deletes its data. */

@@ -64,14 +64,21 @@ export class KubernetesStore implements LabStore {
    */
   static async start(options: KubeOptions = {}): Promise<KubernetesStore> {
     const server = await KubeServer.start(options);
+    const store = new KubernetesStore(server);
     try {
-      await server.admin.installCrds(join(CRDS, "projectcalico.org"));
-      await server.admin.installCrds(join(CRDS, "policy.networking.k8s.io"));
+      await store.initialize();
     } catch (error) {
       await server.stop();
       throw error;
     }
-    return new KubernetesStore(server);
+    return store;
+  }
+
+  /** Prepares an empty cluster. */
+  async initialize(): Promise<void> {
+    this.#written.clear();
+    await this.server.admin.installCrds(join(CRDS, "projectcalico.org"));
+    await this.server.admin.installCrds(join(CRDS, "policy.networking.k8s.io"));
   }
 
   async sync(resources: readonly Resource[]): Promise<StoreSyncResult> {

@@ -125,7 +125,7 @@ labTests(import.meta.filename, () => {
       assert.match(ctl("render", "--hostname", "h").stderr, /An agent would not start:.*InterfacePrefix/);
       boot(t, "none");
       await waitFor(async () => assert.match(await (await readiness()).text(), /NOT READY +invalid settings/));
-      assert.equal(ruleset(), "");
+      assert.deepEqual(ruleset().match(/^table .*/gm), ["table inet calico-startup {"]);
 
       write(felix({ interfacePrefix: "eni" }));
       await waitFor(() => ruleset().includes('"eni*"'));

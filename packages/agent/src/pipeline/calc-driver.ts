@@ -90,7 +90,7 @@ interface Running {
  * ```
  *             in sync or beginFromSavedState, and begin() succeeds
  *  collecting ─────────────────────────────────────────────> running
- *             <────────────────── rebuild ──────────────────
+ *             <─────────────── rebuild, reset ──────────────
  * ```
  *
  * Nothing is calculated while collecting, because the graph's settings are in the datastore too. While the dataplane is
@@ -175,6 +175,16 @@ export class CalcDriver implements SourceCallbacks {
     });
   }
 
+  /** Expects the full contents from the source again, and then builds and saves a new graph. The kernel keeps its rules. */
+  reset(): Promise<void> {
+    return this.#queue.run(() => {
+      if (this.#state.phase !== "stopped")
+        this.#state = { phase: "collecting", buffer: new SnapshotBuffer(), isSaved: false, isComplete: false };
+      this.#status = "resync";
+      return Promise.resolve();
+    });
+  }
+
   onUpdates(received: readonly Update[]): Promise<void> {
     return this.#queue.run(async () => {
       const state = this.#state;
@@ -183,6 +193,12 @@ export class CalcDriver implements SourceCallbacks {
       if (state.phase === "collecting") {
         state.buffer.add(updates);
         state.isSaved = false;
+        // Observers of the previous graph would otherwise never learn of these deletions.
+        if (this.running)
+          this.#options.events.onProcessed?.(
+            updates.filter(({ value }) => value === undefined),
+            0,
+          );
         if (state.isComplete) await this.#begin();
         return;
       }

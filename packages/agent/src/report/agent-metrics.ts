@@ -50,6 +50,9 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
   metrics.gaugeFrom({ name: "bulrush_state_saved", help: "1 if the agent is persisting its state to StateDir" }, () =>
     Number(sources.state()?.saving ?? false),
   );
+  metrics.gaugeFrom({ name: "bulrush_state_failed", help: "1 if an error keeps the agent from saving its state" }, () =>
+    Number(Boolean(sources.state()?.detail)),
+  );
   metrics.gaugeFrom(
     { name: "bulrush_state_bytes", help: "Size of the saved state on disk, in bytes" },
     () => sources.state()?.bytes ?? 0,

@@ -1,4 +1,4 @@
-import { readdir, stat } from "node:fs/promises";
+import { readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { hasCode } from "@bulrush/base";
 import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
@@ -22,6 +22,11 @@ const STATE_VERSION = 1;
 const MAGIC = "bulrush agent state";
 export const BASE_FILE = "base";
 export const TEMPORARY_FILE = "base.tmp";
+/** Exists while a start from the saved state has not succeeded. */
+export const STARTING_FILE = "starting";
+/** The node's `WorkloadScope` as JSON. */
+export const SCOPE_FILE = "workloads.json";
+const SET_ASIDE_PREFIX = "rejected.";
 const MAX_RECORD_UPDATES = 500;
 const COMPRESS_FROM_BYTES = 512;
 
@@ -87,7 +92,20 @@ export async function listJournals(directory: string): Promise<readonly number[]
 /** Returns the paths that a store may have written; some may not exist. Throws if `directory` cannot be listed. */
 export async function listStateFiles(directory: string): Promise<string[]> {
   const journals = (await listJournals(directory)).map(journalName);
-  return [BASE_FILE, TEMPORARY_FILE, ...journals].map((name) => join(directory, name));
+  const names = [BASE_FILE, TEMPORARY_FILE, STARTING_FILE, SCOPE_FILE, ...journals, ...(await listSetAside(directory))];
+  return names.map((name) => join(directory, name));
+}
+
+/** Renames the state to `rejected.*` for diagnosis, replacing an earlier copy. Throws ENOENT if there is no base. */
+export async function setStateAside(directory: string): Promise<void> {
+  await stat(join(directory, BASE_FILE));
+  for (const name of await listSetAside(directory)) await unlink(join(directory, name));
+  for (const name of [BASE_FILE, ...(await listJournals(directory)).map(journalName)])
+    await rename(join(directory, name), join(directory, SET_ASIDE_PREFIX + name));
+}
+
+async function listSetAside(directory: string): Promise<string[]> {
+  return (await readdir(directory)).filter((name) => name.startsWith(SET_ASIDE_PREFIX));
 }
 
 /** Encodes updates in order, halving them until each part fits in a frame. Throws if a single update does not. */

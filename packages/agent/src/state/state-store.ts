@@ -1,16 +1,32 @@
+import { existsSync } from "node:fs";
+import { mkdir, unlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { type CancelTimer, hasCode, messageOf } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { Logger } from "@bulrush/service";
 import { AgentError } from "../errors.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { bytesOf } from "./record.ts";
-import { deltaRecord, readState, recordsOf, type StatePosition, type UpdateHandler } from "./state-files.ts";
+import {
+  BASE_FILE,
+  deltaRecord,
+  journalName,
+  listJournals,
+  readState,
+  recordsOf,
+  setStateAside,
+  STARTING_FILE,
+  type StatePosition,
+  TEMPORARY_FILE,
+  type UpdateHandler,
+} from "./state-files.ts";
 import { StateWriter, type StateWriterOptions } from "./state-writer.ts";
 
 /** Limits the memory used by queued writes while the disk hangs. */
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** Delay before journal writes are synced to disk, which bounds the changes lost in a power failure. */
 const SYNC_INTERVAL_MS = 1000;
+const WRITE_TEST_BYTES = 16 * 1024;
 
 interface StateStoreOptions extends StateWriterOptions {
   readonly logger: Logger;
@@ -64,6 +80,60 @@ export class StateStore {
     return { saving: false, detail: state.phase === "failed" ? state.reason : "", bytes: 0 };
   }
 
+  /** Sets the state aside if the previous run called `attemptStart` but not `confirmStart`. Call it before `restore`. */
+  async checkPreviousStart(): Promise<void> {
+    if ([BASE_FILE, STARTING_FILE].every((name) => existsSync(join(this.#options.directory, name))))
+      await this.setAside("The previous start from the saved state failed");
+  }
+
+  /** Records that the saved state is in use. A marker file covers failures that no handler sees, such as an OOM kill. */
+  attemptStart(): Promise<void> {
+    const marker = join(this.#options.directory, STARTING_FILE);
+    // If the disk is full, `restore` fails to start a journal and removes the state, so it is still used only once.
+    return this.#queue.run(() => writeFile(marker, "", { mode: 0o600 }).catch(() => {}));
+  }
+
+  /** Records that the saved state did not make this start fail. */
+  confirmStart(): Promise<void> {
+    return this.#queue.run(() => unlink(join(this.#options.directory, STARTING_FILE)).catch(() => {}));
+  }
+
+  /** Keeps the saved state from being restored, and stops saving until the next `begin`. */
+  setAside(reason: string): Promise<void> {
+    const { directory, logger } = this.#options;
+    const state = this.#state;
+    this.#state = { phase: "failed", reason };
+    logger.warn("Setting the saved state aside", { directory, reason });
+    if (state.phase === "saving") state.cancelSync?.();
+    void this.#queue.run(async () => {
+      await setStateAside(directory).catch((error: unknown) =>
+        logger.warn("Failed to rename the saved state", { error }),
+      );
+      if (state.phase === "saving") await state.writer.discard();
+    });
+    return this.confirmStart();
+  }
+
+  /** Returns true if saving has failed and the directory accepts writes again. */
+  canResume(): Promise<boolean> {
+    const { directory } = this.#options;
+    const path = join(directory, TEMPORARY_FILE);
+    return this.#queue.run(async () => {
+      if (this.#state.phase !== "failed") return false;
+      try {
+        await mkdir(directory, { recursive: true, mode: 0o700 });
+        // Journals are useless without their base, and take the space that a new one needs.
+        for (const generation of await listJournals(directory)) await unlink(join(directory, journalName(generation)));
+        await writeFile(path, Buffer.alloc(WRITE_TEST_BYTES), { mode: 0o600, flush: true });
+        return true;
+      } catch {
+        return false;
+      } finally {
+        await unlink(path).catch(() => {});
+      }
+    });
+  }
+
   /**
    * Passes the updates that a previous run saved to `onUpdates`, in order, and resumes saving after them.
    *
@@ -72,6 +142,7 @@ export class StateStore {
    */
   async restore(onUpdates: UpdateHandler): Promise<{ readonly atMs: number } | undefined> {
     const { directory, hostname, logger } = this.#options;
+    if (this.#state.phase === "failed") return undefined;
     try {
       const { atMs, gaps, ...position } = await readState(directory, hostname, onUpdates);
       if (gaps.length > 0) logger.warn("Gap in state journal sequence", { directory, journals: gaps });

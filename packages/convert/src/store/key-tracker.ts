@@ -19,7 +19,7 @@ import type { Converter, KeyValue } from "../v1/converter.ts";
 
 /** The version of a datastore item that is in effect. */
 interface Entry {
-  readonly revision: string;
+  revision: string;
   readonly validity: Validity;
   readonly keys: readonly Key[];
   /** The most recent resync generation in which the item was seen. */
@@ -141,6 +141,11 @@ export class KeyTracker {
   /** Starts a resync. No key is deleted until `finishResync`, so a failed resync can be restarted. */
   startResync(): void {
     this.#generation++;
+  }
+
+  /** Makes the next `set` of each item emit its values. A restored datastore reuses revisions for other contents. */
+  forgetRevisions(): void {
+    for (const entry of this.#entries.values()) entry.revision = "";
   }
 
   /** Deletes the items that were not set since `startResync`. */

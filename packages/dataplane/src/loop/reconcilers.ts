@@ -12,6 +12,7 @@ import { TunnelCheck } from "../features/overlay/tunnel-check.ts";
 import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
 import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
+import { StartupBlockRemoval } from "../features/policy/startup-block.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
 import { proxyModeCheck } from "../features/protection/proxy-mode.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
@@ -78,6 +79,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     // The policy step throws if it cannot program the rules, so all later steps can rely on the rules.
     { name: "policy", reconciler: policy, refresh: "nftables" },
     { name: "pod-release", reconciler: { apply: (context) => pods.release(context) } },
+    { name: "startup-block", reconciler: new StartupBlockRemoval() },
 
     // Forwarding sysctls, routes and devices let traffic in, so they are programmed after the policy rules. Established
     // flows are rechecked against policy after the routes are programmed, because the routes identify each flow's

@@ -58,6 +58,11 @@ export type WatchEvent =
 export interface WatchStream {
   /** Returns the next non-empty batch of events, or undefined once the stream has ended. Rejects only on abort. */
   next(): Promise<readonly WatchEvent[] | undefined>;
+  /**
+   * Returns true if the stream ended because its connection was lost. The next connection may reach a restored or rebuilt
+   * datastore, in which the stream's revisions mean something else.
+   */
+  wasDisconnected?(): boolean;
   /** Releases the stream's resources, after which `next` returns undefined. Idempotent. */
   close(): void;
 }
@@ -82,9 +87,9 @@ export interface DatastoreDriver {
   watch(request: WatchRequest): Promise<WatchStream>;
   /**
    * Sends a cheap request to check that the server is reachable while a watch is idle. Resolves when the server
-   * responds.
+   * responds, with its current revision if revisions are numbers that never decrease.
    */
-  probe(kind: DatastoreKind, signal: AbortSignal): Promise<void>;
+  probe(kind: DatastoreKind, signal: AbortSignal): Promise<string | void>;
   /** Returns the current problems with the stored data, oldest first. */
   problems(): readonly Problem[];
   /** Closes the driver. End all lists and watches first, and do not use the driver afterward. */

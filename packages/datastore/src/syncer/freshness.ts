@@ -1,8 +1,6 @@
 import type { Clock } from "@bulrush/base";
-import type { DatastoreKind } from "@bulrush/model";
-import type { DatastoreDriver } from "../api/driver.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
-import { PROBE_AFTER_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
+import { MIN_PROBE_INTERVAL_MS, PROBE_AFTER_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
 
 /**
  * Tracks the time since the server last responded for a kind. Probes the server after an idle period, to distinguish a
@@ -10,17 +8,16 @@ import { PROBE_AFTER_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
  */
 export class Freshness {
   readonly #clock: Clock;
-  readonly #driver: DatastoreDriver;
-  readonly #kind: DatastoreKind;
+  readonly #request: (signal: AbortSignal) => Promise<void>;
+  #lastProbeMs = -Infinity;
   #lastResponseMs: number | undefined;
   #cancel: (() => void) | undefined;
   #probe: AbortController | undefined;
   #isStopped = false;
 
-  constructor(clock: Clock, driver: DatastoreDriver, kind: DatastoreKind) {
+  constructor(clock: Clock, request: (signal: AbortSignal) => Promise<void>) {
     this.#clock = clock;
-    this.#driver = driver;
-    this.#kind = kind;
+    this.#request = request;
   }
 
   /** Returns the milliseconds since the last server response, or undefined before the first response. */
@@ -32,6 +29,15 @@ export class Freshness {
   recordResponse(): void {
     this.#lastResponseMs = this.#clock.monotonicMs();
     if (this.#cancel === undefined && this.#probe === undefined) this.#schedule(PROBE_AFTER_MS);
+  }
+
+  /** Sends the next scheduled probe now, unless one was sent recently. */
+  probeNow(): void {
+    if (this.#isStopped || this.#cancel === undefined) return;
+    if (this.#clock.monotonicMs() - this.#lastProbeMs < MIN_PROBE_INTERVAL_MS) return;
+    this.#cancel();
+    this.#cancel = undefined;
+    void this.#sendProbe();
   }
 
   stop(): void {
@@ -53,10 +59,11 @@ export class Freshness {
   async #sendProbe(): Promise<void> {
     const probe = new AbortController();
     this.#probe = probe;
+    this.#lastProbeMs = this.#clock.monotonicMs();
     const cancel = this.#clock.after(PROBE_TIMEOUT_MS, () => probe.abort(new Error("Datastore probe timed out")));
     let responded = true;
     try {
-      await this.#driver.probe(this.#kind, probe.signal);
+      await this.#request(probe.signal);
     } catch (error) {
       responded = datastoreCodeOf(error) === "DATASTORE_NOT_FOUND";
     }

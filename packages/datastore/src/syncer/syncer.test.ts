@@ -136,7 +136,8 @@ for (const code of ["DATASTORE_EXPIRED", "DATASTORE_REVISION_TOO_LARGE"] as cons
     assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 10`]);
     await h.advance(1000);
     assert.deepEqual(h.driver.takeLog(), [`list ${KIND} 0`, `watch ${KIND} 30`]);
-    assert.deepEqual(h.take(), ["status resync", "status in-sync"]);
+    const repeated = code === "DATASTORE_EXPIRED" ? [] : ["updated a 3", "updated b 4"];
+    assert.deepEqual(h.take(), ["status resync", ...repeated, "status in-sync"]);
   });
 }
 
@@ -212,10 +213,10 @@ test("establishing a watch resets the connection timeout", async () => {
   h.stream.end();
   await h.advance(1500);
   assert.deepEqual(
-    h.driver.takeLog(),
+    h.driver.takeLog().slice(0, 3),
     Array.from({ length: 3 }, () => `watch ${KIND} 10`),
   );
-  assert.deepEqual(h.take(), []);
+  assert.deepEqual(h.take(), ["updated a 3", "updated b 4"]);
 });
 
 test("each list page resets the connection timeout", async () => {

@@ -64,6 +64,8 @@ export interface Syncer {
    * response.
    */
   upstreamAgeMs(): number | undefined;
+  /** Asks the server for a response for every kind, which resets `upstreamAgeMs`. Rate limited. */
+  probe(): void;
   /** Returns the current validation problems of stored resources. */
   problems(): readonly Problem[];
 }
@@ -147,6 +149,10 @@ class WatcherSyncer implements Syncer {
       oldest = Math.max(oldest, ageMs);
     }
     return oldest;
+  }
+
+  probe(): void {
+    for (const cache of this.#caches) cache.freshness.probeNow();
   }
 
   problems(): readonly Problem[] {

@@ -22,6 +22,8 @@ export const SHORT_WATCH_MS = 500;
 export const SHORT_WATCHES = { initial: 5, max: 160 } as const;
 /** Idle time after which the syncer probes the server. */
 export const PROBE_AFTER_MS = 30_000;
+/** Minimum interval between probes on request. */
+export const MIN_PROBE_INTERVAL_MS = 3000;
 export const PROBE_TIMEOUT_MS = 10_000;
 /** How long routine errors (an expired revision or HTTP 429) must persist before they are logged as warnings. */
 export const ROUTINE_ERROR_GRACE_MS = 60_000;

@@ -2,7 +2,7 @@ import { type BoundedQueue, type Clock, messageOf, sleep } from "@bulrush/base";
 import { KeyTracker } from "@bulrush/convert";
 import { KIND_BY_KEY, type SyncStatus, type Update } from "@bulrush/model";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
-import { datastoreCodeOf } from "../api/errors.ts";
+import { datastoreCodeOf, type DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import type { Result } from "./aggregator.ts";
 import { Freshness } from "./freshness.ts";
@@ -32,7 +32,7 @@ interface WatcherCacheOptions extends SyncerKind {
 
 /** The next request is a full list that is not older than `revision`. */
 interface ListState {
-  readonly type: "list" | "retry" | "poll" | "api-missing";
+  readonly type: "list" | "verify" | "retry" | "poll" | "api-missing";
   readonly revision: string;
 }
 
@@ -50,6 +50,21 @@ type State = ListState | WatchState;
 
 const ANY_REVISION = "0";
 const RELIST: State = { type: "list", revision: ANY_REVISION };
+const VERIFY: State = { type: "verify", revision: ANY_REVISION };
+
+/** Errors after which the next response may come from a restored or rebuilt datastore. */
+const DISCONTINUITIES: ReadonlySet<DatastoreErrorCode> = new Set([
+  "DATASTORE_CONNECTION_REFUSED",
+  "DATASTORE_TIMEOUT",
+  "DATASTORE_UNAUTHORIZED",
+  "DATASTORE_REVISION_TOO_LARGE",
+]);
+/** Errors of an unavailable server. They leave a kind in sync until the connection timeout. */
+const OUTAGES: ReadonlySet<DatastoreErrorCode> = new Set([
+  "DATASTORE_CONNECTION_REFUSED",
+  "DATASTORE_TIMEOUT",
+  "DATASTORE_TOO_MANY_REQUESTS",
+]);
 
 const DELAY_MS: Readonly<Partial<Record<State["type"], number>>> = {
   retry: LIST_RETRY_INTERVAL_MS,
@@ -67,10 +82,14 @@ function watchFrom(revision: string): WatchState {
  * | State | Entered when | Action |
  * |---|---|---|
  * | list | At startup, or a watch expired or keeps failing | List |
+ * | verify | The connection was lost, or the server's revision decreased | List, staying in sync |
  * | retry | A list failed | List after 1 s |
  * | poll | The kind cannot be watched | List after 5 s, staying in sync |
- * | api-missing | The server does not have the kind | List after 30 min, staying in sync |
+ * | api-missing | The server does not have the kind | List once a probe finds it or after 30 min, staying in sync |
  * | watch | A list succeeded, or a watch ended and can resume | Watch |
+ *
+ * A watch never resumes across a lost connection. A restored datastore has the same identity and may already have passed
+ * the watch's revision, so only a list can reveal the restore.
  *
  * Invariants: keys that a list did not include are deleted only after a complete list. No update is queued while the
  * status is wait-for-ready.
@@ -84,6 +103,12 @@ export class WatcherCache {
   readonly #tracker: KeyTracker;
   readonly #abort = new AbortController();
   #state: State = RELIST;
+  /** True from a sign that the datastore may have been replaced until the next complete list. */
+  #isUnverified = false;
+  /** The open watch and the revision that it has reached. */
+  #watching: { readonly stream: WatchStream; revision: string } | undefined;
+  /** Ends the current delay between requests. */
+  #delay: AbortController | undefined;
   /** The last status that was queued. */
   #status: SyncStatus = "wait-for-ready";
   /** Monotonic time of the last list or watch response. Undefined while disconnected. */
@@ -94,11 +119,11 @@ export class WatcherCache {
   #shortWatchLimit: number = SHORT_WATCHES.initial;
 
   constructor(options: WatcherCacheOptions) {
-    const { kind, clock, driver, logger } = options;
+    const { kind, clock, logger } = options;
     this.kind = kind;
     this.problems = new ItemProblems(clock, logger, options.onProblems);
     this.health = new KindHealth(kind, clock, logger);
-    this.freshness = new Freshness(clock, driver, kind);
+    this.freshness = new Freshness(clock, (signal) => this.#probe(signal));
     this.#options = options;
     this.#tracker = new KeyTracker(options.convert, (item, change) => this.problems.set(item, change));
   }
@@ -121,7 +146,9 @@ export class WatcherCache {
         if (this.#state.type !== "watch") this.#state = await this.#list(this.#state);
         if (this.#state.type === "watch") this.#state = await this.#watch(this.#state);
         const delayMs = DELAY_MS[this.#state.type] ?? notBeforeMs - clock.monotonicMs();
-        if (delayMs > 0) await sleep(clock, delayMs, signal);
+        if (delayMs <= 0 || signal.aborted) continue;
+        this.#delay = new AbortController();
+        await sleep(clock, delayMs, this.#delay.signal).catch(() => {});
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -135,6 +162,7 @@ export class WatcherCache {
   async stop(running: Promise<void>, sendDeletes: boolean): Promise<void> {
     this.freshness.stop();
     this.#abort.abort(new Error("Stopped"));
+    this.#delay?.abort();
     await running;
     if (sendDeletes && this.keys > 0) {
       await this.#startResync();
@@ -143,13 +171,26 @@ export class WatcherCache {
     await this.#push({ type: "end" });
   }
 
+  async #probe(signal: AbortSignal): Promise<void> {
+    const { driver, logger } = this.#options;
+    const seen = this.#watching?.revision;
+    const current = await driver.probe(this.kind, signal);
+    if (typeof current !== "string") return;
+    if (this.#state.type === "api-missing") this.#delay?.abort();
+    if (seen === undefined || !isOlder(current, seen)) return;
+    logger?.warn("The datastore revision decreased; listing again", { kind: this.kind, seen, current });
+    this.#isUnverified = true;
+    this.#watching?.stream.close();
+  }
+
   async #list(state: ListState): Promise<State> {
     if (state.type === "list" || state.type === "retry")
       await this.#setStatus(this.#lastResponseMs === undefined ? "wait-for-ready" : "resync");
     let lastPage: ListPage | undefined;
     let itemCount = 0;
+    const request = this.#request(this.#isUnverified ? VERIFY : state);
     try {
-      for await (const page of this.#options.driver.list(this.#request(state))) {
+      for await (const page of this.#options.driver.list(request)) {
         if (lastPage === undefined) await this.#startResync();
         lastPage = page;
         itemCount += page.items.length;
@@ -185,6 +226,8 @@ export class WatcherCache {
     if (isBadRevision) this.#onResponse();
     else this.#checkConnection();
     this.health.fail(`Cannot list: ${messageOf(error)}`, code);
+    this.#isUnverified ||= DISCONTINUITIES.has(code);
+    if (state.type === "verify" && OUTAGES.has(code) && this.#checkConnection()) return state;
     // If the failed list already delivered pages, they may be newer than `state.revision`. Retrying at that revision
     // could revert their updates.
     return { type: "retry", revision: isBadRevision || hadPages ? ANY_REVISION : state.revision };
@@ -192,12 +235,14 @@ export class WatcherCache {
 
   async #startResync(): Promise<void> {
     if (this.#status === "wait-for-ready") await this.#setStatus("resync");
+    if (this.#isUnverified) this.#tracker.forgetRevisions();
     this.#tracker.startResync();
     this.problems.startResync();
   }
 
   /** @param missing The reason, if the list is empty because the server does not have the kind. */
   async #finishResync(state: ListState, revision: string, missing: string | undefined): Promise<void> {
+    this.#isUnverified = false;
     const deletions = this.#tracker.finishResync(revision);
     await this.#send(deletions);
     this.problems.finishResync();
@@ -220,8 +265,14 @@ export class WatcherCache {
       return signal.aborted ? state : this.#onWatchRefused(state, error);
     }
     try {
-      return signal.aborted ? state : await this.#readStream(state, stream);
+      if (signal.aborted) return state;
+      if (this.#isUnverified) return VERIFY;
+      this.#watching = { stream, revision: state.revision };
+      const next = await this.#readStream(state, stream);
+      if (stream.wasDisconnected?.()) this.#isUnverified = true;
+      return this.#isUnverified && next.type === "watch" ? VERIFY : next;
     } finally {
+      this.#watching = undefined;
       stream.close();
     }
   }
@@ -234,6 +285,7 @@ export class WatcherCache {
       return { type: "poll", revision };
     }
     this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
+    this.#isUnverified ||= DISCONTINUITIES.has(code);
     if (code === "DATASTORE_EXPIRED" || code === "DATASTORE_REVISION_TOO_LARGE") return RELIST;
     if (code === "DATASTORE_CONNECTION_REFUSED" || code === "DATASTORE_TOO_MANY_REQUESTS")
       return this.#checkConnection() ? state : RELIST;
@@ -257,6 +309,7 @@ export class WatcherCache {
             const revision = this.#applyEvent(event, updates);
             if (revision === undefined) return RELIST;
             state = watchFrom(revision);
+            if (this.#watching !== undefined) this.#watching.revision = revision;
             this.#shortWatchLimit = SHORT_WATCHES.initial;
             this.health.recover();
           }
@@ -297,6 +350,7 @@ export class WatcherCache {
   #onStreamError(state: WatchState, error: unknown): State {
     const code = datastoreCodeOf(error);
     this.health.fail(`Cannot watch: ${messageOf(error)}`, code);
+    this.#isUnverified ||= code === "DATASTORE_REVISION_TOO_LARGE";
     const errors = state.errors + 1;
     return code === "DATASTORE_EXPIRED" || errors >= MAX_ERRORS_PER_REVISION ? RELIST : { ...state, errors };
   }
@@ -372,4 +426,10 @@ export class WatcherCache {
  */
 function isFromServer(event: WatchEvent): boolean {
   return event.type !== "error" || datastoreCodeOf(event.error) === "DATASTORE_EXPIRED";
+}
+
+/** Compares revisions such as "12", "12/345" or "12@cluster" part by part. Other formats are never older. */
+function isOlder(revision: string, other: string): boolean {
+  const others = other.split("/");
+  return revision.split("/").some((part, i) => Number.parseInt(part, 10) < Number.parseInt(others[i] ?? "", 10));
 }

@@ -26,6 +26,7 @@ export class ScriptedStream implements WatchStream {
   readonly #queue: (readonly WatchEvent[] | undefined)[] = [];
   #wake: (() => void) | undefined;
   isClosed = false;
+  isDisconnected = false;
 
   constructor(request: WatchRequest) {
     this.request = request;
@@ -51,6 +52,10 @@ export class ScriptedStream implements WatchStream {
     return this.#queue.shift();
   }
 
+  wasDisconnected(): boolean {
+    return this.isDisconnected;
+  }
+
   close(): void {
     this.isClosed = true;
     this.end();
@@ -69,6 +74,7 @@ export class ScriptedDriver implements DatastoreDriver {
   readonly log: string[] = [];
   readonly streams: ScriptedStream[] = [];
   probes = 0;
+  probeRevision: string | undefined;
   probeError: DatastoreErrorCode | undefined;
 
   async *list({ kind, revision }: ListRequest): AsyncIterable<ListPage> {
@@ -94,10 +100,12 @@ export class ScriptedDriver implements DatastoreDriver {
     return Promise.resolve(stream);
   }
 
-  probe(): Promise<void> {
+  probe(): Promise<string | undefined> {
     this.probes++;
     const code = this.probeError;
-    return code === undefined ? Promise.resolve() : Promise.reject(new DatastoreError(code, { code }));
+    return code === undefined
+      ? Promise.resolve(this.probeRevision)
+      : Promise.reject(new DatastoreError(code, { code }));
   }
 
   problems(): readonly Problem[] {

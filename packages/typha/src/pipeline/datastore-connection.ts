@@ -17,6 +17,8 @@ interface Options extends DatastoreOpeners, Pick<DatastoreInitializerOptions, "m
   readonly logger: Logger;
   /** Called once, when the datastore may be read. */
   readonly onOpen: (driver: DatastoreDriver) => void;
+  /** Returns true if the synced data shows that the datastore needs initialization, as after a rebuild. */
+  readonly isUninitialized: () => boolean;
   readonly onProblemChanged: () => void;
 }
 
@@ -47,7 +49,7 @@ export class DatastoreConnection {
     return this.#manifestProblems;
   }
 
-  /** Resolves when the datastore is open and initialized, or when `signal` aborts. Never rejects. */
+  /** Opens the datastore and keeps it initialized until `signal` aborts. Never rejects. */
   async open(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     while (!signal.aborted && this.#state.name === "opening") {
@@ -84,6 +86,7 @@ export class DatastoreConnection {
       onOpen(driver);
       this.#state = { name: "open", driver, problem: undefined };
       await initializer?.initializeInBackground(signal);
+      await initializer?.keepInitialized(this.#options.isUninitialized, signal);
     } finally {
       await writer?.close();
     }

@@ -82,6 +82,26 @@ export class DatastoreInitializer {
     }
   }
 
+  /**
+   * Initializes the datastore again whenever `isUninitialized` returns true, because the cluster at its address may be
+   * rebuilt. Runs until `signal` aborts, and then rejects.
+   */
+  async keepInitialized(isUninitialized: () => boolean, signal: AbortSignal): Promise<void> {
+    const { mode, writer, clock, logger } = this.#options;
+    if (writer.type === "file") return;
+    for (;;) {
+      await sleep(clock, POLL_INTERVAL_MS, signal);
+      if (!isUninitialized() && this.#problem === undefined) continue;
+      await this.#withTimeout(signal, async (attemptSignal) => {
+        if (mode !== "never")
+          await this.#initialize(attemptSignal).catch((error: unknown) => {
+            if (this.#problem === undefined) logger.warn("Failed to initialize the datastore", { error });
+          });
+        this.#report(await this.#checkInitialized(attemptSignal));
+      });
+    }
+  }
+
   /** Returns a message if ClusterInformation or its CRD is missing. Ignores other errors, which the syncer reports. */
   async #checkInitialized(signal: AbortSignal): Promise<string | undefined> {
     try {

@@ -29,6 +29,7 @@ test("Pipeline flushes pending updates before it reports its datastore revision"
       stop: () => Promise.resolve(),
       report: () => [],
       upstreamAgeMs: () => 0,
+      probe: () => {},
       problems: () => [],
     };
   });

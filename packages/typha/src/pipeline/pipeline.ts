@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import { createSyncer, type DatastoreDriver, type KindReport, type Syncer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
-import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
+import { formatKey, type SyncerCallbacks, type SyncStatus } from "@bulrush/model";
 import type { SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
@@ -93,6 +93,7 @@ export class Pipeline {
     this.stream = {
       cache: this.cache,
       upstreamAgeMs: () => this.upstreamAgeMs(),
+      probe: () => this.#syncer?.probe(),
       revisionState: () => {
         // Publish pending updates first, so that the cache contains the revision that is reported. A burst of
         // connections can delay the timer that normally publishes them.
@@ -135,6 +136,12 @@ export class Pipeline {
   /** Returns the current problems with stored resources. */
   problems(): readonly Problem[] {
     return this.#syncer?.problems() ?? [];
+  }
+
+  /** True if this is the Felix stream, it is in sync, and the datastore has no ready flag. */
+  get lacksReadyFlag(): boolean {
+    const { status, snapshot } = this.cache.head;
+    return this.type === "felix" && status === "in-sync" && !snapshot.get(formatKey({ type: "ReadyFlag" }));
   }
 
   get flushWindowMs(): number {

@@ -120,6 +120,7 @@ export class RevisionTracker {
           throw error;
         }
       },
+      wasDisconnected: () => stream.wasDisconnected?.() ?? false,
       close: () => stream.close(),
     };
   }

@@ -12,6 +12,10 @@ import type { ServerMetrics } from "./server-metrics.ts";
 import { type SyncServerSettings, sweepIntervalMs } from "./settings.ts";
 import type { Transport } from "./transport.ts";
 
+/** How long watches have to reach a client's revision before the datastore is probed. */
+const REVISION_WAIT_MS = 3000;
+const MAX_CLIENT_REVISIONS = 64;
+
 /** A syncer's progress in reading the datastore. */
 export interface RevisionState {
   /** The highest datastore revision of any resource kind that has reached the cache. */
@@ -27,6 +31,8 @@ export interface ServedStream {
   readonly upstreamAgeMs: () => number;
   /** Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas. */
   readonly revisionState?: () => RevisionState | undefined;
+  /** Requests a datastore response for every resource kind. */
+  readonly probe?: () => void;
   /** Receives the duration of each fan-out to clients, which determines the batching delay. */
   readonly onFanOut?: (durationMs: number) => void;
 }
@@ -109,8 +115,8 @@ export class SyncServer {
   readonly #idPrefix: string;
   readonly #pings = new Map<SyncerType, { readonly atMs: number; readonly frame: Buffer }>();
   readonly #propagation = new Map<SyncerType, PropagationWindow>();
-  /** Per syncer type, the highest client revision that is ahead of this replica, and when it was first seen. */
-  readonly #clientRevisions = new Map<SyncerType, { readonly revision: number; readonly atMs: number }>();
+  /** Per syncer type, ascending client revisions that are ahead of this replica, and when each was first seen. */
+  readonly #clientRevisions = new Map<SyncerType, { revision: number; readonly atMs: number }[]>();
   #nextId = 1;
   #drain: Drain | undefined = undefined;
   #cancelSweep: () => void = () => {};
@@ -303,12 +309,18 @@ export class SyncServer {
     const state = stream?.revisionState?.();
     if (stream === undefined || state === undefined) return false;
     const nowMs = this.#options.clock.monotonicMs();
-    let highest = this.#clientRevisions.get(type);
-    if (highest !== undefined && highest.revision <= state.revision) this.#clientRevisions.delete(type);
     if (revision <= state.revision) return !state.isCaughtUp;
-    if (highest === undefined || highest.revision < revision)
-      this.#clientRevisions.set(type, (highest = { revision, atMs: nowMs }));
-    return !state.isCaughtUp || stream.upstreamAgeMs() >= nowMs - highest.atMs;
+    const ahead = (this.#clientRevisions.get(type) ?? []).filter((entry) => entry.revision > state.revision);
+    this.#clientRevisions.set(type, ahead);
+    // A client with a higher revision must not extend the wait of the others.
+    let seen = ahead.find((entry) => entry.revision >= revision) ?? ahead[MAX_CLIENT_REVISIONS - 1];
+    if (seen === undefined) ahead.push((seen = { revision, atMs: nowMs }));
+    seen.revision = Math.max(seen.revision, revision);
+    if (!state.isCaughtUp) return true;
+    const waitedMs = nowMs - seen.atMs;
+    if (stream.upstreamAgeMs() < waitedMs) return false;
+    if (waitedMs >= REVISION_WAIT_MS) stream.probe?.();
+    return true;
   }
 
   #isStale(upstreamAgeMs: number): boolean {

@@ -127,9 +127,10 @@ export class EtcdDriver implements DatastoreDriver {
   }
 
   /** Checks that the cluster is available with a linearizable read of at most one key. */
-  async probe(kind: DatastoreKind, signal: AbortSignal): Promise<void> {
+  async probe(kind: DatastoreKind, signal: AbortSignal): Promise<string | undefined> {
     const range = rangeOf(kind);
-    if (range !== undefined) await this.#fetchHeader(range, signal);
+    const header = range && (await this.#fetchHeader(range, signal));
+    return header && formatRevision(header.revision, header);
   }
 
   problems(): readonly Problem[] {

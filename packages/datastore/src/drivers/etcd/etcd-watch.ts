@@ -54,6 +54,7 @@ export class EtcdWatch implements WatchStream {
   #failure: unknown;
   #isEnded = false;
   #isClosed = false;
+  #wasDisconnected = false;
   #wake: (() => void) | undefined;
   readonly #onAbort = (): void => this.close();
 
@@ -127,6 +128,7 @@ export class EtcdWatch implements WatchStream {
       }
       progressRequested = false;
       if (response === undefined) {
+        this.#wasDisconnected = true;
         if (this.#failure !== undefined) return this.#fail(this.#handleStreamFailure());
         this.close();
         return undefined;
@@ -135,6 +137,10 @@ export class EtcdWatch implements WatchStream {
       const events = await this.#eventsOf(response);
       if (events.length > 0) return events;
     }
+  }
+
+  wasDisconnected(): boolean {
+    return this.#wasDisconnected;
   }
 
   close(): void {
@@ -233,6 +239,7 @@ export class EtcdWatch implements WatchStream {
   }
 
   #handleTimeout(): DatastoreError {
+    this.#wasDisconnected = true;
     const { client } = this.#options;
     const { member } = this.#open;
     client.failOver(member);

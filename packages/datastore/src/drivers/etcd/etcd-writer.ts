@@ -19,7 +19,7 @@ import {
 } from "./client/messages.ts";
 import { LEASE_GRANT, RANGE, TXN } from "./client/rpc.ts";
 import { validateEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
-import { type KeyRange, keyOf, LEGACY_VERSION_KEY, rangeOf } from "./key-layout.ts";
+import { type KeyRange, keyOf, LEGACY_VERSION_KEY, parseResourceKey, rangeOf } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";
 import { readStored, describeMalformed } from "./read-item.ts";
 import { writeValue } from "./write-value.ts";
@@ -141,8 +141,9 @@ export class EtcdWriter implements DatastoreWriter {
   ): Promise<KeyValue | undefined> {
     const matchesName = (entry: KeyValue): boolean => {
       const found = readStored(kind, entry);
-      // A malformed entry has no name to compare, so any such entry in the key range matches.
-      return found === undefined || found.metadata.name === name;
+      if (found !== undefined) return found.metadata.name === name;
+      // Only its key identifies a malformed entry.
+      return names.includes(parseResourceKey(kind, entry.key.toString("utf8"))?.name ?? "");
     };
     const names = hasOriginalName(kind) ? [name, `default.${name}`] : [name];
     for (const candidate of names) {

@@ -1,6 +1,6 @@
 import { type Clock, messageOf } from "@bulrush/base";
 import type { ConversionOptions, Problem } from "@bulrush/convert";
-import { CALICO_CRD_V1, type DatastoreKind } from "@bulrush/model";
+import { CALICO_CRD_V1, type DatastoreKind, isObject } from "@bulrush/model";
 import {
   collectionPath,
   type KubeTransport,
@@ -154,7 +154,8 @@ export class KubernetesDriver implements DatastoreDriver {
     });
   }
 
-  async probe(kind: DatastoreKind, signal: AbortSignal): Promise<void> {
+  async probe(kind: DatastoreKind, signal: AbortSignal): Promise<string> {
+    const revisions: string[] = [];
     for (const source of await this.#sourcesOf(kind, signal)) {
       const request = {
         op: operationName("Probe", source),
@@ -164,8 +165,11 @@ export class KubernetesDriver implements DatastoreDriver {
         skipRateLimit: true,
         signal,
       };
-      await this.#transport.fetch(request).catch(throwAsDatastoreError);
+      const list = await this.#transport.fetch(request).catch(throwAsDatastoreError);
+      const revision = isObject(list) && isObject(list["metadata"]) ? list["metadata"]["resourceVersion"] : "";
+      revisions.push(typeof revision === "string" ? revision : "");
     }
+    return joinRevisions(revisions);
   }
 
   problems(): readonly Problem[] {

@@ -32,13 +32,14 @@ interface KubernetesWatchOptions {
 
 /**
  * Merges the watches of a kind into one stream of converted items, which ends when any of them ends. A lost connection
- * is not an error: the reader resumes from the last revision.
+ * is not an error: see `wasDisconnected`.
  *
  * Invariant: until the stream ends, each watch has either one read in flight or one entry in `#ready`.
  */
 export class KubernetesWatch implements WatchStream {
   readonly #options: KubernetesWatchOptions;
   readonly #ready: (readonly [SourceWatch, IteratorResult<readonly KubeEvent[], WatchEnd>])[] = [];
+  #wasDisconnected = false;
   #wake: (() => void) | undefined;
 
   constructor(options: KubernetesWatchOptions) {
@@ -56,6 +57,7 @@ export class KubernetesWatch implements WatchStream {
       }
       const [watch, result] = ready;
       if (result.done === true) {
+        this.#wasDisconnected = result.value !== "completed";
         for (const sourceWatch of watches) onEnd(sourceWatch, sourceWatch === watch ? result.value : "completed");
         this.close();
       } else {
@@ -65,6 +67,10 @@ export class KubernetesWatch implements WatchStream {
       }
     }
     return undefined;
+  }
+
+  wasDisconnected(): boolean {
+    return this.#wasDisconnected;
   }
 
   close(): void {

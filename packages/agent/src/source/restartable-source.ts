@@ -1,0 +1,39 @@
+import type { Source, SourceCallbacks, SourceFactory } from "./source.ts";
+
+export interface RestartableSource extends Source {
+  /** Stops the source, awaits `whileStopped`, and starts a new source, which delivers the full contents again. */
+  restart(whileStopped: () => Promise<void>): Promise<void>;
+}
+
+/** Sequence numbers keep increasing across restarts, so that a late acknowledgment cannot apply to the new source. */
+export function restartableSource(create: SourceFactory, callbacks: SourceCallbacks): RestartableSource {
+  let offset = 0;
+  let lastSequence = 0;
+  let isStopped = false;
+  const shifted: SourceCallbacks = {
+    onUpdates: (updates) => callbacks.onUpdates(updates),
+    onStatusUpdated: (status) => callbacks.onStatusUpdated(status),
+    onSequence: (sequence) => callbacks.onSequence((lastSequence = offset + sequence)),
+  };
+  let source = create(shifted);
+  return {
+    start: (restored) => source.start(restored),
+    stop() {
+      isStopped = true;
+      return source.stop();
+    },
+    ack(sequence) {
+      if (sequence >= offset) source.ack(sequence - offset);
+    },
+    reportProtection: (report) => source.reportProtection?.(report),
+    report: () => source.report(),
+    async restart(whileStopped) {
+      await source.stop();
+      await whileStopped();
+      if (isStopped) return;
+      offset = lastSequence + 1;
+      source = create(shifted);
+      await source.start();
+    },
+  };
+}

@@ -1,0 +1,75 @@
+import { type ChainState, type NftConnection, planTable, type Statement, Transaction } from "@bulrush/nftables";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import { TABLE_NAME } from "../../kernel/nftables/tables.ts";
+import {
+  ACCEPT,
+  address,
+  DROP,
+  equals,
+  established,
+  icmpv6Types,
+  inInterfaces,
+  inNet,
+  meta,
+  outInterfaces,
+  type Side,
+  verdict,
+} from "./render/statements.ts";
+
+const TABLE = { family: "inet", name: `${TABLE_NAME}-startup` } as const;
+/** Neighbor solicitation and advertisement (RFC 4861), which established IPv6 connections need. */
+const NEIGHBOR_DISCOVERY = [135, 136];
+
+/** Identifies the traffic of local workloads without knowing the workloads. */
+export interface WorkloadScope {
+  readonly interfacePrefixes: readonly string[];
+  readonly podCidrs: readonly string[];
+}
+
+/**
+ * Drops new connections from and to local workloads until the dataplane has programmed policy. Connections that the host
+ * opens are not affected. Idempotent.
+ *
+ * @throws NftError if the scope is invalid or the kernel rejects the rules.
+ */
+export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs }: WorkloadScope): void {
+  const drop = (side: Side): Statement[][] =>
+    [
+      ...interfacePrefixes.map(side === "src" ? inInterfaces : outInterfaces),
+      ...podCidrs.map((cidr) => inNet(address(side, cidr.includes(":") ? 6 : 4), cidr)),
+    ].map((match) => [match, verdict(DROP)]);
+  const accept = [[established()], [equals(meta("iifname"), "lo")], icmpv6Types(NEIGHBOR_DISCOVERY)].map((matches) => [
+    ...matches,
+    verdict(ACCEPT),
+  ]);
+  const chain = (hook: "input" | "forward", drops: Statement[][]): [string, ChainState] => [
+    hook,
+    {
+      name: hook,
+      base: { type: "filter", hook, priority: 0, policy: "accept" },
+      rules: [...accept, ...drops].map((statements) => ({ statements })),
+    },
+  ];
+  const chains = new Map([chain("input", drop("src")), chain("forward", [...drop("src"), ...drop("dst")])]);
+  nft.run(planTable({ ...TABLE, chains, sets: new Map(), maps: new Map() }, nft.readTable(TABLE.family, TABLE.name)));
+}
+
+/** Removes the rules of {@link blockWorkloads}. Must run after policy is programmed. */
+export class StartupBlockRemoval implements Reconciler {
+  #isDone = false;
+
+  apply(context: ApplyContext): void {
+    if (this.#isDone) return;
+    const { nft } = context.kernel;
+    try {
+      if (nft.tables().some(({ family, name }) => family === TABLE.family && name === TABLE.name)) {
+        const transaction = new Transaction();
+        transaction.deleteTable(TABLE);
+        nft.run(transaction);
+      }
+      this.#isDone = true;
+    } catch (error) {
+      context.fail(`delete the nftables table ${TABLE.name}`, error);
+    }
+  }
+}
