@@ -434,6 +434,8 @@ export class Agent {
         this.dataplane?.setInputStale(!this.#source.report().connected || this.#driver.status !== "in-sync");
         this.#health.onDataplaneStatus(status);
         this.#protectionLog.update(protection.problems);
+        const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
+        if (rejections !== undefined) this.rejected.update("dataplane", rejections);
         this.#source.reportProtection?.(protectionReport(protection));
       },
       onApplied: (sequence) => this.#source.ack(sequence),
