@@ -375,6 +375,8 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 10
           resources:
+            limits:
+              memory: 2Gi
             requests:
               cpu: 250m
               memory: 256Mi
@@ -513,6 +515,8 @@ spec:
                 name: kubernetes-services-endpoint
                 optional: true
           resources:
+            limits:
+              memory: 2Gi
             requests:
               cpu: 100m
               memory: 192Mi

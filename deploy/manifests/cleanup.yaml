@@ -100,6 +100,8 @@ data:
                     name: kubernetes-services-endpoint
                     optional: true
               resources:
+                limits:
+                  memory: 2Gi
                 requests:
                   cpu: 100m
                   memory: 192Mi
@@ -156,6 +158,8 @@ data:
                     name: kubernetes-services-endpoint
                     optional: true
               resources:
+                limits:
+                  memory: 2Gi
                 requests:
                   cpu: 100m
                   memory: 192Mi

@@ -89,6 +89,9 @@ typha:
     requests:
       cpu: 250m
       memory: 256Mi
+    # The heap limits follow this limit. See docs/reference/limits.md#memory.
+    limits:
+      memory: 2Gi
 
 agent:
   # Prefix of the pod interfaces that Calico's (cali) or the AWS VPC (eni) CNI plugin creates.
@@ -115,6 +118,9 @@ agent:
     requests:
       cpu: 100m
       memory: 192Mi
+    # The heap limits follow this limit. See docs/reference/limits.md#memory.
+    limits:
+      memory: 2Gi
 
 # The install, uninstall and test hooks. They are scheduled like Typha.
 hooks:

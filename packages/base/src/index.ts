@@ -8,6 +8,6 @@ export { CodedError, type CodedErrorOptions, hasCode, messageOf } from "./coded-
 export { compareStrings } from "./compare.ts";
 export { parseDurationNs } from "./duration.ts";
 export { nearestName } from "./nearest-name.ts";
-export { printable } from "./printable.ts";
+export { printable, truncate } from "./printable.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
 export { base64Url, sha1, sha224 } from "./hash.ts";

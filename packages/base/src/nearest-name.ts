@@ -8,6 +8,7 @@ export function nearestName(name: string, candidates: Iterable<string>): string 
   let best: string | undefined;
   let bestDistance = Math.max(2, Math.floor(folded.length / 4)) + 1;
   for (const candidate of candidates) {
+    if (folded.length - candidate.length >= bestDistance) continue;
     const distance = leven(folded, fold(candidate), { maxDistance: bestDistance });
     if (distance < bestDistance) {
       best = candidate;

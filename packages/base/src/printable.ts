@@ -5,3 +5,9 @@ const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069]/
 export function printable(text: string): string {
   return text.replace(UNPRINTABLE, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
+
+/** Shortens text to `maxLength` characters plus "...". A shortened result does not keep the original in memory. */
+export function truncate(text: string, maxLength: number): string {
+  // join() copies its inputs into one flat string, whereas a slice refers to its parent.
+  return text.length <= maxLength ? text : [text.slice(0, maxLength), "..."].join("");
+}

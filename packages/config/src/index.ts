@@ -7,6 +7,7 @@ export {
   FELIX_FIELDS,
   felixParametersOf,
   felixResourceProblems,
+  invalidateCriticalSettings,
 } from "./felix/resource.ts";
 export { FELIX_TABLE, type FelixConfig } from "./felix/table.ts";
 export type { FailsafePort } from "./felix/types.ts";

@@ -4,7 +4,14 @@ export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
 export type { ConvertedItem, ItemKey } from "./item/item.ts";
-export { boundedProblems, formatProblem, type Problem, problemOf, type SourcePosition } from "./item/problem.ts";
+export {
+  boundedProblems,
+  formatProblem,
+  type Problem,
+  problemOf,
+  type SourcePosition,
+  truncateProblem,
+} from "./item/problem.ts";
 export { type ManifestResource, type ResourceId, resourceIdOf, type ResourceType } from "./item/resource.ts";
 export { convertMigration } from "./kubernetes/live-migration.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
@@ -14,6 +21,6 @@ export { parseWorkloadName } from "./kubernetes/workload-name.ts";
 export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";
-export { mergeManifests } from "./store/merge.ts";
+export { identityOf, mergeManifests } from "./store/merge.ts";
 export { type Converter, passThrough } from "./v1/converter.ts";
 export { converterOf, type ConverterOptions } from "./v1/converters.ts";

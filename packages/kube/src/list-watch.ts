@@ -22,9 +22,9 @@ export interface ObjectPage {
   readonly revision: string;
 }
 
-/** A meta/v1 `WatchEvent`. The caller must restart the watch after an error event. */
+/** A meta/v1 `WatchEvent`, with its encoded size. The caller must restart the watch after an error event. */
 export type KubeEvent =
-  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown }
+  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown; readonly bytes: number }
   | { readonly type: "bookmark"; readonly revision: string; readonly endsInitialEvents: boolean }
   | { readonly type: "error"; readonly error: KubeError };
 
@@ -55,6 +55,8 @@ interface WatchOptions {
 
 /** Maximum size of a watch event, well above the API server's 3 MiB request limit. */
 const MAX_EVENT_BYTES = 32 * 1024 * 1024;
+/** Maximum size of a list page with several objects. A page is decoded and converted in one step. */
+const MAX_PAGE_BYTES = 8 * 1024 * 1024;
 
 /** Returns `/apis/GROUP/VERSION[/namespaces/NAMESPACE]/PLURAL`. */
 export function collectionPath({ apiVersion, plural, namespace }: Collection): string {
@@ -77,11 +79,11 @@ export async function* listPages(
   collection: Collection,
   options: ListOptions,
 ): AsyncGenerator<ObjectPage> {
-  const { revision = "", signal } = options;
+  const { revision = "", pageSize = 500, signal } = options;
   // At resourceVersion 0 the server ignores `limit` and sends everything in one response.
   const isLatest = revision === "" || revision === "0";
   const start = isLatest ? {} : { resourceVersion: revision, resourceVersionMatch: "NotOlderThan" };
-  let limit = options.pageSize ?? 500;
+  let limit = pageSize;
   let token = "";
   for (;;) {
     const request = collectionRequest("List", collection, {
@@ -90,7 +92,11 @@ export async function* listPages(
     });
     let list: unknown;
     try {
-      list = await transport.fetch({ ...request, signal, skipRateLimit: token !== "" });
+      const maxBytes = limit === 1 ? undefined : MAX_PAGE_BYTES;
+      const page = await transport.fetchBounded({ ...request, signal, skipRateLimit: token !== "" }, maxBytes);
+      list = page.value;
+      // Recover after a run of large objects, which would otherwise slow down the rest of the list.
+      if (page.bytes < MAX_PAGE_BYTES / 4) limit = Math.min(pageSize, limit * 2);
     } catch (error) {
       if (!hasCode(error, "KUBE_RESPONSE_TOO_LARGE") || limit === 1) throw error;
       limit = Math.ceil(limit / 4);
@@ -136,13 +142,23 @@ function collectionRequest(verb: string, collection: Collection, query: KubeRequ
 
 async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec): Watch {
   let pending: Buffer = Buffer.alloc(0);
+  // Unused bytes after `pending` in its buffer. Growing by doubling avoids copying a large event for every chunk.
+  let spare = 0;
   try {
     for await (const chunk of body) {
-      pending = pending.length === 0 ? chunk : Buffer.concat([pending, chunk]);
+      const total = pending.length + chunk.length;
+      if (pending.length === 0) [pending, spare] = [chunk, 0];
+      else if (chunk.length > spare) {
+        spare = pending.length;
+        pending = Buffer.concat([pending, chunk], total + spare).subarray(0, total);
+      } else {
+        pending = Buffer.from(pending.buffer, pending.byteOffset, total);
+        spare -= chunk.copy(pending, total - chunk.length);
+      }
       const events: KubeEvent[] = [];
       try {
         for (let length = codec.frameLength(pending); length > 0; length = codec.frameLength(pending)) {
-          events.push(toEvent(op, codec.decodeFrame(pending.subarray(0, length))));
+          events.push(toEvent(op, codec.decodeFrame(pending.subarray(0, length)), length));
           pending = pending.subarray(length);
         }
         if (pending.length > MAX_EVENT_BYTES) throw new Error(`larger than ${MAX_EVENT_BYTES} bytes`);
@@ -159,15 +175,15 @@ async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec
   }
 }
 
-function toEvent(op: string, event: unknown): KubeEvent {
+function toEvent(op: string, event: unknown, bytes: number): KubeEvent {
   const { type, object } = fieldsOf(event);
   switch (type) {
     case "ADDED":
-      return { type: "added", object };
+      return { type: "added", object, bytes };
     case "MODIFIED":
-      return { type: "modified", object };
+      return { type: "modified", object, bytes };
     case "DELETED":
-      return { type: "deleted", object };
+      return { type: "deleted", object, bytes };
     case "BOOKMARK": {
       const { resourceVersion, annotations } = fieldsOf(fieldsOf(object)["metadata"]);
       const revision = textOf(resourceVersion);

@@ -106,10 +106,15 @@ export class KubeTransport {
 
   /** Like {@link open}, but resolves with the decoded body. */
   async fetch(request: KubeRequest): Promise<unknown> {
+    return (await this.fetchBounded(request)).value;
+  }
+
+  /** Like {@link fetch}, but also returns the size of the body, which must not exceed `maxBytes` (default 64 MiB). */
+  async fetchBounded(request: KubeRequest, maxBytes?: number): Promise<{ value: unknown; bytes: number }> {
     const response = await this.open(request);
-    const bytes = await readBody(request.op, response);
+    const bytes = await readBody(request.op, response, maxBytes);
     try {
-      return response.codec.decode(bytes);
+      return { value: response.codec.decode(bytes), bytes: bytes.length };
     } catch (cause) {
       throw new KubeError("KUBE_MALFORMED", request.op, `invalid response: ${messageOf(cause)}`, { cause });
     }
@@ -195,14 +200,17 @@ export class KubeTransport {
   }
 }
 
-/** Reads a whole response body. Throws KubeError KUBE_RESPONSE_TOO_LARGE above 64 MiB. */
-export async function readBody(op: string, { body }: KubeResponse): Promise<Buffer> {
+/** Reads a whole response body. Throws KubeError KUBE_RESPONSE_TOO_LARGE above `maxBytes`. */
+export async function readBody(
+  op: string,
+  { body }: KubeResponse,
+  maxBytes: number = MAX_RESPONSE_BYTES,
+): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of body) {
     length += chunk.length;
-    if (length > MAX_RESPONSE_BYTES)
-      throw new KubeError("KUBE_RESPONSE_TOO_LARGE", op, `the response exceeds ${MAX_RESPONSE_BYTES} bytes`);
+    if (length > maxBytes) throw new KubeError("KUBE_RESPONSE_TOO_LARGE", op, `the response exceeds ${maxBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

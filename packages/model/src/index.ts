@@ -67,6 +67,9 @@ export {
   SERVICE_ACCOUNT_PROFILE_PREFIX,
   UNCONFIRMED_ADDRESSES_ANNOTATION,
   hasUnconfirmedAddresses,
+  SERVICE_NAME_LABEL,
+  UNKNOWN_ORDER,
+  UNKNOWN_TIER,
 } from "./v1/well-known.ts";
 export type { BGPConfigurationResource } from "./v3/bgp.ts";
 export type { ClusterInformationSpec, FelixConfigurationResource } from "./v3/configuration.ts";

@@ -217,11 +217,6 @@ const nestedArray = (levels: number): unknown => (levels === 0 ? 1 : [nestedArra
 const UNSENDABLE: readonly (readonly [string, KV, ProtoErrorCode])[] = [
   ["exceeds the nesting limit", kvOf(nestedArray(60)), "PROTO_TOO_BIG"],
   ["is nested 8,000 levels deep", kvOf(nestedArray(8000)), "PROTO_TOO_BIG"],
-  [
-    "has a record with 300 fields",
-    kvOf(Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`f${i}`, i]))),
-    "PROTO_TOO_BIG",
-  ],
   ["contains binary data", kvOf({ a: Buffer.from("x") }), "PROTO_MALFORMED"],
   ["contains a date", kvOf({ a: new Date(0) }), "PROTO_MALFORMED"],
   ["has a path that is too long", kvOf(1, `/${"x".repeat(2048)}`), "PROTO_BAD_FIELD"],
@@ -393,4 +388,11 @@ test("a resource with an unexpected shape survives a round trip unchanged", () =
     const message = deltaOf([kvOf(malformed, path)]);
     assert.deepEqual(decodeMessage(encodeMessage(message), LIMITS), message);
   }
+});
+
+test("long keys and records with many fields survive a round trip", () => {
+  const key = "k".repeat(65_536);
+  const wide = Object.fromEntries(Array.from({ length: 4096 }, (_, i) => [i, i]));
+  const message = deltaOf([kvOf(new Map([[key, "v"]])), kvOf({ [key]: 1 }), kvOf(wide)]);
+  assert.deepEqual(decodeServerMessage(encodeMessage(message)), message);
 });

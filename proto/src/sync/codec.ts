@@ -86,7 +86,7 @@ function encodeFrame(message: SyncMessage, options: EncodeOptions, withHeader: b
  * `frame`. Throws {@link ProtoError}.
  */
 export function decodeMessage(frame: Uint8Array, limits: DecodeLimits): SyncMessage {
-  const raw = unpackBody(readFrameBody(frame, limits));
+  const raw = unpackBody(readFrameBody(frame, limits), limits.maxBodyBytes);
   if (!Array.isArray(raw)) throw new ProtoError("PROTO_MALFORMED", "The message body is not an array");
   const items = raw as readonly unknown[];
   const table = TABLES_BY_ID.get(items[0]);

@@ -14,11 +14,11 @@ export interface DecodeLimits {
 export const MAX_DEPTH = 48;
 
 /**
- * Returns the maximum number of arrays, maps and records in a body of this size. A container can take one byte on the
- * wire but about 200 bytes in memory.
+ * Returns the maximum number of arrays, maps and records in a body. A container can take one byte on the wire but about
+ * 200 bytes in memory. The limit ignores the body's actual size, so that a KV that fits in a batch also fits alone.
  */
-export function maxContainers(bodyBytes: number): number {
-  return 4096 + Math.floor(bodyBytes / 4);
+export function maxContainers(maxBodyBytes: number): number {
+  return 4096 + Math.floor(maxBodyBytes / 4);
 }
 
 /** Limits on client messages. A hello with 1,024 bucket digests takes 22 KiB. */

@@ -1,6 +1,7 @@
 import { messageOf } from "@bulrush/base";
 import { Packr, Unpackr } from "msgpackr";
 import { ProtoError } from "./errors.ts";
+import { SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import { scanBody } from "./scan.ts";
 
 // Each message body defines its own msgpackr records (object shapes), so it can be decoded without earlier messages.
@@ -33,13 +34,13 @@ export function packBody(fields: readonly unknown[]): Uint8Array {
     const code = cause instanceof RangeError ? "PROTO_TOO_BIG" : "PROTO_MALFORMED";
     throw new ProtoError(code, `Cannot encode the message body: ${messageOf(cause)}`, { cause });
   }
-  scanBody(body);
+  scanBody(body, SERVER_MESSAGE_LIMITS.maxBodyBytes);
   return body;
 }
 
 /** Decodes an untrusted message body. Throws PROTO_TRUNCATED, PROTO_TOO_BIG or PROTO_MALFORMED. */
-export function unpackBody(body: Uint8Array): unknown {
-  scanBody(body);
+export function unpackBody(body: Uint8Array, maxBodyBytes: number): unknown {
+  scanBody(body, maxBodyBytes);
   try {
     return unpackr.unpack(body);
   } catch (cause) {

@@ -4,7 +4,6 @@ import { MAX_DEPTH, maxContainers } from "./limits.ts";
 /** Record IDs reuse the tokens of the MessagePack integers 64 to 127. */
 const RECORD_ID_MIN = 0x40;
 const RECORD_ID_COUNT = 64;
-const MAX_RECORD_FIELDS = 256;
 /** Weight of one msgpackr record definition toward a message's limit on containers (arrays, maps and records). */
 const DEFINITION_COST = 8;
 
@@ -20,29 +19,30 @@ const MAP = 1;
  * Checks, without decoding it, that `body` is exactly one value in the protocol's subset of MessagePack: nil, booleans,
  * numbers, strings, arrays, maps with string keys, inline records and the "undefined" extension. To bound the decoder's
  * memory use, it checks lengths against the remaining bytes, nesting against MAX_DEPTH, and the container count against
- * the body size.
+ * the largest body that the receiver accepts.
  *
  * Throws PROTO_TRUNCATED, PROTO_TOO_BIG or PROTO_MALFORMED.
  */
-export function scanBody(body: Uint8Array): void {
-  new Scanner(body).run();
+export function scanBody(body: Uint8Array, maxBodyBytes: number): void {
+  new Scanner(body, maxContainers(maxBodyBytes)).run();
 }
 
 class Scanner {
   readonly #body: Uint8Array;
   readonly #end: number;
   #position = 0;
-  #containersLeft: number;
+  readonly #containerLimit: number;
+  #containers = 0;
   #depth = 0;
   readonly #remainingItems: number[] = [1];
   readonly #kind: number[] = [ITEMS];
   /** The field count of each record ID that has been defined. */
   readonly #recordFields: number[] = [];
 
-  constructor(body: Uint8Array) {
+  constructor(body: Uint8Array, containerLimit: number) {
     this.#body = body;
     this.#end = body.length;
-    this.#containersLeft = maxContainers(body.length);
+    this.#containerLimit = containerLimit;
   }
 
   run(): void {
@@ -138,8 +138,6 @@ class Scanner {
     if (token >= 0x90 && token < 0xa0) fields = token & 0x0f;
     else if (token === 0xdc) fields = this.#readUint(2);
     else throw this.#malformed("The field names of a record are not an array");
-    if (fields > MAX_RECORD_FIELDS)
-      throw this.#tooBig(`A MessagePack record has too many fields: ${fields}`, MAX_RECORD_FIELDS);
     this.#countContainers(DEFINITION_COST);
     for (let i = 0; i < fields; i++) this.#scanKey();
     this.#recordFields[id] = fields;
@@ -157,6 +155,7 @@ class Scanner {
     if (token >= 0xa0 && token < 0xc0) this.#skip(token & 0x1f);
     else if (token === 0xd9) this.#skip(this.#readUint(1));
     else if (token === 0xda) this.#skip(this.#readUint(2));
+    else if (token === 0xdb) this.#skip(this.#readUint(4));
     else throw this.#malformed("The key of a map or record is not a string");
   }
 
@@ -171,9 +170,9 @@ class Scanner {
   }
 
   #countContainers(containers: number): void {
-    this.#containersLeft -= containers;
-    if (this.#containersLeft < 0)
-      throw this.#tooBig("The message body has too many arrays, maps and records for its size", this.#end);
+    this.#containers += containers;
+    if (this.#containers > this.#containerLimit)
+      throw this.#tooBig("The message body has too many arrays, maps and records", this.#containerLimit);
   }
 
   #skip(bytes: number): void {

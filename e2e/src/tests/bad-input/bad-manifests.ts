@@ -131,7 +131,7 @@ spec: {podSelector: {matchExpressions: [{key: name, operator: Like, values: [gat
     expectedProblems: [/^k8s\.yaml:1: NetworkPolicy edge\/bad: spec\.podSelector.*closed/],
   },
   {
-    name: "a tier with a non-numeric order is evaluated last and fails closed",
+    name: "a tier with a non-numeric order is evaluated first and allows nothing",
     files: {
       "tier.yaml": `apiVersion: projectcalico.org/v3
 kind: Tier

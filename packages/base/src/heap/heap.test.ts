@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { collectGarbage } from "./heap.ts";
+import { collectGarbage, workerHeapMiB } from "./heap.ts";
 
 test("collectGarbage frees unreachable objects", async () => {
   const weak = new WeakRef(new ArrayBuffer(8));
@@ -29,4 +29,12 @@ test("collectGarbage supports concurrent calls from multiple threads", async () 
   ]);
   assert.equal(freed, true);
   await worker.terminate();
+});
+
+test("a worker's heap is a third of the cgroup's memory limit, if there is one", (t) => {
+  // Without a limit, cgroup v1 and v2 report values near 2^63 and 2^64.
+  for (const [limit, expected] of [[384 * 2 ** 20, 128], [0], [2 ** 63], [2 ** 64]]) {
+    t.mock.method(process, "constrainedMemory", () => limit);
+    assert.equal(workerHeapMiB(), expected);
+  }
 });

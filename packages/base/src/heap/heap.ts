@@ -1,3 +1,4 @@
+import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
@@ -38,4 +39,13 @@ let collector: Collector | undefined;
 function exposeGc(): Collector {
   setFlagsFromString("--expose-gc");
   return runInNewContext("gc") as Collector;
+}
+
+/**
+ * Returns the heap limit for a worker thread: a third of the cgroup's memory limit, or undefined if there is none.
+ * Node.js gives every thread half of that limit, so two threads would leave nothing for buffers and code.
+ */
+export function workerHeapMiB(): number | undefined {
+  const limit = process.constrainedMemory();
+  return limit > 0 && limit < totalmem() ? Math.floor(limit / 3 / 2 ** 20) : undefined;
 }

@@ -38,6 +38,7 @@ import { Dispatcher } from "./dispatcher.ts";
 import { EndpointClaims, type EndpointConflict } from "./endpoint-claims.ts";
 import type { CalcMessage } from "./message.ts";
 import { OverBudgetPeers } from "./over-budget-peers.ts";
+import { UnorderedTiers } from "./unordered-tiers.ts";
 
 /** Options of a calculation graph. They cannot change after construction. */
 export interface CalcGraphOptions {
@@ -127,6 +128,7 @@ export class CalcGraph {
   readonly #sink: (message: CalcMessage) => void;
   readonly #hostname: string;
   readonly #dispatcher = new Dispatcher();
+  readonly #unorderedTiers = new UnorderedTiers((update) => this.#claims.onUpdate(update));
   readonly #claims: EndpointClaims;
   readonly #overBudgetPeers = new OverBudgetPeers((update) => this.#dispatcher.dispatch(update));
   readonly #keys = new LabelKeys();
@@ -208,7 +210,7 @@ export class CalcGraph {
     for (const update of updates) {
       if (this.#failures.size > 0) this.#failures.delete(update.path);
       try {
-        this.#claims.onUpdate(update);
+        this.#unorderedTiers.onUpdate(update);
       } catch (error) {
         // A failed assertion means that shared state is inconsistent, which only a restart repairs.
         if (error instanceof AssertionError) throw error;

@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import type { Tier } from "@bulrush/model";
+import { type Tier, UNKNOWN_TIER } from "@bulrush/model";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import { isStaged } from "../state/id-text.ts";
 import type { PolicyState } from "./policy-state.ts";
@@ -55,9 +55,10 @@ export class TierLists {
 
 /**
  * Compares tiers by ascending order, then by name. Unordered tiers sort after ordered tiers, and missing tiers sort
- * last.
+ * last. {@link UNKNOWN_TIER} sorts first.
  */
 export function compareTiers(a: string, b: string, tiers: ReadonlyMap<string, Tier>): number {
+  if (a === UNKNOWN_TIER || b === UNKNOWN_TIER) return Number(b === UNKNOWN_TIER) - Number(a === UNKNOWN_TIER);
   const [x, y] = [tiers.get(a), tiers.get(b)];
   if ((x === undefined) !== (y === undefined)) return x === undefined ? 1 : -1;
   return compareOrders(x?.order, y?.order) || compareStrings(a, b);

@@ -1,10 +1,9 @@
 import { assert } from "@bulrush/base";
 import { cidrOf, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
-import type { EndpointSliceResource } from "@bulrush/model";
+import { type EndpointSliceResource, SERVICE_NAME_LABEL } from "@bulrush/model";
 import type { ActiveIpSet } from "./active-ip-set.ts";
 
 /** The label that names the Service to which an EndpointSlice belongs. */
-const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 interface Slice {
   readonly namespace: string;

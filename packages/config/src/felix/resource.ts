@@ -110,3 +110,13 @@ function untypedText(value: unknown): string {
 function quote(value: unknown): string {
   return JSON.stringify(value).slice(0, MAX_QUOTED_LENGTH);
 }
+
+/**
+ * Returns annotations that mark each critical setting of a FelixConfiguration as invalid. An agent then keeps its last
+ * good value for that setting, or does not start.
+ */
+export function invalidateCriticalSettings(resource: FelixResource, reason: string): Record<string, string> {
+  const names = [...felixParametersOf(resource).keys()];
+  const critical = names.filter((name) => BY_LOWERCASE_NAME.get(name.toLowerCase())?.critical);
+  return Object.fromEntries(critical.map((name) => [`config.projectcalico.org/${name}`, MALFORMED + reason]));
+}

@@ -1,10 +1,4 @@
 import { messageOf } from "@bulrush/base";
-import { type Budgets, DEFAULT_BUDGETS, FREE_COST, isOverBudget, overBudgetIssue } from "../budget/budgets.ts";
-import { enforcementCost, ISSUE_COST, validationCost } from "../budget/cost.ts";
-import { placeholderOf } from "../budget/placeholder.ts";
-import { failClosedPolicy } from "../fail-closed/policy.ts";
-import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
-import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import {
   applyDefaults,
   CALICO_V3,
@@ -13,18 +7,28 @@ import {
   type FieldPath,
   isBlocking,
   type Issue,
-  lookupKind,
   type KubernetesNodeResource,
+  lookupKind,
   type PodResource,
   type Resource,
+  type ServiceResource,
   validateResource,
   warningAt,
 } from "@bulrush/model";
-import { convertClusterNetworkPolicy, hasTierAndSubject } from "../kubernetes/cluster-network-policy.ts";
+import { type Budgets, DEFAULT_BUDGETS, FREE_COST, isOverBudget, overBudgetIssue } from "../budget/budgets.ts";
+import { enforcementCost, ISSUE_COST, validationCost } from "../budget/cost.ts";
+import { placeholderOf } from "../budget/placeholder.ts";
+import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
+import { failClosedPolicy } from "../fail-closed/policy.ts";
+import { dropInvalidFields, RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
+import { failClosedTier } from "../fail-closed/tier.ts";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertKubernetesNode } from "../kubernetes/node.ts";
 import { convertPod, isVisiblePod, podEndpointName } from "../kubernetes/pod.ts";
 import { convertNamespace, convertServiceAccount, profileName } from "../kubernetes/profile.ts";
+import { trimEndpointSlice, trimService } from "../kubernetes/service.ts";
 import { isUnscoped } from "../v1/config.ts";
 
 export interface ConversionOptions {
@@ -63,6 +67,8 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
     name: profileName,
     toV3: (account) => ({ resource: convertServiceAccount(account) }),
   },
+  Service: { toV3: (service) => ({ resource: trimService(service as ServiceResource) }) },
+  EndpointSlice: { toV3: (slice) => ({ resource: trimEndpointSlice(slice) }) },
   NetworkPolicy: { toV3: (policy) => ({ resource: convertKubernetesPolicy(policy) }) },
   ClusterNetworkPolicy: {
     toV3: (policy) => ({ resource: convertClusterNetworkPolicy(policy) }),
@@ -77,6 +83,15 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
  * @returns Undefined for a resource that no driver lists, such as a host-networked or unscheduled pod.
  */
 export function toItem(resource: Resource, options: ConversionOptions = {}): ConvertedItem | undefined {
+  const item = convertItem(resource, options);
+  if (item === undefined || item.value !== undefined) return item;
+  // A policy has no value only after an exception. If its rules caused it, its selectors can still be used.
+  const closed = withoutRules(item.kind, resource);
+  const retried = closed && convertItem(closed, options);
+  return retried ? { ...retried, issues: item.issues ?? [] } : item;
+}
+
+function convertItem(resource: Resource, options: ConversionOptions): ConvertedItem | undefined {
   const info = lookupKind(resource.apiVersion, resource.kind);
   if (info === undefined) return undefined;
   const kind = info.listedAs;
@@ -156,23 +171,25 @@ function findInvalid(resource: unknown): FieldPath[] {
     .map(({ path }) => path);
 }
 
-const ENVELOPE_FIELDS: ReadonlySet<unknown> = new Set(["metadata", "spec", "status"]);
+/** Returns whether an invalid field of a policy may be a spec field with the wrong indentation. */
+function isMisplaced([part = "spec", field = "name"]: FieldPath): boolean {
+  if (part === "metadata") return !["name", "namespace", "labels", "annotations"].includes(String(field));
+  return part !== "spec" && part !== "status";
+}
 
 function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Issue[]): Resource | undefined {
+  const { name } = resource.metadata;
+  if (kind === "Tier") return { ...resource, spec: failClosedTier(name, resource.spec ?? {}, findInvalid(resource)) };
   // Forward an invalid FelixConfiguration. If it were dropped, agents would silently use the default settings.
-  if (kind === "FelixConfiguration" && isUnscoped(resource.metadata.name)) return resource;
+  if (kind === "FelixConfiguration") return isUnscoped(name) ? resource : failClosedConfiguration(name, resource);
   const syntax = RECOVERY[kind]?.policy;
   if (syntax === undefined) return dropInvalidFields(kind, resource, findInvalid);
-  if (kind === "KubernetesClusterNetworkPolicy" && !hasTierAndSubject(resource)) return undefined;
   const { apiVersion, kind: manifestKind, metadata } = resource;
   const envelope = { apiVersion, kind: manifestKind, metadata: { name: metadata.name } };
-  // An unknown top-level field of a policy may be a spec field with the wrong indentation.
-  const hasUnknownTopLevelField = issues.some(
-    (issue) => isBlocking(issue) && !ENVELOPE_FIELDS.has(issue.path[0] ?? "spec"),
-  );
+  const hasMisplacedField = issues.some((issue) => isBlocking(issue) && isMisplaced(issue.path));
   const findInvalidInSpec = (spec: unknown): FieldPath[] => [
     ...findInvalid({ ...envelope, spec }).map((path) => path.slice(1)),
-    ...(hasUnknownTopLevelField ? [["(unknown)"]] : []),
+    ...(hasMisplacedField ? [["(unknown)"]] : []),
   ];
   // Apply defaults first, because the default policy types depend on the original rules.
   return { ...resource, spec: failClosedPolicy(syntax, applyDefaults(resource).spec ?? {}, findInvalidInSpec) };
@@ -181,10 +198,12 @@ function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Is
 /** Returns the v3 fallback for an object that could not be parsed, or undefined if its kind has no fallback. */
 export function unparsableFallback({ kind, name }: ItemKey): Resource | undefined {
   const resource = { apiVersion: CALICO_V3, kind, metadata: { name } };
-  if (kind === "Tier") return resource;
+  if (kind === "Tier") return { ...resource, spec: failClosedTier(name, undefined, []) };
   if (kind === "FelixConfiguration" && isUnscoped(name)) return { ...resource, spec: "unparsable" };
   const syntax = RECOVERY[kind]?.policy;
-  if (syntax === undefined || kind === "KubernetesClusterNetworkPolicy") return undefined;
+  if (syntax === undefined) return undefined;
+  if (kind === "KubernetesClusterNetworkPolicy")
+    return convertClusterNetworkPolicy({ ...resource, spec: failClosedPolicy(syntax, undefined, () => [["tier"]]) });
   const policy = { ...resource, spec: failClosedPolicy(syntax, undefined, () => []) };
   return kind === "KubernetesNetworkPolicy" ? convertKubernetesPolicy(policy) : policy;
 }

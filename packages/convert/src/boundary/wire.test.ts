@@ -91,7 +91,7 @@ const name = "eth0";
 const metadata = { name: "h" };
 const INVALID_VALUES: readonly (readonly [key: Key, value: unknown, forwarded: unknown])[] = [
   [TIER, { order: 5, defaultAction: "Maybe" }, { order: 5, defaultAction: "Deny" }],
-  [TIER, "x", { defaultAction: "Deny" }],
+  [TIER, "x", { order: -Number.MAX_VALUE, defaultAction: "Deny" }],
   [WORKLOAD, { name, ipv4_nets: ["fd00::1/128"] }, undefined],
   [WORKLOAD, { name, allow_spoofed_source_ips: ["x"] }, undefined],
   [WORKLOAD, { name, mac: "aa-bb-cc-dd-ee-ff" }, { name }],

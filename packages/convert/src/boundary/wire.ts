@@ -1,4 +1,6 @@
 import { V1_SYNTAX } from "../fail-closed/policy-syntax.ts";
+import { failClosedConfiguration } from "../fail-closed/felix-configuration.ts";
+import { failClosedTier } from "../fail-closed/tier.ts";
 import { failClosedPolicy } from "../fail-closed/policy.ts";
 import type { FindInvalid } from "../fail-closed/prune.ts";
 import { dropInvalidFields, keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
@@ -89,8 +91,9 @@ function fallbackOf(key: Key, value: Value): Value | undefined {
     const policy = failClosedPolicy(V1_SYNTAX, value, findInvalid);
     return { ...policy, tier: policy["tier"] || "default", selector: policy["selector"] ?? scopeOf(key) } as Policy;
   }
-  const rest = dropInvalidFields(kindOf(key), value, findInvalid);
-  return key.type === "Tier" ? { defaultAction: "Deny", ...(rest as object | undefined) } : rest;
+  if (key.type === "Tier") return failClosedTier(key.name, value, findInvalid(value));
+  if (key.type === "Resource" && key.kind === "FelixConfiguration") return failClosedConfiguration(key.name, value);
+  return dropInvalidFields(kindOf(key), value, findInvalid);
 }
 
 /** Returns a selector that matches every endpoint to which a policy with the given key could apply. */

@@ -1,11 +1,12 @@
-import type { FieldPath } from "@bulrush/model";
+import { type FieldPath, UNKNOWN_TIER } from "@bulrush/model";
 
 /** Describes the field names of a policy format, so that one fail-closed algorithm can handle every format. */
 export interface PolicySyntax {
   readonly rules: readonly [ingress: string, egress: string];
-  /** Dotted paths of the fields that select endpoints, most specific first. */
+  /** Dotted paths of the fields that select endpoints, most specific first. `*` stands for any field. */
   readonly selectors: readonly string[];
-  readonly tier?: string;
+  /** The tier that replaces an invalid `tier` field. Absent if the format has no tiers. */
+  readonly firstTier?: string;
   readonly order?: string;
   /** The name of the policy types field, and its values for ingress and egress. */
   readonly types?: { readonly field: string; readonly values: readonly [ingress: string, egress: string] };
@@ -26,7 +27,7 @@ const PEER_CONDITIONS = new Set<unknown>([...POD_CONDITIONS, "nets", "notNets", 
 export const CALICO_SYNTAX: PolicySyntax = {
   rules: ["ingress", "egress"],
   selectors: ["selector", "namespaceSelector", "serviceAccountSelector"],
-  tier: "tier",
+  firstTier: UNKNOWN_TIER,
   order: "order",
   types: { field: "types", values: ["Ingress", "Egress"] },
   flags: ["applyOnForward", "doNotTrack", "preDNAT"],
@@ -57,7 +58,8 @@ export const KUBERNETES_SYNTAX: PolicySyntax = {
 /** The spec of a Kubernetes ClusterNetworkPolicy. */
 export const CLUSTER_SYNTAX: PolicySyntax = {
   rules: ["ingress", "egress"],
-  selectors: ["subject.pods.podSelector", "subject.pods.namespaceSelector", "subject"],
+  selectors: ["subject.pods.*", "subject.*", "subject"],
+  firstTier: "Admin",
   order: "priority",
   hints: [],
   deny: "Deny",
@@ -69,7 +71,7 @@ export const CLUSTER_SYNTAX: PolicySyntax = {
 export const V1_SYNTAX: PolicySyntax = {
   rules: ["inbound_rules", "outbound_rules"],
   selectors: ["selector"],
-  tier: "tier",
+  firstTier: UNKNOWN_TIER,
   order: "order",
   types: { field: "types", values: ["ingress", "egress"] },
   flags: ["apply_on_forward", "untracked", "pre_dnat"],

@@ -253,13 +253,6 @@ test("a policy with one invalid field allows nothing that the original denied", 
         // A mutation that is still valid is a different policy, which may legitimately allow more.
         if (!hasBlockingError && blockingIssues.length === 0) return;
         invalidCount++;
-        // A ClusterNetworkPolicy without a valid tier or subject is ignored.
-        if (
-          original.kind === "ClusterNetworkPolicy" &&
-          [undefined, "tier", "subject"].includes(fieldPath[0] as string) &&
-          !actual
-        )
-          return;
         const expected = convert(original).policy;
         assert.ok(
           expected !== undefined && actual !== undefined,
@@ -301,8 +294,7 @@ test("an invalid field other than a selector never changes which endpoints a pol
       fc.property(fc.constantFrom(...fieldPaths), fc.constantFrom(...CORRUPT_VALUES), (fieldPath, fieldValue) => {
         const spec = updateAt(original.spec, fieldPath, fieldPath.length === 0 ? withUnknownField : () => fieldValue);
         const actual = convert({ ...original, spec }).policy;
-        if (original.kind !== "ClusterNetworkPolicy" || fieldPath[0] !== "tier")
-          assert.equal(actual?.selector, selector);
+        assert.equal(actual?.selector, selector);
       }),
     );
   }

@@ -88,3 +88,18 @@ test("does not narrow a deny rule to its own namespace when namespaceSelector is
   const policy = policyOf({ ingress }, { kind: "NetworkPolicy", metadata: { name: "p", namespace: "shop" } });
   assert.deepEqual(policy.inbound_rules, [DENY]);
 });
+
+test("allows nothing when the selector is indented under metadata", () => {
+  const metadata = { name: "p", selector: "has(web)" };
+  assert.deepEqual(policyOf({ ingress: [{ action: "Allow" }] }, { metadata }).inbound_rules, [DENY]);
+});
+
+test("keeps the selector of a policy whose rule raises an exception", () => {
+  const rule = {
+    get action(): never {
+      throw new Error("Unexpected");
+    },
+  };
+  const policy = policyOf({ ...SPEC, ingress: [rule] });
+  assert.deepEqual([policy.selector, policy.inbound_rules], [SPEC.selector, [DENY]]);
+});

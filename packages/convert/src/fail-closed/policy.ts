@@ -1,9 +1,7 @@
-import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
+import { nearestName } from "@bulrush/base";
+import { type FieldPath, isObject, type JsonObject, UNKNOWN_ORDER } from "@bulrush/model";
 import type { PolicySyntax } from "./policy-syntax.ts";
 import { type FindInvalid, prune } from "./prune.ts";
-
-/** A policy order that sorts before every other order. Unlike -Infinity, it can be serialized as JSON. */
-const FIRST_ORDER = -Number.MAX_VALUE;
 
 type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown";
 
@@ -20,7 +18,7 @@ type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown
  * | The order (*) | The policy is first in its tier. |
  * | The types (*) | The policy applies to both directions. |
  * | A hook flag (*) | The flag is removed, and the policy also applies to forwarded traffic. |
- * | The tier (*) | The policy is first in the default tier, and ends with a deny rule that replaces the end-of-tier deny. |
+ * | The tier, or its spelling (*) | The policy is first in the first tier, and ends with a deny rule that replaces the end-of-tier deny. |
  * | An unknown field, or the whole policy (*) | Both directions end with a deny rule. |
  * | An unknown field, with no order or the default tier | Also first in its tier, in case `order` or `tier` is misspelled. |
  * | A hint | The hint is removed. |
@@ -30,7 +28,7 @@ type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown
  * @param findInvalid Validates a policy in this format. It is also called with parts of `input`.
  */
 export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInvalid: FindInvalid): JsonObject {
-  const { rules: lists, order, types, flags, deny } = syntax;
+  const { rules: lists, order, types, flags, deny, firstTier } = syntax;
   const fields = isObject(input) ? input : {};
   const header: JsonObject = { ...fields, [lists[0]]: [], [lists[1]]: [] };
   const isInvalidAlone = (field: string): boolean =>
@@ -45,10 +43,12 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
   const faults = new Set<Role>(isObject(input) ? invalid.map((path) => roleOf(syntax, path)) : ["unknown"]);
   faults.delete("hint");
 
-  const usesDefaultPosition =
-    (order && fields[order] === undefined) || (syntax.tier && (fields[syntax.tier] ?? "default") === "default");
+  const usesDefaultTier = firstTier !== undefined && (fields["tier"] ?? "default") === "default";
+  if (usesDefaultTier && invalid.some(([field]) => nearestName(String(field), ["tier"]))) faults.add("tier");
+  if (faults.has("tier")) policy["tier"] = firstTier;
+  const usesDefaultPosition = (order && fields[order] === undefined) || usesDefaultTier;
   const positionUnknown = isObject(input) && faults.has("unknown") && usesDefaultPosition;
-  if (order && (faults.has("order") || faults.has("tier") || positionUnknown)) policy[order] = FIRST_ORDER;
+  if (order && (faults.has("order") || faults.has("tier") || positionUnknown)) policy[order] = UNKNOWN_ORDER;
   if (types && (faults.has("types") || faults.has("unknown"))) policy[types.field] = types.values;
   if (flags && faults.has("flag")) policy[flags[0]] = true;
 
@@ -91,13 +91,16 @@ function failClosedRule(syntax: PolicySyntax, rule: unknown, findInvalid: FindIn
 }
 
 function selectorAt({ selectors }: PolicySyntax, path: FieldPath): FieldPath | undefined {
-  return selectors.map((name) => name.split(".")).find((prefix) => prefix.every((part, i) => part === path[i]));
+  const pattern = selectors
+    .map((name) => name.split("."))
+    .find((parts) => parts.length <= path.length && parts.every((part, i) => part === "*" || part === path[i]));
+  return pattern && path.slice(0, pattern.length);
 }
 
 function roleOf(syntax: PolicySyntax, path: FieldPath): Role {
   const field = String(path[0]);
   if (selectorAt(syntax, path)) return "selector";
-  if (field === syntax.tier) return "tier";
+  if (field === "tier" && syntax.firstTier) return "tier";
   if (field === syntax.order) return "order";
   if (field === syntax.types?.field) return "types";
   if (syntax.flags?.includes(field)) return "flag";

@@ -1,4 +1,4 @@
-import type { DatastoreKind, FieldPath } from "@bulrush/model";
+import { applyDefaults, type DatastoreKind, type FieldPath, type Resource } from "@bulrush/model";
 import { CALICO_SYNTAX, CLUSTER_SYNTAX, KUBERNETES_SYNTAX, type PolicySyntax } from "./policy-syntax.ts";
 import { type FindInvalid, prune } from "./prune.ts";
 
@@ -26,9 +26,7 @@ export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
   KubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
   StagedKubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
   KubernetesClusterNetworkPolicy: { keepLastGood: true, policy: CLUSTER_SYNTAX },
-  // Any invalid field of a tier can be dropped: a tier without an order is evaluated last, and its default action is
-  // Deny unless specified.
-  Tier: { keepLastGood: true, droppable: "any" },
+  Tier: { keepLastGood: true },
   NetworkSet: { keepLastGood: true, droppable: "any" },
   GlobalNetworkSet: { keepLastGood: true, droppable: "any" },
   HostEndpoint: { keepLastGood: true, droppable: "any" },
@@ -66,4 +64,15 @@ export function dropInvalidFields<T>(kind: DatastoreKind, value: T, findInvalid:
     return [entry < 0 ? path : path.slice(0, entry + 1)];
   });
   return pruned.isValid ? pruned.value : undefined;
+}
+
+/**
+ * Returns a policy that selects the same endpoints and directions as a valid one, but allows nothing. Returns undefined
+ * for other kinds.
+ */
+export function withoutRules(kind: DatastoreKind, policy: Resource): Resource | undefined {
+  const syntax = RECOVERY[kind]?.policy;
+  if (syntax === undefined) return undefined;
+  const rules = syntax.deny ? [{ action: syntax.deny }] : [];
+  return { ...policy, spec: { ...(applyDefaults(policy).spec as object), ingress: rules, egress: rules } };
 }

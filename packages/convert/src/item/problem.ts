@@ -1,4 +1,4 @@
-import { printable } from "@bulrush/base";
+import { printable, truncate } from "@bulrush/base";
 import { type FieldPath, formatPath, type Issue } from "@bulrush/model";
 import type { ItemSubject } from "./item.ts";
 
@@ -33,13 +33,29 @@ export function problemOf(
   source?: SourcePosition,
   effect?: string,
 ): Problem {
-  return {
+  return truncateProblem({
     ...issue,
     kind,
     ...(namespace && { namespace }),
     name,
     ...(source && { source }),
     ...(effect && { effect }),
+  });
+}
+
+const MAX_MESSAGE_LENGTH = 1000;
+const MAX_NAME_LENGTH = 320;
+
+/** Shortens the parts of a problem that quote its input, because problems are retained, logged and served. */
+export function truncateProblem(problem: Problem): Problem {
+  const { message, path, kind, namespace, name } = problem;
+  return {
+    ...problem,
+    message: truncate(message, MAX_MESSAGE_LENGTH),
+    ...(path && { path: path.map((part) => (typeof part === "string" ? truncate(part, MAX_NAME_LENGTH) : part)) }),
+    ...(kind && { kind: truncate(kind, MAX_NAME_LENGTH) }),
+    ...(namespace && { namespace: truncate(namespace, MAX_NAME_LENGTH) }),
+    ...(name && { name: truncate(name, MAX_NAME_LENGTH) }),
   };
 }
 

@@ -40,9 +40,15 @@ test("maps tier, priority and subject", () => {
   );
 });
 
-test("ignores a policy with an unknown tier or no subject", () => {
-  assert.deepEqual(convert({ tier: "bogus" }), { spec: undefined, fields: ["spec.tier"] });
-  assert.deepEqual(convert({ subject: {} }), { spec: undefined, fields: ["spec.subject"] });
+test("denies in the Admin tier if the tier is unknown", () => {
+  const { spec, fields } = convert({ tier: "bogus" });
+  assert.deepEqual([spec?.tier, spec?.ingress?.at(-1)?.action, fields], ["kube-admin", "Deny", ["spec.tier"]]);
+});
+
+test("selects all pods without a subject, but keeps a valid subject next to an unknown field", () => {
+  assert.equal(convert({ subject: {} }).spec?.namespaceSelector, "all()");
+  const subject = { namespaces: { matchLabels: { team: "a" } }, surprise: 1 };
+  assert.equal(convert({ subject }).spec?.namespaceSelector, "team == 'a'");
 });
 
 test("converts a namespaces peer to the pods in those namespaces", () => {

@@ -6,7 +6,6 @@ import {
   type ClusterPolicyRule,
   type ClusterPolicySubject,
   type GlobalNetworkPolicyResource,
-  isObject,
   type Resource,
   type RuleSpec,
 } from "@bulrush/model";
@@ -17,13 +16,6 @@ import { type Direction, expandRule, type PortMatch } from "./expand-rule.ts";
 
 const TIERS = { Admin: "kube-admin", Baseline: "kube-baseline" } as const;
 const ACTIONS = { Accept: "Allow", Deny: "Deny", Pass: "Pass" } as const;
-
-/** Returns whether an unvalidated policy has a known tier and a subject. Other policies are ignored, as in Calico. */
-export function hasTierAndSubject({ spec }: Resource): boolean {
-  const { tier, subject } = isObject(spec) ? spec : {};
-  const hasSubject = isObject(subject) && Boolean(subject["namespaces"] || subject["pods"]);
-  return hasSubject && typeof tier === "string" && Object.hasOwn(TIERS, tier);
-}
 
 /**
  * Converts a validated ClusterNetworkPolicy to a v3 GlobalNetworkPolicy. In a fail-closed fallback, a missing subject

@@ -32,6 +32,8 @@ const ANNOTATIONS = {
 
 /** The pod annotations that are copied to the workload endpoint. */
 const COPIED_ANNOTATIONS = [ANNOTATIONS.containerID, ANNOTATIONS.networkStatus] as const;
+/** Longer annotations are not copied. They do not affect policy, but would be sent to every agent. */
+const MAX_COPIED_ANNOTATION = 4096;
 
 /**
  * The longest service account name that is added as a label to a v3 endpoint, because label values are limited in
@@ -155,7 +157,7 @@ function metadataOf(pod: PodResource, namespace: string, account: string, isUnco
   let hasAnnotations = isUnconfirmed;
   for (const name of COPIED_ANNOTATIONS) {
     const text = annotations?.[name];
-    if (text === undefined) continue;
+    if (text === undefined || text.length > MAX_COPIED_ANNOTATION) continue;
     copied[name] = text;
     hasAnnotations = true;
   }

@@ -5,15 +5,17 @@ import {
   isBlocking,
   type Issue,
   type Key,
+  type Resource,
   type Update,
   type Value,
   warningAt,
 } from "@bulrush/model";
 import { unparsableFallback } from "../boundary/datastore.ts";
+import { checkSendable } from "../boundary/sendable.ts";
 import { isOverBudget } from "../budget/budgets.ts";
 import { NamespaceLedger } from "../budget/namespace-ledger.ts";
 import { Quarantine } from "../budget/quarantine.ts";
-import { keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
+import { keepsLastGood, RECOVERY, type Validity, withoutRules } from "../fail-closed/recovery.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import type { Converter, KeyValue } from "../v1/converter.ts";
 
@@ -162,18 +164,19 @@ export class KeyTracker {
 
   #pairsOf(item: ConvertedItem): Conversion {
     const issues = [...(item.issues ?? [])];
-    try {
-      if (item.value !== undefined)
-        return {
-          pairs: this.#convert(item.value, item),
-          validity: issues.some(isBlocking) ? "fallback" : "valid",
-          issues,
-        };
-    } catch (error) {
-      issues.push(errorAt([], `Conversion failed: ${messageOf(error)}`));
-    }
-    const fallback = unparsableFallback(item);
-    return { pairs: fallback ? this.#convert(fallback, item) : [], validity: "unusable", issues };
+    const attempt = (resource: Resource | undefined): KeyValue[] | undefined => {
+      try {
+        const converted = resource && this.#convert(resource, item);
+        converted?.forEach(checkSendable);
+        return converted;
+      } catch (error) {
+        if (resource === item.value) issues.push(errorAt([], `Conversion failed: ${messageOf(error)}`));
+        return undefined;
+      }
+    };
+    const pairs = attempt(item.value) ?? attempt(item.value && withoutRules(item.kind, item.value));
+    if (pairs) return { pairs, validity: issues.some(isBlocking) ? "fallback" : "valid", issues };
+    return { pairs: attempt(unparsableFallback(item)) ?? [], validity: "unusable", issues };
   }
 
   /** Returns the updates that replace an item's current keys with `pairs`, deletions first. */

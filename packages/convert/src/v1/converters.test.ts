@@ -11,10 +11,12 @@ test("Tier: converts the order and defaults the action to Deny", () => {
   assert.deepEqual(convertSpec({}), { defaultAction: "Deny" });
 });
 
-test("Tier: drops an invalid order and replaces an invalid default action with Deny", () => {
+test("Tier: sorts first with an invalid order, and replaces an invalid default action with Deny", () => {
   const result = applyState(createTracker("Tier"), "Tier", "t", { spec: { order: "first", defaultAction: "Accept" } });
   assert.equal(result.effect, "failing closed");
-  assert.deepEqual(valuesByPath(result), { "/calico/v1/policy/tier/t/metadata": { defaultAction: "Deny" } });
+  assert.deepEqual(valuesByPath(result), {
+    "/calico/v1/policy/tier/t/metadata": { order: -Number.MAX_VALUE, defaultAction: "Deny" },
+  });
   assert.deepEqual(fieldsOf(result.issues), ["spec.order", "spec.defaultAction"]);
 });
 

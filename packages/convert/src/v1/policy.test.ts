@@ -246,10 +246,10 @@ test("removes only the invalid selector of a policy, and allows nothing", () => 
   }
 });
 
-test("moves a policy with an invalid tier to the start of the default tier and appends a deny rule", () => {
+test("moves a policy with an invalid tier before every tier and appends a deny rule", () => {
   const { policy, fields } = run("NetworkPolicy", { ...RULES, selector: "a == 'b'", order: 7, tier: -1 });
   assert.deepEqual(fields, ["spec.tier"]);
-  assert.deepEqual([policy?.tier, policy?.selector, policy?.types], ["default", `(a == 'b') && ${NS}`, ["ingress"]]);
+  assert.deepEqual([policy?.tier, policy?.selector, policy?.types], ["_invalid", `(a == 'b') && ${NS}`, ["ingress"]]);
   assert.ok((policy?.order ?? 0) < -1e300);
   assert.deepEqual(policy?.inbound_rules, [DENY_TCP_80, DENY_TCP_80, DENY]);
 });

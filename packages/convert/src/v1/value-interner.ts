@@ -4,6 +4,8 @@ type StringRecord = Readonly<Record<string, string>>;
 
 /** The `maxSize` of each LRU cache. QuickLRU holds up to twice as many entries, and a label map takes about 1 KB. */
 const GENERATION_SIZE = 4096;
+/** Larger values are not cached, because the caches outlive the endpoints that use them. */
+const MAX_KEY_LENGTH = 2048;
 
 /**
  * Interns strings, lists and label maps, so that equal values share one instance. Pods from the same template have the
@@ -24,7 +26,7 @@ export class ValueInterner {
   text(text: string): string {
     const cached = this.#strings.get(text);
     if (cached !== undefined) return cached;
-    this.#strings.set(text, text);
+    if (text.length <= MAX_KEY_LENGTH) this.#strings.set(text, text);
     return text;
   }
 
@@ -33,7 +35,7 @@ export class ValueInterner {
     const cacheKey = JSON.stringify(value);
     const cached = this.#plain.get(cacheKey);
     if (cached !== undefined) return cached as T;
-    this.#plain.set(cacheKey, value);
+    if (cacheKey.length <= MAX_KEY_LENGTH) this.#plain.set(cacheKey, value);
     return value;
   }
 
@@ -51,7 +53,7 @@ export class ValueInterner {
     let result = this.#maps.get(cacheKey);
     if (result === undefined) {
       result = create(object, extra);
-      this.#maps.set(cacheKey, result);
+      if (cacheKey.length <= MAX_KEY_LENGTH) this.#maps.set(cacheKey, result);
     }
     this.#last = { object, extra, result };
     return result;

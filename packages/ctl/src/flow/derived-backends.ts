@@ -5,11 +5,10 @@ import {
   type Key,
   type PodResource,
   type Resource,
+  SERVICE_NAME_LABEL,
   type ServiceResource,
   type Update,
 } from "@bulrush/model";
-
-const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** EndpointSlices synthesized from Service selectors. */
 export interface DerivedBackends {

@@ -1,5 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { unreachable } from "@bulrush/base";
+import { workerHeapMiB } from "@bulrush/base/heap";
 import type { ToDataplane } from "@bulrush/proto";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
@@ -23,6 +24,7 @@ export function startDataplaneWorker(
   const worker = new Worker(entry, {
     workerData: { options } satisfies WorkerData,
     name: "dataplane",
+    resourceLimits: { maxOldGenerationSizeMb: workerHeapMiB() },
     // Native calls open and close the sockets, so Node's file descriptor tracking would be inaccurate.
     trackUnmanagedFds: false,
   });

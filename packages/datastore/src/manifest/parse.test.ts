@@ -184,8 +184,7 @@ test("parseManifest() does not let an invalid label hide other errors", () => {
     `{"apiVersion":"projectcalico.org/v3","kind":"NetworkPolicy","metadata":{"name":"p",${metadata}},"spec":${spec}}`;
   for (const text of [
     object(`"namespace":[],"labels":{"a":${deep}}`),
-    object(`"labels":{"a":${deep}}`, `{"selector":${deep}}`),
-    object(`"labels":{"a":"b"}`, `{"labels":${deep}}`),
+    object(`"namespace":"Shop","labels":{"a":1}`, `{"selector":${deep}}`),
   ]) {
     const { resources, problems } = parse(text);
     assert.deepEqual(resources, []);
@@ -276,4 +275,17 @@ test("parseManifest() rejects Calico v1 objects with a conversion hint", () => {
     parse("apiVersion: v1\nkind: Policy\nmetadata: {name: a}\n").problems.join("\n"),
     /^warning .*Unknown kind/,
   );
+});
+
+test("keeps and reports a policy with an invalid name or excessive nesting", () => {
+  for (const [name, depth] of [
+    ["Deny_All", 1],
+    ["p", 40],
+    ["p", 5000],
+  ] as const) {
+    const text = `{"apiVersion": "projectcalico.org/v3", "kind": "NetworkPolicy", "metadata": {"name": "${name}"},
+      "spec": {"ingress": ${"[".repeat(depth)}${"]".repeat(depth)}}}`;
+    const { resources, problems } = parseManifest(text, "p.json");
+    assert.deepEqual([resources.length, problems.length], [1, 1]);
+  }
 });

@@ -1,4 +1,10 @@
-import { boundedProblems, type ManifestResource, type Problem, type SourcePosition } from "@bulrush/convert";
+import {
+  boundedProblems,
+  type ManifestResource,
+  type Problem,
+  type SourcePosition,
+  truncateProblem,
+} from "@bulrush/convert";
 import { readYamlDocuments } from "@bulrush/kube/yaml";
 import {
   applyDefaults,
@@ -11,7 +17,7 @@ import {
 } from "@bulrush/model";
 import { readCrd } from "./crd-codec.ts";
 import { itemsOf } from "./list-items.ts";
-import { withoutInvalidLabels } from "./invalid-labels.ts";
+import { salvagePolicy } from "./salvage.ts";
 
 /**
  * The result of parsing a manifest. If there are errors, `resources` contains the objects that could still be parsed.
@@ -49,7 +55,7 @@ export function parseManifest(text: string, file: string): ParsedManifest {
       readDocument(document.value, positionAt(document.lineOf([])), document.lineOf, resources, problems);
     }
   }
-  return { resources, problems: boundedProblems(problems, MAX_PROBLEMS) };
+  return { resources, problems: boundedProblems(problems, MAX_PROBLEMS).map(truncateProblem) };
 }
 
 function readDocument(
@@ -60,7 +66,7 @@ function readDocument(
   problems: Problem[],
 ): void {
   const issue = plainDataIssue(value, MAX_DOCUMENT_NESTING);
-  if (issue === undefined) readObject(value, position, lineOf, [], resources, problems);
+  if (issue === undefined || salvagePolicy(value)) readObject(value, position, lineOf, [], resources, problems);
   else {
     const message = `Cannot read this document: ${issue.message}`;
     problems.push({ severity: "error", message, source: { ...position, line: lineOf(issue.path) } });
@@ -84,7 +90,7 @@ function readObject(
     return;
   }
   const issues = validateEnvelope(value);
-  const sanitized = issues.length === 0 ? (value as JsonObject) : withoutInvalidLabels(value, issues);
+  const sanitized = issues.length === 0 ? (value as JsonObject) : salvagePolicy(value);
   const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(withoutNulls(sanitized)));
   if (resource !== undefined) resources.push({ resource, source: position });
   for (const issue of issues)

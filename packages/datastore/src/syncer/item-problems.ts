@@ -6,11 +6,14 @@ import type { DatastoreLogger } from "../api/logger.ts";
 
 /** Maximum number of issues reported per item. */
 const MAX_ISSUES_PER_ITEM = 20;
-/** Maximum number of items tracked per kind. Problems with further items are only logged. */
-const MAX_ITEMS = 1000;
+/** Once this many items of a kind have problems, further items report only their first problem. */
+const MAX_DETAILED_ITEMS = 50;
+/** Maximum number of items listed per kind. All items are logged and counted. */
+const MAX_LISTED_ITEMS = 1000;
 
 interface Entry {
   readonly problems: readonly Problem[];
+  readonly maxProblems: number;
   /** True if the item cannot be used as written. The blocking problems are then first in `problems`. */
   readonly isError: boolean;
   readonly sinceMs: number;
@@ -19,7 +22,7 @@ interface Entry {
 
 /** A summary of the invalid resources of one kind. */
 export interface InvalidItems {
-  /** The number of invalid resources, from 1 to the tracking limit of 1,000. */
+  /** The number of invalid resources. */
   readonly items: number;
   /** The earliest time at which any of these resources became invalid, in milliseconds since the epoch. */
   readonly sinceMs: number;
@@ -28,7 +31,7 @@ export interface InvalidItems {
 }
 
 /**
- * Tracks the current validation problems of a bounded number of items of one kind.
+ * Tracks the current validation problems of the items of one kind.
  *
  * Invariant: `#byItem` is ordered by the time each item's problems began. A change of severity resets that time.
  */
@@ -48,11 +51,12 @@ export class ItemProblems {
   /** Replaces the problems of an item, and logs them if they changed. */
   set(item: Omit<Item, "revision">, { issues, effect }: TrackedChange): void {
     if (issues.length === 0) return this.delete(item);
-    const problems = [...issues.filter(isBlocking), ...issues.filter((issue) => !isBlocking(issue))]
-      .slice(0, MAX_ISSUES_PER_ITEM)
-      .map((issue) => problemOf(item.subject ?? item, issue, item.source, isBlocking(issue) ? effect : undefined));
     const id = `${item.namespace}/${item.name}`;
     const existing = this.#byItem.get(id);
+    const maxProblems = existing?.maxProblems ?? (this.#byItem.size < MAX_DETAILED_ITEMS ? MAX_ISSUES_PER_ITEM : 1);
+    const problems = [...issues.filter(isBlocking), ...issues.filter((issue) => !isBlocking(issue))]
+      .slice(0, maxProblems)
+      .map((issue) => problemOf(item.subject ?? item, issue, item.source, isBlocking(issue) ? effect : undefined));
     if (existing !== undefined) {
       existing.generation = this.#generation;
       if (JSON.stringify(existing.problems) === JSON.stringify(problems)) return;
@@ -66,11 +70,10 @@ export class ItemProblems {
       this.#logger?.[isError ? "error" : "warn"]("Invalid resource in the datastore", {
         problem: formatProblem(problem),
       });
-    if (existing === undefined && this.#byItem.size >= MAX_ITEMS) return;
     const isSameSeverity = existing?.isError === isError;
     if (!isSameSeverity) this.#byItem.delete(id);
     const sinceMs = isSameSeverity ? existing.sinceMs : this.#clock.nowMs();
-    this.#byItem.set(id, { problems, isError, sinceMs, generation: this.#generation });
+    this.#byItem.set(id, { problems, maxProblems, isError, sinceMs, generation: this.#generation });
     this.#onChange();
   }
 
@@ -93,10 +96,14 @@ export class ItemProblems {
     if (changed) this.#onChange();
   }
 
+  /** Lists the problems of a bounded number of items. Namespaces take turns, so that one cannot hide the others. */
   list(): Problem[] {
-    return [...this.#byItem.values()].flatMap(({ problems, sinceMs }) =>
-      problems.map((problem) => ({ ...problem, sinceMs })),
-    );
+    const byNamespace = Map.groupBy(this.#byItem.values(), ({ problems }) => problems[0]?.namespace);
+    return [...byNamespace.values()]
+      .flatMap((entries) => entries.slice(0, MAX_LISTED_ITEMS).map((entry, turn) => ({ ...entry, turn })))
+      .sort((a, b) => a.turn - b.turn)
+      .slice(0, MAX_LISTED_ITEMS)
+      .flatMap(({ problems, sinceMs }) => problems.map((problem) => ({ ...problem, sinceMs })));
   }
 
   /** Summarizes the invalid items, or returns undefined if there are no invalid items. Warnings are excluded. */

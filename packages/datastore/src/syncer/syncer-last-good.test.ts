@@ -76,7 +76,7 @@ test("a ClusterNetworkPolicy keeps its last good version when an update cannot b
   stream.emit({ type: "deleted", item: key, revision: "4" });
   stream.emit({ type: "added", item: item("5", { value: undefined, issues: bad }) });
   await h.advance(0);
-  assert.deepEqual(h.take(), ["deleted p"]);
+  assert.deepEqual(h.take(), ["deleted p", "new p 5"]);
 });
 
 test("each version of a policy that has never been valid is sent as its fail-closed fallback", async () => {

@@ -1,8 +1,6 @@
 import { nearestName } from "@bulrush/base";
-import type { EndpointSliceResource, ServiceResource, Update } from "@bulrush/model";
+import { type EndpointSliceResource, SERVICE_NAME_LABEL, type ServiceResource, type Update } from "@bulrush/model";
 import type { FlowText } from "./parse-flow.ts";
-
-const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
 /** The flows to evaluate after expanding a service destination, or an error message. */
 type FlowTargets = { readonly service?: string; readonly flows: readonly FlowText[] } | { readonly problem: string };

@@ -12,21 +12,23 @@ import {
 } from "yaml";
 import { resolvePlainScalar } from "./schema.ts";
 
-/** Limits on YAML alias expansion, as a multiple of the document's length and in characters. */
+/** Limits on YAML alias expansion, as a multiple of the document's length and in characters per file. */
 const MAX_EXPANSION_FACTOR = 100;
-const MAX_EXPANDED_SIZE = 32 * 1024 * 1024;
+const MAX_EXPANDED_SIZE = 16 * 1024 * 1024;
 
 /**
  * Converts a document parsed with `YAML_OPTIONS` to the data that kubectl would send. Unlike `Document.toJS`, a merge
  * key overrides the keys before it. An alias shares its anchor's value.
  *
+ * @param fileLength The length of the whole file, whose documents share the expansion limit in proportion to their length.
  * @throws YAMLParseError for a syntax error, an invalid or duplicate key, or an unknown or excessive alias.
  */
-export function documentValue(document: Document): unknown {
+export function documentValue(document: Document, fileLength?: number): unknown {
   const [syntaxError] = document.errors;
   if (syntaxError !== undefined) throw syntaxError;
   const [start = 0, end = 0] = document.range ?? [];
-  const maxSize = Math.min(MAX_EXPANSION_FACTOR * (end - start), MAX_EXPANDED_SIZE);
+  const share = Math.max(2, MAX_EXPANDED_SIZE / (fileLength ?? end - start));
+  const maxSize = Math.min(MAX_EXPANSION_FACTOR, share) * (end - start);
   const anchors = new Map<string, { readonly value: unknown; readonly size: number }>();
   let size = 0;
 

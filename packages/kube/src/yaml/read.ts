@@ -72,7 +72,7 @@ function readFullYaml(source: string): YamlDocument[] {
   try {
     return parseAllDocuments(source, YAML_OPTIONS).map((document) => {
       try {
-        return { value: documentValue(document), lineOf: (path) => lineAt(offsetOf(document, path)) };
+        return { value: documentValue(document, source.length), lineOf: (path) => lineAt(offsetOf(document, path)) };
       } catch (error) {
         return invalid(error);
       }

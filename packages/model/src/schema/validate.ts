@@ -1,3 +1,4 @@
+import { truncate } from "@bulrush/base";
 import * as v from "valibot";
 import { errorAt, isBlocking, type Issue } from "../issue.ts";
 import type { Schema } from "./builders.ts";
@@ -42,5 +43,5 @@ function describeValue(value: unknown): string {
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (typeof value === "object" && value !== null) return "an object";
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
-  return text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}...` : text;
+  return truncate(text, MAX_SHOWN_LENGTH);
 }

@@ -33,3 +33,14 @@ export function hasUnconfirmedAddresses(endpoint: { readonly annotations?: Reado
  * missing too, and otherwise "contents".
  */
 export const OVER_BUDGET_LABEL = "bulrush.io/over-budget";
+
+/** The label that names the Service of an EndpointSlice. */
+export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
+
+/**
+ * The order of a policy or tier whose own order is invalid. It sorts first and, unlike -Infinity, can be serialized as
+ * JSON. The calculation graph allows nothing in a tier with this order.
+ */
+export const UNKNOWN_ORDER: number = -Number.MAX_VALUE;
+/** The tier of a policy whose own tier is invalid. It has no Tier resource, sorts first and allows nothing. */
+export const UNKNOWN_TIER = "_invalid";

@@ -432,7 +432,12 @@ export interface KindInfo extends Declaration {
 function resolve(key: string, declaration: Declaration): KindInfo {
   const { apiVersion = CALICO_V3, namespaced = false, listedAs = key, name = dnsSubdomain } = declaration;
   const { spec = object({}), status = CONTROLLER_STATUS, checks = [] } = declaration;
-  const fields = { ...commonFields(name, namespaced), spec, status, ...declaration.fields };
+  const fields = {
+    ...commonFields(name, namespaced, key.endsWith("NetworkPolicy")),
+    spec,
+    status,
+    ...declaration.fields,
+  };
   return {
     ...declaration,
     apiVersion,

@@ -147,7 +147,11 @@ const workloads = {
 
 const subject = strictObject(
   workloads,
-  exactlyOne("expected either namespaces or pods", "has(self.namespaces) != has(self.pods)"),
+  constraint({
+    message: "expected either namespaces or pods",
+    violated: ({ namespaces, pods }) => isPresent(namespaces) === isPresent(pods),
+    cel: "has(self.namespaces) != has(self.pods)",
+  }),
 );
 export type ClusterPolicySubject = Infer<typeof subject>;
 

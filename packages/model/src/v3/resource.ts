@@ -1,3 +1,4 @@
+import { nearestName } from "@bulrush/base";
 import * as v from "valibot";
 import {
   type Check,
@@ -6,6 +7,7 @@ import {
   expected,
   type Fields,
   type Infer,
+  inspect,
   object,
   record,
   required,
@@ -52,16 +54,35 @@ export interface ResourceOf<Spec, Status = unknown> extends Resource {
   readonly status?: Status;
 }
 
+const POLICY_FIELDS = `spec tier order priority subject selector podSelector namespaceSelector serviceAccountSelector
+  types policyTypes ingress egress doNotTrack preDNAT applyOnForward`.split(/\s+/);
+
+/**
+ * Rejects a policy field that is indented under `metadata`, and a misspelled namespace. Other unknown fields are
+ * allowed, because a newer API server may add some.
+ */
+const noMisplacedFields = inspect<object>((metadata, report) => {
+  for (const field of Object.keys(metadata)) {
+    if (POLICY_FIELDS.includes(field))
+      report("This field does not belong under metadata; check its indentation", field);
+    else if (field !== "namespace" && nearestName(field, ["namespace"]))
+      report('Unknown field; did you mean "namespace"?', field);
+  }
+});
+
 /**
  * Returns the schemas of the fields that all kinds share. Syntax errors in names and labels do not block enforcement.
  */
-export function commonFields(name: Check<string>, namespaced: boolean): Fields {
+export function commonFields(name: Check<string>, namespaced: boolean, isPolicy: boolean): Fields {
   const noNamespace = expect<string>("no namespace on a cluster-scoped kind", (text) => text === "");
-  const metadata = object({
-    name: required(string(enforceable(name))),
-    namespace: string(enforceable(namespaced ? orEmpty(dnsLabel) : noNamespace)),
-    labels: record(string(enforceable(labelValue)), string(enforceable(labelKey))),
-    annotations,
-  });
+  const metadata = object(
+    {
+      name: required(string(enforceable(name))),
+      namespace: string(enforceable(namespaced ? orEmpty(dnsLabel) : noNamespace)),
+      labels: record(string(enforceable(labelValue)), string(enforceable(labelKey))),
+      annotations,
+    },
+    ...(isPolicy ? [noMisplacedFields] : []),
+  );
   return { ...typeMeta, metadata: required(metadata) };
 }

@@ -1,8 +1,10 @@
+import { truncate } from "@bulrush/base";
 import { isSecretName, REDACTED } from "./redact.ts";
 import type { LogFields } from "./logger.ts";
 
 const MAX_DEPTH = 5;
 const MAX_ITEMS = 100;
+const MAX_TEXT_LENGTH = 16_384;
 
 /**
  * Converts log fields to plain JSON data. Errors keep their message, code and stack, Maps become objects and Sets
@@ -29,6 +31,8 @@ function cleanEntries(entries: Iterable<[unknown, unknown]>, depth: number): Rec
 
 function clean(value: unknown, depth: number): unknown {
   switch (typeof value) {
+    case "string":
+      return truncate(value, MAX_TEXT_LENGTH);
     case "bigint":
       return String(value);
     case "function":

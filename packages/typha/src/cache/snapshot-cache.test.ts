@@ -75,14 +75,13 @@ test("drops values that clients could not decode, and keeps the previous values"
   cycle.push(cycle, cycle);
   publish(cache, { date: "previous" });
   publish(cache, { cycle, valid: "1", date: new Date(0) });
-  // The protocol limits the number of arrays and maps relative to the frame size. `dense` exceeds that limit on its
-  // own, but not when it shares a frame with `padding`.
+  // A value that fits in a frame with `padding` must also fit in a snapshot without it.
   publish(cache, { dense: Array.from({ length: 6000 }, () => []), padding: "x".repeat(50_000) });
-  assert.deepEqual(dropped, ["cycle", "date", "dense"]);
+  assert.deepEqual(dropped, ["cycle", "date"]);
   assert.equal(cache.head.snapshot.get("date")?.value, "previous");
   publish(cache, { padding: undefined });
   const messages = (await cache.encodeSnapshot()).frames.map((frame) => decodeServerMessage(frame));
-  assert.partialDeepStrictEqual(messages.at(-1), { type: "snapshot-end", count: 2 });
+  assert.partialDeepStrictEqual(messages.at(-1), { type: "snapshot-end", count: 3 });
 });
 
 test("splits large deltas and snapshots into bounded frames", async () => {

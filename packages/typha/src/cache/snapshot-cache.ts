@@ -21,7 +21,10 @@ export interface SnapshotCacheOptions extends SnapshotEncoderOptions {
   readonly maxBatch?: number;
   /** Memory budget of the breadcrumbs that are retained for resuming clients. Default 64 MiB. */
   readonly retainBytes?: number;
-  /** Reports an update that was dropped because clients could not decode it. The key keeps its previous state. */
+  /**
+   * Reports an update that was dropped because clients could not decode it. The key keeps its previous state. This
+   * indicates a bug, because conversion replaces such values with their fail-closed form.
+   */
   readonly onUnsendable?: (path: string, reason: string) => void;
 }
 
@@ -43,11 +46,8 @@ export interface PublishResult {
 
 /** Estimated size of a breadcrumb without its deltas and the contents of its frame. */
 const BREADCRUMB_BYTES = 640;
-/**
- * Heap size above which a KV is checked against the protocol's limit on the number of arrays and maps in a frame.
- * Smaller KVs cannot exceed that limit.
- */
-const LARGE_KV_BYTES = 16 * 1024;
+/** Heap size above which a batch is split without being encoded, which bounds the encoding buffer. */
+const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
 /**
  * The state and recent history of one stream, as a chain of breadcrumbs. Time, encoding and yielding are arguments.
@@ -176,13 +176,12 @@ export class SnapshotCache {
     const { snapshot, deltas, unsharedBytes } = head.snapshot.apply(updates);
     if (deltas.length === 0 && status === head.status) return undefined;
 
+    if (deltas.length > 1 && deltas.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_BATCH_BYTES)
+      throw new ProtoError("PROTO_TOO_BIG", "The deltas are too large for one batch");
     const sequence = head.sequence + 1;
     const frame = encodeFrame({ type: "delta", fromSequence: head.sequence, sequence, kvs: deltas, seenAtMs });
     if (frame.length > MAX_FRAME_BYTES && deltas.length > 1)
       throw new ProtoError("PROTO_TOO_BIG", "The deltas do not fit in one frame");
-    // The protocol's limit on arrays and maps scales with frame size. Check that each large KV is also valid alone,
-    // because a snapshot may put it in a smaller frame.
-    for (const kv of deltas) if (kv.bytes > LARGE_KV_BYTES) encodeFrame({ type: "snapshot", kvs: [kv] });
 
     const offsetBytes = head.offsetBytes + BREADCRUMB_BYTES + frame.length + unsharedBytes;
     return { sequence, status, snapshot, deltas, next: undefined, frame, timestampMs: nowMs, seenAtMs, offsetBytes };

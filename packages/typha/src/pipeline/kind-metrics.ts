@@ -1,3 +1,4 @@
+import type { Problem } from "@bulrush/convert";
 import type { KindReport } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
@@ -6,6 +7,7 @@ import type { Metrics } from "@bulrush/service";
 export interface KindSource {
   readonly type: SyncerType;
   kinds(): readonly KindReport[];
+  problems(): readonly Problem[];
 }
 
 /**
@@ -53,5 +55,17 @@ export function registerKindMetrics(metrics: Metrics, sources: readonly KindSour
       collect(({ kind, invalid }, syncer) =>
         invalid === undefined ? [] : [[{ syncer, kind }, invalid.sinceMs / 1000] as const],
       ),
+  );
+  metrics.gaugeFamilyFrom(
+    {
+      name: "bulrush_typha_invalid_object_info",
+      help: "1 for each invalid or over-budget object, for up to 1,000 objects per resource kind",
+      labels: ["kind", "namespace", "name"],
+    },
+    () =>
+      sources
+        .flatMap((source) => source.problems())
+        .filter(({ severity, enforceable }) => severity === "error" && !enforceable)
+        .map(({ kind = "", namespace = "", name = "" }) => [{ kind, namespace, name }, 1] as const),
   );
 }

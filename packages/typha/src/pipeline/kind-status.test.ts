@@ -75,7 +75,8 @@ test("formatKindProblems() truncates a long reason", () => {
 test("registerKindMetrics() exports timestamps only for degraded kinds and invalid objects", async () => {
   const metrics = createMetrics();
   const kinds = [HEALTHY, FORBIDDEN, INVALID];
-  registerKindMetrics(metrics, [{ type: "felix", kinds: () => kinds }]);
+  const problem = { severity: "error", message: "m", kind: "Tier", name: "ops" } as const;
+  registerKindMetrics(metrics, [{ type: "felix", kinds: () => kinds, problems: () => [problem, problem] }]);
   const lines = async (): Promise<string[]> =>
     (await metrics.text()).split("\n").filter((line) => !line.startsWith("#"));
   const scrape = await lines();
@@ -92,6 +93,7 @@ test("registerKindMetrics() exports timestamps only for degraded kinds and inval
   const count = (text: string): number => scrape.filter((line) => line.startsWith(text)).length;
   assert.equal(count("bulrush_typha_kind_degraded_since"), 1);
   assert.equal(count("bulrush_typha_invalid_objects_since"), 1);
+  assert.equal(count('bulrush_typha_invalid_object_info{kind="Tier",namespace="",name="ops"} 1'), 1);
   kinds.splice(1, 2);
   assert.ok((await lines()).every((line) => !line.includes("_since_")));
 });

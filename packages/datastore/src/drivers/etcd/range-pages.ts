@@ -7,6 +7,8 @@ import { statusOf } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";
 
 const DEFAULT_PAGE_ITEMS = 500;
+/** After a page smaller than this, a reduced page size doubles again. */
+const SMALL_PAGE_BYTES = 1024 * 1024;
 
 export interface RangePage {
   readonly entries: readonly KeyValue[];
@@ -53,6 +55,8 @@ export async function* rangePages(
     yield { entries: response.kvs, header: first };
     const last = response.kvs.at(-1);
     if (!response.more || last === undefined) return;
+    const bytes = response.kvs.reduce((sum, { value }) => sum + value.length, 0);
+    if (bytes < SMALL_PAGE_BYTES) limit = Math.min(pageItems, limit * 2);
     // Appending a zero byte produces the smallest key after the last key.
     from = Buffer.concat([last.key, Buffer.from([0])]);
   }

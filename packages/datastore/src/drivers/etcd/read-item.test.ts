@@ -86,7 +86,6 @@ const MALFORMED: readonly (readonly [string, string | object, field: string])[] 
     "apiVersion",
   ],
   ["has the wrong kind", { kind: "Tier", apiVersion: "projectcalico.org/v3", metadata: {} }, "kind"],
-  ["is nested too deeply", policy({}, JSON.parse(`${"[".repeat(40)}${"]".repeat(40)}`) as object), "spec"],
 ];
 
 for (const [title, value, field] of MALFORMED) {

@@ -16,7 +16,7 @@ import {
 } from "@bulrush/model";
 import type { Item } from "../../api/driver.ts";
 import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../../api/original-name.ts";
-import { withoutInvalidLabels } from "../../manifest/invalid-labels.ts";
+import { salvagePolicy } from "../../manifest/salvage.ts";
 import type { KeyValue } from "./client/messages.ts";
 import { isIpamKind, readIpamSpec } from "./ipam-spec.ts";
 import { parseResourceKey, type NamespacedName } from "./key-layout.ts";
@@ -97,7 +97,7 @@ function readResource(object: JsonObject, kind: string, id: NamespacedName, revi
   // The name and namespace in the key override the metadata in the value.
   const named = { ...withoutNulls(object), metadata: metadataOf(object, id, revision) };
   const issues = validateEnvelope(named);
-  const sanitized = issues.length === 0 ? named : withoutInvalidLabels(named, issues);
+  const sanitized = issues.length === 0 ? named : salvagePolicy(named);
   if (sanitized === undefined) return malformed(...issues);
   const warnings = issues.map((issue) => ({ ...issue, severity: "warning" as const }));
   return { value: withOriginalName(sanitized as unknown as Resource), issues: warnings };

@@ -170,7 +170,7 @@ test("FileDriver treats an atomic rename as a modification", async (t) => {
   assert.equal(await next(), "modified a");
 });
 
-test("FileDriver keeps the last good contents of a file with an error, and reports the error", async (t) => {
+test("FileDriver keeps the resources that it can no longer read from a file, and reports the error", async (t) => {
   const { write, tiers, problems } = await open(t, { "a.yaml": tier("a") + tier("b") });
   write("a.yaml", `${tier("a", 9)}kind: [\n`);
   const [line = "", ...others] = await problems();
@@ -179,7 +179,7 @@ test("FileDriver keeps the last good contents of a file with an error, and repor
     line,
     /^a\.yaml:\d+ \(document 2\): Cannot read this document: .*; keeping the last valid contents of the file/,
   );
-  assert.deepEqual(await tiers(), ["a 1", "b 1"]);
+  assert.deepEqual(await tiers(), ["a 9", "b 1"]);
   write("a.yaml", tier("a", 9));
   assert.deepEqual(await problems(), []);
   assert.deepEqual(await tiers(), ["a 9"]);

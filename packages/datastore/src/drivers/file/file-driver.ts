@@ -4,6 +4,7 @@ import {
   boundedProblems,
   type ConvertedItem,
   formatProblem,
+  type ManifestResource,
   mergeManifests,
   type Problem,
   storeItems,
@@ -147,12 +148,16 @@ export class FileDriver implements DatastoreDriver {
     const { read, recheckMs } = this.#files.update(listing.files, this.#clock.monotonicMs(), listing.inaccessible);
     this.#reader.retain(new Set(listing.files.map(({ path }) => path)));
     await pMap(
-      read,
+      read.toSorted((a, b) => a.bytes - b.bytes),
       async (file) => {
         // The initial scan waits until large manifests are parsed, so that the first list includes every resource.
         const parsed = await this.#reader.read(file, !this.#hasScanned);
         if (parsed === undefined) this.#files.postpone(file);
-        else this.#files.setContents(file, parsed);
+        else
+          this.#files.setContents(file, {
+            ...parsed,
+            resources: parsed.resources.map((entry) => this.#convert(entry)),
+          });
       },
       { concurrency: FILE_CONCURRENCY },
     );
@@ -199,6 +204,15 @@ export class FileDriver implements DatastoreDriver {
     const effect = this.#hasScanned ? "keeping the last valid contents" : "no manifests are loaded";
     const scanProblem: Problem = { severity: "error", message, source, effect };
     this.#setProblems([scanProblem, ...this.#files.problems()]);
+  }
+
+  /** Converts a resource and returns only its identity, so that the fields that conversion drops are not retained. */
+  #convert({ resource, source }: ManifestResource): ManifestResource {
+    const { apiVersion, kind } = resource;
+    const { name, namespace } = resource.metadata;
+    const identity = { apiVersion, kind, metadata: { name, ...(namespace !== undefined && { namespace }) } };
+    this.#items.set(identity, this.#itemOf(resource));
+    return { resource: identity, source };
   }
 
   /** Converts a resource, caching by object identity because unchanged files return the same objects. */

@@ -3,9 +3,14 @@ import type { ConvertedItem, ItemKey, SourcedItem } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
 import type { Item, WatchEvent } from "../../api/driver.ts";
 
+interface Digest {
+  readonly hash: string;
+  readonly bytes: number;
+}
+
 interface StoredItem {
   readonly item: Item;
-  readonly hash: string;
+  readonly digest: Digest;
 }
 
 interface LogEntry {
@@ -15,6 +20,8 @@ interface LogEntry {
 
 /** Number of events retained per kind for slow watches. */
 const MAX_EVENTS_PER_KIND = 10_000;
+/** Size of the replaced and deleted items that the log of a kind may keep in memory. */
+const MAX_STALE_BYTES = 4 * 1024 * 1024;
 
 /**
  * An in-memory item store with a bounded event log per kind. A single revision counter advances for each item whose
@@ -27,7 +34,8 @@ export class FileStore {
   readonly #logs = new Map<DatastoreKind, LogEntry[]>();
   readonly #compactedRevisions = new Map<DatastoreKind, number>();
   readonly #listeners = new Set<() => void>();
-  readonly #hashes = new WeakMap<ConvertedItem, string>();
+  readonly #staleBytes = new Map<DatastoreKind, number>();
+  readonly #digests = new WeakMap<ConvertedItem, Digest>();
   /** The revision starts at 1, because "0" means "any revision" in a list request. */
   #revision = 1;
 
@@ -38,6 +46,12 @@ export class FileStore {
 
   /** Replaces the store's contents with `items`, which must have unique keys. Returns the number of changed items. */
   replaceAll(items: Iterable<SourcedItem>): number {
+    // Compact before logging new events, so that a watch that has kept up does not expire.
+    for (const [kind, bytes] of this.#staleBytes) {
+      if (bytes <= MAX_STALE_BYTES) continue;
+      this.#compact(kind, 0);
+      this.#staleBytes.delete(kind);
+    }
     const next = new Map<DatastoreKind, Map<string, StoredItem>>();
     let changes = 0;
     for (const { item, source } of items) {
@@ -45,24 +59,28 @@ export class FileStore {
       let itemsById = next.get(item.kind);
       if (itemsById === undefined) next.set(item.kind, (itemsById = new Map()));
       const existing = this.#items.get(item.kind)?.get(id);
-      const hash = this.#hashOf(item);
-      if (existing?.hash === hash) {
+      const digest = this.#digestOf(item);
+      if (existing?.digest.hash === digest.hash) {
         itemsById.set(id, existing);
         continue;
       }
       changes++;
       const revision = String(++this.#revision);
       const stored: Item = { ...item, revision, ...(source !== undefined && { source }) };
-      itemsById.set(id, { item: stored, hash });
-      this.#log(item.kind, { type: existing === undefined ? "added" : "modified", item: stored });
+      itemsById.set(id, { item: stored, digest });
+      this.#log(
+        item.kind,
+        { type: existing === undefined ? "added" : "modified", item: stored },
+        existing?.digest.bytes,
+      );
     }
     for (const [kind, itemsById] of this.#items) {
-      for (const [id, { item }] of itemsById) {
+      for (const [id, { item, digest }] of itemsById) {
         if (next.get(kind)?.has(id) === true) continue;
         changes++;
         const key: ItemKey = { kind, namespace: item.namespace, name: item.name };
         this.#revision++;
-        this.#log(kind, { type: "deleted", item: key, revision: this.revision });
+        this.#log(kind, { type: "deleted", item: key, revision: this.revision }, digest.bytes);
       }
     }
     this.#items.clear();
@@ -92,20 +110,26 @@ export class FileStore {
     };
   }
 
-  #log(kind: DatastoreKind, event: WatchEvent): void {
+  #log(kind: DatastoreKind, event: WatchEvent, staleBytes = 0): void {
+    this.#staleBytes.set(kind, (this.#staleBytes.get(kind) ?? 0) + staleBytes);
     let log = this.#logs.get(kind);
     if (log === undefined) this.#logs.set(kind, (log = []));
     log.push({ revision: this.#revision, event });
-    if (log.length <= 2 * MAX_EVENTS_PER_KIND) return;
-    const dropped = log.splice(0, log.length - MAX_EVENTS_PER_KIND);
-    this.#compactedRevisions.set(kind, dropped.at(-1)?.revision ?? 0);
+    if (log.length > 2 * MAX_EVENTS_PER_KIND) this.#compact(kind, MAX_EVENTS_PER_KIND);
   }
 
-  #hashOf(item: ConvertedItem): string {
-    const cached = this.#hashes.get(item);
+  #compact(kind: DatastoreKind, keep: number): void {
+    const log = this.#logs.get(kind) ?? [];
+    const last = log.splice(0, log.length - keep).at(-1);
+    if (last !== undefined) this.#compactedRevisions.set(kind, last.revision);
+  }
+
+  #digestOf(item: ConvertedItem): Digest {
+    const cached = this.#digests.get(item);
     if (cached !== undefined) return cached;
-    const digest = hash("sha256", JSON.stringify([item.value ?? null, item.issues]), "base64");
-    this.#hashes.set(item, digest);
+    const text = JSON.stringify([item.value ?? null, item.issues]);
+    const digest = { hash: hash("sha256", text, "base64"), bytes: text.length };
+    this.#digests.set(item, digest);
     return digest;
   }
 }

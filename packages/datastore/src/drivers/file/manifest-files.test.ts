@@ -99,3 +99,19 @@ test("ManifestFiles requests a postponed file again and keeps its previous conte
   assert.deepEqual(names(files), ["b"]);
   assert.deepEqual(files.update([file("a.yaml", "2")], 1022), { read: [], recheckMs: undefined });
 });
+
+test("ManifestFiles applies the readable documents of an invalid file, but deletes nothing", () => {
+  const files = loadedFiles();
+  files.setContents(file("a.yaml", "2"), parseManifest(`${tier("b")}---\nkind: [`, "a.yaml"));
+  assert.deepEqual(names(files), ["b", "a"]);
+});
+
+test("ManifestFiles keeps a renamed file until it has been read under its new name", () => {
+  const files = loadedFiles();
+  const renamed = file("b.yaml", "1");
+  for (const nowMs of [1000, 5000]) files.update([renamed], nowMs);
+  assert.deepEqual(names(files), ["a"]);
+  files.setContents(renamed, parseManifest(tier("b"), "b.yaml"));
+  files.update([renamed], 5001);
+  assert.deepEqual(names(files), ["b"]);
+});

@@ -1,12 +1,16 @@
-import type { ManifestResource, Problem } from "@bulrush/convert";
+import { identityOf, type ManifestResource, type Problem } from "@bulrush/convert";
 import { compareBytes } from "../../manifest/compare-bytes.ts";
 import type { ManifestFile } from "../../manifest/list-files.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
 
+/** The longest wait for a file that may have been renamed, as a multiple of the removal delay. */
+const RENAME_FACTOR = 300;
+
 interface FileState {
   /** The stat fingerprint of the file when it was last read. */
   stamp: string;
-  /** The last valid contents. If the file has never been valid, the resources that could be parsed on first read. */
+  bytes: number;
+  /** The resources of the file. While it has an error, also those of earlier versions that could not be read now. */
   resources: readonly ManifestResource[];
   problems: readonly Problem[];
 }
@@ -89,9 +93,12 @@ export class ManifestFiles {
       const delayMs = file.bytes === 0 ? this.#times.removalMs : this.#times.settleMs;
       if (this.#isFirst || isSettled(file.path, file.stamp, delayMs)) read.push(file);
     }
-    for (const path of this.#states.keys()) {
+    // A renamed file stays in effect until it has been read under its new name, which may take several scans.
+    const newSizes = new Set(found.filter(({ path }) => !this.#states.has(path)).map(({ bytes }) => bytes));
+    for (const [path, { bytes }] of this.#states) {
       if (paths.has(path) || inaccessible.some((prefix) => path === prefix || path.startsWith(`${prefix}/`))) continue;
-      if (isSettled(path, "", this.#times.removalMs)) this.#remove(path);
+      if (isSettled(path, "", this.#times.removalMs * (newSizes.has(bytes) ? RENAME_FACTOR : 1))) this.#remove(path);
+      else recheckMs = Math.min(recheckMs ?? Infinity, this.#times.removalMs);
     }
     for (const path of this.#waiting.keys()) {
       if (!paths.has(path) && !this.#states.has(path)) this.#waiting.delete(path);
@@ -105,17 +112,22 @@ export class ManifestFiles {
     this.#waiting.set(file.path, { stamp: file.stamp, sinceMs: -Infinity });
   }
 
-  /** Records a file's parsed contents. If the new version has an error, the previous contents are kept. */
+  /** Records a file's parsed contents. If the new version has an error, its readable resources apply, but none is deleted. */
   setContents(file: ManifestFile, parsed: ParsedManifest): void {
     const state = this.#states.get(file.path);
     const hasErrors = parsed.problems.some((problem) => problem.severity === "error");
     this.#version++;
     if (state === undefined) this.#sortedPaths = undefined;
     if (!hasErrors || state === undefined) {
-      this.#states.set(file.path, { stamp: file.stamp, ...parsed });
+      this.#states.set(file.path, { stamp: file.stamp, bytes: file.bytes, ...parsed });
       return;
     }
+    const present = new Set(parsed.resources.map(({ resource }) => identityOf(resource)));
+    state.resources = parsed.resources.concat(
+      state.resources.filter(({ resource }) => !present.has(identityOf(resource))),
+    );
     state.stamp = file.stamp;
+    state.bytes = file.bytes;
     state.problems = parsed.problems.map((problem) =>
       problem.severity === "error" ? { ...problem, effect: "keeping the last valid contents of the file" } : problem,
     );

@@ -93,3 +93,11 @@ test("ManifestReader fails a file that exceeds the time or memory limit and cont
   assert.match(problem?.message ?? "", /^Cannot read the file: .*memory/);
   assert.deepEqual(problem?.source, { file: "i.yaml", document: 0, line: 0 });
 });
+
+test("ManifestReader postpones small files once a scan has parsed enough", async () => {
+  const { reader } = createFixture({ inlineBytes: 1e6, maxFileBytes: 1e6 });
+  await reader.read(file("j.yaml", "#".repeat(600_000)), false);
+  assert.equal(await reader.read(file("k.yaml", TIER), false), undefined);
+  reader.retain(new Set());
+  assert.deepEqual(names(await reader.read(file("k.yaml", TIER), false)), ["t"]);
+});

@@ -16,7 +16,7 @@ import { detailsOf } from "./rpc-error.ts";
 /** The timeout of each unary request, including the time to connect. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-const MAX_MESSAGE_BYTES: number = 64 << 20;
+const MAX_MESSAGE_BYTES: number = 16 << 20;
 
 const OPTIONS: ClientOptions = {
   "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,

@@ -141,8 +141,8 @@ const CLUSTER_POLICIES: readonly Row[] = [
       metadata: { name: "c" },
       spec: { tier: "bogus", priority: 1, subject: { namespaces: {} } },
     },
-    (item) => [item?.name, item?.value],
-    ["c", undefined],
+    (item) => [item?.name, (item?.value?.spec as { tier: string } | undefined)?.tier],
+    ["c", "kube-admin"],
   ],
 ];
 

@@ -21,6 +21,8 @@ const STREAM_OPTIONS = { sendInitialEvents: true, idleMs: 30_000, timeoutSeconds
  * cost.
  */
 const MIN_STREAMED_PAGE_SIZE = 50;
+/** A page of this size is returned even if it has fewer objects. */
+const STREAMED_PAGE_BYTES = 1024 * 1024;
 /** The page size used after a continue token expires, so that the retry finishes in fewer requests. */
 const LARGE_PAGE_SIZE = 5000;
 
@@ -110,6 +112,7 @@ async function* streamPages(
 ): AsyncGenerator<ObjectPage, StreamFailure | undefined> {
   const op = operationName("List", collection);
   let objects: unknown[] = [];
+  let bytes = 0;
   let hasPages = false;
   try {
     for await (const events of await openWatch(transport, collection, { ...STREAM_OPTIONS, revision, signal })) {
@@ -121,15 +124,18 @@ async function* streamPages(
         }
         if (event.type === "deleted")
           return { reason: `${op}: an object was deleted during the list`, isUnsupported: false, hasPages };
-        if (event.type !== "bookmark") objects.push(event.object);
-        else if (event.endsInitialEvents) {
+        if (event.type !== "bookmark") {
+          objects.push(event.object);
+          bytes += event.bytes;
+        } else if (event.endsInitialEvents) {
           yield { objects, revision: event.revision };
           return undefined;
         }
       }
-      if (objects.length < MIN_STREAMED_PAGE_SIZE) continue;
+      if (objects.length < MIN_STREAMED_PAGE_SIZE && bytes < STREAMED_PAGE_BYTES) continue;
       yield { objects, revision: "" };
       objects = [];
+      bytes = 0;
       hasPages = true;
     }
   } catch (error) {

@@ -48,10 +48,7 @@ function convert(
   // List items of native kinds omit apiVersion and kind.
   raw["apiVersion"] = source.apiVersion;
   raw["kind"] = source.kind;
-  if (!source.isCalico) {
-    if (isPassThrough(source)) raw["metadata"] = withoutManagedFields(metadata);
-    return source.convert(raw as unknown as Resource, options);
-  }
+  if (!source.isCalico) return source.convert(raw as unknown as Resource, options);
   const resource = withoutNulls({ ...raw, metadata: withoutNulls(withoutManagedFields(metadata)) });
   const issue = plainDataIssue(resource, MAX_RESOURCE_NESTING);
   const sanitized = issue === undefined ? resource : { ...resource, spec: {}, status: undefined };
@@ -60,13 +57,6 @@ function convert(
   // Key the item by its stored name, because a policy's original name may not be unique.
   if (issue === undefined) return { ...item, name };
   return { ...item, name, value: undefined, issues: [errorAt(issue.path, issue.message)] };
-}
-
-/**
- * Returns true for kinds that are passed through whole. Converters for other kinds copy only selected metadata fields.
- */
-function isPassThrough({ kind }: Source): boolean {
-  return kind === "Service" || kind === "EndpointSlice";
 }
 
 /** Removes managedFields, which is unused and often half of an object's size. */

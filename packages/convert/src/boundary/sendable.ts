@@ -1,0 +1,53 @@
+import { formatIssue, formatKey, validateV1 } from "@bulrush/model";
+import type { KeyValue } from "../v1/converter.ts";
+
+// These limits keep a pair within those of the sync protocol. Typha's wire-agreement test checks that they do.
+const MAX_VALUE_BYTES = 15 * 1024 * 1024;
+const MAX_PATH_LENGTH = 2048;
+const MAX_DEPTH = 32;
+const MAX_FIELDS = 65_535;
+const NUMBER_BYTES = 9;
+const STRING_HEADER_BYTES = 5;
+/** More than a container's header, so that the size limit also implies the protocol's limit on containers. */
+const CONTAINER_BYTES = 36;
+/** Only a value this large can hold a selector that exceeds the agent's bounds although its parts were valid. */
+const REVALIDATE_BYTES = 512 * 1024;
+
+/** Throws a RangeError if the sync protocol cannot carry a converted pair, or if agents would reject it. */
+export function checkSendable({ key, value }: KeyValue): void {
+  if (formatKey(key).length > MAX_PATH_LENGTH) throw new RangeError(`The key exceeds ${MAX_PATH_LENGTH} characters`);
+  const bytes = encodedBytes(value, 0);
+  const [issue] = bytes > REVALIDATE_BYTES && key.type === "Policy" ? validateV1(key, value) : [];
+  if (issue !== undefined) throw new RangeError(formatIssue(issue));
+}
+
+/** Returns an upper bound of a value's encoded size. Throws as soon as a part exceeds a limit. */
+function encodedBytes(value: unknown, depth: number): number {
+  if (typeof value === "string")
+    return withinLimit(STRING_HEADER_BYTES + value.length * (/[\u0080-\uffff]/.test(value) ? 3 : 1));
+  if (typeof value !== "object" || value === null) return NUMBER_BYTES;
+  if (depth >= MAX_DEPTH) throw new RangeError("The value is nested too deeply");
+  let bytes = CONTAINER_BYTES;
+  const add = (part: unknown): void => {
+    bytes = withinLimit(bytes + encodedBytes(part, depth + 1));
+  };
+  if (Array.isArray(value)) value.forEach(add);
+  else if (value instanceof Map) {
+    for (const name of value.keys()) add(name);
+    value.forEach(add);
+  } else {
+    const names = Object.keys(value);
+    if (names.length > MAX_FIELDS) throw new RangeError(`An object has more than ${MAX_FIELDS} fields`);
+    for (const name of names) {
+      if (name === "__keys__") throw new RangeError(`The field name ${name} is reserved`);
+      add(name);
+      add(Reflect.get(value, name));
+    }
+  }
+  return bytes;
+}
+
+function withinLimit(bytes: number): number {
+  if (bytes > MAX_VALUE_BYTES) throw new RangeError(`The value exceeds ${MAX_VALUE_BYTES} bytes`);
+  return bytes;
+}
