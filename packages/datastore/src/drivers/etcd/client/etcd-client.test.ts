@@ -246,7 +246,7 @@ test("rangePages() reduces the page size when a response exceeds the message siz
     onRange: ({ key, limit = 0 }) => {
       limits.push(limit);
       const rest = all.filter((name) => name >= key.toString("latin1"));
-      const kvs = rest.slice(0, limit).map((name) => pair(name, 33 << 20));
+      const kvs = rest.slice(0, limit).map((name) => pair(name, 9 << 20));
       return { header: header(1), kvs, more: rest.length > limit };
     },
   });

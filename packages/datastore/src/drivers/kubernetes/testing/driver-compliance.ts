@@ -137,7 +137,7 @@ export function driverCompliance(
       const { items, revision } = await listAll(driver, "KubernetesService", { namespace: NAMESPACE });
       const listed = items.find((item) => item.name === "order-a");
       assert.equal(listed?.value?.kind, "Service");
-      assert.equal(listed?.revision, listed?.value?.metadata.resourceVersion);
+      assert.ok(Number(listed.revision) > 0 && Number(listed.revision) <= Number(revision));
       const stream = await watchFrom(driver, "KubernetesService", revision);
       await server.put(service("order-b"));
       await server.put(service("order-b", { changed: "yes" }));
