@@ -7,7 +7,13 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 
 const ROOT = join(import.meta.dirname, "..");
-const CONFIGS = [".dependency-cruiser.mjs", ".oxlintrc.json", "knip.json", "pnpm-workspace.yaml"];
+const CONFIGS = [
+  ".dependency-cruiser.mjs",
+  ".oxlintrc.json",
+  "knip.json",
+  "pnpm-workspace.yaml",
+  "scripts/lint-plugin.mjs",
+];
 
 /** Runs a tool in a temporary workspace with the given files, asserts that it fails, and returns its output. */
 function violations(tool: string, args: readonly string[], files: Readonly<Record<string, string>>): string {
@@ -55,6 +61,11 @@ test("the linter finds clocks, timers, randomness and computed imports in pure c
   );
   const output = violations("oxlint", ["--format", "unix"], Object.fromEntries(files));
   for (const [file, text] of files) assert.ok(output.includes(file), `${text}\n${output}`);
+});
+
+test("the linter rejects spread arguments that can overflow the stack", () => {
+  const files = { "packages/calc/src/a.ts": "export const least = (list: number[]) => Math.min(...list);" };
+  assert.match(violations("oxlint", ["--format", "unix"], files), /no-spread-arguments/);
 });
 
 test("the unused-code check finds a package export that only tests call", () => {

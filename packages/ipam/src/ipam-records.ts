@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { pushAll } from "@bulrush/base";
 import type { ResourceId } from "@bulrush/convert";
 import { datastoreCodeOf, DatastoreError, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
 import { formatCidr } from "@bulrush/ip";
@@ -43,7 +44,7 @@ function handleName({ type }: DatastoreWriter, handle: string): string {
 export async function listAll({ writer, signal }: IpamContext, kind: string): Promise<readonly StoredResource[]> {
   const resources: StoredResource[] = [];
   try {
-    for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal)) resources.push(...page);
+    for await (const page of writer.list({ apiVersion: CALICO_V3, kind }, signal)) pushAll(resources, page);
   } catch (error) {
     if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND") throw error;
   }

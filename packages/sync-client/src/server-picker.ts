@@ -1,3 +1,4 @@
+import { minOf } from "@bulrush/base";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 
 /** The maximum number of alternative servers to remember from a server's goodbye or reject message. */
@@ -50,7 +51,7 @@ export class ServerPicker {
     if (free.length === 0) return { type: "none" };
     const candidates = free.filter(ready);
     if (candidates.length === 0) {
-      const soonest = Math.min(...free.map((address) => this.#historyOf(address, nowMs).notBeforeMs));
+      const soonest = minOf(free.map((address) => this.#historyOf(address, nowMs).notBeforeMs));
       return { type: "wait", waitMs: soonest - nowMs };
     }
     let untried = candidates.filter(isUntried);

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { FlowBatch, FlowRecord } from "@bulrush/dataplane";
 
 const MAX_RECORDS = 1000;
@@ -11,7 +12,7 @@ export class FlowRing {
   readonly #subscribers = new Set<(lines: readonly FlowLine[]) => void>();
 
   add({ flows, lost }: FlowBatch): void {
-    this.#records.push(...flows);
+    pushAll(this.#records, flows);
     this.#records.splice(0, Math.max(0, this.#records.length - MAX_RECORDS));
     const lines: FlowLine[] = lost > 0 ? [...flows, { lost }] : [...flows];
     for (const subscriber of this.#subscribers) subscriber(lines);

@@ -1,3 +1,4 @@
+import { minOf } from "@bulrush/base";
 import type { PodNetwork } from "@bulrush/calc";
 import { VXLAN_DEVICE } from "@bulrush/dataplane";
 import { compareAddresses, type Family, parseCidr } from "@bulrush/ip";
@@ -46,7 +47,7 @@ export function tunnelMtu(kernel: RouteConnection, networks: readonly PodNetwork
     );
     return isSetUp ? link?.mtu : undefined;
   });
-  return mtus.every((mtu) => mtu !== undefined) ? Math.min(...mtus) : undefined;
+  return mtus.every((mtu) => mtu !== undefined) ? minOf(mtus) : undefined;
 }
 
 /** Compares two addresses, ignoring their prefix lengths. */

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type CancelTimer, hasCode, messageOf } from "@bulrush/base";
+import { type CancelTimer, hasCode, messageOf, pushAll } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { Logger } from "@bulrush/service";
 import { AgentError } from "../errors.ts";
@@ -194,7 +194,7 @@ export class StateStore {
       if (state.pendingBytes > MAX_PENDING_BYTES)
         throw new Error(`The state write queue is full: ${state.pendingBytes} bytes are waiting for the disk`);
       state.batch ??= this.#queueBatch(state);
-      state.batch.push(...records);
+      pushAll(state.batch, records);
     } catch (error) {
       // Record the failure immediately instead of queuing it, because a hung disk may be blocking the write queue.
       this.#fail(state, error);

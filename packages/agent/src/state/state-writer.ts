@@ -1,6 +1,6 @@
 import { type FileHandle, mkdir, open, rename, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { assert, type Clock } from "@bulrush/base";
+import { assert, type Clock, maxOf } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
 import { bytesOf, writeRecords } from "./record.ts";
@@ -66,7 +66,7 @@ export class StateWriter {
     const { directory } = this.#options;
     await this.close();
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    const generation = Math.max(this.#position.generation, ...(await listJournals(directory))) + 1;
+    const generation = maxOf([this.#position.generation, ...(await listJournals(directory))]) + 1;
     this.#position = { ...this.#position, generation };
     this.#file = { kind: "base", handle: await open(join(directory, TEMPORARY_FILE), "w", 0o600), keys: 0 };
     await writeRecords(this.#file.handle, [this.#header()]);

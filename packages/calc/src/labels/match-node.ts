@@ -1,4 +1,4 @@
-import { unreachable } from "@bulrush/base";
+import { pushAll, unreachable } from "@bulrush/base";
 import { Op, type SelectorNode } from "@bulrush/selector";
 import { type LabelKey, type LabelKeys, type LabelSet, labelValue } from "./label-set.ts";
 
@@ -60,7 +60,7 @@ export function compileSelector(node: SelectorNode, keys: LabelKeys): MatchNode 
       for (const operand of node.operands) {
         const compiled = compileSelector(operand, keys);
         // Flatten nested groups with the same operator, which are common in translated policies.
-        if (compiled.op === node.op && node.op !== Op.not) operands.push(...compiled.operands);
+        if (compiled.op === node.op && node.op !== Op.not) pushAll(operands, compiled.operands);
         else operands.push(compiled);
       }
       // Copy the array to release its spare capacity.

@@ -1,4 +1,4 @@
-import { assert } from "@bulrush/base";
+import { assert, pushAll } from "@bulrush/base";
 import type { DataplaneRule, TierInfo } from "@bulrush/proto";
 import { policyIdText } from "./id-text.ts";
 
@@ -16,7 +16,7 @@ function ipSetsOfRule(rule: DataplaneRule): string[] {
     rule.not_src_named_port_ip_set_ids,
     rule.not_dst_named_port_ip_set_ids,
   ])
-    if (ids !== undefined) out.push(...ids);
+    if (ids !== undefined) pushAll(out, ids);
   return out;
 }
 

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { NodeResource } from "@bulrush/model";
 import { normalizeAddress, normalizeCidr } from "../item/addresses.ts";
 import { configPairs } from "./config.ts";
@@ -25,7 +26,7 @@ export function nodeConverter(usePodCIDR: boolean): Converter<NodeResource> {
     }).filter(([, value]) => value);
     if (wireguard.length > 0)
       pairs.push({ key: { type: "Wireguard", hostname }, value: Object.fromEntries(wireguard) });
-    pairs.push(...passThrough(node, item));
+    pushAll(pairs, passThrough(node, item));
     if (!usePodCIDR) return pairs;
     for (const cidr of new Set(status?.podCIDRs?.map(normalizeCidr))) {
       const value = { cidr, affinity: `host:${hostname}`, allocations: [], unallocated: [], attributes: [] };

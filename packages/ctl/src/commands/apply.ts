@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { applyResource, type DatastoreWriter, isEquivalent } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
@@ -55,7 +56,7 @@ async function runApply(args: Arguments, io: CommandIo): Promise<number> {
         attemptWrite(resourceIdOf(resource), async () =>
           isDryRun ? planAction(writer, resource, signal) : (await applyResource(writer, resource, signal)).action,
         );
-      completed.push(...(await pMap(group, write, { concurrency: WRITE_CONCURRENCY })));
+      pushAll(completed, await pMap(group, write, { concurrency: WRITE_CONCURRENCY }));
     }
     return completed;
   });

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, isObject } from "@bulrush/model";
@@ -48,7 +49,7 @@ async function runDelete(args: Arguments, io: CommandIo): Promise<number> {
     for (const group of groups) {
       const remove = (id: ResourceId): Promise<WriteResult> =>
         attemptWrite(id, () => deleteResource(writer, id, args, signal));
-      completed.push(...(await pMap(group, remove, { concurrency: WRITE_CONCURRENCY })));
+      pushAll(completed, await pMap(group, remove, { concurrency: WRITE_CONCURRENCY }));
     }
     return completed;
   });

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import type { ManifestResource } from "@bulrush/convert";
 import type { Arguments, Command } from "../cli/command.ts";
@@ -95,8 +96,8 @@ async function readProposedState(before: ClusterState, args: Arguments, io: Comm
   for (const path of args.all("delete")) {
     const loaded = await loadManifests(path, { stdin: io.stdin });
     await reportProblems(loaded.problems, io);
-    removed.push(...loaded.resources);
-    problems.push(...loaded.problems);
+    pushAll(removed, loaded.resources);
+    pushAll(problems, loaded.problems);
   }
   const updates = applyChange(before.updates, { apply: applied.resources, remove: removed });
   return { updates, resources: [...before.resources, ...applied.resources], problems };

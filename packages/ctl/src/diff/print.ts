@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { Output } from "../cli/io.ts";
 import type { ChangedTraffic, Comparison, FlowChange, SideChange } from "./compare.ts";
 import { OTHER_PROTOCOL } from "./traffic.ts";
@@ -7,7 +8,7 @@ export function comparisonText(comparison: Comparison, out: Output): string {
   const { changes, added, removed, incomplete } = comparison;
   const lines: string[] = [];
   // Changes that differ only in their source are printed on one line.
-  for (const group of Map.groupBy(changes, groupKey).values()) lines.push(...changeLines(group, out), "");
+  for (const group of Map.groupBy(changes, groupKey).values()) pushAll(lines, [...changeLines(group, out), ""]);
   lines.push(formatSummary(comparison));
   if (added.length > 0) lines.push(`added endpoints, not compared: ${formatTruncatedList(added)}`);
   if (removed.length > 0) lines.push(`removed endpoints, not compared: ${formatTruncatedList(removed)}`);

@@ -1,4 +1,4 @@
-import { sleep, systemClock } from "@bulrush/base";
+import { pushAll, sleep, systemClock } from "@bulrush/base";
 import { plainValue, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { ClientsView, CompareResponse, ComparedKV, CompareRequest, NodesView } from "@bulrush/proto/admin";
@@ -139,7 +139,7 @@ async function fetchTyphaState(
   let [epoch, sequence] = ["", 0];
   for (const request of batchCompareRequests(kvs)) {
     const response = await admin.post<CompareResponse>("/api/v1/compare", request);
-    differing.push(...response.differing);
+    pushAll(differing, response.differing);
     ({ epoch, sequence } = response);
   }
   const before = matchedSequences.get(admin.url);

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import {
   type EndpointSliceResource,
   formatKey,
@@ -42,7 +43,7 @@ export function derivedBackends(resources: readonly Resource[]): DerivedBackends
     const slices = selectedPods.map((pod) => sliceOf(service, pod)).filter((slice) => slice !== undefined);
     if (slices.length === 0) continue;
     services.add(name);
-    updates.push(...slices.map(updateOf));
+    pushAll(updates, slices.map(updateOf));
   }
   return { updates, services };
 }

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { ExplainStep, HostVerdict, Outcome, SideVerdict } from "@bulrush/explain";
 import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
@@ -57,15 +58,15 @@ export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Outp
   const hosts = verdict.hosts ?? [];
   for (const [direction, end, side] of sides) {
     if (side !== undefined) {
-      lines.push("", ...sideLines(direction, side, out, withSteps));
-      if (withSteps) lines.push(...unselectedLines(side, out));
+      pushAll(lines, ["", ...sideLines(direction, side, out, withSteps)]);
+      if (withSteps) pushAll(lines, unselectedLines(side, out));
     } else if (!hosts.some((host) => host.direction === direction))
       lines.push("", `${direction}: not evaluated because ${end} is not a known endpoint`);
     for (const host of hosts.filter((candidate) => candidate.direction === direction))
-      lines.push(
+      pushAll(lines, [
         "",
         ...sideLines(`${direction} at host endpoint ${host.endpoint}, ${STAGES[host.stage]}`, host, out, withSteps),
-      );
+      ]);
   }
   if (verdict.staged !== undefined) {
     const change = verdict.staged === verdict.verdict ? "still" : "changes to";
@@ -89,7 +90,11 @@ function sideLines(label: string, side: Sourced<SideVerdict | HostVerdict>, out:
     `  ${side.why}`,
   ];
   if (side.source !== undefined) lines.push(`  defined at ${sourceText(side.source)}`);
-  if (withSteps) lines.push(...side.steps.map((step) => `    ${stepText(step, out)}`));
+  if (withSteps)
+    pushAll(
+      lines,
+      side.steps.map((step) => `    ${stepText(step, out)}`),
+    );
   if (side.next !== undefined) lines.push(`  without it: ${outcomeText(side.next, out)}`);
   if (side.staged !== undefined) lines.push(`  with staged policies enforced: ${outcomeText(side.staged, out)}`);
   return lines;

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { customResourceDefinitions } from "@bulrush/model/crd";
@@ -62,7 +63,10 @@ export async function installCrds(io: CommandIo): Promise<void> {
     for (const [apiVersion, kinds] of Map.groupBy(applied, (kind) => kind.apiVersion)) {
       const served = await requestIfFound(`discover ${apiVersion}`, api.getAPIResources(parseApiVersion(apiVersion)));
       const plurals = new Set(served?.resources.map(({ name }) => name));
-      pending.push(...kinds.map(({ plural }) => plural).filter((plural) => !plurals.has(plural)));
+      pushAll(
+        pending,
+        kinds.map(({ plural }) => plural).filter((plural) => !plurals.has(plural)),
+      );
     }
     return { summary: `${applied.length - pending.length} of ${applied.length} applied CRDs are served`, pending };
   });

@@ -1,4 +1,4 @@
-import { printable } from "@bulrush/base";
+import { printable, pushAll } from "@bulrush/base";
 import type { FlowText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
 import { decidedBy, verdictRecord, styleVerdict } from "../flow/print-verdict.ts";
@@ -12,7 +12,11 @@ export function testText({ test, passed, flows }: TestResult, out: Output): stri
   const count = flows.length === 1 ? "" : out.style("dim", ` (${flows.length} flows)`);
   const lines = [`${passed ? out.style("green", "pass") : out.style("red", "FAIL")}  ${printable(test.name)}${count}`];
   const failed = flows.filter(isFailed);
-  for (const flow of failed.slice(0, MAX_SHOWN)) lines.push(...flowLines(flow, out).map((line) => `      ${line}`));
+  for (const flow of failed.slice(0, MAX_SHOWN))
+    pushAll(
+      lines,
+      flowLines(flow, out).map((line) => `      ${line}`),
+    );
   if (failed.length > MAX_SHOWN) lines.push(`      ... and ${failed.length - MAX_SHOWN} more flows`);
   return `${lines.join("\n")}\n`;
 }

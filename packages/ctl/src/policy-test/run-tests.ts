@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/explain";
 import type { Explainer } from "../flow/explain-input.ts";
 import { decidedBy } from "../flow/print-verdict.ts";
@@ -66,7 +67,7 @@ function differencesOf(test: PolicyTest, verdict: FlowVerdict): Difference[] {
   }
   for (const direction of ["egress", "ingress"] as const) {
     const expected = test[direction];
-    if (expected !== undefined) out.push(...sideDifferences(direction, expected, verdict[direction]));
+    if (expected !== undefined) pushAll(out, sideDifferences(direction, expected, verdict[direction]));
   }
   compare("with staged policies enforced", test.staged, verdict.staged ?? verdict.verdict);
   return out;

@@ -1,4 +1,4 @@
-import { systemClock } from "@bulrush/base";
+import { pushAll, systemClock } from "@bulrush/base";
 import {
   checkChain,
   identityFinding,
@@ -70,7 +70,7 @@ async function runTlsCheck(args: Arguments, io: CommandIo): Promise<number> {
   const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR");
   if (address !== undefined && source !== undefined && findings.every(({ ok, side }) => ok || side === "server")) {
     const clock = systemClock({ keepAlive: true });
-    findings.push(...(await inspectServer({ address: parseServerAddress(address), tls: await source(), clock })));
+    pushAll(findings, await inspectServer({ address: parseServerAddress(address), tls: await source(), clock }));
   }
   if (format === "text") for (const finding of findings) await io.out.write(formatFinding(finding, io));
   else await printItems(io.out, format, findings);

@@ -1,4 +1,4 @@
-import { messageOf } from "@bulrush/base";
+import { messageOf, minOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import { type DriftRepair, type DriftReport, MAX_DRIFT_ITEMS } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
@@ -131,7 +131,7 @@ export class Pipeline {
         workloads: contexts.reduce((sum, { protection }) => sum + protection.workloads, 0),
         problems: contexts.flatMap(({ protection }) => protection.problems),
       },
-      requeueAtMs: Math.min(...contexts.map(({ requeueAtMs }) => requeueAtMs ?? Infinity)),
+      requeueAtMs: minOf(contexts.map(({ requeueAtMs }) => requeueAtMs ?? Infinity)),
     };
   }
 

@@ -1,5 +1,6 @@
 import { promises as fs } from "node:fs";
 import { basename } from "node:path";
+import { pushAll } from "@bulrush/base";
 import { type ManifestResource, mergeManifests, type Problem } from "@bulrush/convert";
 import pMap from "p-map";
 import { asDatastoreError, FILE_CONCURRENCY, listManifestFiles } from "./list-files.ts";
@@ -42,7 +43,7 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   if (path === "-") parsed.push(await readStream(options.stdin ?? process.stdin, maxFileBytes));
   else if (await isDirectory(path)) {
     const listing = await listManifestFiles(path, maxFiles);
-    problems.push(...listing.problems);
+    pushAll(problems, listing.problems);
     await pMap(
       listing.files,
       async ({ absolute, path: file }, i) => {
@@ -51,7 +52,7 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
       { concurrency: FILE_CONCURRENCY },
     );
   } else parsed.push(await readManifestFile(path, basename(path), maxFileBytes));
-  for (const file of parsed) problems.push(...file.problems);
+  for (const file of parsed) pushAll(problems, file.problems);
   const merged = mergeManifests(parsed.map((file) => file.resources));
   return { resources: merged.resources, problems: [...problems, ...merged.problems] };
 }

@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, pushAll } from "@bulrush/base";
 import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
@@ -87,7 +87,7 @@ export function addressOfHost(
   const endpoint = id === undefined ? undefined : state.hostEndpoints.get(id);
   const texts = [...(endpoint === undefined ? [] : expectedAddresses(endpoint)), ...nodeAddresses(state, host)];
   if (id === undefined)
-    for (const candidate of hostEndpointsOf(state, host)) texts.push(...expectedAddresses(candidate.endpoint));
+    for (const candidate of hostEndpointsOf(state, host)) pushAll(texts, expectedAddresses(candidate.endpoint));
   return texts.map(parseAddress).find((address) => address?.family === family);
 }
 

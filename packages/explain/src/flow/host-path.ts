@@ -1,4 +1,4 @@
-import { assert } from "@bulrush/base";
+import { assert, pushAll } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import type { Decision, HostVerdict } from "./flow.ts";
@@ -67,7 +67,10 @@ export function evaluateHosts(
       if (options.whatIf !== true && verdict !== undefined && verdict.verdict !== "none") break;
     }
     const isEvaluated = results.length > 0;
-    verdicts.push(...untilDecided(results, ({ verdict }) => verdict));
+    pushAll(
+      verdicts,
+      untilDecided(results, ({ verdict }) => verdict),
+    );
     enforced.hasStaged ||= results.some(({ staged }) => staged !== undefined);
     const stagedDecision = untilDecided(results, stagedVerdict).at(-1);
     enforced.isDenied ||= stagedDecision !== undefined && stagedVerdict(stagedDecision) === "deny";
@@ -86,7 +89,7 @@ export function evaluateHosts(
     const match = wildcardEndpoint(context.state, host);
     if (match !== undefined) evaluateStages(match, direction, stages);
   };
-  if (isLocal) notes.push(...sameHostNotes(from, source, destination));
+  if (isLocal) pushAll(notes, sameHostNotes(from, source, destination));
   if (from !== undefined && source.workload !== undefined)
     evaluateWorkloadInterface(
       from,

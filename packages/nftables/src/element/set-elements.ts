@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { parseIPv4 } from "@bulrush/ip";
 import { invalid } from "../invalid.ts";
 import type { KernelElement } from "../object/element-codec.ts";
@@ -25,7 +26,7 @@ export function encodeSetElements(set: SetShape, texts: readonly string[]): Kern
   const elements: KernelElement[] = [];
   for (const text of texts) {
     if (text === CATCHALL_TEXT) elements.push({ key: new Uint8Array(0), end: false, catchall: true });
-    else if (set.interval) elements.push(...boundaries(parseInterval(shape, text)));
+    else if (set.interval) pushAll(elements, boundaries(parseInterval(shape, text)));
     else elements.push({ key: encodeKey(shape, text), end: false });
   }
   return elements;

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { NETLINK_NETFILTER, openMonitor } from "@bulrush/netlink";
 import { ChangeReader } from "./change-reader.ts";
 import type { NftChange, NftWatch, NftWatchOptions } from "./nft-watch.ts";
@@ -13,7 +14,7 @@ export function openNftWatch(options: NftWatchOptions): NftWatch {
     protocol: NETLINK_NETFILTER,
     groups: 1 << (GROUP - 1),
     onDatagram: (datagram) => {
-      changes.push(...reader.read(datagram));
+      pushAll(changes, reader.read(datagram));
     },
     onBurst(lost) {
       const burst = changes;

@@ -1,3 +1,5 @@
+import { maxOf } from "@bulrush/base";
+
 /** A row of the health table. `live` or `ready` is undefined if the reporter does not affect that probe. */
 export interface HealthRow {
   readonly name: string;
@@ -22,7 +24,7 @@ export function renderHealthTable(rows: readonly HealthRow[]): string {
     row.detail.replaceAll(/\s+/g, " ") || "-",
   ]);
   const table = [[...HEADER], ...cells];
-  const widths = HEADER.map((_, column) => Math.max(...table.map((line) => line[column]?.length ?? 0)));
+  const widths = HEADER.map((_, column) => maxOf(table.map((line) => line[column]?.length ?? 0)));
   return table
     .map((line) =>
       line

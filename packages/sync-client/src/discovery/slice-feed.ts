@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, pushAll } from "@bulrush/base";
 import {
   type KubeEvent,
   type KubeSettings,
@@ -31,7 +31,7 @@ export function sliceFeed({ kube, namespace, serviceName, clock }: SliceFeedOpti
       const slices: EndpointSliceResource[] = [];
       let revision = "";
       for await (const page of listPages(await connect(), collection, { signal })) {
-        slices.push(...page.objects.filter(isSlice));
+        pushAll(slices, page.objects.filter(isSlice));
         ({ revision } = page);
       }
       return { slices, revision };

@@ -1,4 +1,4 @@
-import { compareStrings } from "@bulrush/base";
+import { compareStrings, pushAll } from "@bulrush/base";
 import { decodeDigests, hashValue, sumHashes } from "@bulrush/proto";
 import type { Breadcrumb } from "./breadcrumb.ts";
 import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
@@ -172,7 +172,7 @@ export class SnapshotEncoder {
         chunk = { node: new WeakRef(node), frames: encodeSnapshotFrames(kvs, encodeFrame) };
         this.#chunks.set(id, chunk);
       }
-      frames.push(...chunk.frames);
+      pushAll(frames, chunk.frames);
     }
     return [...frames, encodeFrame({ type: "snapshot-end", sequence, count: countKVs(subtrees) })];
   }

@@ -1,3 +1,4 @@
+import { minOf } from "@bulrush/base";
 import type { KindReport } from "@bulrush/datastore";
 import { formatProblem } from "@bulrush/convert";
 
@@ -26,7 +27,7 @@ function formatGroup(group: readonly KindReport[]): string {
   const isOutOfSync = group[0]?.status !== "in-sync";
   const state = isOutOfSync ? ` ${kinds.length === 1 ? "is" : "are"} not in sync` : "";
   const code = group[0]?.code;
-  const sinceMs = Math.min(...group.flatMap((report) => report.sinceMs ?? []));
+  const sinceMs = minOf(group.flatMap((report) => report.sinceMs ?? []));
   const suffix = kinds.length === 1 ? "" : ", and similar errors";
   const reason = (group[0]?.reason ?? "").slice(0, MAX_REASON_LENGTH);
   return `${names}${state}: ${reason}${suffix} (${code === undefined ? "" : `${code}, `}since ${formatTimestamp(sinceMs)})`;

@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, minOf } from "@bulrush/base";
 import {
   type DatastoreDriver,
   datastoreCodeOf,
@@ -137,7 +137,7 @@ export class RevisionTracker {
 
   /** Records an observed revision. A composite revision counts as its lowest part, which all parts have reached. */
   #record(text: string, kind?: string): void {
-    const revision = Math.min(...text.split("/").map((part) => revisionNumber(part) ?? 0));
+    const revision = minOf(text.split("/").map((part) => revisionNumber(part) ?? 0));
     this.#settle();
     if (kind !== undefined && revision >= this.#newest()) this.#markCaughtUp(kind, this.#clock.monotonicMs());
     const last = this.#recent.at(-1);

@@ -1,3 +1,5 @@
+import { pushAll } from "@bulrush/base";
+
 /** Stream counts by syncer type. A missing type has no streams. */
 export type TypeCounts = ReadonlyMap<string, number>;
 
@@ -182,7 +184,10 @@ export function pickTargets(targets: readonly ShedTarget[], count: number, rando
     let index = remaining.findIndex(({ weight }) => (sample -= weight) < 0);
     // Floating-point error can put the sample just past the last target.
     if (index < 0) index = remaining.length - 1;
-    picked.push(...remaining.splice(index, 1).map(({ address }) => address));
+    pushAll(
+      picked,
+      remaining.splice(index, 1).map(({ address }) => address),
+    );
   }
   return picked;
 }

@@ -1,4 +1,4 @@
-import type { Clock } from "@bulrush/base";
+import { type Clock, pushAll } from "@bulrush/base";
 import {
   type Ack,
   frameMessage,
@@ -158,7 +158,7 @@ export class ClientStream {
       state.ping = { type: "sent", atMs: startedAtMs };
       frames.push(this.#context.pingFrame(this.#cache.syncer));
     }
-    if (this.#controlFrames.length > 0) frames.push(...this.#controlFrames.splice(0));
+    if (this.#controlFrames.length > 0) pushAll(frames, this.#controlFrames.splice(0));
     for (const frame of frames) this.#counts.bytes += frame.length;
     const oldestTimestampMs = state.cursor.crumb === before ? undefined : before.next?.timestampMs;
     this.#write = { startedAtMs, oldestTimestampMs };

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { EndpointStatus, FromDataplane } from "../../api/status.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
@@ -26,7 +27,7 @@ export class EndpointStatuses implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
-    context.messages.push(...this.#workloadChanges(), ...this.#hostChanges());
+    pushAll(context.messages, [...this.#workloadChanges(), ...this.#hostChanges()]);
     this.#files?.apply(context, this.#readyWorkloads());
   }
 

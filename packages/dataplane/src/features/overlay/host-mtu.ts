@@ -1,3 +1,4 @@
+import { minOf } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { Encapsulation } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -56,5 +57,5 @@ export function podMtu(config: DataplaneConfig, encapsulation: Encapsulation, in
   if (encapsulation.vxlan_enabled_v6 && config.ipv6Support) mtus.push(tunnelMtu("vxlan", 6, config, host));
   for (const family of [4, 6] as const)
     if (config.wireguard[family]) mtus.push(tunnelMtu("wireguard", family, config, host));
-  return Math.min(...mtus);
+  return minOf(mtus);
 }

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { hasErrno, type Link, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
@@ -85,7 +86,7 @@ export class IpipDevice implements Reconciler {
     let isUnsupported = false;
     try {
       for (const operations of this.#planBatches(access)) {
-        written.push(...operations);
+        pushAll(written, operations);
         for (const { error, operation } of access.apply(operations))
           if (operation.kind === "add-link" && hasErrno(error, ...UNSUPPORTED_ERRNOS)) isUnsupported = true;
           else context.fail(`configure ${IPIP_DEVICE}`, error);
@@ -129,7 +130,7 @@ export class IpipDevice implements Reconciler {
     for (const address of desired)
       operations.push({ kind: "replace-address", address: { device: link.index, address } });
     // Delete stale addresses last: the kernel drops a device's routes when its last address is removed.
-    operations.push(...stale);
+    pushAll(operations, stale);
     if (operations.length > 0) yield operations;
   }
 }

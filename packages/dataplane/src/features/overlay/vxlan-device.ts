@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { type Family, parseCidr } from "@bulrush/ip";
 import type { InterfaceAddress, Link, RouteOperation, VxlanLink } from "@bulrush/netlink";
 
@@ -54,7 +55,7 @@ export function planVxlanDevice(
   if (!present)
     operations.push({ kind: "replace-address", address: { device: link.index, address: hostCidr, noDad: true } });
   // Delete stale addresses last: the kernel drops a device's routes when its last IPv4 address is removed.
-  operations.push(...stale);
+  pushAll(operations, stale);
   return { kind: "adjust", operations, index: link.index };
 }
 

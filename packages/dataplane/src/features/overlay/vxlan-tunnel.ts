@@ -1,4 +1,4 @@
-import { messageOf } from "@bulrush/base";
+import { messageOf, pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { hasErrno, isNotFound, type OperationFailure, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane, VXLANTunnelEndpointUpdate } from "@bulrush/proto";
@@ -132,7 +132,7 @@ export class VxlanTunnel implements Reconciler {
     if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return [];
     const items: DriftItem[] = [];
     for (const operations of this.#planBatches(access)) {
-      items.push(...deviceDrift(this.deviceName, operations));
+      pushAll(items, deviceDrift(this.deviceName, operations));
       // Stop at a batch that creates or deletes the VXLAN device. Later batches assume that it was applied.
       if (operations.some(({ kind }) => kind === "add-vxlan" || kind === "delete-link")) break;
     }

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { hasErrno, type Link, type RouteOperation } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
@@ -108,7 +109,7 @@ export class BandwidthManager implements Reconciler {
     const operations: RouteOperation[] = [];
     const owners: string[] = [];
     const add = (name: string, planned: readonly RouteOperation[]): void => {
-      operations.push(...planned);
+      pushAll(operations, planned);
       for (const _ of planned) owners.push(name);
     };
     const desiredDevices = new Set<string>();

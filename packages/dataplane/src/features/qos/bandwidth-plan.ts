@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { pushAll } from "@bulrush/base";
 import {
   type Filter,
   type Link,
@@ -84,7 +85,7 @@ function planEgress(desired: TokenBucket | undefined, state: QueueState): RouteO
   const operations: RouteOperation[] = [];
   if (!ifbDevice.up) operations.push({ kind: "change-link", link: ifbDevice.index, change: { up: true } });
   const root = qdiscs.find((qdisc) => qdisc.device === ifbDevice.index && qdisc.parent === QDISC_ROOT);
-  operations.push(...planBucket(desired, ifbDevice.index, root));
+  pushAll(operations, planBucket(desired, ifbDevice.index, root));
   const [first] = filters;
   if (first?.redirectTo === ifbDevice.index) return operations;
   if (hasIngress && first !== undefined) operations.push({ kind: "delete-qdisc", qdisc: ingress });

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import { hasErrno, isNotFound, type NetlinkError, type Route } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
@@ -291,11 +292,9 @@ export class RouteTable {
     for (const name of this.#rescan) {
       const device = this.#interfaces.get(name)?.index;
       if (device !== undefined)
-        drift.push(
-          ...this.#adopt(
-            this.#list(access.routes({ family: this.#family, device })),
-            (route) => route.device === device,
-          ),
+        pushAll(
+          drift,
+          this.#adopt(this.#list(access.routes({ family: this.#family, device })), (route) => route.device === device),
         );
     }
     this.#rescan.clear();

@@ -1,4 +1,4 @@
-import { hasCode, messageOf } from "@bulrush/base";
+import { hasCode, messageOf, pushAll } from "@bulrush/base";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
@@ -70,7 +70,7 @@ export class InterfaceSysctls implements Reconciler {
     for (const name of this.#configured.keys()) {
       const items = this.#differences(name, sysctls);
       if (items.length === 0) continue;
-      drift.push(...items);
+      pushAll(drift, items);
       this.#configured.delete(name);
       this.#dirty.add(name);
     }

@@ -1,4 +1,4 @@
-import { messageOf } from "@bulrush/base";
+import { messageOf, pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import {
   hasErrno,
@@ -417,7 +417,7 @@ function rulesOf(access: RouteAccess, family: Family): ReturnType<RouteAccess["r
 
 function write(sync: SyncState, operations: readonly RouteOperation[]): void {
   if (operations.length === 0) return;
-  sync.operations.push(...operations);
+  pushAll(sync.operations, operations);
   for (const { error, operation } of sync.access.apply(operations))
     if (!(operation.kind.startsWith("delete-") && isNotFound(error))) sync.context.fail("configure WireGuard", error);
 }

@@ -1,4 +1,4 @@
-import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { type CancelTimer, type Clock, messageOf, pushAll } from "@bulrush/base";
 import type { NftChange, NftWatch } from "@bulrush/nftables";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { Log } from "../../api/handle.ts";
@@ -89,7 +89,7 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
   }
 
   recordRepair(items: readonly DriftItem[]): void {
-    this.#items.push(...items);
+    pushAll(this.#items, items);
   }
 
   /** Returns the objects repaired since the last call, and the process that had changed them. */

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { type Clock, compareStrings } from "@bulrush/base";
+import { type Clock, compareStrings, pushAll } from "@bulrush/base";
 import { type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
 import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, lookupKind, type Resource } from "@bulrush/model";
 import type { DatastoreContext } from "../../api/context.ts";
@@ -160,7 +160,7 @@ export class EtcdWriter implements DatastoreWriter {
     if (range.end === undefined) return (await this.#client.call(RANGE, { key: Buffer.from(range.key) }, signal)).kvs;
     const all: KeyValue[] = [];
     for await (const { entries } of rangePages(this.#client, range, { signal, pageItems: this.#config.pageItems }))
-      all.push(...entries);
+      pushAll(all, entries);
     return all;
   }
 

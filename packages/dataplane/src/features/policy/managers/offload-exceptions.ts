@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { formatAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -50,9 +51,10 @@ export class OffloadExceptions implements Manager {
   #collect(): Set<string> {
     const nets: string[] = [];
     for (const workload of this.#endpoints.all())
-      if (needsPerPacketRules(workload)) nets.push(...workload.endpoint.ipv4_nets, ...workload.endpoint.ipv6_nets);
+      if (needsPerPacketRules(workload))
+        pushAll(nets, [...workload.endpoint.ipv4_nets, ...workload.endpoint.ipv6_nets]);
     for (const { expected_ipv4_addrs: v4, expected_ipv6_addrs: v6, qos_policies: policies } of this.#hosts.values())
-      if (policies.length > 0) nets.push(...v4, ...v6);
+      if (policies.length > 0) pushAll(nets, [...v4, ...v6]);
     const addresses = new Set<string>();
     for (const net of nets) {
       const cidr = parseCidr(net);

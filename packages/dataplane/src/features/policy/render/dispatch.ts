@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -76,7 +77,10 @@ export function hostDispatch(
 ): Dispatch {
   const rules: RuleState[] = [lookup(layer, name, side)];
   if (wildcard !== undefined) {
-    rules.push(...wildcard.except.map((match) => rule(...match, verdict(RETURN))));
+    pushAll(
+      rules,
+      wildcard.except.map((match) => rule(...match, verdict(RETURN))),
+    );
     rules.push(rule(goto(layered(layer, wildcard.chain))));
   }
   return { chain: chain(layer, name, rules), map: dispatchMap(layer, name, chains) };

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decide } from "./decision-chains.ts";
@@ -172,21 +173,21 @@ function tierRules({ direction, kind, layer, tiers }: EndpointChainInput, config
     rules.push(commented(sanitizeComment(`Start of tier ${name}`), clearMark(pass)));
     for (const [i, group] of groups.entries()) {
       const target = layered(layer, groupChain(direction, group));
-      if (i > 0 && i % RETURN_STRIDE === 0) rules.push(...earlyReturn);
+      if (i > 0 && i % RETURN_STRIDE === 0) pushAll(rules, earlyReturn);
       rules.push(i === 0 ? jumpTo(target, jumps) : jumpTo(target, jumpsIfUndecided, unmarked(accept + pass)));
     }
-    if (groups.length > 0) rules.push(...earlyReturn);
+    if (groups.length > 0) pushAll(rules, earlyReturn);
     // Untracked and pre-DNAT tiers have no default deny, because normal policy still follows.
     const hasDefaultAction = kind === "workload" || kind === "host" || kind === "forward";
     if (hasDefaultAction && defaultAction !== "Pass")
-      rules.push(
+      pushAll(rules, [
         ...flowLogRules(
           [unmarked(pass)],
           { verdict: "deny", direction, tier: name, policy: "", rule: "end of tier" },
           config,
         ),
         commented(sanitizeComment(`End of tier ${name}`), unmarked(pass), ...deny(layer, config)),
-      );
+      ]);
   }
   return rules;
 }

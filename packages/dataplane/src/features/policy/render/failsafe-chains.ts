@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -21,8 +22,8 @@ export function failsafeChains(layer: Layer, config: DataplaneConfig, family: Fa
       rules.unshift(commented("Neighbor discovery", ...icmpv6Types(LINK_LOCAL_TYPES), COUNTER, verdict(ACCEPT)));
   if (layer === "raw") {
     // The raw layer runs before conntrack, so replies must be allowed explicitly, by source port.
-    inbound.push(...openPorts(config.FailsafeOutboundHostPorts, "src", "src", family));
-    outbound.push(...openPorts(config.FailsafeInboundHostPorts, "src", "dst", family));
+    pushAll(inbound, openPorts(config.FailsafeOutboundHostPorts, "src", "src", family));
+    pushAll(outbound, openPorts(config.FailsafeInboundHostPorts, "src", "dst", family));
   }
   return [chain(layer, CHAIN.failsafeIn, inbound), chain(layer, CHAIN.failsafeOut, outbound)];
 }

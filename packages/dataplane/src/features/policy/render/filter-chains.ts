@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -49,9 +50,9 @@ const jumpTo = (name: string): ReturnType<typeof jump> => jump(layered(LAYER, na
 export function inputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [];
-  if (topology.ipip && family === 4) rules.push(...ipipInput(config, sets));
-  if (topology.vxlan[family]) rules.push(...vxlanInput(config, family, sets));
-  rules.push(...wireguardInput(config, family));
+  if (topology.ipip && family === 4) pushAll(rules, ipipInput(config, sets));
+  if (topology.vxlan[family]) pushAll(rules, vxlanInput(config, family, sets));
+  pushAll(rules, wireguardInput(config, family));
   for (const fromWorkload of workloadMatches("in", config, topology, family))
     rules.push(rule(...fromWorkload, goto(layered(LAYER, CHAIN.workloadToHost))));
   if (topology.hostEndpoints)
@@ -71,7 +72,7 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
 export function workloadToHostChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const rules: RuleState[] = [];
   if (family === 6) rules.push(rule(...icmpv6Types(NEIGHBOR_DISCOVERY_TYPES), COUNTER, verdict(ACCEPT)));
-  rules.push(...hostServices(config, family));
+  pushAll(rules, hostServices(config, family));
   if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
   rules.push(rule(jumpTo(CHAIN.fromWorkload)));
   // With the RETURN allow action, established flows come back from the endpoint chain. Return them here, so that
@@ -103,12 +104,12 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
   // Admin state and rate limits must precede the endpoint chains, any of which accepts established flows.
   if (topology.adminDown) rules.push(rule(jumpTo(CHAIN.adminDown)));
   if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
-  rules.push(...flowOffloadRules(config, family));
+  pushAll(rules, flowOffloadRules(config, family));
   if (topology.hostEndpoints) rules.push(rule(unmarked(accept), jumpTo(CHAIN.fromHostForward)));
-  rules.push(
+  pushAll(rules, [
     ...workloadMatches("in", config, topology, family).map((match) => rule(...match, jumpTo(CHAIN.fromWorkload))),
     ...workloadMatches("out", config, topology, family).map((match) => rule(...match, jumpTo(CHAIN.toWorkload))),
-  );
+  ]);
   if (topology.hostEndpoints) rules.push(rule(jumpTo(CHAIN.toHostForward)));
   if (topology.serviceCidrs.length > 0) rules.push(rule(jumpTo(CHAIN.cidrBlock)));
   return chain(LAYER, CHAIN.forward, rules);

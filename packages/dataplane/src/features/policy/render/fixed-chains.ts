@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { BaseChain, ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -64,13 +65,13 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
       baseChain("mangle", "prerouting", PRIORITY.mangle, CHAIN.prerouting),
       baseChain("filter", "output", PRIORITY.filter, CHAIN.output),
     );
-    others.push(
+    pushAll(others, [
       manglePreroutingChain(config),
       outputChain(config, topology, family, sets),
       ...failsafeChains("raw", config, family),
       ...failsafeChains("mangle", config, family),
       ...failsafeChains("filter", config, family),
-    );
+    ]);
   }
   if (topology.hostEndpoints || topology.dscp[family] || topology.ambient) {
     base.push(baseChain("mangle", "postrouting", PRIORITY.mangle, CHAIN.postrouting));

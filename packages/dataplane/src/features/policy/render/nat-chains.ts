@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
@@ -61,9 +62,9 @@ export function natPostroutingChain(
   const rules: RuleState[] = [];
   if (topology.floatingIps[family]) rules.push(rule(jump(layered("nat", CHAIN.floatingSnat))));
   const hasVxlan = topology.vxlan[family];
-  if (topology.masquerade[family]) rules.push(...natOutgoing(config, family, sets, hasVxlan));
+  if (topology.masquerade[family]) pushAll(rules, natOutgoing(config, family, sets, hasVxlan));
   for (const device of tunnelDevices(config, topology, family))
-    rules.push(...tunnelMasquerade(device, config, hasVxlan));
+    pushAll(rules, tunnelMasquerade(device, config, hasVxlan));
   return chain("nat", CHAIN.postrouting, rules);
 }
 

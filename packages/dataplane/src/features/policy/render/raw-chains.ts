@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -50,7 +51,7 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
       ),
     );
   if (config.allowSpoofedSources) rules.push(rule(marked(scratch0), jump(layered(LAYER, CHAIN.rpfSkip))));
-  rules.push(
+  pushAll(rules, [
     ...dhcpRequest(config, family),
     commented(
       "Reverse path check failed",
@@ -61,7 +62,7 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
       RPF_FAILED,
       ...deny(LAYER, config),
     ),
-  );
+  ]);
   // Until the agent discovers a pod of the ptp CNI plugin, only the source address identifies the pod's packets. Drop
   // spoofed packets from such veths, which would otherwise bypass policy.
   if (topology.discoveredPods)

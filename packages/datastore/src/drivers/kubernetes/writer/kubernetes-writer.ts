@@ -1,4 +1,4 @@
-import { type Clock, hasCode } from "@bulrush/base";
+import { type Clock, hasCode, pushAll } from "@bulrush/base";
 import {
   convertKubernetesNode,
   nodeAnnotations,
@@ -145,7 +145,7 @@ export class KubernetesWriter implements DatastoreWriter {
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {
     const items: unknown[] = [];
     try {
-      for await (const page of this.#pages(GLOBAL_CONFIGS, signal)) items.push(...page);
+      for await (const page of this.#pages(GLOBAL_CONFIGS, signal)) pushAll(items, page);
     } catch (error) {
       if (datastoreCodeOf(error) === "DATASTORE_NOT_FOUND") return undefined;
       throw error;
