@@ -1,18 +1,6 @@
 import { AssertionError, messageOf } from "@bulrush/base";
 import { felixParametersOf } from "@bulrush/config";
-import type {
-  BGPConfigurationResource,
-  EndpointSliceResource,
-  FelixConfigurationResource,
-  LabelMap,
-  NodeResource,
-  ProfileResource,
-  Resource,
-  ResourceKey,
-  ServiceResource,
-  SyncStatus,
-  Update,
-} from "@bulrush/model";
+import type { BGPConfigurationResource, EndpointSliceResource, FelixConfigurationResource, LabelMap, NodeResource, ProfileResource, Resource, ResourceKey, ServiceResource, SyncStatus, Update } from "@bulrush/model";
 import { LabelKeys } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";
@@ -191,7 +179,10 @@ export class CalcGraph {
     });
     this.#claims = new EndpointClaims({
       hostname: options.hostname,
-      forward: (update) => this.#overBudgetPeers.onUpdate(update),
+      forward: (update) => {
+        this.#overBudgetPeers.onUpdate(update);
+        this.#limitPending();
+      },
       listEndpoints: () => this.#members.endpoints(),
       onConflict: options.onConflict,
     });
@@ -217,7 +208,6 @@ export class CalcGraph {
         const { key, path } = update;
         this.#failures.set(path, { kind: key.type, namespace: "", name: path, reason: messageOf(error) });
       }
-      this.#limitPending();
     }
   }
 

@@ -355,7 +355,9 @@ export class RulesetProgrammer {
    * returns an empty transaction.
    */
   #gapOperations(): Transaction {
-    return new Transaction().push(...(this.#hasGap ? (this.#options.onGap?.() ?? []) : []));
+    const transaction = new Transaction();
+    if (this.#hasGap) for (const operation of this.#options.onGap?.() ?? []) transaction.push(operation);
+    return transaction;
   }
 
   /** Runs a transaction, splitting it if it exceeds the socket buffer. */
