@@ -1,6 +1,18 @@
 import { AssertionError, messageOf } from "@bulrush/base";
 import { felixParametersOf } from "@bulrush/config";
-import type { BGPConfigurationResource, EndpointSliceResource, FelixConfigurationResource, LabelMap, NodeResource, ProfileResource, Resource, ResourceKey, ServiceResource, SyncStatus, Update } from "@bulrush/model";
+import type {
+  BGPConfigurationResource,
+  EndpointSliceResource,
+  FelixConfigurationResource,
+  LabelMap,
+  NodeResource,
+  ProfileResource,
+  Resource,
+  ResourceKey,
+  ServiceResource,
+  SyncStatus,
+  Update,
+} from "@bulrush/model";
 import { LabelKeys } from "../labels/label-set.ts";
 import { ProfileLabels } from "../labels/profile-labels.ts";
 import { ConfigBatcher, type ParametersOf } from "../passthrough/config-batcher.ts";

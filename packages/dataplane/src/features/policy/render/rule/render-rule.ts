@@ -1,4 +1,4 @@
-import { unreachable } from "@bulrush/base";
+import { pushAll, unreachable } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
@@ -36,7 +36,7 @@ function renderRule(rule: DataplaneRule, index: number, context: RuleContext, ou
   const matches = condition.length === 0 ? matched.statements : [...condition, ...matched.statements];
   for (const blockRule of before) out.push(blockRule);
   const { action } = rule;
-  if (action === "deny" || action === "log") out.push(...renderFlowLog(action, index, matches, context));
+  if (action === "deny" || action === "log") pushAll(out, renderFlowLog(action, index, matches, context));
   out.push({ statements: matches.concat(actionStatements(rule, context)), comment: ruleComment(index, rule) });
 }
 
