@@ -433,8 +433,6 @@ export class Agent {
         // status. The dataplane sends a status twice a second while it needs to know whether its input is stale.
         this.dataplane?.setInputStale(!this.#source.report().connected || this.#driver.status !== "in-sync");
         this.#health.onDataplaneStatus(status);
-        const rejected = status.rejectedPolicies?.map((policy) => ({ ...policy.id, reason: policy.reason }));
-        if (rejected !== undefined) this.rejected.update("dataplane", rejected);
         this.#protectionLog.update(protection.problems);
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));
         if (rejections !== undefined) this.rejected.update("dataplane", rejections);
