@@ -159,8 +159,7 @@ export const bareHost: Scenario = {
       const last = must(STEPS[4], "a step");
       lab.write(last.resources);
       await lab.waitForVerdicts(last.name, expectations(lab, last));
-      await lab.agent.stop("SIGKILL");
-      lab.start();
+      await lab.restart();
       await lab.waitForVerdicts("the agent was killed and restarted", expectations(lab, last));
     } finally {
       await lab.stop();

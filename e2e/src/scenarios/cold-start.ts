@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
-import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import type { LabCluster } from "../harness/lab/cluster.ts";
 import type { LabSession } from "../harness/lab/session.ts";
 import type { Traffic, TrafficReport } from "../harness/lab/traffic.ts";
@@ -35,12 +34,12 @@ const DIRECT_DIR = "/run/bulrush-direct";
 export const coldStart: Scenario = {
   name: "cold-start",
   summary: "A host that reboots while Typha or the API server is down enforces its saved state, then catches up",
+  needsKube: true,
   async run({ quick, progress }) {
     const rounds = quick ? 1 : 5;
     const typha = await runWithTypha(rounds, progress);
-    // Skip the rounds in which agents watch the API server directly if the kube-apiserver binary is missing.
-    const direct = skipWithoutKube() === false ? await runWithoutTypha(quick ? 1 : 3, progress) : undefined;
-    return { rounds, leaked: 0, enforcedMs: typha, ...(direct !== undefined && { directEnforcedMs: direct }) };
+    const direct = await runWithoutTypha(quick ? 1 : 3, progress);
+    return { rounds, leaked: 0, enforcedMs: typha, directEnforcedMs: direct };
   },
 };
 

@@ -128,8 +128,7 @@ export const tunnelAddress: Scenario = {
           progress(`round ${round}: ${step.name}: ${addresses.map((address) => address || "none").join(", ")}`);
           if (step !== STEPS[1]) continue;
           // Restarting an agent must not change any host's tunnel address.
-          await fixture.lab.agentOf(HOSTS[0]).stop("SIGKILL");
-          fixture.lab.start(HOSTS[0]);
+          await fixture.lab.restart(HOSTS[0]);
           const after = await fixture.waitForStep(step);
           if (after.join() !== addresses.join())
             throw new Error(`A restart changed ${addresses.join()} to ${after.join()}`);

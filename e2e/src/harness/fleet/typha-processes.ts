@@ -115,9 +115,13 @@ export class TyphaProcesses {
     for (const program of this.#programs) await program?.stop("SIGKILL");
   }
 
-  /** Returns the value of a metric series for each Typha, or 0 where the series is missing. */
+  /** Returns the value of a metric series for each Typha. Throws if the series is missing. */
   #metrics(name: string): Promise<readonly number[]> {
-    return Promise.all(this.#programs.map(async (_, i) => (await fetchMetric(FIRST_METRICS_PORT + i, name)) ?? 0));
+    return Promise.all(
+      this.#programs.map(async (_, i) =>
+        must(await fetchMetric(FIRST_METRICS_PORT + i, name), `${name} of Typha ${i}`),
+      ),
+    );
   }
 
   #program(index: number): Program {

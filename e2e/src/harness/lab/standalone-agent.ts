@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
+import { getInside } from "../cluster/namespace-http.ts";
 import { type ExpectedProbe, waitForVerdicts } from "./cells.ts";
 import { LabNetwork } from "./network.ts";
 import type { HostPlan } from "./plan.ts";
@@ -13,6 +15,7 @@ import { WORK_DIR } from "./guarded-fixture.ts";
 
 /** Probe timeouts. The connect timeout is short, because probes repeat until the expected verdicts appear. */
 const PROBE_TIMEOUTS = { connectTimeoutMs: 2000, dropTimeoutMs: 300 } as const;
+const HEALTH_PORT = 9099;
 
 /**
  * A lab in which one or more agents read manifests directly from a directory, without Typha or Kubernetes.
@@ -64,6 +67,16 @@ export class StandaloneAgentLab {
       },
     });
     this.#agents.set(host, agent);
+  }
+
+  /** Kills the agent on `host`, starts a new one, and waits until it is ready. */
+  async restart(host: string = this.#host): Promise<void> {
+    await this.agentOf(host).stop("SIGKILL");
+    this.start(host);
+    const { namespace } = must(this.network.host(host), host);
+    const isReady = async (): Promise<boolean> =>
+      (await getInside(namespace, HEALTH_PORT, "/readiness")).status === 200;
+    await waitFor(`the agent on ${host} is ready`, isReady, this.agentOf(host).whileRunning);
   }
 
   /** Replaces the contents of a manifest file. */

@@ -114,9 +114,10 @@ export async function startGuardTraffic(session: LabSession): Promise<Traffic> {
 /** Number of datagrams that may still be in flight when the counters are read. */
 const MAX_IN_FLIGHT = 4;
 
-/** Returns a message for each denied flow that delivered datagrams and each allowed flow that lost datagrams. */
+/** Returns a message for each flow that leaked datagrams, lost datagrams, or sent too few to tell. */
 export function guardFailures(reports: readonly TrafficReport[]): string[] {
   return reports.flatMap(({ name, sent, delivered }) => {
+    if (sent <= MAX_IN_FLIGHT) return [`flow '${name}' sent only ${sent} datagrams`];
     if (name.startsWith("spy"))
       return delivered === 0 ? [] : [`denied flow '${name}' delivered ${delivered} of ${sent} datagrams`];
     return sent - delivered <= MAX_IN_FLIGHT
