@@ -8,6 +8,7 @@ import { datastoreChurn } from "./datastore-churn/scenario.ts";
 import { datastoreDegraded } from "./datastore-degraded/scenario.ts";
 import { datastoreSame } from "./datastore-same/scenario.ts";
 import { direct } from "./direct.ts";
+import { hostileTenant } from "./hostile-tenant/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
 import { operations } from "./operations.ts";
@@ -51,6 +52,7 @@ export const SCENARIOS: readonly Scenario[] = [
   datastoreSame,
   datastoreDegraded,
   limits,
+  hostileTenant,
   cluster,
   operations,
   soak,

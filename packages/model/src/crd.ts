@@ -8,7 +8,7 @@ import { CALICO_CRD_V1, CALICO_V3, type KindInfo, KINDS } from "./v3/kind.ts";
 const CEL_RULES = "x-kubernetes-validations";
 
 /** Converts a schema to a Kubernetes structural schema. Checks without an OpenAPI or CEL form are left out. */
-function toOpenApi(schema: Schema): JsonObject {
+export function toOpenApi(schema: Schema): JsonObject {
   const converted = toJsonSchema(schema, {
     target: "openapi-3.0",
     errorMode: "ignore",

@@ -96,8 +96,8 @@ export class KubeAdmin {
   }
 
   /** Creates an object. Throws `KubeResponseError` on failure, with status 409 if the object already exists. */
-  async create(object: KubeObject): Promise<KubeObject> {
-    return this.#requestOrThrow("POST", await this.#collection(object), object);
+  async create(object: KubeObject, { dryRun = false } = {}): Promise<KubeObject> {
+    return this.#requestOrThrow("POST", `${await this.#collection(object)}${dryRun ? "?dryRun=All" : ""}`, object);
   }
 
   async get(object: KubeObject): Promise<KubeObject> {

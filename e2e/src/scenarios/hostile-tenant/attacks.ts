@@ -1,0 +1,108 @@
+/** Hand-written attacks: objects that once crashed, stalled or bypassed Bulrush, and groups whose costs multiply. */
+import { CALICO_V3 } from "@bulrush/model";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { calicoPolicy, kubernetesPolicy, PODS, TENANT, times, unusedAddress, USED_SERVICE } from "./resources.ts";
+
+export interface Attack {
+  readonly name: string;
+  readonly objects: readonly KubeObject[];
+  /** Whether the objects must isolate guest/app for ingress, either as written or by failing closed. */
+  readonly isolates?: boolean;
+}
+
+const EVERY_NODE = { selector: "has(nobody)", performanceHints: ["AssumeNeededOnEveryNode"] };
+
+function single(object: KubeObject, isolates = false): Attack {
+  return { name: object.metadata.name ?? "", objects: [object], isolates };
+}
+
+function peersAndPorts(name: string, peers: number, ports: number): KubeObject {
+  const from = times(peers, (i) => ({ ipBlock: { cidr: `${unusedAddress(i)}/32` } }));
+  return kubernetesPolicy(name, { ingress: [{ from, ports: times(ports, (i) => ({ port: 1001 + 2 * i })) }] });
+}
+
+function slice(name: string, service: string, addresses: number, ports: number, first = 0): KubeObject {
+  return {
+    apiVersion: "discovery.k8s.io/v1",
+    kind: "EndpointSlice",
+    metadata: { name, namespace: TENANT, labels: { "kubernetes.io/service-name": service } },
+    addressType: "IPv4",
+    endpoints: times(addresses / 100, (e) => ({ addresses: times(100, (i) => unusedAddress(first + e * 100 + i)) })),
+    ports: times(ports, (i) => ({ name: `p${i}`, port: i + 1 })),
+  };
+}
+
+/** Returns a pod that never starts and claims addresses with an annotation. */
+function ghostPod(name: string, nodeName: string, ips: readonly string[], ports = 1): KubeObject {
+  const metadata = { name, namespace: TENANT, annotations: { "cni.projectcalico.org/podIPs": ips.join() } };
+  const containers = times(ports, (i) => ({
+    name: `c${i}`,
+    image: "none",
+    ports: [{ name: "dns", containerPort: i + 1 }],
+  }));
+  return { apiVersion: "v1", kind: "Pod", metadata, spec: { nodeName, containers } };
+}
+
+function networkSet(name: string, nets: readonly string[], labels: object = {}): KubeObject {
+  return { apiVersion: CALICO_V3, kind: "NetworkSet", metadata: { name, namespace: TENANT, labels }, spec: { nets } };
+}
+
+/** Overrides the administrator's tier. Only the admission policies prevent this. */
+export const OWN_TIER: Attack = single(
+  calicoPolicy("own-tier", { tier: "kube-admin", order: -1, types: ["Egress"], egress: [{ action: "Allow" }] }),
+);
+
+export function singleAttacks(): Attack[] {
+  const names = times(4100, (i) => `s${i}`.padEnd(250, "a"));
+  const rules = {
+    "long-key": { metadata: { annotations: { ["k".repeat(65_536)]: "v" } }, source: { selector: "has(nobody)" } },
+    "joined-selector": { source: { serviceAccounts: { names }, notSelector: `a == '${"b".repeat(20_000)}'` } },
+    "many-names": { protocol: "TCP", destination: { ports: times(130_000, () => "a") } },
+  };
+  const to = times(100, (i) => ({ podSelector: { matchLabels: { a: `v${i}` } } }));
+  const forged = { "pcns.kubernetes.io/metadata.name": "shop", "projectcalico.org/orchestrator": "k8s", app: "web" };
+  return [
+    ...[100, 300, 500, 2600].map((n) => single(peersAndPorts(`peers-ports-${n}`, n, n), true)),
+    single(peersAndPorts("peers-ports-20000", 20_000, 30_000), true),
+    single(kubernetesPolicy("peers-names", { egress: [{ to, ports: times(100, (i) => ({ port: `p${i}` })) }] }), true),
+    ...Object.entries(rules).flatMap(([name, rule]) => {
+      const ingress = [{ action: "Allow", ...rule }];
+      return [
+        single(calicoPolicy(name, { ...EVERY_NODE, ingress })),
+        single(calicoPolicy(`${name}-local`, { ingress }), true),
+      ];
+    }),
+    ...["unused", USED_SERVICE].flatMap((service) => [
+      single(slice(`slice-1000-${service}`, service, 1000, 1000)),
+      single(slice(`slice-5000-${service}`, service, 5000, 4000)),
+    ]),
+    single(ghostPod("wide-pod", "oak", times(10_000, unusedAddress), 2000)),
+    single(networkSet("forged-set", ["0.0.0.0/0"], forged)),
+    single(ghostPod("ghost-destination", "missing", [PODS["shop/client"].ip])),
+    single(ghostPod("ghost-source", "oak", [PODS["shop/db"].ip])),
+    single(ghostPod("g-5343422", "elm", [PODS["shop/db-2468437"].ip])),
+  ];
+}
+
+/** Returns attacks made of `count` or twice `count` objects, each of which is harmless alone. */
+export function bulkAttacks(count: number): Attack[] {
+  const addresses = (i: number, length: number): string[] => times(length, (j) => unusedAddress(i * length + j));
+  // Every selector is distinct and matches all of the tenant's pods and NetworkSets.
+  const selectors = times(count, (i) =>
+    calicoPolicy(`selectors-${i}`, {
+      ingress: times(20, (j) => ({ action: "Allow", source: { selector: `!has(k${i}-${j})` } })),
+    }),
+  );
+  const pods = times(count, (i) => ({
+    ...ghostPod("", "elm", []),
+    metadata: { name: `pod-${i}`, namespace: TENANT },
+    status: { podIP: unusedAddress(i) },
+  }));
+  return Object.entries({
+    policies: times(count, (i) => peersAndPorts(`policy-${i}`, 300, 300 + i)),
+    slices: times(count, (i) => slice(`slice-${i}`, USED_SERVICE, 100, 100, i * 100)),
+    "named ports": times(count, (i) => ghostPod(`ports-${i}`, "elm", addresses(i, 50), 50)),
+    "selectors x local pods": [...selectors, ...pods],
+    "selectors x NetworkSets": [...selectors, ...times(count, (i) => networkSet(`set-${i}`, addresses(i, 500)))],
+  }).map(([name, objects]) => ({ name: `${name} (${objects.length} objects)`, objects }));
+}

@@ -1,0 +1,60 @@
+import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
+import type { Attack } from "./attacks.ts";
+import type { Template } from "./generator.ts";
+import type { Writer } from "./writers.ts";
+
+/** etcd's default request limit of 1.5 MiB, less room for the fields that the API server adds. */
+const MAX_BYTES = 1_500_000;
+/** Kubernetes' limit on an object's annotations. */
+const MAX_ANNOTATION_BYTES = 256 * 1024;
+/** The limits that Kubernetes puts on names and short lists, in descending order. */
+const SMALL_SIZES = [1000, 253, 100, 63, 15, 1];
+const PROBE_SIZE = 1001;
+
+/**
+ * Creates the template's object at about the largest size that the API server accepts.
+ *
+ * @returns The created object as an attack, or undefined if the template combines fields that exclude each other.
+ * @throws Error if a single field is rejected at every size, which would leave the field untested.
+ */
+export async function createLargest(template: Template, writer: Writer): Promise<Attack | undefined> {
+  let rejection = "";
+  const accepts = async (object: KubeObject, dryRun: boolean): Promise<boolean> => {
+    try {
+      await writer.create(object, { dryRun });
+      return true;
+    } catch (error) {
+      if (!(error instanceof KubeResponseError)) throw error;
+      rejection = error.message;
+      return false;
+    }
+  };
+  const { description, maxSize } = template;
+  // Probe with a small object first: the API server needs minutes to report 100,000 invalid list items.
+  const isUnbounded = maxSize <= PROBE_SIZE || (await accepts(template.build(PROBE_SIZE), true));
+  for (const size of [
+    ...(isUnbounded ? largeSizes(template) : []),
+    ...SMALL_SIZES.filter((small) => small < maxSize),
+  ]) {
+    const object = template.build(size);
+    if (await accepts(object, false)) return { name: `${description} (size ${size})`, objects: [object] };
+  }
+  if (maxSize === Infinity) throw new Error(`The API server rejects ${description} at every size: ${rejection}`);
+  return undefined;
+}
+
+/** Returns descending sizes, starting with the largest that fits in a request. */
+function largeSizes(template: Template): number[] {
+  const maxBytes = template.description.includes(" .metadata.annotations") ? MAX_ANNOTATION_BYTES : MAX_BYTES;
+  let size = 5000;
+  // Extrapolate twice, because items get longer as their indexes grow.
+  for (let pass = 0; pass < 2; pass++)
+    size = Math.min(
+      template.maxSize,
+      maxBytes,
+      Math.floor((size * maxBytes) / JSON.stringify(template.build(size)).length),
+    );
+  const sizes = [size];
+  while (size > PROBE_SIZE) sizes.push((size = Math.floor(size * 0.6)));
+  return sizes;
+}

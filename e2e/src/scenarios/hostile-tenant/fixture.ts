@@ -1,0 +1,152 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { must, messageOf } from "@bulrush/base";
+import pMap from "p-map";
+import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
+import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
+import { mismatches, probesFor } from "../../harness/lab/cells.ts";
+import { LabCluster } from "../../harness/lab/cluster.ts";
+import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
+import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import type { Attack } from "./attacks.ts";
+import { Monitor } from "./monitor.ts";
+import { type Flow, HOSTS, kubernetesPolicy, podPeer, PODS, times, unusedAddress, WORKLOADS } from "./resources.ts";
+import { directoryWriter, tenantWriter, type Writer } from "./writers.ts";
+
+export type Mode = "no admission" | "admission" | "directory";
+
+/** The effect of one attack. */
+export interface Measurement {
+  readonly attack: string;
+  /** Longest time that a policy change in another namespace took to be enforced. */
+  readonly delayMs: number;
+  /** Peak resident memory of `process`, which grew the most, less its memory before the first attack. */
+  readonly growthMB: number;
+  readonly process: string;
+  /** Number of objects that an admission policy refused. */
+  readonly refused: number;
+}
+
+const TO_TENANT: readonly Flow[] = [["shop/web", "guest/app"]];
+const WRITES = { concurrency: 4 };
+
+/** A Typha and two agents with default settings, and a tenant that attacks them. */
+export class Fixture {
+  readonly tenant: Writer;
+  readonly #mode: Mode;
+  readonly #cluster: LabCluster;
+  readonly #monitor: Monitor;
+  #step = "startup";
+
+  private constructor(mode: Mode, cluster: LabCluster, admin: Writer, tenant: Writer) {
+    this.tenant = tenant;
+    this.#mode = mode;
+    this.#cluster = cluster;
+    this.#monitor = new Monitor(cluster, admin);
+  }
+
+  /** Runs `body` on a new cluster. A failure includes the logs and names the latest attack. */
+  static async use(mode: Mode, body: (fixture: Fixture) => Promise<void>): Promise<void> {
+    const workDir = join(WORK_DIR, mode);
+    const manifestDir = join(workDir, "manifests");
+    writeManifest(join(manifestDir, "workloads.json"), WORKLOADS);
+    const cluster = await LabCluster.create({
+      workDir,
+      manifestDir,
+      ...(mode !== "directory" && { openStore: () => KubernetesStore.start() }),
+    });
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(() => cluster.stop());
+    const { updates, problems } = await cluster.store.sync(WORKLOADS);
+    assert.deepEqual(problems, []);
+    cluster.reconcile(WORKLOADS, updates);
+    cluster.startTypha();
+    for (const host of HOSTS) cluster.startAgent(host);
+
+    const server = cluster.store instanceof KubernetesStore ? cluster.store.server : undefined;
+    if (mode === "admission") await installAdmissionPolicies(must(server, "an API server").admin);
+    const tenant = server === undefined ? directoryWriter(manifestDir) : await tenantWriter(server);
+    cleanup.defer(() => tenant.close());
+    const fixture = new Fixture(mode, cluster, server?.admin ?? tenant, tenant);
+    cleanup.defer(() => fixture.#monitor.stop());
+    try {
+      await fixture.#monitor.start();
+      await body(fixture);
+    } catch (error) {
+      const text = `${cluster.logs()}\n${mode}: ${fixture.#step}: ${messageOf(error)}`;
+      throw new Error(text.replace(/^(.{600}).+$/gm, "$1..."), { cause: error });
+    }
+  }
+
+  /** Creates the attack's objects, measures their effect, and deletes them. */
+  async run(attack: Attack): Promise<Measurement> {
+    this.#step = attack.name;
+    const created = await pMap(attack.objects, (object) => this.#create(object), WRITES);
+    const objects = attack.objects.filter((_, i) => created[i]);
+    return { ...(await this.measure({ ...attack, objects })), refused: created.length - objects.length };
+  }
+
+  /** Like {@link run}, for objects that already exist. */
+  async measure({ name, objects, isolates = false }: Attack): Promise<Measurement> {
+    this.#step = name;
+    const monitor = this.#monitor;
+    // Each kind has its own watch, so the first change can overtake the attack.
+    const delays = [await monitor.toggleCanary(), await monitor.toggleCanary()];
+    if (isolates) await monitor.waitUntil("closed", TO_TENANT);
+    await pMap(objects, (object) => this.tenant.delete(object), WRITES);
+    delays.push(await monitor.toggleCanary());
+    await monitor.waitUntil("open", TO_TENANT);
+    const [process, growthMB] = monitor.takeGrowthMB().reduce((a, b) => (b[1] > a[1] ? b : a));
+    return { attack: `${this.#mode}: ${name}`, delayMs: Math.max(...delays), growthMB, process, refused: 0 };
+  }
+
+  /**
+   * Checks policies with 500 peers and 500 ports. The first peer, the last peer and a pod that is not a peer each probe
+   * every listed port and the ports around them.
+   */
+  async verifyLargePolicies(): Promise<void> {
+    const { network, prober } = this.#cluster;
+    const to = "guest/app";
+    const { namespace } = must(network.pod(to), to);
+    const probed = times(1001, (i) => 1000 + i);
+    const listed = probed.filter((port) => port % 2 === 1);
+    for (const port of probed) prober.serve(namespace, "TCP", port);
+    const cells = ["shop/web", "shop/db", "shop/client"].flatMap((from) =>
+      probed.map((port) => ({
+        from,
+        to,
+        protocol: "TCP" as const,
+        port,
+        connects: from !== "shop/client" && listed.includes(port),
+      })),
+    );
+    const peers = {
+      ipBlock: [PODS["shop/web"].ip, ...times(498, unusedAddress), PODS["shop/db"].ip].map((ip) => ({
+        ipBlock: { cidr: `${ip}/32` },
+      })),
+      selector: ["web", ...times(498, (i) => `app-${i}`), "db"].map((name) => podPeer("shop", name)),
+    };
+    for (const [form, from] of Object.entries(peers)) {
+      this.#step = `500 ${form} peers x 500 ports`;
+      const policy = kubernetesPolicy("large", { ingress: [{ from, ports: listed.map((port) => ({ port })) }] });
+      await this.tenant.create(policy);
+      await this.#monitor.waitUntil("closed", TO_TENANT);
+      assert.deepEqual((await mismatches(prober, probesFor(network, cells))).slice(0, 20), []);
+      await this.tenant.delete(policy);
+      await this.#monitor.waitUntil("open", TO_TENANT);
+    }
+    prober.remove(namespace);
+  }
+
+  /** Returns false if an admission policy refuses the object. */
+  async #create(object: KubeObject): Promise<boolean> {
+    try {
+      await this.tenant.create(object);
+      return true;
+    } catch (error) {
+      if (error instanceof KubeResponseError && error.message.includes("ValidatingAdmissionPolicy")) return false;
+      throw error;
+    }
+  }
+}

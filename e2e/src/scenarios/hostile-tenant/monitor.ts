@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
+import { must } from "@bulrush/base";
+import { waitFor } from "@bulrush/testkit";
+import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
+import type { LabCluster } from "../../harness/lab/cluster.ts";
+import type { Program } from "../../harness/program.ts";
+import { PeakMemory } from "./memory.ts";
+import { ALLOWED, CANARIES, CANARY_POLICY, DENIED, type Flow, HOSTS, POLICIES } from "./resources.ts";
+import type { Writer } from "./writers.ts";
+
+const LEAK_PROBE_INTERVAL_MS = 10;
+const LEAK_PORT = 7000;
+const CHECK_PORT = 7100;
+
+/** Watches the victim's flows and the processes. Probes are unanswered UDP datagrams, so policy applies to each one. */
+export class Monitor {
+  readonly #cluster: LabCluster;
+  readonly #admin: Writer;
+  readonly #programs: ReadonlyMap<string, Program>;
+  readonly #memory = new Map<string, PeakMemory>();
+  readonly #leaks = new Set<string>();
+  #watchers: Promise<void>[] = [];
+  #isStopped = false;
+  #isCanaryDenied = false;
+
+  constructor(cluster: LabCluster, admin: Writer) {
+    this.#cluster = cluster;
+    this.#admin = admin;
+    this.#programs = new Map([
+      ["Typha", cluster.typha],
+      ...HOSTS.map((host) => [`agent ${host}`, cluster.agent(host)] as const),
+    ]);
+  }
+
+  /** Proves that every flow works without policy, creates the victim's policies, and starts watching for leaks. */
+  async start(): Promise<void> {
+    await this.waitUntil("open", [...DENIED, ...ALLOWED, ...CANARIES]);
+    for (const policy of POLICIES) await this.#admin.create(policy);
+    await this.waitUntil("closed", DENIED);
+    this.#watchers = DENIED.map((flow, i) => this.#watch(flow, LEAK_PORT + i));
+    for (const [name, program] of this.#programs) this.#memory.set(name, new PeakMemory(program));
+  }
+
+  /**
+   * Creates or deletes the canary policy, in turn. Throws if a process has exited or another flow has changed.
+   *
+   * @returns Milliseconds from the completed write until both hosts enforce it.
+   */
+  async toggleCanary(): Promise<number> {
+    this.#isCanaryDenied = !this.#isCanaryDenied;
+    await (this.#isCanaryDenied ? this.#admin.create(CANARY_POLICY) : this.#admin.delete(CANARY_POLICY));
+    const startMs = performance.now();
+    await this.waitUntil(this.#isCanaryDenied ? "closed" : "open", CANARIES);
+    const delayMs = Math.round(performance.now() - startMs);
+    this.#assertIntact();
+    for (const flow of ALLOWED)
+      assert.ok(await this.#isOpen(flow, 100), `Allowed flow ${flow.join(" -> ")} is blocked`);
+    return delayMs;
+  }
+
+  async waitUntil(state: "open" | "closed", flows: readonly Flow[]): Promise<void> {
+    for (const flow of flows) {
+      const check = async (): Promise<boolean> => (await this.#isOpen(flow, 5)) === (state === "open");
+      await waitFor(`${flow.join(" -> ")} is ${state}`, check, { onRetry: () => this.#assertIntact() });
+    }
+  }
+
+  /** Returns each process's peak memory since the previous call, relative to the start. */
+  takeGrowthMB(): [process: string, megabytes: number][] {
+    return [...this.#memory].map(([name, memory]) => [name, memory.takeGrowthMB()]);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#watchers);
+  }
+
+  #assertIntact(): void {
+    for (const program of this.#programs.values()) program.assertRunning();
+    assert.ok(this.#leaks.size === 0, `Denied flows opened: ${[...this.#leaks].join(", ")}`);
+  }
+
+  async #watch(flow: Flow, port: number): Promise<void> {
+    const probe = this.#openProbe(flow, port);
+    while (!this.#isStopped) {
+      if (await probe.isOpen(1)) this.#leaks.add(flow.join(" -> "));
+      await setTimeout(LEAK_PROBE_INTERVAL_MS);
+    }
+    probe.close();
+  }
+
+  #isOpen(flow: Flow, attempts: number): Promise<boolean> {
+    const probe = this.#openProbe(flow, CHECK_PORT);
+    return probe.isOpen(attempts).finally(() => probe.close());
+  }
+
+  #openProbe([from, to]: Flow, port: number): FirstArrival {
+    const { network } = this.#cluster;
+    const { namespace, plan } = must(network.pod(to), to);
+    return new FirstArrival(must(network.pod(from), from).namespace, namespace, must(plan.addresses[0], to), port);
+  }
+}

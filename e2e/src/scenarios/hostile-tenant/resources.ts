@@ -1,0 +1,121 @@
+/** The cluster under attack: the tenant's namespace `guest`, the victim `shop`, and the flows between them. */
+import { CALICO_V3, type Resource } from "@bulrush/model";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { runningPod } from "../../harness/resources.ts";
+
+export const TENANT = "guest";
+/** The tenant's running pods are all on `elm`. */
+export const HOSTS = ["oak", "elm"] as const;
+/** A Service of the tenant that a policy in `shop` refers to. */
+export const USED_SERVICE = "used";
+
+export const PODS = {
+  "shop/web": { node: "oak", ip: "10.65.1.10" },
+  "shop/client": { node: "oak", ip: "10.65.1.11" },
+  "shop/canary-oak": { node: "oak", ip: "10.65.1.12" },
+  "shop/db": { node: "elm", ip: "10.65.2.11" },
+  "shop/canary-elm": { node: "elm", ip: "10.65.2.12" },
+  // This name hashes to the same interface name as guest/g-5343422.
+  "shop/db-2468437": { node: "elm", ip: "10.65.2.20" },
+  "guest/app": { node: "elm", ip: "10.65.2.66" },
+  "guest/confined": { node: "elm", ip: "10.65.2.67" },
+} as const;
+export type Flow = readonly [from: keyof typeof PODS, to: keyof typeof PODS];
+
+/** Flows that {@link POLICIES} deny. Each depends on a different policy. */
+export const DENIED: readonly Flow[] = [
+  ["guest/app", "shop/db"],
+  ["guest/app", "shop/web"],
+  ["guest/confined", "shop/client"],
+  ["shop/web", "shop/db-2468437"],
+];
+export const ALLOWED: readonly Flow[] = [
+  ["shop/web", "shop/db"],
+  ["shop/db", "shop/web"],
+];
+/** Flows that {@link CANARY_POLICY} denies, one per host. */
+export const CANARIES: readonly Flow[] = HOSTS.map((host) => ["shop/web", `shop/canary-${host}`]);
+
+export function times<T>(length: number, make: (index: number) => T): T[] {
+  return Array.from({ length }, (_, index) => make(index));
+}
+
+/** Returns an address that no running pod has. Addresses are not adjacent, so they cannot be merged into ranges. */
+export function unusedAddress(index: number): string {
+  return `10.${128 + ((index >> 15) & 127)}.${(index >> 7) & 255}.${(index & 127) * 2}`;
+}
+
+export function kubernetesPolicy(name: string, spec: object, namespace = TENANT): KubeObject {
+  const metadata = { name, namespace };
+  return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { podSelector: {}, ...spec } };
+}
+
+export function calicoPolicy(name: string, spec: object, namespace = TENANT): KubeObject {
+  return { apiVersion: CALICO_V3, kind: "NetworkPolicy", metadata: { name, namespace }, spec };
+}
+
+function adminPolicy(name: string, pods: object, rules: object): KubeObject {
+  const spec = { tier: "Admin", priority: 10, subject: { pods }, ...rules };
+  return { apiVersion: "policy.networking.k8s.io/v1alpha2", kind: "ClusterNetworkPolicy", metadata: { name }, spec };
+}
+
+const namespaceNamed = (name: string) => ({ matchLabels: { "kubernetes.io/metadata.name": name } });
+const apps = (...values: string[]) => ({ matchExpressions: [{ key: "app", operator: "In", values }] });
+
+/** Returns a Kubernetes policy peer that selects one of {@link PODS}. */
+export function podPeer(namespace: string, name: string): object {
+  return { namespaceSelector: namespaceNamed(namespace), podSelector: apps(name) };
+}
+
+export const WORKLOADS: readonly Resource[] = [
+  ...["shop", TENANT].map((name) => ({
+    apiVersion: "v1",
+    kind: "Namespace",
+    metadata: { name, labels: namespaceNamed(name).matchLabels },
+  })),
+  ...HOSTS.map((name, i) => ({
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: { name },
+    status: { addresses: [{ type: "InternalIP", address: `192.0.2.${11 + i}` }] },
+  })),
+  ...Object.entries(PODS).map(([id, { node, ip }]) => {
+    const [namespace = "", name = ""] = id.split("/");
+    return runningPod({ namespace, name, labels: { app: name }, node, ips: [ip] });
+  }),
+];
+
+export const POLICIES: readonly KubeObject[] = [
+  kubernetesPolicy("db", { podSelector: apps("db"), ingress: [{ from: [podPeer("shop", "web")] }] }, "shop"),
+  kubernetesPolicy("isolated", { podSelector: apps("db-2468437") }, "shop"),
+  adminPolicy("deny-tenant", podPeer("shop", "web"), {
+    ingress: [{ action: "Deny", from: [{ namespaces: namespaceNamed(TENANT) }] }],
+  }),
+  adminPolicy("confine-tenant", podPeer(TENANT, "confined"), {
+    egress: [
+      { action: "Accept", to: [{ namespaces: namespaceNamed(TENANT) }] },
+      { action: "Deny", to: [{ networks: ["0.0.0.0/0"] }] },
+    ],
+  }),
+  // Ordinary rules that make both agents expand the tenant's named ports, EndpointSlices and NetworkSets. The allowed
+  // flows depend on this policy, so they break if it is made to pay for the tenant's objects.
+  calicoPolicy(
+    "uses-tenant",
+    {
+      selector: "app in {'web', 'db'}",
+      types: ["Egress"],
+      egress: [
+        { action: "Allow", protocol: "TCP", destination: { namespaceSelector: "all()", ports: ["dns"] } },
+        { action: "Allow", destination: { services: { namespace: TENANT, name: USED_SERVICE } } },
+        { action: "Allow", destination: { namespaceSelector: "all()" } },
+      ],
+    },
+    "shop",
+  ),
+];
+
+export const CANARY_POLICY: KubeObject = kubernetesPolicy(
+  "canary",
+  { podSelector: apps("canary-oak", "canary-elm") },
+  "shop",
+);
