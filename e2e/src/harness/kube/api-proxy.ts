@@ -52,7 +52,8 @@ export class ApiProxy {
   readonly #options: ApiProxyOptions;
   readonly #agent: Agent;
   readonly #server: Server;
-  readonly #watches = new Set<ServerResponse>();
+  readonly #watches = new Map<ServerResponse, IncomingMessage>();
+  #isThrottling = false;
   #beforeContinuation: ((path: string) => Promise<void>) | undefined;
 
   private constructor(options: ApiProxyOptions, server: Server) {
@@ -87,6 +88,17 @@ export class ApiProxy {
     this.#beforeContinuation = hook;
   }
 
+  /** Ends the open watches cleanly and answers new ones with 429 until `during` resolves, so that clients resume them. */
+  async throttleWatches(during: () => Promise<void>): Promise<void> {
+    this.#isThrottling = true;
+    for (const [response, upstreamResponse] of this.#watches) {
+      upstreamResponse.unpipe(response);
+      response.end();
+    }
+    await during();
+    this.#isThrottling = false;
+  }
+
   stop(): void {
     this.#server.close();
     this.#server.closeAllConnections();
@@ -96,6 +108,7 @@ export class ApiProxy {
   async #forward(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(incoming.url ?? "/", this.#options.url);
     const type = classifyRequest(incoming.method ?? "", url.searchParams);
+    if (type === "watch" && this.#isThrottling) return void response.writeHead(429).end();
     this.#capPageSize(url.searchParams);
     if (type === "continuation") {
       const hook = this.#beforeContinuation;
@@ -120,7 +133,7 @@ export class ApiProxy {
   #relayResponse(type: RequestType, upstreamResponse: IncomingMessage, response: ServerResponse): void {
     const status = upstreamResponse.statusCode ?? 0;
     this.#count(type, status);
-    if (type === "watch" && status === 200) this.#watches.add(response);
+    if (type === "watch" && status === 200) this.#watches.set(response, upstreamResponse);
     const headers = Object.entries(upstreamResponse.headers).filter(([name]) => !UNFORWARDED_HEADERS.has(name));
     response.writeHead(status, Object.fromEntries(headers));
     // Send the headers now, because a watch may have no events for a long time.
@@ -132,9 +145,10 @@ export class ApiProxy {
       });
       upstreamResponse.on("data", (chunk: Buffer) => events.push(chunk));
     }
-    upstreamResponse.on("error", () => response.destroy());
+    // The close handler deals with errors.
+    upstreamResponse.on("error", () => {});
     upstreamResponse.on("close", () => {
-      if (!upstreamResponse.complete) response.destroy();
+      if (!upstreamResponse.complete && !response.writableEnded) response.destroy();
     });
     upstreamResponse.pipe(response);
   }

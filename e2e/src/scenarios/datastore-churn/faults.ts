@@ -66,21 +66,20 @@ async function compact({ server }: FaultContext, coverage: Coverage): Promise<vo
 
 export const FAULTS: readonly Fault[] = [
   {
-    name: "watches disconnected and etcd compacted, then compacted again during the relist",
+    name: "watches throttled and etcd compacted, then compacted again during the relist",
     async run(context, coverage) {
-      const { tcpProxy, proxy, waitForChanges } = context;
+      const { proxy, waitForChanges } = context;
       const { expiredWatches, expiredContinuations } = proxy.traffic;
       await waitFor("a watch is open", () => proxy.openWatches > 0);
       coverage.cutWatches += proxy.openWatches;
-      tcpProxy.refuse();
-      await waitFor("the disconnected watches close", () => proxy.openWatches === 0);
-      await waitForChanges(CHANGES_BEFORE_COMPACTION);
-      await compact(context, coverage);
-      proxy.beforeNextContinuation(async () => {
+      await proxy.throttleWatches(async () => {
         await waitForChanges(CHANGES_BEFORE_COMPACTION);
         await compact(context, coverage);
+        proxy.beforeNextContinuation(async () => {
+          await waitForChanges(CHANGES_BEFORE_COMPACTION);
+          await compact(context, coverage);
+        });
       });
-      tcpProxy.restore();
       await waitFor("a watch receives 410 Gone", () => proxy.traffic.expiredWatches > expiredWatches);
       await waitFor(
         "a list continuation receives 410 Gone",
