@@ -10,7 +10,7 @@ import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import type { EtcdServer } from "../harness/kube/etcd-server.ts";
 import { probesFor, waitForVerdicts } from "../harness/lab/cells.ts";
-import { LabCluster, SYNC_PORT } from "../harness/lab/cluster.ts";
+import { ADMIN_URL, LabCluster, SYNC_PORT } from "../harness/lab/cluster.ts";
 import { EtcdStore } from "../harness/lab/etcd-store.ts";
 import { guardedResources, WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import { FABRIC_ADDRESS } from "../harness/lab/network.ts";
@@ -160,6 +160,8 @@ async function runRestores(
     await fixture.replace(backup);
     cluster.startTypha();
     startTyphaAgent(cluster);
+    // Loading the programs is not part of convergence.
+    await waitFor("Typha listens", () => fetch(ADMIN_URL).then(() => true), WAIT);
     await converge("AgentAhead", 8001);
   }
 
