@@ -77,7 +77,7 @@ const STARTUP = settings(
     },
     NamespaceMaxServiceMembers: {
       type: felix.positive(1_000_000_000),
-      default: 200_000,
+      default: 50_000,
       critical: false,
       doc: "Maximum number of pairs of an address and a port in one namespace's EndpointSlices.",
     },

@@ -27,6 +27,8 @@ const COST = {
   set: 100,
   /** A pod address beyond one per IP family. It needs a route and joins every IP set that selects the pod. */
   extraAddress: 1000,
+  /** An address and named port of a pod. The pair becomes a set element on every node whose rules use the name. */
+  portMember: 10,
 } as const;
 
 /** The cost of reporting one invalid field and building the fallback without it. */
@@ -72,7 +74,7 @@ function expansionCost(kind: DatastoreKind, resource: Resource): number {
   if (kind === "WorkloadEndpoint") {
     const { ipNetworks, ports, ipNATs, allowSpoofedSourcePrefixes } = spec as WorkloadEndpointSpec;
     return (
-      count(ipNetworks) * count(ports) +
+      count(ipNetworks) * count(ports) * COST.portMember +
       Math.max(0, count(ipNetworks) - 2) * COST.extraAddress +
       (count(ipNATs) + count(allowSpoofedSourcePrefixes)) * COST.rule
     );
