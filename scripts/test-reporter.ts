@@ -26,7 +26,7 @@ export async function* report(events: AsyncIterable<TestEvent>, files: readonly 
         if (data.file === undefined) succeeded = data.success;
         else unfinished.delete(resolve(data.file));
       } else if (type === "test:fail" && files.includes(data.name)) {
-        // Node has already counted the failure of this file's process.
+        // The Node.js test runner has already counted this test file as failed, so do not report it as unfinished too.
         unfinished.delete(resolve(data.name));
       } else if (type === "test:pass" && data.skip !== undefined) {
         const test = `${relative(".", data.file ?? ".")}: ${data.name}`;

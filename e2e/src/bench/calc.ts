@@ -17,7 +17,10 @@ function runCase({ name }: CalcCase): readonly Figure[] {
   return JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as readonly Figure[];
 }
 
-/** Returns the median of each metric over all runs. `scale` converts Calico's recorded timings to this machine. */
+/**
+ * Returns the median of each benchmark metric over all runs. Calico's recorded timings are multiplied by `scale` to
+ * adjust for this machine's speed.
+ */
 function rows({ name, size }: CalcCase, runs: readonly (readonly Figure[])[], scale: number): BenchRow[] {
   return (runs[0] ?? []).map(({ metric, unit, reference, limit }, index) => {
     const value = median(runs.map((figures) => figures[index]?.value ?? Number.NaN));
@@ -45,7 +48,7 @@ export const calcBench: Bench = {
       if (quick && !benchCase.quick) continue;
       progress(`running ${benchCase.name}`);
       const runs = Array.from({ length: quick ? 1 : benchCase.runs }, () => runCase(benchCase));
-      // Background load varies over time, so a full run recalibrates after each case.
+      // Background load varies, so measure the machine's speed again after each benchmark case, except in quick mode.
       const after = quick ? before : calibrateObjects() / calibrationObjectsMs;
       for (const row of rows(benchCase, runs, (before + after) / 2)) print(row);
       before = after;

@@ -20,8 +20,9 @@ export function consoleUrl(): string | undefined {
 }
 
 /**
- * Starts the host side of console forwarding on localhost:9097, or on a free port if that fails. Passes the socket path
- * and URL to the demo process through environment variables. Returns a function that stops forwarding.
+ * Starts a TCP relay that exposes the demo's web console on localhost:9097, or on a free port if that fails. The relay
+ * forwards to a Unix socket. The demo process gets the socket path and the URL from environment variables. Returns a
+ * function that stops the relay.
  */
 export async function startHostRelay(): Promise<() => void> {
   const directory = mkdtempSync(join(tmpdir(), "bulrush-console-"));
@@ -36,7 +37,10 @@ export async function startHostRelay(): Promise<() => void> {
   };
 }
 
-/** Forwards the console's Unix socket to `port` in the demo's namespace. Does nothing if forwarding is not enabled. */
+/**
+ * Forwards the web console's Unix socket to `port` in the demo's network namespace. Does nothing if forwarding is not
+ * enabled.
+ */
 export function startLabRelay(port: number): void {
   const path = process.env[SOCKET_ENV];
   if (path === undefined) return;

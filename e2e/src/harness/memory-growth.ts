@@ -8,7 +8,10 @@ export interface MemorySample {
 
 /** Heap growth that is not considered a leak, to allow for cache warm-up and fragmentation. */
 const HEAP_SLACK = { share: 0.1, bytes: 8 << 20 };
-/** Tolerated RSS growth. It is larger because the allocator retains memory after peaks, such as a full relist. */
+/**
+ * RSS growth that is not considered a leak. It exceeds the allowance for the heap because the allocator retains memory
+ * after peaks, such as a full relist.
+ */
 const RSS_SLACK = { share: 0.25, bytes: 48 << 20 };
 
 /**

@@ -8,7 +8,9 @@ import type { BadBehavior } from "./load-plan.ts";
 import type { LoadRecord } from "./load-record.ts";
 
 const RECONNECT_DELAY_MS = 1000;
-/** Handshake stages at which a garbage or half-open client misbehaves. Successive connections cycle through them. */
+/**
+ * Handshake stages at which a misbehaving client sends garbage or stalls. Successive connections cycle through them.
+ */
 const STAGES = ["tcp", "tls", "upgrade", "hello"] as const;
 type Stage = (typeof STAGES)[number];
 /** Number of pings that a flooding client sends per tick. */

@@ -239,7 +239,7 @@ export class LightClient {
     }
     cursor.sequence = delta.sequence;
     record.kvs += delta.kvs.length;
-    // Changes that predate the connection do not measure propagation latency.
+    // Measure propagation latency only for changes that Typha saw after this client connected.
     if (delta.seenAtMs >= stream.welcomedAtMs && delta.kvs.length > 0)
       recordLatency(record.latency, stream.lastReadAtMs - delta.seenAtMs);
   }

@@ -17,14 +17,17 @@ export interface LoadPlan {
   /** Number of full sync clients, whose final states are compared. */
   readonly verifying: number;
   readonly bad: Readonly<Record<BadBehavior, number>>;
-  /** Number of light clients that disconnect and reconnect together in each reconnect storm. */
+  /** Number of light clients (which store no data) that disconnect and reconnect together in each reconnect storm. */
   readonly storm: number;
   readonly stormEveryMs: number;
-  /** If true, light clients request a full snapshot when they reconnect, instead of resuming. */
+  /**
+   * If true, the load generator's lightweight clients request a full snapshot when they reconnect, instead of resuming
+   * their streams.
+   */
   readonly isCold: boolean;
   /** New connections per second, or 0 for no limit. */
   readonly dialRate: number;
-  /** Interval between a light client's acks, or 0 to disable them. */
+  /** Interval at which the load generator's lightweight clients acknowledge updates, or 0 for never. */
   readonly ackEveryMs: number;
   readonly slowBytesPerSecond: number;
   /** Dial timeout of the verifying clients. Defaults to the sync client's timeout. */

@@ -23,7 +23,7 @@ export interface VerifyingStats {
 
 /** Statistics of one worker process. Counters are cumulative since it started. */
 export interface LoadReport {
-  /** Number of light clients that are currently in sync. */
+  /** Number of light clients (load test clients that store no data) that are currently in sync. */
   readonly inSync: number;
   /** Serialized histogram of propagation latency from Typha to a client, in microseconds. */
   readonly latency: Uint8Array;
@@ -35,7 +35,7 @@ export interface LoadReport {
   /** Number of deltas that arrived out of sequence, which indicates a server bug. */
   readonly gaps: number;
   readonly dials: number;
-  /** Disconnect counts of light clients, by reason. */
+  /** Disconnect counts of the load generator's lightweight sync clients, by reason. */
   readonly disconnects: Readonly<Record<string, number>>;
   /** Disconnect counts of misbehaving clients, by behavior and reason. */
   readonly badDisconnects: Readonly<Partial<Record<BadBehavior, Readonly<Record<string, number>>>>>;
@@ -44,7 +44,10 @@ export interface LoadReport {
   readonly rssMB: number;
 }
 
-/** Counters and histograms shared by the light and misbehaving clients of a worker process. */
+/**
+ * Counters and histograms of one load generator process. Its light clients (which store no data) and its misbehaving
+ * clients share them.
+ */
 export class LoadRecord {
   readonly latency: RecordableHistogram = createHistogram();
   readonly connect: RecordableHistogram = createHistogram();

@@ -20,7 +20,10 @@ export interface LoadSummary {
   readonly gaps: number;
   readonly disconnects: Readonly<Record<string, number>>;
   readonly bad: LoadReport["badDisconnects"];
-  /** Totals for the verifying clients. `state` is the digest of their common state, or null if their states differ. */
+  /**
+   * Totals for the load test's clients that store and verify the data they receive. `state` is the digest of that data,
+   * or null if the clients disagree.
+   */
   readonly verifying: Omit<VerifyingStats, "states"> & {
     readonly differentStates: number;
     readonly state: string | null;

@@ -9,7 +9,10 @@ import { BAD_BEHAVIORS, type LoadPlan } from "./load-plan.ts";
 import { type LoadReport, LoadRecord } from "./load-record.ts";
 
 const TICK_MS = 100;
-/** Limits how many verifying clients sync at once. More would starve each other of CPU and be disconnected. */
+/**
+ * Maximum number of state-verifying load test clients that sync at once. With more, the clients would starve each other
+ * of CPU and the server would disconnect them.
+ */
 const MAX_CONCURRENT_SYNCS = 6;
 
 /** Runs all clients of one worker process. */
@@ -102,7 +105,7 @@ export class LoadWorker {
 
   #tick(nowMs: number): void {
     const { dialRate, ackEveryMs, stormEveryMs, storm } = this.#plan;
-    // Cap the burst at one second's worth of dials.
+    // Rate-limit connection attempts. Unused attempts accumulate for at most one second, which limits bursts.
     this.#dialBudget =
       dialRate === 0
         ? Number.POSITIVE_INFINITY

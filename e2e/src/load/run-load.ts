@@ -13,7 +13,7 @@ export interface LoadOptions {
   readonly settleSeconds: number;
   /** An additional condition to wait for after fault injection stops. */
   readonly isSettled?: (summary: LoadSummary) => boolean;
-  /** Ends the load early. Clients still have `settleSeconds` to get in sync. */
+  /** Ends the load test early. Clients still have `settleSeconds` to get in sync. */
   readonly signal: AbortSignal;
   /** Interval between calls to `onProgress`. Defaults to 5,000 ms. */
   readonly progressMs?: number;

@@ -4,7 +4,7 @@ import type { LoadPlan } from "./load-plan.ts";
 import { type FromWorker, type ToWorker, WORKER_ARGUMENT } from "./load-messages.ts";
 import type { LoadReport } from "./load-record.ts";
 
-/** The parent's handle on a child process that runs a share of the clients. */
+/** Controls a child process of the load generator, which runs some of the simulated sync clients. */
 export class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #pendingReports: PromiseWithResolvers<LoadReport>[] = [];

@@ -32,7 +32,7 @@ export const agentKill: Scenario = {
         // Check that the kernel keeps filtering new connections and datagrams while no agent runs.
         await observe("While the agents were down");
         traffic.reset();
-        // Every other restart has no saved state, as on the first start after a migration from Calico.
+        // In every second round, restart the agents without their saved state, as after a migration from Calico.
         const env = round % 2 === 0 ? { FELIX_STATEDIR: "none" } : {};
         for (const host of ["host-a", "host-b"]) session.cluster.startAgent(host, env);
         await session.refresh();

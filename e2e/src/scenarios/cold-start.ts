@@ -149,7 +149,8 @@ async function rebootRound(
     timeoutMs: WAIT_MS,
   });
   const elapsedMs = Math.round(performance.now() - startedMs);
-  // The counters include the time before the agent started, so this check also detects leaks during boot.
+  // The traffic counters include the time before the agent started, so this check also detects denied traffic that got
+  // through during boot.
   checkTraffic(checkedFlows(), "After the reboot, with the upstream down", Number.POSITIVE_INFINITY);
   await traffic.stop();
   return elapsedMs;

@@ -12,8 +12,8 @@ import { selectQuickCases } from "./oracle-kernel.ts";
 import type { Scenario } from "./scenario.ts";
 
 /**
- * Cluster IP of the `kubernetes` Service. The test assigns it to the loopback device of the namespace that routes
- * between the hosts.
+ * Cluster IP of the `kubernetes` Service. The test assigns it to the loopback device of the network namespace that
+ * routes between the hosts.
  */
 const SERVICE_ADDRESS = "10.96.0.1";
 const HOSTS = ["host-a", "host-b"] as const;

@@ -44,7 +44,7 @@ const VALUES: Readonly<Record<string, unknown>> = {
   RouteTableRanges: [{ min: 10, max: 20 }],
 };
 
-/** Returns the first candidate that is valid for the field and is not its default. */
+/** Returns a valid, non-default value for a FelixConfiguration field, chosen from a list of candidates. */
 function nonDefaultValue(
   field: string,
   { type, default: fallback = type.zero as string }: SettingsTable[string],

@@ -75,7 +75,10 @@ function reloadModeOf({ parameter }: FieldValue): "none" | "live" | "graph" | "r
   return change === "process" || change === "dataplane" ? "live" : change;
 }
 
-/** Waits until both agents have applied exactly these fields, without a restart or an unnecessary graph rebuild. */
+/**
+ * Waits until the agents have reloaded exactly the FelixConfiguration settings in `fields`. The agents must not restart
+ * or rebuild their calculation graphs unnecessarily.
+ */
 async function expectReload({ logs, session }: Fixture, fields: readonly FieldValue[], label: string): Promise<void> {
   const expected = (mode: "live" | "graph"): string[] =>
     fields.filter((field) => reloadModeOf(field) === mode).map(({ parameter }) => parameter);
@@ -116,7 +119,7 @@ async function changeAndRevert(fixture: Fixture, fields: readonly FieldValue[], 
   await expectReload(fixture, fields, `${label}, reverted`);
 }
 
-/** Changes the fields one at a time. Each edit also reverts the previous field. */
+/** Changes FelixConfiguration fields one at a time. Each edit also reverts the previous field. */
 async function changeIndividually(
   fixture: Fixture,
   fields: readonly FieldValue[],

@@ -109,7 +109,8 @@ class Operator {
   }
 
   /**
-   * Returns the limit that `bulrushctl limits` forecasts for the new bounds, and checks that the console's API agrees.
+   * Returns the Typha connection limit that `bulrushctl limits` predicts for LOWER_LIMIT and UPPER_LIMIT. Checks that
+   * the web console's API predicts the same limit.
    */
   async #forecast(): Promise<number> {
     const flags = ["--lower", LOWER_LIMIT, "--upper", UPPER_LIMIT].map(String);

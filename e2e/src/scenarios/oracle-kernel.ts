@@ -18,7 +18,7 @@ export interface Overlay {
   /** Returns the IP families for which the expected verdicts are valid. */
   readonly families: (resources: readonly Resource[]) => readonly (4 | 6)[];
   readonly agentEnv: Readonly<Record<string, string>>;
-  /** Sets up the underlay. Called once the hosts exist. */
+  /** Configures the underlay network between the test hosts. Called once the hosts exist. */
   readonly prepare: () => void;
   /** Throws if traffic bypassed the overlay. Called after the last case. */
   readonly check: () => void;
@@ -39,7 +39,7 @@ export function selectQuickCases(cases: readonly OracleCase[]): OracleCase[] {
     chosen.add(testCase);
     count(testCase);
   }
-  // The list is grouped by topic, so pick the remaining cases at even intervals.
+  // The test cases are ordered by topic, so fill the rest of the sample at even intervals to spread it across topics.
   const rest = cases.filter((testCase) => !chosen.has(testCase));
   const remaining = Math.max(0, 64 - chosen.size);
   for (let i = 0; i < remaining; i++) {

@@ -35,7 +35,8 @@ class RandomRun {
   readonly #session: LabSession;
   readonly #picker = new FlowPicker();
   /**
-   * Computes expected verdicts. It is rebuilt for each state, so it cannot share the agents' incremental update bugs.
+   * Computes expected verdicts. The evaluator is rebuilt from scratch for each cluster state, so it cannot share the
+   * agents' incremental update bugs.
    */
   #evaluator: FlowEvaluator = createEvaluator([]);
   readonly totals = { seeds: 0, steps: 0, flows: 0, allowed: 0, agentKills: 0 };

@@ -19,7 +19,7 @@ import { runningPod } from "../harness/resources.ts";
 import { openDirectCluster } from "./direct.ts";
 import type { Scenario, ScenarioOptions } from "./scenario.ts";
 
-/** The documented time from the datastore's return until its policy is enforced. */
+/** The documented maximum time for agents to enforce a restored datastore's policy once it is reachable again. */
 const CONVERGENCE_MS = 60_000;
 const WAIT = { timeoutMs: 240_000 };
 const [TYPHA_HOST, DIRECT_HOST] = ["host-a", "host-b"];
@@ -32,7 +32,7 @@ interface Fixture {
   readonly cluster: LabCluster;
   readonly etcd: EtcdServer;
   readonly directEnv: Env;
-  /** Replaces the datastore with a backup, or with an empty one, at the same address. */
+  /** Restores the datastore from `backup`, or empties it if `backup` is undefined. The datastore keeps its address. */
   replace(backup: string | undefined): Promise<void>;
 }
 
@@ -66,7 +66,7 @@ async function openEtcd(): Promise<Fixture> {
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", STATE_DIR]);
   const cluster = await LabCluster.create({ workDir, manifestDir: workDir, openStore: () => EtcdStore.start() });
   const etcd = (cluster.store as EtcdStore).server;
-  // etcd listens on loopback, which the hosts cannot reach.
+  // Relay connections to etcd, because the simulated hosts cannot reach its loopback address.
   const relay = createServer((socket) => pipeline(socket, connect(etcd.port, "127.0.0.1"), socket, () => {}));
   await once(relay.listen(etcd.port, FABRIC_ADDRESS).unref(), "listening");
   return {
@@ -75,7 +75,7 @@ async function openEtcd(): Promise<Fixture> {
     etcd,
     directEnv: {
       FELIX_TYPHAADDR: "",
-      // Status reports would make the revisions unpredictable.
+      // Disable the agent's status reports, because writing them would make etcd's revisions unpredictable.
       FELIX_REPORTINGINTERVALSECS: "0",
       DATASTORE_TYPE: "etcdv3",
       ETCD_ENDPOINTS: `http://${FABRIC_ADDRESS}:${etcd.port}`,
@@ -130,8 +130,8 @@ async function runRestores(
   await expectOpen(cluster, 8001);
   const backup = etcd.backUp();
 
-  // The processes are frozen until the restored datastore has passed their revision. On etcd, the policy also gets the
-  // revision that it had before, with other contents.
+  // Freeze the Bulrush processes until the restored datastore's revision exceeds the last revision that they saw. With
+  // the etcd datastore, also write a different policy at the revision that the policy had before the restore.
   if (name === "etcd" || !quick) {
     await allowOnly(cluster, 8002);
     await expectOpen(cluster, 8002);
@@ -186,7 +186,7 @@ async function runStateFaults(cluster: LabCluster, { progress }: ScenarioOptions
   progress("saving resumed after a full disk");
 
   await Promise.all([cluster.agent(TYPHA_HOST).stop(), cluster.typha.stop("SIGKILL")]);
-  // A start that was killed leaves this marker.
+  // Create the marker file that an agent leaves behind if it is killed while starting from its saved state.
   writeFileSync(join(STATE_DIR, "starting"), "");
   must(cluster.network.host(TYPHA_HOST), TYPHA_HOST).namespace.run(() => execFileSync("nft", ["flush", "ruleset"]));
   startTyphaAgent(cluster);
@@ -214,7 +214,7 @@ async function advanceRevision({ endpoint }: EtcdServer, writes: number): Promis
   }
 }
 
-/** Writes a client and a server for each host, and a policy that admits only `port`. */
+/** Writes a client pod and a server pod per host to the datastore, with a policy that allows only `port`. */
 async function allowOnly(cluster: LabCluster, port: number): Promise<void> {
   const ports = PORTS.map((containerPort) => ({ containerPort, protocol: "TCP" }));
   const resources: Resource[] = [

@@ -26,7 +26,7 @@ export const rollingRestart: Scenario = {
   name: "rolling-restart",
   summary: "A rolling restart of Typha transfers under 3% of the snapshot bytes and causes no client updates",
   async run({ quick, progress }) {
-    // Creating the test network brings up the loopback device, which is down in a new namespace.
+    // Creating the test network brings up the loopback device, which is down in a new network namespace.
     new LabNetwork();
     const clients = quick ? 12 : 300;
     const keys = quick ? 6000 : 50_000;

@@ -27,7 +27,10 @@ export interface Scenario {
   readonly summary: string;
   /** Whether the scenario needs the kube-apiserver or etcd binary. */
   readonly needsKube?: boolean;
-  /** Whether the scenario runs in the caller's namespaces. It must then isolate itself, handle signals and clean up. */
+  /**
+   * True if the runner creates no Linux namespaces for the scenario. The scenario must then isolate itself, handle
+   * signals and clean up.
+   */
   readonly outsideLab?: boolean;
   /** Returns the reason why this machine cannot run the scenario, or false if it can. */
   skip?(): string | false;

@@ -14,6 +14,7 @@ const WAIT_MS = 1_800_000;
 const STALE_SECS = "50";
 
 /**
+ * Cuts a Typha off from etcd and checks that its clients fail over to another replica.
  * ```
  *   etcd <--FaultProxy, which can drop all traffic-- Typha 0, 1, 2 <-- mTLS -- clients, all in this process
  * ```
@@ -23,7 +24,7 @@ export const staleTypha: Scenario = {
   summary: "A Typha that loses its datastore reports itself stale, and its clients fail over without losing data",
   needsKube: true,
   async run({ quick, seed, progress }) {
-    // Creating the test network brings up the loopback device, which is down in a new namespace.
+    // Creating the test network brings up the loopback device, which is down in a new network namespace.
     new LabNetwork();
     const clients = quick ? 15 : 300;
     const settings = { TYPHA_STALEAFTERSECS: STALE_SECS, TYPHA_SERVERPINGINTERVALSECS: "1" };

@@ -16,7 +16,7 @@ export const typhaChaos: Scenario = {
   name: "typha-chaos",
   summary: "Clients converge while in-process Typhas are killed, drained, partitioned and sent bad input at random",
   async run({ quick, seed, steps = quick ? 12 : 300, progress }) {
-    // Creating the test network brings up the loopback device, which is down in a new namespace.
+    // Creating the test network brings up the loopback device, which is down in a new network namespace.
     new LabNetwork();
     const clients = quick ? 15 : 300;
     const random = seededRandom(seed);
@@ -29,7 +29,7 @@ export const typhaChaos: Scenario = {
     const sets = new SetModel(store);
     let version = 0;
     let nextId = 0;
-    // Names are never reused, so a deletion of a key that exists in the datastore is always spurious.
+    // The test never reuses a network set's name, so a client must never see a deletion of a set that still exists.
     const live: string[] = [];
     const add = (): void => {
       const name = `set-${nextId++}`;

@@ -167,7 +167,8 @@ test("documented limits equal the constants in the source code", () => {
   const rows = [...readText("docs/reference/limits.md").matchAll(/^\| (.+?) \| (.+?) \| .* \| `(\S+)` `(\w+)` \|$/gm)];
   assert.ok(rows.length > 35);
   for (const [, description = "", bound = "", file = "", name = ""] of rows) {
-    // Matches the first constant or field with this name. Its value may use multiplication and left shifts.
+    // Find the first constant or field called `name` in the source file. Its value may use multiplication and left
+    // shifts.
     const match = new RegExp(`\\b${name}(?:: number)?(?: =|:) ([\\d_]+(?: (?:\\*|<<) [\\d_]+)*)`).exec(readText(file));
     const [first = "", ...rest] = (match?.[1] ?? "").replaceAll("_", "").split(" ");
     let value = Number(first);

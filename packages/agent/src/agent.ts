@@ -31,7 +31,10 @@ export const EXIT_RESTART = 129;
  * during the wait.
  */
 const SAVED_STATE_GRACE_MS = { warm: 10_000, cold: 2000 };
-/** A start that is stopped after this long without programming the kernel counts as hung. */
+/**
+ * Time that the agent has to program the kernel at startup. If it takes longer and is then stopped, its startup counts
+ * as failed.
+ */
 const HUNG_START_MS = 15_000;
 
 /**
@@ -51,7 +54,10 @@ export interface AgentOptions {
   readonly log?: Pick<LiveLog, "dropped" | "errors">;
   readonly health: HealthAggregator;
   readonly metrics: Metrics;
-  /** Receives {@link EXIT_RESTART}, or exit code 1 if the dataplane fails or the datastore stops being ready. */
+  /**
+   * Lets the agent end the process. It requests exit code {@link EXIT_RESTART} when it needs a restart, and 1 if the
+   * dataplane fails or the datastore stops being ready.
+   */
   readonly shutdown: Pick<Shutdown, "request" | "signal">;
   /**
    * Saves the calculation graph's input to disk. Without this store, a change that needs a new graph restarts the
@@ -83,7 +89,7 @@ type AgentState =
   | { readonly phase: "running"; readonly dataplane: LiveDataplane; readonly encapsulation: Encapsulation };
 
 /**
- * The pipeline of one host. It is started once and stopped once.
+ * The node agent, which programs this host's kernel from datastore updates. It is started once and stopped once.
  *
  * ```
  *     ┌──────────────────── ack: sequence applied to the kernel ────────────────────┐
@@ -95,8 +101,12 @@ type AgentState =
  *                                environment, file ─> EffectiveSettings ─┘
  * ```
  *
- * The agent waits until the source is in sync or the saved state is due, the datastore is ready, and every critical
- * setting has a good value. From then on it is running; losing the source leaves the dataplane as it is.
+ * The agent starts its dataplane when three conditions hold:
+ * - The update source (Typha or the datastore) is in sync, or the agent has fallen back to its saved state.
+ * - The datastore is marked ready.
+ * - Every critical setting has a valid value.
+ *
+ * If the update source disconnects later, the dataplane keeps its current state.
  */
 export class Agent {
   readonly rejected: RejectedPolicies;
@@ -115,7 +125,10 @@ export class Agent {
    * datastore.
    */
   #restored: { readonly savedAt: Date; readonly cancelGrace: () => void } | undefined;
-  /** Monotonic time from which an unfinished start counts as failed. */
+  /**
+   * Monotonic deadline for first programming the kernel. If the agent misses it and is then stopped, its startup counts
+   * as failed.
+   */
   #startDeadlineMs = Infinity;
   #clusterGuid: unknown;
   #hasReadyFlag = false;
@@ -172,7 +185,8 @@ export class Agent {
     if (this.#stopping.signal.aborted) return;
     void this.#source.start(restored);
     if (state === undefined) return;
-    // Being killed while waiting for the source says nothing about the saved state.
+    // Mark this start as successful now. If the agent is killed while it waits for Typha or the datastore, the saved
+    // state is not the cause.
     void state.confirmStart();
     void resumeSaving({
       clock,
@@ -180,7 +194,7 @@ export class Agent {
       signal: this.#stopping.signal,
       canResume: async () => (await state.canResume()) && this.#readiness().ready && this.#source.report().connected,
       resume: () => {
-        // The agent keeps no copy of its input in memory, so a new base snapshot must come from the source.
+        // The agent has no in-memory copy of the datastore, so it must fetch everything again to save its state.
         logger.info("Requesting a full snapshot to resume saving state");
         return this.#source.restart(() => this.#driver.reset());
       },
@@ -214,7 +228,8 @@ export class Agent {
     const isCold = hasRules?.() === false;
     logger.info("Restored saved state", { savedAt, keys: updates.length, coldStart: isCold });
     const { FelixHostname } = this.#options.settings.current.values;
-    // Nothing protects host endpoints during the wait of a cold start.
+    // On a cold start, the kernel has no rules, so host endpoints are unprotected. If this node has any, apply the
+    // saved state immediately instead of waiting for Typha or the datastore.
     const isUrgent = isCold && updates.some(({ key }) => key.type === "HostEndpoint" && key.hostname === FelixHostname);
     const graceMs = isUrgent ? 0 : SAVED_STATE_GRACE_MS[isCold ? "cold" : "warm"];
     const cancelGrace = clock.after(graceMs, () => void this.#useSavedState().catch(this.#onStartFailed));
@@ -235,7 +250,10 @@ export class Agent {
     this.#options.shutdown.request({ reason: "saved state failed", exitCode: 1 });
   };
 
-  /** Follows the cluster's identity and ready flag, and sets aside restored state of another cluster. */
+  /**
+   * Tracks the ClusterGUID and the datastore's ready flag. If the GUID shows that the state restored from disk belongs
+   * to another cluster, moves the saved state aside.
+   */
   #trackCluster(updates: readonly Update[]): readonly Update[] {
     for (const { key, value } of updates) {
       if (key.type === "ReadyFlag") this.#hasReadyFlag = value !== undefined;
@@ -249,7 +267,7 @@ export class Agent {
     return updates;
   }
 
-  /** Prepares the settings and the dataplane for a new graph. Returns undefined if the graph cannot start yet. */
+  /** Prepares the settings and the dataplane for a new calculation graph. Returns undefined if the agent must wait. */
   async #begin(updates: Iterable<Update>): Promise<GraphSetup | undefined> {
     const { logger, settings, startDataplane } = this.#options;
     const probe = probeSettings(updates, settings.current.values.FelixHostname);
@@ -362,7 +380,10 @@ export class Agent {
     return { ready: false, detail: `enforcing the state saved at ${this.#restored.savedAt.toISOString()}, ${detail}` };
   }
 
-  /** Removes a workload that requests spoofed source addresses, unless the settings allow them. */
+  /**
+   * Turns the update into a deletion if its workload endpoint requests source IP spoofing and WorkloadSourceSpoofing is
+   * not "Any".
+   */
   #rejectSpoofing(update: Update, values: FelixConfig): Update {
     if (update.key.type !== "WorkloadEndpoint" || values.WorkloadSourceSpoofing === "Any") return update;
     if (!(update.value as WorkloadEndpoint | undefined)?.allow_spoofed_source_ips?.length) return update;
@@ -415,7 +436,8 @@ export class Agent {
         if (this.#hasReadyFlag || !state?.report().saving)
           shutdown.request({ reason: "datastore not ready", exitCode: 1 });
         else if (!this.#isPaused) {
-          // A rebuilt datastore has no ready flag at first. The new graph starts when the flag is set.
+          // A recreated datastore has no ready flag at first. Replace the calculation graph with a new one that waits
+          // for the flag.
           this.#isPaused = true;
           this.#queueReload(() => this.#rebuild("datastore not initialized", {}));
         }
@@ -429,8 +451,9 @@ export class Agent {
       onStatus: (status) => {
         const { phase, reason, protection } = status;
         if (phase !== this.#health.dataplaneStatus?.phase) logger.info("Dataplane phase changed", { phase, reason });
-        // The update source (Typha or the datastore) has no disconnect event, so poll its connection on each dataplane
-        // status. The dataplane sends a status twice a second while it needs to know whether its input is stale.
+        // The update source (Typha or the datastore) has no disconnect event, so check its connection whenever the
+        // dataplane reports its status. While the dataplane depends on knowing whether the source is connected, it
+        // reports twice a second.
         this.dataplane?.setInputStale(!this.#source.report().connected || this.#driver.status !== "in-sync");
         this.#health.onDataplaneStatus(status);
         this.#protectionLog.update(protection.problems);

@@ -16,13 +16,16 @@ const WRITE_TIMEOUT_MS = 30_000;
 /** Timeout for reconciling tunnel addresses, including waits for other writers of the same IPAM records. */
 const RECONCILE_TIMEOUT_MS = 120_000;
 
-/** An agent listener that writes to the datastore or to CNI files. */
+/** A component that reacts to agent events by writing to the datastore or to CNI files. */
 interface Controller extends AgentListener {
   stop(): void | Promise<void>;
 }
 
 interface ControllerContext extends Pick<ProcessOptions, "env"> {
-  /** The local settings. Controllers receive the effective ones through `onSettings`. */
+  /**
+   * The agent's settings as known before the datastore is read. Controllers receive the complete settings later,
+   * through `onSettings`.
+   */
   readonly config: FelixConfig;
   readonly clock: Clock;
   readonly random: () => number;

@@ -22,7 +22,7 @@ export interface CalcCase {
   run(): readonly Figure[];
 }
 
-/** Calico's result and the limit for one metric. */
+/** Calico's result and the pass/fail threshold for one benchmark metric. */
 export interface ReferenceFigure {
   readonly reference?: number;
   readonly limit?: number;

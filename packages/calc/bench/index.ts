@@ -104,7 +104,7 @@ function isolatedCases(reference: CalcReference): CalcCase[] {
   });
 }
 
-/** Returns a case that treats every pod as local, so that all policies are active at once. */
+/** Returns a benchmark case that treats every pod as local, so that all policies are active at once. */
 function kubernetesCase({ kubernetes }: CalcReference): CalcCase {
   const namespaces = 25_000;
   const name = "kubernetes-25k-namespaces";

@@ -10,7 +10,7 @@ function uniqueText(number: number, salt: number, length: number): string {
   let text = "";
   for (let rest = number; text.length < length; rest = Math.floor(rest / 36)) {
     state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
-    // The leading characters encode the number in base 36 to avoid collisions.
+    // The leading characters of the generated string encode `number` in base 36, to avoid duplicate strings.
     const digit = rest > 0 ? rest % 36 : (state >>> 16) % 36;
     text += ALPHABET.charAt(digit);
   }

@@ -2,7 +2,7 @@ import type { Policy, Rule, Update, WorkloadEndpoint } from "@bulrush/model";
 import { copyString, ipv4Address, newUpdate } from "./workload.ts";
 
 const PODS = "projectcalico.org/orchestrator == 'k8s'";
-/** Application number of each pod in a namespace: two applications with two pods each. */
+/** The application that each of a namespace's four pods belongs to. */
 const APPLICATIONS = [1, 1, 2, 2] as const;
 const NODES = 1000;
 

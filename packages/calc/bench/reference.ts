@@ -27,7 +27,7 @@ export interface CalcReference {
   readonly selector: { readonly parse: ReferenceFigure; readonly evaluate: ReferenceFigure };
 }
 
-/** Reads Calico's results from reference.json on every call. */
+/** Reads Calico's benchmark results from reference.json on every call. */
 export function calcReference(): CalcReference {
   return JSON.parse(readFileSync(new URL("reference.json", import.meta.url), "utf8")) as CalcReference;
 }

@@ -23,7 +23,7 @@ export interface Operation {
   readonly phases?: "revert";
   set(target: number): Update;
   revert(target: number): Update;
-  /** Calico's output counts per update in the measured phases. */
+  /** The number of outputs of each type that Calico's calculation graph produces per measured update. */
   readonly expected: Readonly<Partial<Record<keyof Outputs, number>>>;
 }
 
@@ -54,7 +54,7 @@ export function measureOperation(loaded: LoadedGraph, operation: Operation): num
   return times.toSorted((a, b) => a - b)[times.length >> 1] ?? Number.NaN;
 }
 
-/** Changes and reverts every target once. Returns the microseconds per update in the measured phases. */
+/** Runs one benchmark round, which changes a set of resources and reverts them. Returns microseconds per update. */
 function measureRound(
   loaded: LoadedGraph,
   operation: Operation,

@@ -75,8 +75,8 @@ export function arrayField(item: FieldCodec, maxItems?: number): FieldCodec {
 }
 
 /**
- * Returns the codec of an object field that rejects unknown properties. `join` receives the text of each property, or
- * "" if it is absent.
+ * Returns the codec for a FelixConfiguration field whose value is an object. The codec rejects unknown properties.
+ * `join` builds the setting's text from the text of each property, which is "" for an absent property.
  */
 export function objectField<Name extends string>(
   properties: Readonly<Record<Name, FieldCodec>>,

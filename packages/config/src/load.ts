@@ -12,7 +12,7 @@ import {
 interface LoadOptions<Values> extends ConfigSources {
   /** Uppercase prefix of the environment variables. Matching is case-insensitive. */
   readonly prefix: string;
-  /** Checks that span several settings. Each returned message is an error. */
+  /** Validates constraints between settings and returns an error message for each violation. */
   readonly rules?: (values: Values) => readonly string[];
 }
 
@@ -22,7 +22,7 @@ export interface LoadedConfig<Values> {
    * still log and serve its health endpoints.
    */
   readonly values: Values;
-  /** The explicitly set values, by canonical name. */
+  /** The value and source of each explicitly configured setting, by canonical setting name. */
   readonly origins: ReadonlyMap<string, ConfigOrigin>;
   /** Canonical names of the settings whose highest-priority value is invalid. */
   readonly rejected: ReadonlySet<string>;
@@ -32,10 +32,10 @@ export interface LoadedConfig<Values> {
 }
 
 /**
- * Parses the highest-priority value of each setting. An empty value is unset. Never throws.
+ * Parses each setting from its highest-priority configuration source. An empty value counts as unset. Never throws.
  *
- * An invalid value is replaced by the last good one. Without one, it is an error for a critical setting, and any other
- * setting uses its default. A lower-priority source is never consulted.
+ * A setting with an invalid value keeps its last valid value. If there is none, a critical setting is reported as an
+ * error and any other setting uses its default. Lower-priority sources are never used as a fallback.
  */
 export function loadConfig<Table extends SettingsTable>(
   table: Table,
@@ -75,9 +75,9 @@ export function loadConfig<Table extends SettingsTable>(
     rejected.add(name);
     const cause = `"${chosen.text}" ${failure.message}`;
     const previous = options.lastGood?.get(name);
-    // If an invalid value comes from the datastore, the default that was in effect counts as the last good value,
-    // because a datastore edit reaches every node at once. Local settings do not get this fallback: a mistyped path in
-    // new TLS settings must not leave TLS off.
+    // If the datastore supplies an invalid value for a setting that was using its default, keep the default and only
+    // warn, because a datastore edit reaches every node at once. Invalid values from the environment or configuration
+    // file get no such exemption: a mistyped path in new TLS settings must not leave TLS off.
     const keepsDefault = options.lastGood !== undefined && chosen.fromDatastore === true;
     if (previous === undefined ? keepsDefault : use(previous) === undefined)
       warnings.push(problem(`${cause}; keeping the last good value ${previous?.text ?? defaultText(setting)}`));
@@ -109,7 +109,7 @@ export function readsDatastore({ reload, noEffect }: Setting): boolean {
   return reload !== undefined || noEffect !== undefined;
 }
 
-/** Returns true if `text` turns on a feature that is not implemented. */
+/** Returns true if the setting value `text` turns on a feature that is not implemented. */
 export function requestsUnsupported({ noEffect, resourceDefault }: Setting, text: string): boolean {
   return noEffect !== undefined && text !== resourceDefault && !/^(|0|none|false|off|disabled)$/i.test(text);
 }

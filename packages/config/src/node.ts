@@ -2,7 +2,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { hasCode, messageOf } from "@bulrush/base";
 import type { ConfigSources } from "./sources.ts";
 
-/** Returns the local sources of a process: `env` and the INI file at `fileName`, which may be missing. Never throws. */
+/**
+ * Returns the local configuration sources: the environment variables in `env`, and the INI file at `fileName` if it
+ * exists. Never throws.
+ */
 export function readLocalSources(env: Readonly<Record<string, string | undefined>>, fileName: string): ConfigSources {
   const sources = { env, fileName, fileExists: existsSync };
   try {

@@ -9,7 +9,7 @@ export interface ConfigLayer {
   readonly values: ReadonlyMap<string, string>;
 }
 
-/** The source and text of an explicitly set value. */
+/** The unparsed value of an explicitly configured setting, and the configuration source that supplied it. */
 export interface ConfigOrigin {
   readonly source: string;
   readonly text: string;
@@ -24,7 +24,7 @@ export interface ConfigSources extends ParseContext {
   /** The reason that the configuration file could not be read. A missing file is not an error. */
   readonly fileError?: string;
   readonly layers?: readonly ConfigLayer[];
-  /** Defaults that depend on the machine, by canonical name. */
+  /** Default setting values that depend on the machine, by canonical setting name. */
   readonly defaults?: Readonly<Record<string, string>>;
   /**
    * The explicitly set values of the last configuration that was in effect. A setting whose new value is invalid falls
@@ -35,7 +35,7 @@ export interface ConfigSources extends ParseContext {
 
 /** A warning or error for the operator. */
 export interface ConfigProblem {
-  /** The setting's name, or "" if the problem concerns a whole source or several settings. */
+  /** The setting's name, or "" if the problem concerns a whole configuration source or several settings. */
   readonly name: string;
   /**
    * Where the problem was found: "environment", a file or datastore layer name, or "rules" for cross-setting checks.
@@ -44,7 +44,7 @@ export interface ConfigProblem {
   readonly message: string;
 }
 
-/** One unparsed `name = text` pair. */
+/** A setting's name and unparsed value, as read from a configuration source. */
 export interface Assignment extends ConfigOrigin {
   readonly name: string;
   /** Where the value was set, for messages: "TYPHA_HEALTHPORT", or "HealthPort in line 7 of /etc/calico/typha.cfg". */
@@ -53,7 +53,8 @@ export interface Assignment extends ConfigOrigin {
 }
 
 /**
- * Returns the `name = value` pairs of all sources, highest priority first, and any problems in the configuration file.
+ * Returns the `name = value` pairs of all configuration sources, highest priority first, and any problems in the
+ * configuration file.
  */
 export function readAssignments(prefix: string, sources: ConfigSources) {
   const file = readFile(sources);

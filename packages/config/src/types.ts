@@ -9,7 +9,7 @@ export function stringType<T>(label: string, parse: SettingType<T>["parse"]): Se
   return { label, field: stringField(), parse };
 }
 
-/** Extends a setting type to parse the text `none` as `zero`. */
+/** Extends a setting type to accept the text "none", which parses to the value of the `zero` argument. */
 export function orNone<T, const Zero>(type: SettingType<T>, zero: Zero): SettingType<T | Zero> {
   return { ...type, zero };
 }
@@ -88,7 +88,10 @@ export function port(): SettingType<number> {
   return int({ min: 0, max: 65_535 });
 }
 
-/** A number of seconds, which may be fractional or negative. The resource field is a duration. */
+/**
+ * The setting type for a number of seconds, which may be fractional or negative. In a FelixConfiguration, the value is
+ * written as a duration such as "10s".
+ */
 export function seconds(): SettingType<number> {
   return {
     label: "seconds",

@@ -4,7 +4,9 @@ import { build, type Plugin } from "esbuild";
 
 const ROOT = join(import.meta.dirname, "..");
 
-/** Node exports that the protocol package imports for compression and hashing, which the console never uses. */
+/**
+ * Node.js built-ins to stub in the browser bundle. The protocol package imports them, but the console never uses them.
+ */
 const STUBBED_EXPORTS: Readonly<Record<string, readonly string[]>> = {
   "node:zlib": ["constants", "zstdCompressSync", "zstdDecompressSync"],
   "node:crypto": ["createHash", "hash"],

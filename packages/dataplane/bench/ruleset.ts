@@ -37,7 +37,7 @@ const IPV4_ONLY = testConfig({ Ipv6Support: "false" });
 const CALICO_BASELINE_MS = { member: 10, chain: 16.2, readBack: { 100: 446, 500: 2289, 2000: 12_550 } } as const;
 const LIMIT = { member: 0.03, chain: 0.1, readBack: 0.1, first: 0.5, render: 1, changeP99Ms: 20 } as const;
 
-/** Warm-up iterations. They exclude JIT compilation, as in a long-running agent. */
+/** Numbers of unmeasured warm-up iterations, which keep JIT compilation time out of the results. */
 const READ_WARM_UP = 5;
 const RENDER_WARM_UP = 3000;
 const FIRST_WARM_UP = 3;
@@ -153,8 +153,8 @@ export async function changes({ print, quick, scale }: BenchOptions): Promise<vo
 }
 
 /**
- * Measures programming a full ruleset into an empty namespace, relative to `nft -f`. Must be the first benchmark in the
- * process, because it also reports the time before JIT warm-up.
+ * Measures the time to program a full ruleset into an empty network namespace, relative to `nft -f`. Must be the first
+ * benchmark in the process, because it also reports the time before JIT warm-up.
  */
 export async function initialProgramming({ print, quick }: BenchOptions): Promise<void> {
   const sizes: Sizes = quick
@@ -194,7 +194,7 @@ export async function initialProgramming({ print, quick }: BenchOptions): Promis
   print(row("initial programming, kernel only", kernelMs));
 }
 
-/** Returns the CPU milliseconds that the kernel needs to create the pre-encoded tables, then deletes them. */
+/** Returns the CPU milliseconds that the kernel needs to create the nftables tables. Deletes the tables afterward. */
 async function measureKernelTime(tables: readonly TableState[]): Promise<number> {
   const transaction = new Transaction();
   const cleanUp = new Transaction();
@@ -217,7 +217,7 @@ async function measureKernelTime(tables: readonly TableState[]): Promise<number>
   return cpuMs;
 }
 
-/** Measures the latency from one message to its nftables commit, with 10,000 rules installed. */
+/** Measures the latency from one dataplane message to its nftables commit, with 10,000 rules installed. */
 export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
   const sizes: Sizes = { sets: 1000, members: 100, policies: 1000 };
   const kernel = openHostKernel();

@@ -34,9 +34,10 @@ export function datastoreConfigFromEnvironment(
 }
 
 /**
- * Reads the cost budgets. Returns undefined if neither variable is set.
+ * Reads the per-object and per-namespace limits on processing cost from their environment variables. Returns undefined
+ * if neither is set.
  *
- * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the variable.
+ * @throws DatastoreError DATASTORE_BAD_CONFIG, naming the invalid variable.
  */
 export function budgetsFromEnvironment(env: Readonly<Record<string, string | undefined>>): Budgets | undefined {
   if (!Object.values(BUDGET_VARIABLES).some((variable) => env[variable])) return undefined;

@@ -87,7 +87,8 @@ function toBigInt(address: Address): bigint {
 }
 
 /**
- * Returns the assignment of the address at `ordinal`, or undefined if the address is free or in its release cooldown.
+ * Returns the assignment of the address at index `ordinal` in an IPAM block. Returns undefined if the address is free,
+ * or was released recently and cannot be reused yet.
  */
 export function assignmentAt({ block }: ParsedBlock, ordinal: number): Assignment | undefined {
   const index = block.allocations[ordinal];

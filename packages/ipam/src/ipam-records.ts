@@ -119,7 +119,7 @@ export async function updateBlock(
   });
 }
 
-/** Increments or decrements a handle's address count for a block. Deletes the handle when all its counts reach zero. */
+/** Increments or decrements an IPAMHandle's address count for a block. Deletes the handle when all counts are zero. */
 export async function adjustHandleCount(
   context: IpamContext,
   handle: string,
@@ -160,7 +160,7 @@ export async function removeHandle(
   return existed;
 }
 
-/** Returns a handle's address counts by block CIDR. The result is empty if the handle is being deleted. */
+/** Returns an IPAMHandle's address counts by block CIDR. The result is empty if the handle is being deleted. */
 function blocksOf({ spec }: Resource): Readonly<Record<string, number>> {
   const { block, deleted } = isObject(spec) ? spec : ({} as JsonObject);
   if (!isObject(block) || deleted === true) return {};

@@ -37,7 +37,10 @@ import {
 } from "./ipam-records.ts";
 import type { IpamSettings } from "./ipam-settings.ts";
 
-/** Returns the CIDR of the block that contains an address. Searches the existing blocks if no pool contains it. */
+/**
+ * Returns the CIDR of the IPAM block that contains an address. If the address is in no IP pool, searches the existing
+ * blocks.
+ */
 export async function findBlockCidr(
   context: IpamContext,
   pools: readonly AddressPool[],

@@ -141,18 +141,21 @@ interface PlanContext {
   readonly node: string;
   readonly device: Device;
   readonly settings: IpamSettings;
-  /** Handles that may have gained an address in this run and must be released on an error. */
+  /** IPAM handles to which this reconciliation may have assigned an address. They must be released on an error. */
   readonly assigned: string[];
 }
 
-/** Executes the plan for a device. Returns its resulting address, or "" if the address is cleared. */
+/**
+ * Performs the planned IPAM action for a tunnel device. Returns the device's resulting address, or "" if the address is
+ * cleared.
+ */
 async function executePlan({ context, node, device, settings, assigned }: PlanContext): Promise<string> {
   const { kind, eligible, before, allocation, plan } = device;
   if (plan.action === "keep") return before;
   const handle = tunnelHandle(kind, node);
   const owner: Owner = { handle, attributes: tunnelAttributes(kind, node) };
   if (plan.action === "reclaim") {
-    // Release any address that an interrupted run left under the handle.
+    // Release any address that an interrupted reconciliation left allocated to the tunnel device's IPAM handle.
     if (allocation?.observed.handle !== handle) await releaseHandle(context, handle, settings);
     assigned.push(handle);
     if (
@@ -188,7 +191,8 @@ async function writeNode(
       throw new DatastoreError(
         `Cannot update Node ${name}: another writer deleted it or changed its tunnel addresses`,
         {
-          // Avoid DATASTORE_CONFLICT, which would retry the write with a stale plan.
+          // Do not use DATASTORE_CONFLICT here. It would retry the write with tunnel addresses chosen for an outdated
+          // version of the Node.
           code: "DATASTORE_FAILED",
           data: { node: name },
         },

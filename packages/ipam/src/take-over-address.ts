@@ -70,7 +70,10 @@ function matchesPod(
   return attributes?.["namespace"] === pod.namespace && attributes["pod"] === pod.name;
 }
 
-/** Swaps the active and alternate owners of an attribute entry. All addresses that share the entry belong to the VM. */
+/**
+ * Swaps the active and alternate owner pods in one entry of an IPAM block's `attributes`. This affects every address
+ * that uses the entry, which is safe because they all belong to the migrating VM.
+ */
 function swapOwners(block: Block, index: number): Block {
   const attributes = block.attributes.map((attribute, i): BlockAttribute => {
     const { alternateOwnerAttrs: alternate, secondary: owner, ...rest } = attribute;

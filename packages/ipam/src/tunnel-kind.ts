@@ -10,7 +10,7 @@ interface TunnelDescriptor {
   /** The IPPool field that enables the device. Undefined for WireGuard, which can use any pool. */
   readonly mode: "ipipMode" | "vxlanMode" | undefined;
   readonly handle: string;
-  /** Returns the device's address from a Node spec. */
+  /** Returns the tunnel device's address from a Node spec. */
   read(spec: NodeSpec): string | undefined;
   write(spec: NodeSpec, address: string | undefined): NodeSpec;
 }
@@ -73,7 +73,8 @@ export function tunnelAddressOf(kind: TunnelKind, node: NodeResource): string {
 }
 
 /**
- * Returns a copy of the Node with a device's address set, or removed if "". Drops a spec section that becomes empty.
+ * Returns a copy of the Node with the tunnel address of the given kind set to `address`. An empty `address` removes the
+ * field, and also its spec section if that becomes empty.
  */
 export function withTunnelAddress(kind: TunnelKind, node: NodeResource, address: string): NodeResource {
   const spec: NodeSpec = isObject(node.spec) ? node.spec : {};

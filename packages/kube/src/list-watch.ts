@@ -18,7 +18,7 @@ export interface Collection {
 
 export interface ObjectPage {
   readonly objects: readonly unknown[];
-  /** The list's resourceVersion on its last page, and "" on the others. */
+  /** The list's resourceVersion if this is the last page, otherwise "". */
   readonly revision: string;
 }
 
@@ -95,7 +95,7 @@ export async function* listPages(
       const maxBytes = limit === 1 ? undefined : MAX_PAGE_BYTES;
       const page = await transport.fetchBounded({ ...request, signal, skipRateLimit: token !== "" }, maxBytes);
       list = page.value;
-      // Recover after a run of large objects, which would otherwise slow down the rest of the list.
+      // Raise the page size again after large objects forced it down. Small pages would slow the rest of the list.
       if (page.bytes < MAX_PAGE_BYTES / 4) limit = Math.min(pageSize, limit * 2);
     } catch (error) {
       if (!hasCode(error, "KUBE_RESPONSE_TOO_LARGE") || limit === 1) throw error;
@@ -142,7 +142,8 @@ function collectionRequest(verb: string, collection: Collection, query: KubeRequ
 
 async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec): Watch {
   let pending: Buffer = Buffer.alloc(0);
-  // Unused bytes after `pending` in its buffer. Growing by doubling avoids copying a large event for every chunk.
+  // Free capacity in the buffer behind `pending`. The buffer doubles when full, so that a large watch event is not
+  // copied again for every received chunk.
   let spare = 0;
   try {
     for await (const chunk of body) {

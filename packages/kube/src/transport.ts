@@ -49,7 +49,9 @@ export class KubeTransport {
   readonly #credentials: CredentialSource;
   readonly #clock: Clock;
   readonly #limiter: RateLimiter | undefined;
-  /** Node pools connections by TLS material, so a rotated certificate gets a new connection. */
+  /**
+   * Node.js keeps a separate connection pool for each TLS certificate, so a rotated certificate gets a new connection.
+   */
   readonly #agents = { http: new http.Agent(POOL), https: new https.Agent(POOL) };
 
   constructor(credentials: CredentialSource, clock: Clock, limiter?: RateLimiter) {

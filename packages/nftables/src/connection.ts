@@ -8,7 +8,9 @@ import type { Transaction } from "./transaction.ts";
  * synchronous and must be called from one thread. The caller must close the connection.
  */
 export interface NftConnection {
-  /** Returns the ruleset generation, which increases whenever any process commits a change in this namespace. */
+  /**
+   * Returns the ruleset generation, which increases whenever any process commits a change in this network namespace.
+   */
   generation(): number;
   /**
    * Applies a transaction atomically. An empty transaction is a no-op and does not change the generation.

@@ -7,7 +7,7 @@ export interface TableRef {
   readonly name: string;
 }
 
-/** A set without its elements. */
+/** The definition of an nftables set, without its elements. */
 export interface SetShape {
   readonly name: string;
   readonly key: readonly KeyField[];
@@ -26,7 +26,10 @@ export interface MapShape {
 /** A flowtable name with the devices to add or remove. */
 export interface FlowtableShape {
   readonly name: string;
-  /** Network device names. Adding keeps the existing devices, and fails with ENOENT if a device does not exist. */
+  /**
+   * Network device names. Adding devices to a flowtable keeps its existing devices, and fails with ENOENT if a device
+   * does not exist.
+   */
   readonly devices: readonly string[];
 }
 

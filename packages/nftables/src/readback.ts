@@ -12,7 +12,7 @@ export interface TableReadback {
   /** Whether the table is dormant, which means that its base chains receive no packets. */
   readonly dormant: boolean;
   readonly chains: ReadonlyMap<string, ChainReadback>;
-  /** The named sets. Anonymous sets are included in the keys of their rules. */
+  /** The table's named sets. An anonymous set is instead part of the comparison key of the rule that uses it. */
   readonly sets: ReadonlyMap<string, SetReadback>;
   /** The verdict maps, keyed by name. */
   readonly maps: ReadonlyMap<string, MapReadback>;
@@ -76,6 +76,6 @@ export interface FlowtableReadback {
   readonly name: string;
   /** Whether the flowtable has the hook, priority and flags that Bulrush uses. If not, it can only be deleted. */
   readonly isSupported: boolean;
-  /** The names of the currently attached devices. */
+  /** The names of the network devices that are attached to the flowtable. */
   readonly devices: readonly string[];
 }

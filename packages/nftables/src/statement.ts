@@ -62,7 +62,7 @@ export type Right =
   | { readonly kind: "masked"; readonly mask: number; readonly value: number }
   /** An inclusive range. */
   | { readonly kind: "range"; readonly first: number; readonly last: number }
-  /** A named set of the same table. */
+  /** A named set in the same nftables table as the rule. */
   | { readonly kind: "set"; readonly name: string }
   /** An anonymous set of values and inclusive ranges, created and deleted with its rule. */
   | {

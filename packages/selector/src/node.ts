@@ -25,7 +25,7 @@ export interface ConstantNode {
   readonly depth: number;
 }
 
-/** A `has(label)` node. */
+/** The syntax tree node of a `has(label)` selector expression. */
 export interface HasNode {
   readonly op: typeof Op.has;
   readonly label: string;
@@ -48,11 +48,11 @@ export interface ValueNode {
   readonly depth: number;
 }
 
-/** A `label in {...}` or `label not in {...}` node. */
+/** The syntax tree node of a `label in {...}` or `label not in {...}` selector expression. */
 export interface SetNode {
   readonly op: typeof Op.in | typeof Op.notIn;
   readonly label: string;
-  /** The values, sorted by code point. */
+  /** The label values listed in the `in` or `not in` expression, sorted by code point. */
   readonly values: ReadonlySet<string>;
   readonly depth: number;
 }
@@ -153,7 +153,7 @@ function sortedSet(values: Iterable<string>): ReadonlySet<string> {
   return new Set(list);
 }
 
-/** Creates a `has` node without validation. The caller must have validated the label. */
+/** Creates the syntax tree node for `has(label)`. The caller must have validated the label. */
 export function parsedHas(label: string): SelectorNode {
   return new NodeObject(Op.has, label, "", NO_VALUES, NO_NODES, 0) as HasNode;
 }
@@ -215,7 +215,7 @@ export function orNode(operands: readonly SelectorNode[]): SelectorNode {
   return operands.length === 0 ? notNode(ALL) : group(Op.or, operands);
 }
 
-/** Negates a node, canceling a double negation. */
+/** Negates a selector expression, canceling a double negation. */
 export function notNode(operand: SelectorNode): SelectorNode {
   if (operand.op === Op.not) return operand.operands[0];
   return new NodeObject(Op.not, "", "", NO_VALUES, [operand], operand.depth) as unknown as NotNode;

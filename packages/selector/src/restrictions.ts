@@ -8,7 +8,10 @@ import { Op, type SelectorNode } from "./node.ts";
 export interface LabelRestriction {
   readonly mustBePresent: boolean;
   readonly mustBeAbsent: boolean;
-  /** The sorted allowed values. `undefined` allows any value; an empty array means that the selector never matches. */
+  /**
+   * The values that the selector allows for the label, sorted. `undefined` allows any value; an empty array means that
+   * the selector never matches.
+   */
   readonly mustHaveOneOfValues: readonly string[] | undefined;
 }
 
@@ -46,7 +49,7 @@ function anyOf(alternatives: readonly LabelRestriction[]): LabelRestriction | un
   return { mustBePresent, mustBeAbsent, mustHaveOneOfValues: values };
 }
 
-/** Intersects the restrictions in `out` with the restrictions of `node`. */
+/** Adds the label restrictions that a selector node implies to `out`, intersecting them with those already there. */
 function collectRestrictions(node: SelectorNode, out: Map<string, LabelRestriction>): void {
   if (node.op === Op.and) {
     for (const operand of node.operands) collectRestrictions(operand, out);
@@ -66,7 +69,10 @@ function addRestriction(label: string, restriction: LabelRestriction, out: Map<s
   out.set(label, existing === undefined ? restriction : intersect(existing, restriction));
 }
 
-/** Returns the restriction of a possibly negated term, or `undefined` for a group or a term that cannot be indexed. */
+/**
+ * Returns what a selector term, possibly negated, requires of its label. Returns `undefined` for an `&&` or `||`
+ * expression, or a term that cannot be indexed.
+ */
 function termRestriction(node: SelectorNode): LabelRestriction | undefined {
   switch (node.op) {
     case Op.has:
@@ -92,7 +98,10 @@ function termRestriction(node: SelectorNode): LabelRestriction | undefined {
   }
 }
 
-/** Returns the restrictions of an `||` group. Uses a single pass because pairwise merging would take quadratic time. */
+/**
+ * Returns the per-label conditions that every match of an `||` group must meet. Uses a single pass, because merging the
+ * operands pairwise would take quadratic time.
+ */
 function unionRestrictions(operands: readonly SelectorNode[]): LabelRestrictions {
   const byLabel = new Map<string, LabelRestriction[]>();
   for (const [index, operand] of operands.entries()) {
@@ -110,7 +119,9 @@ function unionRestrictions(operands: readonly SelectorNode[]): LabelRestrictions
   return out;
 }
 
-/** Returns a selector's restrictions, omitting unrestricted labels. */
+/**
+ * Returns, for each label, the conditions that every match of a selector must meet. Omits labels without conditions.
+ */
 export function restrictionsOf(node: SelectorNode): LabelRestrictions {
   if (node.op === Op.or) return unionRestrictions(node.operands);
   const out = new Map<string, LabelRestriction>();

@@ -1,14 +1,14 @@
 /**
- * Shares a fixed number of slots between peers. One peer may use every slot, as a load test or a NAT gateway does, but
- * the peer with the most slots is the first to lose one. Both ways of adding return the item that is left without a
- * slot, which the caller must close.
+ * Shares a fixed number of connection slots between peers. One peer may use every slot, as a load test or a NAT gateway
+ * does, but the peer with the most slots is the first to lose one. `add` and `offer` return the item that is left
+ * without a slot, which the caller must close.
  *
  * Invariant: a peer with n > 0 items is in `#peersByCount[n]` only, and `#highestCount` is the largest such n.
  */
 export class FairPool<Item> {
   readonly #capacity: number;
   readonly #peerOf = new Map<Item, string>();
-  /** Each peer's items, oldest first. */
+  /** The pool entries, such as connections, that each remote peer holds, oldest first. */
   readonly #itemsOf = new Map<string, Set<Item>>();
   readonly #peersByCount = new Map<number, Set<string>>();
   #highestCount = 0;
@@ -26,8 +26,9 @@ export class FairPool<Item> {
   }
 
   /**
-   * Adds a short-lived item, or moves it to `peer`. A full pool evicts the oldest item of its largest peer, so idle
-   * connections cannot lock out even a client at the same address.
+   * Gives a slot to a short-lived item, such as an HTTP connection, or moves the item to `peer`. A full pool evicts and
+   * returns the oldest item of the peer with the most slots. Idle connections therefore cannot lock out a new client,
+   * even one with the same address.
    */
   add(peer: string, item: Item): Item | undefined {
     this.delete(item);
@@ -43,14 +44,16 @@ export class FairPool<Item> {
   }
 
   /**
-   * Adds a long-lived item. A full pool evicts only if that makes the shares more even, so peers never evict each other
-   * in turn. Otherwise it refuses `item` and returns it.
+   * Adds a peer's long-lived item, such as a connection. A full pool makes room only if another peer holds at least two
+   * more items than `peer`. This keeps two peers from repeatedly evicting each other's items.
+   *
+   * @returns The evicted item, `item` itself if it was refused, or undefined if the pool had room.
    */
   offer(peer: string, item: Item): Item | undefined {
     return this.size < this.#capacity || this.countOf(peer) + 1 < this.#highestCount ? this.add(peer, item) : item;
   }
 
-  /** Frees the item's slot. Returns false if it has none. */
+  /** Frees the pool slot that `item` holds. Returns false if the item is not in the pool. */
   delete(item: Item): boolean {
     const peer = this.#peerOf.get(item);
     if (peer === undefined) return false;
@@ -67,7 +70,7 @@ export class FairPool<Item> {
   }
 }
 
-/** Removes a member, and its set if that is then empty. Returns the number of members left. */
+/** Removes `member` from the set stored under `key`, and deletes the set if it is empty. Returns the set's new size. */
 function removeMember<K, V>(sets: Map<K, Set<V>>, key: K, member: V): number {
   const set = sets.get(key);
   set?.delete(member);

@@ -139,26 +139,30 @@ test("does not resume an interrupted snapshot", async (t) => {
 
 /** Server responses to a hello that violate the protocol, as [title, messages, expected error]. */
 const PROTOCOL_VIOLATIONS: readonly (readonly [string, readonly ServerMessage[], RegExp])[] = [
-  ["a snapshot before the welcome", [{ type: "snapshot", kvs: [] }], /snapshot during handshake/],
+  ["a snapshot before the welcome", [{ type: "snapshot", kvs: [] }], /snapshot message during the handshake phase/],
   [
     "a ping before the welcome",
     [{ type: "ping", sentAtMs: 1, upstreamAgeMs: 1, sequence: 1 }],
-    /ping during handshake/,
+    /ping message during the handshake phase/,
   ],
-  ["two welcomes", [welcome(), welcome()], /welcome during snapshot/],
+  ["two welcomes", [welcome(), welcome()], /welcome message during the snapshot phase/],
   [
     "a reject after the welcome",
     [welcome(), { type: "reject", code: "internal", reason: "", retryAfterMs: 0, peers: [] }],
-    /reject during snapshot/,
+    /reject message during the snapshot phase/,
   ],
   ["another syncer", [welcome({ syncer: "bgp" })], /syncer bgp, expected felix/],
   ["a newer version", [welcome({ version: PROTOCOL_VERSION + 1 })], /protocol version \d+, but this client requires/],
   ["an unrequested resume", [welcome({ resume: "deltas" })], /resumed at sequence 10/],
-  ["a delta during the snapshot", [welcome(), deltaOf(10, 11)], /delta during snapshot/],
-  ["a status during the snapshot", [welcome(), IN_SYNC], /status during snapshot/],
+  ["a delta during the snapshot", [welcome(), deltaOf(10, 11)], /delta message during the snapshot phase/],
+  ["a status during the snapshot", [welcome(), IN_SYNC], /status message during the snapshot phase/],
   ["too few KVs", [welcome(), { type: "snapshot-end", sequence: 10, count: 1 }], /0 snapshot KVs, but reported 1/],
   ["a snapshot of another sequence", [welcome(), ...snapshotOf(11, [])], /snapshot at sequence 11, expected 10/],
-  ["a second snapshot", [welcome(), ...snapshotOf(10, []), ...snapshotOf(10, [])], /snapshot during streaming/],
+  [
+    "a second snapshot",
+    [welcome(), ...snapshotOf(10, []), ...snapshotOf(10, [])],
+    /snapshot message during the streaming phase/,
+  ],
   ["a gap", [welcome(), ...snapshotOf(10, []), deltaOf(11, 12)], /11 to 12, but the client is at 10/],
   [
     "a repeated delta",

@@ -51,7 +51,7 @@ export function createSyncClient(options: SyncClientOptions): SyncClient {
 type Upstream =
   /** Disconnected. The client dials after `delayMs`. */
   | { readonly type: "none"; readonly delayMs: number }
-  /** Connected. `ended` resolves at the next state transition. */
+  /** The client is connected to a server. `ended` resolves when the client leaves this state. */
   | { readonly type: "following"; readonly link: Link; readonly ended: PromiseWithResolvers<void> }
   /** The client is switching servers. It keeps the old connection (`link`) until another server accepts the client. */
   | { readonly type: "leaving"; readonly link: Link };

@@ -39,7 +39,10 @@ const CLOSE_PROTOCOL_ERROR = 1002;
 const CLOSE_GOING_AWAY = 1001;
 /** Minimum read timeout, in ping intervals. It keeps a single late ping from causing a disconnect. */
 const PINGS_MISSED = 3;
-/** Caps the ping interval that a server announces, which bounds the read timeout. */
+/**
+ * Upper limit on the ping interval announced by a server. The read timeout grows with that interval, so it must be
+ * bounded.
+ */
 const MAX_PING_INTERVAL_MS = 600_000;
 
 /**
@@ -129,7 +132,9 @@ export class Connection {
     this.#resumeReading();
   }
 
-  /** Stops reading like `pause`, and also buffers messages that were already read, until `unsuspend`. */
+  /**
+   * Stops reading from the server until `unsuspend`. Unlike `pause`, also holds back messages that were already read.
+   */
   suspend(): void {
     this.#isSuspended = true;
     this.#stopReading();

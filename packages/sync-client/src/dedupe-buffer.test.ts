@@ -153,7 +153,7 @@ for (const [name, actions, expected] of CASES)
     const buffer = createSyncedBuffer();
     for (const action of actions) action(buffer);
     const actual = drain(buffer);
-    // A resync status is not delivered if in-sync replaces it in the queue.
+    // The buffer never delivers a queued "resync" status that a later "in-sync" status has replaced.
     assert.deepEqual(actual, expected);
     assert.equal(buffer.size, 0);
     assert.equal(buffer.pendingKVs, 0);
@@ -301,7 +301,8 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
         if (step.mark === undefined) return true;
         assert.ok(step.mark > lastMark);
         lastMark = step.mark;
-        // When a progress mark is delivered, each key must be at least as recent as it was when the mark was queued.
+        // When the buffer delivers a progress marker, the consumer must have every update that was queued before the
+        // marker, or a newer value for the same key.
         const since = oracle.history.slice(oracle.markedAt.get(step.mark) as number);
         for (let key = 0; key <= 6; key++)
           assert.ok(since.some((state) => state.get(`k${key}`) === consumer.get(`k${key}`)));

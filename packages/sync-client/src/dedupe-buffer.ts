@@ -22,7 +22,7 @@ export interface BucketScope {
   readonly count: number;
 }
 
-/** A queued key whose latest value differs from its delivered value. */
+/** A queued key whose latest value differs from the value last delivered to the sync client's consumer. */
 interface PendingKV {
   readonly kind: "kv";
   readonly path: string;
@@ -45,7 +45,7 @@ interface Control {
   mark: number | undefined;
   /** The number of KVs queued between this control entry (status change or progress mark) and the next. */
   kvsAfter: number;
-  /** Links to the adjacent control entries in the queue. */
+  /** Links to the previous and next control entries (status changes or progress marks) in the queue. */
   previous: Control | undefined;
   next: Control | undefined;
   isUnlinked: boolean;
@@ -106,7 +106,7 @@ export class DedupeBuffer {
     return this.#pendingKVs;
   }
 
-  /** The number of queued KVs and control entries, at most `2 * pendingKVs + 1`. */
+  /** The number of queue entries, counting KVs, status changes and progress markers. At most `2 * pendingKVs + 1`. */
   get size(): number {
     return this.#queue.size;
   }
@@ -129,8 +129,8 @@ export class DedupeBuffer {
   }
 
   /**
-   * Starts a full snapshot, or a partial snapshot that affects only the buckets in `scope`. Queued updates are kept
-   * because they are still the latest known values.
+   * Starts a full snapshot, or a partial snapshot that affects only the keys whose hash buckets are in `scope`. Queued
+   * updates are kept because they are still the latest known values.
    */
   startSnapshot(scope?: BucketScope): void {
     const unseen = new Set<string>();
@@ -142,7 +142,8 @@ export class DedupeBuffer {
       for (const [path, item] of this.#queue) if (item.kind === "kv" && isInScope(path)) unseen.add(path);
     }
     this.#unseen = unseen;
-    // A partial snapshot with no buckets changes nothing, so it does not need a resync status.
+    // Skip the resync status if the snapshot covers no hash buckets, which means that the client's state already
+    // matches the server's.
     if (this.#status === "in-sync" && scopeBuckets?.size !== 0) this.#queueStatus("resync");
   }
 
@@ -159,16 +160,22 @@ export class DedupeBuffer {
     }
   }
 
-  /** Queues the server's status after the KVs received so far. In-sync first applies the deferred deletions. */
+  /**
+   * Queues the server's sync status after the KVs received so far. Before an "in-sync" status, queues deletions for the
+   * keys that the server no longer has.
+   */
   onStatus(status: SyncStatus): void {
     if (status === "in-sync") this.#removeUnseen();
-    // A consumer that already has data must keep it, so report wait-for-ready as resync.
+    // If the consumer already has data, report the `wait-for-ready` status as `resync`, so that it keeps the data.
     const hasData = this.#delivered.size > 0 || this.#pendingKVs > 0;
     const effective = status === "wait-for-ready" && hasData ? "resync" : status;
     if (effective !== this.#status) this.#queueStatus(effective);
   }
 
-  /** Queues a progress mark that is delivered after all KVs received so far. Marks must increase. */
+  /**
+   * Queues a number that marks the current position in the update stream. It is delivered after all KVs received so
+   * far. Each mark must be greater than the previous one.
+   */
   onMark(mark: number): void {
     this.#tailControl().mark = mark;
   }
@@ -221,7 +228,10 @@ export class DedupeBuffer {
     else this.#cancel(path);
   }
 
-  /** Updates the digests and key count for a key's new hash. Call before updating the queue, which has the old hash. */
+  /**
+   * Updates the hash bucket digests and the key count when a key's value changes. Call it before changing `#queue`,
+   * from which it reads the hash of the previous value.
+   */
   #updateDigests(path: string, hash: string | undefined): void {
     const queued = this.#queue.get(path);
     const before = queued?.kind === "kv" ? queued.hash : this.#delivered.get(path);
@@ -270,7 +280,7 @@ export class DedupeBuffer {
     if (control === undefined || control.isUnlinked) return;
     control.kvsAfter--;
     if (control.kvsAfter > 0 || control.next === undefined) return;
-    // Two control entries are now adjacent, so merge the earlier entry into the later entry.
+    // No KV is queued between this control entry (status change or progress mark) and the next, so merge the two.
     control.next.status ??= control.status;
     control.next.mark ??= control.mark;
     this.#unlink(control);
@@ -281,7 +291,10 @@ export class DedupeBuffer {
     this.#tailControl().status = status;
   }
 
-  /** Returns the control entry at the end of the queue, appending a new entry if necessary. */
+  /**
+   * Returns the control entry (status change or progress marker) at the end of the queue. Appends one if the queue does
+   * not end with a control entry.
+   */
   #tailControl(): Control {
     const last = this.#lastControl;
     if (last?.kvsAfter === 0) return last;

@@ -6,7 +6,7 @@ export interface DialAttempt {
   readonly address: ServerAddress;
   /** Returns the milliseconds since the WebSocket opened, or undefined if it has not opened yet. */
   connectedForMs(): number | undefined;
-  /** Cancels the attempt without reporting an outcome. */
+  /** Cancels the connection attempt without reporting an outcome. */
   close(): void;
 }
 
@@ -26,7 +26,7 @@ export interface DialRaceOptions {
 
 export type DialRaceResult =
   | { readonly type: "won"; readonly attempt: DialAttempt }
-  /** Every attempt failed. The failures are in chronological order. */
+  /** Every connection attempt failed. The failures are in chronological order. */
   | { readonly type: "failed"; readonly failures: readonly DialFailure[] };
 
 export interface DialFailure {
@@ -68,7 +68,7 @@ export class DialRace {
     return this.#isOver;
   }
 
-  /** Closes all attempts and resolves the result with the failures so far. */
+  /** Cancels all connection attempts, and resolves the result as failed with the errors collected so far. */
   stop(): void {
     this.#finish({ type: "failed", failures: this.#failures });
   }

@@ -20,7 +20,7 @@ export class Freshness {
     this.#advance(atMs);
   }
 
-  /** Records the staleness of a newly connected server. */
+  /** Records whether a newly connected server's data is stale, and since when. */
   onWelcome({ staleSinceMs }: Welcome): void {
     this.#staleSinceMs = staleSinceMs;
   }

@@ -82,7 +82,7 @@ export interface SyncClientState {
   readonly phase: SyncClientPhase;
   /** The address of the connected server, or of the server being dialed. */
   readonly server: ServerAddress | undefined;
-  /** The name that the server reported in its welcome. */
+  /** The name that the server reported in its welcome message. */
   readonly serverName: string | undefined;
   /** The sync status last delivered to the consumer. A disconnect does not change it. */
   readonly status: SyncStatus;
@@ -111,7 +111,7 @@ export interface SyncClientCounts {
   readonly bucketResumes: number;
   /** Connections that needed no snapshot, because the server sent only the updates that the client had missed. */
   readonly resumes: number;
-  /** Switches to another server while the previous connection was still open. */
+  /** Number of times that the client switched servers while its previous connection was still open. */
   readonly moves: number;
   readonly failures: number;
   readonly receivedKVs: number;
@@ -119,11 +119,11 @@ export interface SyncClientCounts {
   /** Updates dropped because the same value was already delivered or queued. */
   readonly suppressedUpdates: number;
   readonly badKeys: number;
-  /** Keys deleted at in-sync because the new server did not have them. */
+  /** Number of keys that the client deleted because a newly connected server reported in-sync without having them. */
   readonly synthesizedDeletes: number;
 }
 
-/** State that the consumer already has, such as state persisted by a previous run. */
+/** Key-value pairs that the sync client's caller already has, for example because a previous run saved them to disk. */
 export interface RestoredState {
   readonly kvs: Iterable<{ readonly path: string; readonly value: unknown; readonly revision: string }>;
   /** The time at which a server last confirmed this state, in Unix milliseconds. */

@@ -22,7 +22,7 @@ function createPolicy(known: readonly ServerAddress[], clock = new ManualClock()
   return new ReconnectPolicy({ clock, random, backoffInitialMs: 500, backoffMaxMs: 4000, knownServers: () => known });
 }
 
-/** Returns the next selection as a string: an address, "wait MS" or "none". */
+/** Returns the reconnect policy's next choice of server as a string: an address, "wait MS" or "none". */
 function describeNext(policy: ReconnectPolicy, ...except: readonly ServerAddress[]): string {
   const pick = policy.next(except);
   if (pick.type === "server") return formatServerAddress(pick.address);

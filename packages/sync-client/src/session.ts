@@ -26,11 +26,14 @@ interface StreamPosition {
   readonly sequence: number;
 }
 
-/** The stream state that persists across sessions. */
+/** The sync client's state that persists across reconnects. */
 export interface SessionStream {
   readonly buffer: DedupeBuffer;
   readonly acks: AckTracker;
-  /** The position to resume from. Undefined before the first snapshot and during any snapshot. */
+  /**
+   * The position in the update stream to resume from after a reconnect. Undefined before the first snapshot and while a
+   * snapshot is being received.
+   */
   position: StreamPosition | undefined;
   /** Set after a protocol violation, to make the next session request a full snapshot. */
   needsFullSnapshot: boolean;
@@ -86,8 +89,9 @@ export class Session {
     const { buffer, position, needsFullSnapshot, newestRevision } = this.#stream;
     const digests = needsFullSnapshot ? undefined : buffer.digests();
     this.#bucketCount = digests === undefined ? 0 : bucketCountOf(digests);
-    // If the hello message has neither digests nor a revision, the server may reply with an older cached snapshot. A
-    // client that has state sends at least revision 0 in that case, so that its state is not rolled back.
+    // If the hello message has neither digests of the client's data nor a datastore revision, the server may reply with
+    // an older cached snapshot. That would roll back a client that already has data, so such a client sends revision 0
+    // if it knows no other.
     const revision = newestRevision ?? (needsFullSnapshot && buffer.keyCount > 0 ? 0 : undefined);
     const hello: Hello = {
       type: "hello",
@@ -236,7 +240,7 @@ export class Session {
 }
 
 function outOfOrder(message: ServerMessage, phase: Phase): SyncClientError {
-  return protocolError(`Server sent an unexpected ${message.type} during ${phase}`);
+  return protocolError(`Server sent an unexpected ${message.type} message during the ${phase} phase`);
 }
 
 function protocolError(message: string): SyncClientError {

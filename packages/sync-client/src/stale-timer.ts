@@ -1,6 +1,9 @@
 import { Backoff, type CancelTimer, type Clock } from "@bulrush/base";
 
-/** The initial delay before searching again when no fresher server was found. Doubles each time, with 50% jitter. */
+/**
+ * While its server is stale, the client searches for a server with newer data. This is the delay after the first
+ * unsuccessful search. It doubles each time, with 50% jitter.
+ */
 const RETRY_MS = 30_000;
 const RETRY_MAX_MS = 5 * 60_000;
 
@@ -36,19 +39,21 @@ export class StaleTimer {
     if (this.#cancel === undefined) this.#start(this.#leaveMs * this.#random());
   }
 
-  /** Schedules another search, with backoff, after no fresher server was found. */
+  /** Schedules another attempt, with backoff, to switch from a stale Typha to a replica with fresher data. */
   retry(): void {
     this.stop();
     this.#start(this.#backoff.nextMs());
   }
 
-  /** Cancels the timer and resets the backoff because the server is not stale. */
+  /**
+   * Called when the server's data is up to date. Cancels any scheduled switch to another server and resets the backoff.
+   */
   onFresh(): void {
     this.#backoff.reset();
     this.stop();
   }
 
-  /** Cancels the timer without resetting the backoff. */
+  /** Cancels the scheduled search for a server with more recent data, without resetting the backoff. */
   stop(): void {
     this.#cancel?.();
     this.#cancel = undefined;

@@ -5,7 +5,10 @@ import type { SyncClientCounts, SyncClientOptions, SyncClientState } from "./opt
 
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
 
-/** State fields that other components maintain, which are fetched when the state is read. */
+/**
+ * The sync client's state fields that `StateTracker` does not store. They are fetched from other components on each
+ * read.
+ */
 type ExternalState = Pick<SyncClientCounts, "deliveredUpdates" | "suppressedUpdates" | "synthesizedDeletes"> &
   Pick<SyncClientState, "serverSequence">;
 

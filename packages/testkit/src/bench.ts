@@ -3,7 +3,7 @@
 /** One line of the output of `npm run bench`. */
 export interface BenchRow {
   readonly bench: string;
-  /** The parameters of the workload. */
+  /** The parameters of the benchmark case. */
   readonly case: Readonly<Record<string, number | string>>;
   readonly metric: string;
   readonly value: number;

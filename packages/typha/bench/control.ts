@@ -14,7 +14,7 @@ export function onLines(socket: Socket, onLine: (message: unknown) => void): voi
 
 /** A command from the benchmark driver to the server. The server responds to all commands except `tick` and `floor`. */
 export type Command =
-  /** Publishes the update batch (tick) number `t`. */
+  /** Tells the benchmark server to publish update batch number `t`. */
   | { readonly do: "tick"; readonly t: number }
   /** Writes one shared buffer to every raw TLS socket, to measure the minimum cost of a fan-out (the floor). */
   | { readonly do: "floor" }
@@ -39,7 +39,10 @@ export interface ServerStats {
   /** Duration of the longest event loop iteration since the `watch` command. */
   readonly longestIterationMs: number;
   readonly longestIterationCpuMs: number;
-  /** Publish time of each batch of a `pace` command, on the system-wide monotonic clock. */
+  /**
+   * The time at which the server published each update batch during a `pace` command, on the system-wide monotonic
+   * clock.
+   */
   readonly publishedAtMs: readonly number[];
 }
 

@@ -16,7 +16,7 @@ const [syncPort = 0, floorPort = 0, clientCount = 0, tickCount = 0, repetitions 
 
 const control = await dialControl(controlPath);
 
-// A round ends when every client has called `onReceived`.
+// A benchmark round ends when every client has called `onReceived`.
 let missing = 0;
 let onRound: () => void = () => {};
 const onReceived = (): void => {

@@ -58,7 +58,7 @@ const startMs = sharedClockMs();
 const paced = await control.request({ do: "pace", from: WARM_UP + 1, count: measuredTicks, perSecond });
 await allReceived.promise;
 const wallMs = sharedClockMs() - startMs;
-// Include the CPU spent on messages that were still in flight when `pace` returned.
+// Read the server's CPU time again, to include messages that were still in flight when the `pace` command returned.
 const { cpuUs } = await control.request({ do: "cpu" });
 const latencies = paced.publishedAtMs
   .map((atMs, index) => (lastAtMs[WARM_UP + 1 + index] ?? Number.NaN) - atMs)

@@ -49,7 +49,9 @@ function createCache(maxBatch: number): {
   return { cache, read };
 }
 
-/** Follows the breadcrumb chain from its start, `step` breadcrumbs at a time. */
+/**
+ * A simulated client that replays the cache's history from the start, `step` update batches (breadcrumbs) at a time.
+ */
 class Reader {
   readonly step: number;
   readonly state = new Map<string, unknown>();

@@ -20,7 +20,7 @@ import { SyncListener } from "./server/listener.ts";
 import { createServerMetrics } from "./server/server-metrics.ts";
 import { SyncServer } from "./server/sync-server.ts";
 
-/** Services of the surrounding process. The caller keeps ownership of them. */
+/** Dependencies that the host process provides to Typha, such as the clock and logger. The caller owns them. */
 export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
   readonly clock: Clock;
   /** Returns a number in [0, 1). */
@@ -35,7 +35,7 @@ export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
    * connection limit is MaxConnectionsUpperLimit.
    */
   readonly openServices?: () => Promise<DatastoreWriter>;
-  /** Host or pod name, sent to clients in the welcome. */
+  /** This Typha's host or pod name, sent to clients in the welcome message. */
   readonly serverName: string;
 }
 

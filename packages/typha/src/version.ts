@@ -9,7 +9,7 @@ function readVersion(): string {
     try {
       return (JSON.parse(readFileSync(new URL(path, import.meta.url), "utf8")) as { version: string }).version;
     } catch {
-      // Try the next candidate path.
+      // Try the next possible location of package.json.
     }
   }
   return "unknown";

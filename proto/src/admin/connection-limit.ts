@@ -16,7 +16,10 @@ export interface LimitInputs {
 export type LimitBasis =
   /** Assumes that every node opens one connection per syncer type. */
   | { readonly type: "formula"; readonly syncerTypes: number }
-  /** Uses the current connections of all replicas. The count is undefined if a replica did not report its load. */
+  /**
+   * Derives the limit from the current number of connections to all Typha replicas. `connections` is undefined if a
+   * replica did not report its load.
+   */
   | { readonly type: "observed"; readonly connections: number | undefined };
 
 /** A replica's allowance relative to its fair share of connections, in tenths: 20% headroom. */

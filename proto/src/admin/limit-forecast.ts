@@ -5,7 +5,7 @@ import type { LimitForecast, LimitWarning } from "./schemas.ts";
 export interface ForecastInputs extends LimitInputs {
   readonly typhas: number;
   readonly nodes: number;
-  /** Actual number of connections from all nodes. Defaults to the number that `basis` implies. */
+  /** Actual number of connections from all nodes to Typha. If omitted, it is derived from the `basis` field. */
   readonly connections?: number;
 }
 

@@ -14,7 +14,7 @@ const FNV_PRIME = 0x01000193;
 const MIX_1 = 0x85ebca6b;
 const MIX_2 = 0xc2b2ae35;
 
-/** Returns a path's bucket index: the high bits of its 32-bit hash. `bucketCount` must be a power of two. */
+/** Returns a key path's hash bucket: the high bits of the path's 32-bit hash. `bucketCount` must be a power of two. */
 export function bucketOf(path: string, bucketCount: number): number {
   let hash = FNV_OFFSET;
   for (let i = 0; i < path.length; i++) hash = Math.imul(hash ^ path.charCodeAt(i), FNV_PRIME);
@@ -24,7 +24,10 @@ export function bucketOf(path: string, bucketCount: number): number {
   return Math.floor((hash / 0x1_0000_0000) * bucketCount);
 }
 
-/** Returns the bucket count for a client with this many keys: a power of two that targets 8 keys per bucket. */
+/**
+ * Returns the number of hash buckets into which a client divides its keys to compare them with the server's. The result
+ * is a power of two that aims for 8 keys per bucket.
+ */
 export function bucketCountFor(keys: number): number {
   let count = 1;
   while (count < MAX_BUCKETS && count * KEYS_PER_BUCKET < keys) count *= 2;
@@ -49,7 +52,7 @@ export class BucketDigests {
   readonly bucketCount: number;
   readonly #words: Uint32Array;
 
-  /** `bucketCount` is a power of two up to 1,024. */
+  /** @param bucketCount The number of hash buckets into which keys are divided: a power of two up to 1,024. */
   constructor(bucketCount: number = MAX_BUCKETS) {
     assert(isBucketCount(bucketCount), () => `Invalid bucket count: ${bucketCount}`);
     this.bucketCount = bucketCount;
@@ -62,7 +65,7 @@ export class BucketDigests {
     for (let i = 0; i < WORDS; i++) this.#words[offset + i] = (this.#words[offset + i] as number) + wordOf(hash, i);
   }
 
-  /** Reverts an `add` call with the same path and hash. */
+  /** Removes a KV from the digest of its hash bucket. Pass the same path and hash as to `add`. */
   remove(path: string, hash: string): void {
     const offset = bucketOf(path, this.bucketCount) * WORDS;
     for (let i = 0; i < WORDS; i++) this.#words[offset + i] = (this.#words[offset + i] as number) - wordOf(hash, i);
@@ -92,13 +95,16 @@ export class BucketDigests {
   }
 }
 
-/** Splits the validated `digests` field of a hello into one digest per bucket, in the form of {@link sumHashes}. */
+/**
+ * Splits the validated `digests` field of a hello message into one digest per hash bucket, in the format that {@link
+ * sumHashes} returns.
+ */
 export function decodeDigests(text: string): string[] {
   const bytes = Buffer.from(text, "base64");
   return Array.from({ length: bucketCountOf(text) }, (_, i) => bytes.toString("latin1", i * BYTES, (i + 1) * BYTES));
 }
 
-/** Computes a bucket's digest from the `hashValue` of each of its KVs, or from the digests of its sub-buckets. */
+/** Computes a hash bucket's digest from the `hashValue` of each of its KVs, or from the digests of its sub-buckets. */
 export function sumHashes(hashes: readonly string[]): string {
   const bytes = Buffer.allocUnsafe(BYTES);
   for (let i = 0; i < WORDS; i++) {

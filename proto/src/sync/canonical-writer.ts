@@ -16,7 +16,7 @@ const HEADER_BYTES = 5;
 const INITIAL_BYTES = 16 * 1024;
 /** The reusable serialization buffer is released if a large value grows it beyond this size. */
 const MAX_RETAINED_BYTES = 1024 * 1024;
-/** Limit of the cache of sorted object keys: the maximum number of key lists kept for each list length. */
+/** Maximum number of sorted key lists that are cached for objects with the same number of keys. */
 const MAX_ORDERS = 8;
 
 interface KeyOrder {
@@ -105,7 +105,7 @@ export class CanonicalWriter {
     for (const order of orders) if (areEqual(order.keys, keys)) return order.sorted;
     const sorted = keys.toSorted(compareStrings);
     if (orders.length === MAX_ORDERS) orders.shift();
-    // Long key lists are user-defined labels, which rarely repeat and are not worth caching.
+    // An object with many keys is a map of user-defined labels. Its keys rarely repeat, so do not cache their order.
     if (keys.length <= 64) orders.push({ keys, sorted });
     return sorted;
   }

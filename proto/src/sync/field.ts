@@ -96,7 +96,10 @@ export function list<T>(item: FieldType<T>, max: number): FieldType<readonly T[]
   };
 }
 
-/** Defines an advisory string or list that the encoder truncates to `max`, so that the peer can still decode it. */
+/**
+ * Defines an informational string or list field. The encoder truncates it to length `max`, so that an oversized value
+ * cannot make the peer reject the message.
+ */
 export function truncated<T extends string | readonly unknown[]>(type: FieldType<T>, max: number): FieldType<T> {
   return { ...type, encode: (value) => type.encode(value.slice(0, max) as T) };
 }

@@ -11,7 +11,7 @@ import { MESSAGE_TABLES } from "./tables.ts";
 const VERSION_DIRECTORY = new URL(`../../testdata/versions/${PROTOCOL_VERSION}/`, import.meta.url);
 const README = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
 
-/** Describes the message tables with one line per message and field. */
+/** Describes the sync protocol's wire format, with one line per message type and field. */
 function describeMessages(): string {
   return Object.values(MESSAGE_TABLES)
     .sort((a, b) => a.id - b.id)

@@ -1,6 +1,6 @@
 /** Limits on the messages that a decoder accepts, which bound its memory use. */
 export interface DecodeLimits {
-  /** The sender whose message types are accepted. */
+  /** Whether the decoder accepts client messages, server messages or both. */
   readonly from: "client" | "server" | "either";
   /** Maximum frame size as received, including the codec byte. */
   readonly maxFrameBytes: number;
@@ -21,7 +21,7 @@ export function maxContainers(maxBodyBytes: number): number {
   return 4096 + Math.floor(maxBodyBytes / 4);
 }
 
-/** Limits on client messages. A hello with 1,024 bucket digests takes 22 KiB. */
+/** Size limits for messages from clients. A hello message with the digests of 1,024 hash buckets takes 22 KiB. */
 export const CLIENT_MESSAGE_LIMITS: DecodeLimits = {
   from: "client",
   maxFrameBytes: 32 * 1024,

@@ -46,8 +46,9 @@ export interface Hello {
   /** The client's stream position: the epoch of its last server and the last sequence number it received. */
   readonly resume?: { readonly epoch: string; readonly sequence: number };
   /**
-   * Bucket digests of the client's state (see `BucketDigests`), used if the server cannot resume from the client's
-   * position. They include keys whose deletion the client has deferred until a server is in sync.
+   * One digest per hash bucket of the client's keys (see `BucketDigests`). If the server cannot resume the client's
+   * stream, it uses them to find the buckets to resend. The digests include keys whose deletion the client has deferred
+   * until a server is in sync.
    */
   readonly digests?: string;
   /**
@@ -67,7 +68,7 @@ export interface Welcome {
   /**
    * How the server brings the client up to date:
    * - "deltas": sends only the changes after the client's sequence number.
-   * - "buckets": sends a partial snapshot of `buckets`. All other buckets already match.
+   * - "buckets": sends only the hash buckets in `buckets`, whose digests differ between client and server.
    * - "snapshot": sends a full snapshot.
    */
   readonly resume: "deltas" | "buckets" | "snapshot";
@@ -76,8 +77,8 @@ export interface Welcome {
   readonly connectionId: string;
   readonly serverName: string;
   /**
-   * For a partial snapshot, the indexes of the hello's digests that differ from the server's. Keys in these buckets
-   * that the snapshot omits have been deleted.
+   * For a partial snapshot, the indexes of the hash buckets whose digests differ between client and server. A key in
+   * one of these buckets has been deleted if the snapshot omits it.
    */
   readonly buckets?: readonly number[];
   /**
@@ -153,7 +154,10 @@ export interface Pong {
 export interface Ack {
   readonly type: "ack";
   readonly sequence: number;
-  /** An agent's protection status as of `sequence` or later. The agent repeats its last ack when the status changes. */
+  /**
+   * Whether policy is enforced for the node's pods, as of `sequence` or later. The agent repeats its last ack when this
+   * report changes.
+   */
   readonly protection?: ProtectionReport;
 }
 
@@ -200,7 +204,7 @@ export const GOODBYE_CODES = [
 ] as const;
 export type GoodbyeCode = (typeof GOODBYE_CODES)[number];
 
-/** Ends an established stream. */
+/** The message with which the server ends an established sync stream. */
 export interface Goodbye {
   readonly type: "goodbye";
   readonly code: GoodbyeCode;

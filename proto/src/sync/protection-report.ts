@@ -8,7 +8,7 @@ export interface ReportedProblem {
   readonly remedy: string;
 }
 
-/** A node's protection status, which its agent sends with each ack. */
+/** Reports whether policy is enforced for a node's pods. The agent sends this report with each ack. */
 export interface ProtectionReport {
   /** Number of running local pods, protected or not. */
   readonly workloads: number;

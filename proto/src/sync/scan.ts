@@ -1,7 +1,7 @@
 import { ProtoError } from "./errors.ts";
 import { MAX_DEPTH, maxContainers } from "./limits.ts";
 
-/** Record IDs reuse the tokens of the MessagePack integers 64 to 127. */
+/** msgpackr encodes record IDs with the bytes that standard MessagePack uses for the integers 64 to 127. */
 const RECORD_ID_MIN = 0x40;
 const RECORD_ID_COUNT = 64;
 /** Weight of one msgpackr record definition toward a message's limit on containers (arrays, maps and records). */
@@ -36,7 +36,7 @@ class Scanner {
   #depth = 0;
   readonly #remainingItems: number[] = [1];
   readonly #kind: number[] = [ITEMS];
-  /** The field count of each record ID that has been defined. */
+  /** The number of fields in each msgpackr record type that the message has defined so far. */
   readonly #recordFields: number[] = [];
 
   constructor(body: Uint8Array, containerLimit: number) {
@@ -125,7 +125,10 @@ class Scanner {
     }
   }
 
-  /** Scans a fixext 1 (0xd4) value, which is either "undefined" or a record definition followed by its first record. */
+  /**
+   * Scans a MessagePack fixext 1 (0xd4) value, which is either "undefined" or a record definition followed by its first
+   * record.
+   */
   #scanExtension(): void {
     const type = this.#readByte();
     const data = this.#readByte();

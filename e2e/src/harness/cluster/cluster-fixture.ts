@@ -22,7 +22,9 @@ import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
 import { type ClusterNode, type NodeProcess, stopGracefully, notReadyReason } from "./node-process.ts";
 import { TyphaView } from "./typha-view.ts";
 
-/** The API server's address, assigned to the loopback device of the namespace that routes between the test hosts. */
+/**
+ * The API server's address. It is on the loopback device of the network namespace that routes between the test hosts.
+ */
 const API_ADDRESS = "10.96.0.1";
 const TIMEOUT_MS = 300_000;
 const RELIST_INTERVAL_MS = 10_000;
@@ -33,8 +35,8 @@ const SERVICE_PORTS = [{ name: "calico-typha", port: SYNC_PORT, protocol: "TCP" 
 const HEALTH_PORTS = { "bulrush-typha": 9098, "bulrush-agent": 9099 } as const;
 
 /**
- * Typhas and agents as plain processes on the lab's hosts, against a real API server. The chart, images and probes are
- * covered by the real-cluster scenario.
+ * Runs Typhas and agents as plain processes on simulated hosts, against a real API server. The Helm chart, images and
+ * probes are covered by the real-cluster scenario instead.
  *
  * ```
  *   kube-apiserver + etcd <── the test writes Nodes, pods, policies and Typha's EndpointSlice

@@ -14,7 +14,7 @@ export interface StoreLink {
   close(): void;
 }
 
-/** A datastore of network sets that several Typhas read, each through its own link. */
+/** A test datastore that contains network sets. Several Typhas read it, each through its own {@link StoreLink}. */
 export interface FleetStore {
   has(name: string): boolean;
   link(): Promise<StoreLink>;

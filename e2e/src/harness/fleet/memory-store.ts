@@ -10,7 +10,7 @@ import type { Item, ListRequest, WatchRequest } from "@bulrush/datastore/testing
 import type { Problem } from "@bulrush/convert";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
 
-/** A watch on the in-memory datastore. It receives no events while its link is partitioned. */
+/** A watch on the in-memory datastore. It receives no events while its Typha is partitioned from the datastore. */
 class MemoryStream implements WatchStream {
   readonly #queue: (readonly WatchEvent[] | undefined)[] = [];
   #wake: () => void = () => {};

@@ -10,7 +10,8 @@ export async function installAdmissionPolicies(admin: KubeAdmin): Promise<void> 
   const text = readFileSync(join(REPOSITORY, "deploy/manifests/admission.yaml"), "utf8");
   for (const document of parseAllDocuments(text)) await admin.apply(document.toJS() as KubeObject);
 
-  // The API server loads policies asynchronously but in order, so a later policy shows when the others are active.
+  // The API server loads admission policies asynchronously but in order. Create a sentinel policy last: once it is
+  // enforced, the earlier policies are too.
   const metadata = { name: "admission-sentinel" };
   const header = { apiVersion: "admissionregistration.k8s.io/v1", metadata };
   const rule = { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["namespaces"] };

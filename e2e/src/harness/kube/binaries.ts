@@ -49,8 +49,8 @@ function goVersion(): string | undefined {
 }
 
 /**
- * Returns the cache directory for the binaries, or undefined if Go is not installed. The directory is outside the
- * checkout, so that a fresh clone reuses it.
+ * Returns the cache directory for the Kubernetes test binaries, or undefined if Go is not installed. The directory is
+ * outside the checkout, so that a fresh clone reuses it.
  */
 export function kubeCacheDirectory(): string | undefined {
   const version = goVersion();

@@ -78,7 +78,7 @@ export class KubeAdmin {
     this.#transport = new KubeTransport({ current: () => Promise.resolve(credentials) }, systemClock());
   }
 
-  /** Sends any request. Rejects only if there is no response. */
+  /** Sends an HTTP request to the API server. Rejects only if there is no response, not on an error status. */
   async request(
     method: string,
     path: string,

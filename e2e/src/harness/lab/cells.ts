@@ -21,7 +21,10 @@ export interface ExpectedProbe extends Probe {
   readonly connects: boolean;
 }
 
-/** Returns one probe per cell and destination address in `families`. Throws if a cell has no such address. */
+/**
+ * Converts connectivity matrix cells (flows between two pods) to probes, one for each address of the destination pod in
+ * the given IP families. Throws if a destination pod has no such address.
+ */
 export function probesFor(
   network: LabNetwork,
   cells: readonly Cell[],

@@ -33,7 +33,7 @@ export interface ClusterOptions {
  *
  * ```
  *   manifests ─watch─> Typha (fabric, 198.18.255.1:5473) ─mTLS─> agent (host oak) ─netlink─> kernel of host oak
- *                        └ admin 127.0.0.1:9097 <─ the lab      agent (host elm) ─netlink─> kernel of host elm
+ *                        └ admin 127.0.0.1:9097 <─ the test     agent (host elm) ─netlink─> kernel of host elm
  * ```
  */
 export class LabCluster {

@@ -36,7 +36,7 @@ const CLIENTS = [
 
 function pod(name: string, node: string, ip: string, role: string): Resource {
   const ports = Object.values(PORTS).map((containerPort, i) => ({ containerPort, protocol: i === 2 ? "UDP" : "TCP" }));
-  // The traffic generator opens its own listeners on the server.
+  // Declare no ports for the server pod, because the traffic generator opens that pod's listeners itself.
   const served = role === "server" ? [] : ports;
   return runningPod({ namespace: "world", name, labels: { role }, node, ips: [ip], ports: served });
 }

@@ -11,7 +11,7 @@ const CURRENT = "/proc/thread-self/ns/net";
 export class NetNamespace {
   readonly name: string;
   readonly path: string;
-  /** Open descriptor of the namespace, for moving devices into it. */
+  /** Open file descriptor of the network namespace, for moving devices into it. */
   readonly fd: number;
 
   private constructor(name: string, path: string, fd: number) {
@@ -37,7 +37,7 @@ export class NetNamespace {
   }
 
   /**
-   * Runs `action` with the calling thread in this namespace. Sockets and processes that it creates stay in the
+   * Runs `action` with the calling thread in this network namespace. Sockets and processes that it creates stay in the
    * namespace. `action` must be synchronous, because promise continuations run in the original namespace.
    */
   run<T>(action: () => T): T {

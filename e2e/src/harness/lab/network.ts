@@ -8,7 +8,7 @@ const GATEWAY4 = "169.254.1.1";
 const GATEWAY6 = "fe80::ecee:eeff:feee:eeee";
 const HOST_SIDE_MAC = "ee:ee:ee:ee:ee:ee";
 const FABRIC_MAC = "02:fa:b0:00:00:01";
-/** The address that Typha listens on, in the namespace that routes between the simulated hosts. */
+/** The address that Typha listens on, in the network namespace that routes between the simulated hosts. */
 export const FABRIC_ADDRESS = "198.18.255.1";
 
 export interface LabHost {
@@ -25,7 +25,10 @@ function sysctl(path: string, value: string): void {
   writeFileSync(`/proc/sys/net/${path}`, value);
 }
 
-/** Disables duplicate address detection and reverse path filtering in this namespace. Routers also get forwarding. */
+/**
+ * Disables duplicate address detection and reverse path filtering in the current network namespace. Also enables IP
+ * forwarding if `isRouter` is set.
+ */
 function prepareNamespace(isRouter: boolean): void {
   sysctl("ipv6/conf/default/accept_dad", "0");
   sysctl("ipv6/conf/all/accept_dad", "0");
@@ -48,8 +51,8 @@ function macOf(prefix: string, number: number): string {
 }
 
 /**
- * The lab's virtual network. The test process's own namespace is the "fabric": a router between the hosts that has a
- * route to every pod, like a cloud network.
+ * The virtual network of a test cluster. The test process's own network namespace is the "fabric": a router between
+ * the hosts that has a route to every pod, like a cloud network.
  *
  * ```
  *   fabric (this process, Typha)          host                          pod
@@ -59,7 +62,7 @@ function macOf(prefix: string, number: number): string {
  *           pod IP via node IP            pod routes from the agent
  * ```
  *
- * The lab creates permanent neighbor entries, so that the first packet of a probe never waits for ARP.
+ * Neighbor entries are permanent, so that the first packet of a probe never waits for ARP.
  */
 export class LabNetwork {
   readonly #fabric: RouteConnection;
@@ -149,16 +152,20 @@ export class LabNetwork {
     const host = this.#hosts.get(name);
     if (host === undefined) return;
     this.#hosts.delete(name);
-    // Delete the veth explicitly to free its name now. The kernel destroys namespaces asynchronously.
+    // Delete the veth explicitly to free its name now. The kernel destroys network namespaces asynchronously.
     host.routes.apply([{ kind: "delete-link", link: "eth0" }]);
     host.routes.close();
     host.namespace.close();
   }
 
-  /** Creates a pod's namespace and veth pair, like a CNI plugin. The agent programs the host's routes to the pod. */
+  /**
+   * Creates a pod's network namespace and veth pair, like a CNI plugin. The agent programs the host's routes to the
+   * pod.
+   */
   addPod(plan: PodPlan): LabPod {
     const host = this.#hosts.get(plan.host);
-    if (host === undefined) throw new Error(`Cannot create pod ${plan.name}: the lab has no host ${plan.host}`);
+    if (host === undefined)
+      throw new Error(`Cannot create pod ${plan.name}: the test cluster has no host ${plan.host}`);
     const namespace = NetNamespace.create(`pod-${plan.name.replace("/", "-")}`);
     const mac = macOf("02:90", ++this.#serial);
     const routes = namespace.run(() => {

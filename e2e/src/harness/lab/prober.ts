@@ -104,7 +104,7 @@ export class Prober {
     this.#options = { connectTimeoutMs: 4000, dropTimeoutMs: 250, ...options };
   }
 
-  /** Listens on a port of every address in the namespace. */
+  /** Listens on a port of every address in the network namespace. */
   serve(namespace: NetNamespace, protocol: ProbeProtocol, port: number): void {
     const listeners = this.#listeners.get(namespace) ?? [];
     this.#listeners.set(namespace, listeners);
@@ -129,7 +129,7 @@ export class Prober {
     listeners.push({ fd, family: 6, kind: protocol === "TCP" ? "tcp" : "udp", ports: new Set([port]) });
   }
 
-  /** Stops listening in a namespace. */
+  /** Closes the listening sockets in a network namespace. */
   remove(namespace: NetNamespace): void {
     for (const listener of this.#listeners.get(namespace) ?? []) closeSocket(listener.fd);
     this.#listeners.delete(namespace);

@@ -18,7 +18,7 @@ const PROBE_TIMEOUTS = { connectTimeoutMs: 2000, dropTimeoutMs: 300 } as const;
 const HEALTH_PORT = 9099;
 
 /**
- * A lab in which one or more agents read manifests directly from a directory, without Typha or Kubernetes.
+ * A test setup in which one or more agents read manifests directly from a directory, without Typha or Kubernetes.
  *
  * ```
  *  manifests (directory) ─watch─> agent ─netlink─> kernel of its host <── fabric ──> other hosts

@@ -17,8 +17,8 @@ interface OracleNamespace {
 }
 
 /**
- * The cluster that a case acts on: namespaces x, y, z with pods a, b, c each, spread over two hosts so that every case
- * has flows inside a host and between hosts.
+ * The cluster for a NetworkPolicy test case: namespaces x, y and z, each with pods a, b and c. The pods are spread over
+ * two hosts, so that every case tests both same-host and cross-host flows.
  *
  * Invariant: no two pods have the same namespace index and pod index, which determine the IP address.
  */

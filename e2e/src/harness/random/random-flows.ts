@@ -38,7 +38,8 @@ export class FlowPicker {
   }
 
   /**
-   * Returns a flow for probing again after a mismatch, with a new source port if its port was allocated dynamically.
+   * Returns the flow to probe again after an unexpected result. A dynamically allocated source port is replaced with a
+   * new port.
    */
   forRetry(flow: RandomFlow): RandomFlow[] {
     if (flow.sourcePort === undefined || flow.sourcePort < FIRST_SOURCE_PORT) return [flow];

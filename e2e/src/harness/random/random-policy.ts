@@ -8,7 +8,7 @@ import { NAMESPACES } from "./vocabulary.ts";
 /** Tier names that random policies use. The last tier is never created, to test references to a missing tier. */
 export const TIERS = ["first", "second", "third", "stray"] as const;
 const ORDERS = [undefined, 1, 2, 10, 10, 999.5, 1000, 1001] as const;
-/** Possible orders of random tiers. All sort after order 0, the tier of the fixed policies in guard.ts. */
+/** `order` values for random tiers. All sort after the tier of the test's fixed policies, which has order 0. */
 const TIER_ORDERS = [undefined, 1, 5, 5, 500, 1_000_000, 2_000_000] as const;
 
 export const CALICO_POLICY_KINDS = [

@@ -30,7 +30,7 @@ export function findHierarchies(mountinfo: string, membership: string): Hierarch
   });
 }
 
-/** One cgroup across all hierarchies. */
+/** A cgroup that is managed as one unit, although cgroup v1 gives it a directory in each controller hierarchy. */
 export class Cgroup {
   readonly #hierarchies: readonly Hierarchy[];
 
@@ -68,7 +68,9 @@ export class Cgroup {
     return this;
   }
 
-  /** Makes the controllers available to children on v2. The cgroup must have no processes of its own. */
+  /**
+   * On cgroup v2, enables the resource controllers for child cgroups. This cgroup must have no processes of its own.
+   */
   delegate(): void {
     try {
       this.#write("cgroup.subtree_control", V2_CONTROLLERS);
@@ -107,7 +109,7 @@ export class Cgroup {
     return [`mount -t tmpfs tmpfs ${MOUNT_POINT}`, ...mounts].join("\n");
   }
 
-  /** Writes `file` in the hierarchies that have it. */
+  /** Writes a value to a cgroup control file, in every cgroup hierarchy that has the file. */
   #write(file: string, value: string | number): void {
     for (const directory of this.directories)
       if (existsSync(join(directory, file))) writeFileSync(join(directory, file), String(value));

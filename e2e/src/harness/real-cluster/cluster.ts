@@ -29,7 +29,10 @@ const JANITOR = `
   done
   rm -rf --one-file-system "$0"`;
 
-/** A dual-stack Kubernetes cluster in namespaces. It starts with no nodes, no CNI and no DNS. */
+/**
+ * A dual-stack Kubernetes cluster that runs in Linux namespaces on the local machine. It starts with no nodes, no CNI
+ * and no DNS.
+ */
 export class Cluster {
   readonly directory: string = mkdtempSync(join(CACHE, "cluster-"));
   readonly controlPlane: Sandbox;

@@ -25,7 +25,7 @@ import { REPOSITORY } from "../paths.ts";
 export const REGISTRY = "registry.example.com/bulrush";
 /** A second tag of the Typha and agent images, for upgrade tests. */
 export const UPGRADE_TAG = "upgraded";
-/** Debian's static BusyBox under the name that the guide uses. Also serves as the pause image. */
+/** An image of Debian's static BusyBox, named as in the user guide. Also serves as the pause image. */
 export const BUSYBOX_IMAGE = "docker.io/library/busybox:1.37";
 /** The image name that the Kubernetes NetworkPolicy suite uses. */
 const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";

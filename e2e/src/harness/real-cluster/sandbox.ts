@@ -10,8 +10,9 @@ import type { Cgroup } from "./cgroups.ts";
 const NAMESPACES = "--net --mount --pid --uts --ipc --cgroup";
 
 /**
- * PID 1 of a sandbox. It reports its outer PID, which the inherited /proc still shows, then reaps orphans until its
- * standard input closes. That also happens when the harness is killed, and the kernel then kills the whole sandbox.
+ * The shell script that runs as PID 1 in a sandbox's PID namespace. It prints its PID as seen from outside the sandbox,
+ * then reaps orphans until its standard input closes. Killing the test harness closes that input too. When the script
+ * exits, the kernel kills every process in the sandbox.
  */
 const INIT = 'read -r pid _ </proc/self/stat; mount -t proc proc /proc; echo "$pid"; read -r _';
 
@@ -24,7 +25,9 @@ function joinScript(cgroup: Cgroup): string {
   return cgroup.directories.map((directory) => `echo 0 >${quote(directory)}/cgroup.procs`).join("\n");
 }
 
-/** A set of namespaces and a cgroup that act as one machine, with no network link to the real one. */
+/**
+ * A simulated machine, made of Linux namespaces and a cgroup. It has no network link to the machine that runs the test.
+ */
 export class Sandbox {
   /** Working directory of all commands. Holds configuration and logs. Its last component is the hostname. */
   readonly directory: string;
@@ -46,7 +49,7 @@ export class Sandbox {
     return this.#init.pid;
   }
 
-  /** Creates `cgroup` and fresh namespaces. Inside them, `cgroup` appears as the root. */
+  /** Creates `cgroup` and the sandbox's Linux namespaces. Processes in the sandbox see `cgroup` as the root cgroup. */
   async start(cgroup: Cgroup): Promise<void> {
     const script = `${joinScript(cgroup.create())}\nexec unshare ${NAMESPACES} --kill-child bash --norc -ec ${quote(INIT)}`;
     const child = spawn("sh", ["-ec", script], { detached: true });
@@ -88,7 +91,10 @@ export class Sandbox {
     return this.run(["bash", "--norc", "-euo", "pipefail", "-c", script]);
   }
 
-  /** Starts a program that runs until the sandbox stops. Writes `PROGRAM.log` and `PROGRAM.pid` (the inner PID). */
+  /**
+   * Starts a program that runs until the sandbox stops. Writes its output to `PROGRAM.log`, and its PID inside the
+   * sandbox to `PROGRAM.pid`.
+   */
   daemon(program: string, args: readonly string[]): void {
     const log = openSync(join(this.directory, `${basename(program)}.log`), "a");
     const command = ["sh", "-c", `echo $$ >${basename(program)}.pid; exec "$@"`, "-", program, ...args];

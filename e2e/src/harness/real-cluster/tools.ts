@@ -52,7 +52,8 @@ export async function kubectlBinary(): Promise<string> {
 
 /** Returns the paths of `prometheus` and `promtool`. Does not need root. */
 export async function prometheusBinaries(): Promise<{ prometheus: string; promtool: string }> {
-  // conda-forge has no promtool. Debian 13 moved it into a package of its own.
+  // Use Debian packages, because conda-forge has no promtool. Since Debian 13, promtool is packaged separately from
+  // prometheus.
   const packages = ["?or(?exact-name(prometheus),?exact-name(promtool))"];
   const bin = join(await unpackedDebianPackages("prometheus", packages), "usr/bin");
   return { prometheus: join(bin, "prometheus"), promtool: join(bin, "promtool") };

@@ -23,7 +23,7 @@ const ALWAYS_OPEN: Expectation = { none: "open", deny: "open", allow: "open" };
 /** A pod or host from which connections originate. */
 interface Source {
   readonly name: string;
-  /** The source's node. Undefined for a source outside the cluster. */
+  /** The node from which the connections originate. Undefined if they come from outside the cluster. */
   readonly node?: string;
   /** Command prefix that enters the source's network namespace. */
   readonly enter: readonly string[];
@@ -107,7 +107,7 @@ interface PathResult {
   readonly outcomes: Outcomes;
 }
 
-/** Probes all paths in parallel: once, or ten times a second for as long as `action` runs. */
+/** Probes all network paths in parallel: once, or ten times a second for as long as `action` runs. */
 export async function probePaths(paths: readonly Path[], action?: () => Promise<unknown>): Promise<PathResult[]> {
   const prober = [process.execPath, join(import.meta.dirname, "prober.ts"), action === undefined ? "once" : "repeat"];
   const probers = [...Map.groupBy(paths, (path) => path.source)].map(([source, group]) => {
@@ -146,7 +146,7 @@ export function assertOutcomes(
   return results.flatMap(({ outcomes }) => Object.values(outcomes)).reduce((sum, count) => sum + count, 0);
 }
 
-/** Waits until all paths behave as `policy` requires at the same time. Returns the number of paths. */
+/** Probes the cluster's network paths until one round matches what `policy` requires. Returns the number of paths. */
 export function expectTraffic(cluster: Cluster, policy: Policy): Promise<number> {
   return waitFor(
     `traffic to follow policy "${policy}"`,

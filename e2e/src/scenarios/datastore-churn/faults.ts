@@ -44,7 +44,10 @@ export interface Fault {
 }
 
 const NEVER = new AbortController().signal;
-/** Number of writes before a compaction, so that the revision from which a syncer resumes is compacted. */
+/**
+ * Number of writes to make before compacting etcd, so that the compaction discards the revision from which a syncer
+ * will try to resume.
+ */
 const CHANGES_BEFORE_COMPACTION = 10;
 
 /** Kills the API server, runs `whileDown`, and restarts the server unless `whileDown` already did. */

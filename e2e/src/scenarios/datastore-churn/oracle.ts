@@ -59,7 +59,10 @@ export class ChurnOracle {
     }));
   }
 
-  /** Records an upcoming write with ID `mark`. From now on, syncers may emit these keys with that ID. */
+  /**
+   * Records that the keys in `paths` are about to be written. `mark` identifies the write. From now on, the test
+   * accepts syncer updates that carry this mark for those keys.
+   */
   recordWrite(paths: readonly string[], mark: number): void {
     for (const path of paths) this.#stepsOf(path).push(mark);
   }
@@ -120,7 +123,8 @@ export class ChurnOracle {
     const steps = this.#steps.get(path);
     if (steps === undefined) return; // Built-in objects have no write history.
     const position = syncer.positions.get(path) ?? -1;
-    // A value without a write ID can match any later write. Assume the earliest to avoid false violations.
+    // If the syncer's update has no write ID, several recorded writes may have caused it. Assume the earliest possible
+    // write, so that later updates are not wrongly reported as stale.
     const matches = (step: Step): boolean => (mark === undefined ? step !== "deleted" : step === mark);
     const next = steps.findIndex((step, i) => i >= position && matches(step));
     if (next >= 0) {

@@ -25,7 +25,7 @@ export class DegradedCluster {
     this.#typha = typha;
   }
 
-  /** Updates the valid object of each kind. Returns the milliseconds until Typha has delivered all the updates. */
+  /** Updates one valid test resource per kind. Returns the milliseconds that Typha took to deliver all the updates. */
   async expectUpdates(description: string, cases: readonly KindCase[]): Promise<number> {
     const { state } = this.#typha;
     const version = ++this.version;
@@ -88,7 +88,8 @@ export class DegradedCluster {
   }
 
   /**
-   * Waits until the metrics count only these cases' invalid objects, and the readiness text and status API name them.
+   * Waits until Typha's metrics count exactly the invalid objects in `cases`, and until its readiness text and status
+   * API name each of them.
    */
   async expectInvalidReported(cases: readonly KindCase[], notBeforeMs: number): Promise<void> {
     await this.#typha.until("the invalid objects are reported", async () => {

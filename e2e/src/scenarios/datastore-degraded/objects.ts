@@ -6,7 +6,7 @@ export const NAMESPACE = "world";
 export interface KindCase {
   /** Name of the kind in the syncer's logs and metrics. */
   readonly kind: string;
-  /** Returns version `n` of the valid object. */
+  /** Returns a valid test resource of this kind, whose contents vary with `n`. */
   readonly valid: (n: number) => KubeObject;
   /** Key path at which Typha serves the valid object. */
   readonly validPath: string;

@@ -7,7 +7,7 @@ export type Mode = "kubernetes" | "etcdv3" | "file";
 export type State = ReadonlyMap<string, unknown>;
 
 interface Difference {
-  /** The datastore type that differs from the file datastore. */
+  /** The datastore type whose output is expected to differ from the file datastore's output. */
   readonly mode: Mode;
   readonly paths: RegExp;
   /** Maps a file datastore entry to its equivalent in this datastore. If unset, the entry must be absent. */
@@ -72,7 +72,10 @@ const BUILT_IN_KEYS: readonly Pick<Difference, "mode" | "paths" | "reason">[] = 
   },
 ];
 
-/** Returns a datastore type's expected state, given the file datastore's. Adds each applied difference to `used`. */
+/**
+ * Derives the expected contents of another datastore type from the contents of the file datastore, by applying the
+ * known differences between them. Adds each difference that was applied to `used`.
+ */
 export function expectedStateFor(mode: Mode, file: State, used: Set<Difference>): Map<string, unknown> {
   const expected = new Map<string, unknown>();
   for (const [path, value] of file) {

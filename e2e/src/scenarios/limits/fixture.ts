@@ -187,7 +187,7 @@ export class LimitsFixture {
     }
   }
 
-  /** Wraps a datastore writer so that clock steps wait for its list requests. */
+  /** Wraps a datastore writer so that the test's manual clock does not advance while a list request is in flight. */
   #trackLists(writer: DatastoreWriter): DatastoreWriter {
     const begin = (): void => void this.#inFlight++;
     const end = (): void => void this.#inFlight--;

@@ -66,7 +66,7 @@ async function run({ quick, progress }: ScenarioOptions): Promise<ScenarioFigure
       assert.ok(twice < Math.max(1, 0.01 * clients), `${label}: ${twice} clients were moved twice`);
       if (action === "nodes") assert.equal(total, 0, `${label}: clients moved although only the node count changed`);
       else assert.ok(total > 0, `${label}: no clients moved`);
-      // A client that is shed must stay connected to its old replica until the new replica accepts it.
+      // A client that is asked to move must stay connected to its old replica until the new replica accepts it.
       if (action === "join")
         assert.equal(
           fixture.moves - movesBefore,

@@ -26,7 +26,8 @@ interface CachesResponse {
 }
 
 /**
- * Returns a child process's /proc directory. It must be searched for, because /proc uses the outer namespace's PIDs.
+ * Finds a child process's /proc directory. `/proc/<pid>` would be wrong, because /proc shows the PIDs of the outer PID
+ * namespace.
  */
 function procDirectoryOf(pid: number): string {
   const isChild = new RegExp(`^PPid:\\s+${readlinkSync("/proc/self")}$[^]*^NSpid:.*\\s${pid}$`, "m");
@@ -34,7 +35,7 @@ function procDirectoryOf(pid: number): string {
     try {
       if (isChild.test(readFileSync(`/proc/${entry}/status`, "utf8"))) return `/proc/${entry}`;
     } catch {
-      // The entry is not a process, or the process has exited.
+      // This /proc entry is not a process, or the process has exited.
     }
   throw new Error(`Cannot find process ${pid} in /proc`);
 }

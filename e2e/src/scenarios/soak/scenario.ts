@@ -53,7 +53,10 @@ export const soak: Scenario = {
       const dial = async (): Promise<void> => {
         clients.push(fixture.startClient(`soak-${dials++}`));
       };
-      /** Restores the initial resources, waits until usage returns to the baseline, and records a sample. */
+      /**
+       * Restores the initial datastore contents, waits for process resource usage to return to baseline, and records
+       * it.
+       */
       const restoreAndSample = async (label: string): Promise<void> => {
         await Promise.all(clients.splice(0).map((client) => client.stop()));
         await fixture.sync(base);

@@ -203,7 +203,7 @@ labTests(import.meta.filename, () => {
     nft.run(new Transaction().deleteTable({ family: "ip", name: "calico" }));
     nft.close();
     const found = await firstMatch(report, (current) => isSettled(current) && findTableRepair(current) !== undefined);
-    // Accept any PID: the kernel reports the host PID, which differs from the PID inside the test's namespace.
+    // Accept any PID: the kernel reports the host PID, which differs from the PID inside the test's PID namespace.
     assert.match(findTableRepair(found)?.by ?? "", /^\S.* \(\d+\)$/);
     await firstMatch(
       () => ctl("drift"),

@@ -91,7 +91,7 @@ labTests(import.meta.filename, () => {
     assert.equal(await program.exited, expectedCode, program.logTail(100));
     return program.logTail(100);
   };
-  /** Starts an agent and waits until the node's state contains each of the texts. */
+  /** Starts an agent and waits until a dump of the node's state contains every string in `texts`. */
   const startAgent = async (texts: readonly string[], env: Record<string, string> = {}): Promise<Program> => {
     const agent = start([], env);
     for (const deadline = performance.now() + 90_000; ; await sleep(200)) {

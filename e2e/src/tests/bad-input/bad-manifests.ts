@@ -192,7 +192,7 @@ ${earlyPolicy(ALLOW, "  tier: early\n")}`,
     files: { "deep.yaml": `a: ${nested(3000)}`, "deep.json": nested(100_000), "aliases.yaml": ALIASES },
     expectedProblems: [
       /^deep\.yaml:1: Cannot read this document/,
-      /^deep\.json:1: Cannot read this document: Nested too deep/,
+      /^deep\.json:1: Cannot read this document: The value is nested too deeply/,
       /^aliases\.yaml:\d+: Cannot read this document: .*alias/,
     ],
   },
@@ -276,7 +276,7 @@ spec: {ports: eighty}
     },
     expectedProblems: [
       // Like kubectl, the reader decodes !!binary to a string, so the first document is valid.
-      /^poison\.yaml:11 \(document 2\): .*Nested too deep/,
+      /^poison\.yaml:11 \(document 2\): .*The value is nested too deeply/,
       /^poison\.yaml:\d+ \(document 3\): Service edge\/c: .*ports.*Expected a list/,
     ],
   },

@@ -131,7 +131,7 @@ export function badServers(currentKVs: readonly KV[]): readonly BadServer[] {
     {
       name: "a delta before the welcome",
       code: "SYNC_CLIENT_PROTOCOL",
-      reason: /delta during handshake/,
+      reason: /delta message during the handshake phase/,
       behavior: sendAndClose(delta(1, 2, deletes)),
     },
     {

@@ -113,7 +113,7 @@ async function serve(socket: Socket, behavior: Exclude<Behavior, { stage: "tcp" 
     `HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n` +
       `Sec-WebSocket-Accept: ${accept}\r\nSec-WebSocket-Protocol: ${SYNC_SUBPROTOCOL}\r\n\r\n`,
   );
-  // A hello is a masked frame of less than 64 KiB (RFC 6455 section 5.2).
+  // The client's hello message is a masked WebSocket frame of less than 64 KiB (RFC 6455 section 5.2).
   const start = (): number => (((received[1] ?? 0) & 127) === 126 ? 4 : 2);
   const length = (): number => (start() === 4 ? received.readUInt16BE(2) : (received[1] ?? 0) & 127);
   if (!(await readUntil(() => received.length >= 4 && received.length >= start() + 4 + length()))) return;

@@ -16,7 +16,8 @@ export function skipWithoutBrowser(): string | false {
 
 /** Starts a headless Chromium and opens a page. The caller closes `page.browser()`. */
 export async function launchPage(): Promise<Page> {
-  // Chromium's sandbox does not run as root. With a pipe, Chromium exits even if this process is killed.
+  // Disable Chromium's sandbox, which does not work as root. Control Chromium through a pipe, so that it exits even if
+  // the test process is killed.
   const options = { args: ["--no-sandbox", "--disable-gpu"], pipe: true, timeout: TIMEOUT_MS };
   const browser = await launch({ executablePath: must(executable, "Chromium"), ...options });
   const page = await browser.newPage();

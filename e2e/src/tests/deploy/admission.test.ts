@@ -33,7 +33,7 @@ const forbidden = (request: Promise<unknown>, message: RegExp): Promise<void> =>
 describe("admission policies", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
   let admin: KubeAdmin;
-  /** Has every permission in the namespace guest. */
+  /** API client of a tenant who has every permission in the `guest` namespace. */
   let tenant: KubeAdmin;
   const clients: KubeAdmin[] = [];
 
@@ -43,7 +43,10 @@ describe("admission policies", { skip: skipWithoutKube() }, () => {
     return client;
   }
 
-  /** Creates a ServiceAccount in kube-system with cluster-wide rules and rules for the namespace guest. */
+  /**
+   * Creates a ServiceAccount in kube-system. Grants it `clusterRules` cluster-wide and `guestRules` in namespace
+   * `guest`.
+   */
   async function account(name: string, clusterRules: object[] = [], guestRules: object[] = []): Promise<KubeAdmin> {
     const subject = { name, namespace: "kube-system" };
     await admin.apply({ apiVersion: "v1", kind: "ServiceAccount", metadata: subject });

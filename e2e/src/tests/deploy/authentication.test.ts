@@ -59,7 +59,7 @@ function expire(original: string): string {
   return `${text}.${sign("sha256", Buffer.from(text), readFileSync(kube.files.serviceAccountKey)).toString("base64url")}`;
 }
 
-/** Returns "accepted" and stays connected, or returns the error. */
+/** Connects a sync client to Typha. Returns "accepted" and stays connected, or returns the error. */
 async function connect(hostname: string, bearer: string | undefined, { port } = first): Promise<string> {
   const tls = { ...certificates.client, serverCN: SERVER_NAME, ...(bearer !== undefined && { token: bearer }) };
   let result: string | undefined;

@@ -139,7 +139,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
         objects
           .filter(({ kind, metadata }) => kind.endsWith("Role") && metadata.name === name)
           .flatMap((role) => role["rules"] as V1PolicyRule[])
-          // Reviews are queries and store nothing.
+          // Creating a TokenReview or SubjectAccessReview stores nothing, so it does not count as write access.
           .filter(({ resources = [] }) => !["tokenreviews", "subjectaccessreviews"].includes(resources.join()))
           .flatMap(({ verbs }) => verbs)
           .some((verb) => !["get", "list", "watch"].includes(verb));

@@ -71,7 +71,7 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
     }
   };
 
-  // CNI files go first, so that no pod is attached to a network that is being removed.
+  // Remove the CNI files first, so that no pod is attached to a network that is being removed.
   await step("CNI files", () => removeCniFiles(config));
   cleanKernel(dataplaneConfig(config), reporter);
   for (const path of [config.MTUFile, config.AdminSocketPath]) await step(path, () => removePaths([path]));

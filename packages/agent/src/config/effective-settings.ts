@@ -13,7 +13,10 @@ import { AgentError } from "../errors.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { type LocalSettings, saveLastGood } from "./local-settings.ts";
 
-/** A proposed configuration and its differences from the effective configuration, which are empty on the first load. */
+/**
+ * A proposed agent configuration and how it differs from the configuration in effect. The first load reports no
+ * differences.
+ */
 export interface SettingsChange {
   readonly loaded: LoadedConfig<FelixConfig>;
   readonly reload: ReadonlySet<ReloadClass>;
@@ -41,7 +44,10 @@ export class EffectiveSettings {
     return this.#committed ?? this.#local.loaded;
   }
 
-  /** Loads the settings with the datastore's `layers` and logs new problems. The result is not yet effective. */
+  /**
+   * Computes the settings from the local configuration and the datastore's configuration `layers`, and logs new
+   * problems. The result takes effect only when it is committed.
+   */
   propose(layers: readonly ConfigLayer[]): SettingsChange {
     const { sources } = this.#local;
     const loaded = loadFelixConfig({ ...sources, layers, lastGood: this.#committed?.origins ?? sources.lastGood });
@@ -59,7 +65,7 @@ export class EffectiveSettings {
     return { loaded, reload, changed };
   }
 
-  /** Makes `loaded` effective and saves it in the background. */
+  /** Makes `loaded` the agent's current settings, and saves them to disk in the background. */
   commit(loaded: LoadedConfig<FelixConfig>): void {
     const isSaved = isDeepStrictEqual(this.#committed?.origins, loaded.origins);
     this.#committed = loaded;

@@ -62,7 +62,8 @@ function readLastGood({ StateDir, FelixHostname }: FelixConfig): ReadonlyMap<str
     const isUsable = saved.hostname === FelixHostname && origins.every(([, { text }]) => typeof text === "string");
     return isUsable ? new Map(origins) : undefined;
   } catch {
-    // Treat a missing or corrupt file as having no last good values; an invalid critical setting then blocks startup.
+    // The file with the previous run's valid settings is missing or corrupt. Without those fallback values, an invalid
+    // critical setting blocks startup.
     return undefined;
   }
 }

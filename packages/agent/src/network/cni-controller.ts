@@ -34,7 +34,7 @@ const NODE_RECHECK_MS = 60_000;
 const WARN_AFTER_MS = 30_000;
 
 interface CniControllerOptions {
-  /** Local settings. `CNIConfDir` must be set. */
+  /** The agent's local configuration. `CNIConfDir` must be set. */
   readonly config: FelixConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
@@ -53,7 +53,8 @@ const notReady = (detail: string): Readiness => ({ ready: false, detail });
 const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
 
 /**
- * Maintains this node's CNI files and reports their state as the health component "CNI".
+ * Maintains this node's CNI files and reports their state as the health component "CNI". The steps depend on the
+ * settings, as shown below. The gate is a CNI plugin that blocks new pods until policy is programmed.
  *
  *     NetworkingEnabled  install plugins -> first ruleset -> publish addresses -> dataplane builds the tunnel
  *                        -> write configuration -> open gate -> clear NetworkUnavailable
@@ -191,8 +192,8 @@ export class CniController implements AgentListener {
     const { CNIConfDir, CNIGateFile } = this.#config;
     const original = await firstForeignConfig(CNIConfDir);
     if (original === undefined) {
-      // Some CNIs delete their configuration at shutdown. Keep the agent's copy, so that new pods still wait for policy
-      // at the next boot.
+      // Some CNI plugins delete their configuration at shutdown. Keep the agent's modified copy of that configuration,
+      // so that new pods still wait for policy after the next boot.
       await removeFiles([join(CNIConfDir, NETWORK_CONFIG)]);
       await this.#closeGate();
       return notReady(
@@ -210,8 +211,8 @@ export class CniController implements AgentListener {
     if (!this.#rulesApplied) return WAITING_FOR_RULES;
     const foreign = await firstForeignConfig(CNIConfDir);
     if (foreign !== undefined && foreign < NETWORK_CONFIG) {
-      // Another CNI's configuration may delegate to Bulrush's network, as Multus does, so Bulrush's CNI gate plugin
-      // must still let pods start.
+      // Another CNI plugin, such as Multus, may delegate to Bulrush's network. So signal Bulrush's gate plugin, which
+      // blocks new pods until policy is programmed, to let pods start.
       await openGate(CNIGateFile);
       return notReady(
         `CNI configuration ${foreign} takes precedence over ${NETWORK_CONFIG}. Remove it, or set networking.enabled=false`,
@@ -228,7 +229,9 @@ export class CniController implements AgentListener {
         `Node ${name} has no spec.podCIDRs. Run kube-controller-manager with --allocate-node-cidrs and --cluster-cidr`,
       );
 
-    const kernel = (this.#kernel ??= openRouteConnection({ timeoutMs: Math.max(0, this.#config.NetlinkTimeoutSecs * 1000) }));
+    const kernel = (this.#kernel ??= openRouteConnection({
+      timeoutMs: Math.max(0, this.#config.NetlinkTimeoutSecs * 1000),
+    }));
     const addresses: NodeNetwork["addresses"][number][] = [];
     for (const { cidr, family, tunnelAddress } of networks) {
       if (!this.#blocks.has(cidr))
@@ -247,7 +250,7 @@ export class CniController implements AgentListener {
       await this.#publish(node, { addresses, available: false });
       return notReady("Waiting for the VXLAN tunnel");
     }
-    // The dataplane's MTU file also accounts for WireGuard.
+    // Use the MTU from the dataplane's MTU file if it is lower, because it also accounts for WireGuard overhead.
     const mtu = Math.min(vxlanMtu, Number(await readText(MTUFile)) || vxlanMtu);
     await writeNetworkConfig(CNIConfDir, networks, mtu);
     await openGate(CNIGateFile);
@@ -261,7 +264,8 @@ export class CniController implements AgentListener {
 
   async #publish(node: NodeResource, network: NodeNetwork): Promise<void> {
     const { clock, config, env, logger } = this.#options;
-    // The cache key includes the Node's spec, so that an annotation changed by another client is restored immediately.
+    // Include the Node's spec when checking for changes since the last write. If another client changes one of the
+    // agent's Node annotations, the agent then restores it immediately.
     const json = JSON.stringify([network, node.spec]);
     const previous = this.#published?.json === json ? this.#published : undefined;
     if (previous !== undefined && clock.monotonicMs() - previous.atMs < NODE_RECHECK_MS) return;

@@ -23,7 +23,7 @@ const config = { args: { prevResult: 1, cniVersion: "x" }, name: "prevResult", p
 // Results and error codes follow sections 2 and 5 of the CNI specification.
 for (const [shell = "", ...args] of [["/bin/sh"], ["/bin/bash", "--posix"], ["/bin/busybox", "sh"]])
   describe(shell, { timeout: 120_000, skip: !existsSync(shell) && `${shell} is not installed` }, () => {
-    /** Runs the plugin without any other program on its PATH. */
+    /** Runs Bulrush's CNI plugin script with a PATH that contains no programs. */
     function run(
       command: string,
       input = JSON.stringify(config),

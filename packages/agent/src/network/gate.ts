@@ -7,7 +7,10 @@ export const GATE_PLUGIN = "bulrush-gate";
 
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 
-/** Installs the gate plugin, which fails ADD until {@link openGate} has written `gateFile` during the current boot. */
+/**
+ * Installs the CNI gate plugin, which blocks new pods until policy is programmed. It fails every CNI ADD until {@link
+ * openGate} has written `gateFile` during the current boot.
+ */
 export function installGate(binDir: string, gateFile: string): Promise<void> {
   return ensureFile(join(binDir, GATE_PLUGIN), gateScript(gateFile), 0o755);
 }
@@ -22,8 +25,8 @@ export async function openGate(gateFile: string): Promise<void> {
 }
 
 /**
- * Returns the gate plugin's shell script, which implements https://www.cni.dev/docs/spec/ version 1.1.0. It uses only
- * shell builtins and, if present, sleep.
+ * Returns the shell script of the CNI plugin that delays new pods until the agent's rules are in the kernel. It
+ * implements https://www.cni.dev/docs/spec/ version 1.1.0, and uses only shell builtins and, if present, sleep.
  */
 function gateScript(gateFile: string): string {
   return `#!/bin/sh

@@ -14,10 +14,10 @@ import { removeStandardPlugins } from "./standard-plugins.ts";
 export async function removeCniFiles({ CNIBinDir, CNIConfDir, CNIGateFile }: FelixConfig): Promise<string[]> {
   if (CNIConfDir === "") return [];
   return [
-    // Configurations go first, so that the runtime never loads one that names a missing plugin.
+    // Remove the CNI configurations first, so that the container runtime never loads one that names a missing plugin.
     ...(await removeOwnConfigs(CNIConfDir)),
     ...(await removeFiles([join(CNIBinDir, GATE_PLUGIN), CNIGateFile])),
-    // Another CNI may rely on the standard plugins without naming them, as flannel does.
+    // Another CNI provider, such as flannel, may use the standard plugins without naming them in its configuration.
     ...(await removeStandardPlugins(CNIBinDir, (await firstForeignConfig(CNIConfDir)) !== undefined)),
   ];
 }

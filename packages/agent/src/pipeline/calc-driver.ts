@@ -21,13 +21,16 @@ import { SnapshotBuffer } from "./snapshot-buffer.ts";
 /** The configuration and dataplane for a new calculation graph, chosen once the datastore's contents are known. */
 export interface GraphSetup {
   readonly graph: Partial<CalcGraphConfig>;
-  /** Replaces updates that this node's settings forbid. */
+  /**
+   * Returns the update to pass to the calculation graph. An update that this node's settings forbid, such as an
+   * endpoint that requests source IP spoofing, is replaced.
+   */
   readonly filter: (update: Update) => Update;
   /** Receives the graph's output. The caller is responsible for stopping the dataplane. */
   readonly dataplane: Pick<DataplaneHandle, "send" | "mark">;
 }
 
-/** The subset of `CalcGraph` that the driver uses. */
+/** The subset of `CalcGraph` that `CalcDriver` uses. */
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
   Partial<Pick<CalcGraph, "describeIpSet" | "rejections">>;
 
@@ -51,13 +54,14 @@ export interface CalcDriverOptions {
   readonly hostname: string;
   readonly clock: Clock;
   /**
-   * Prepares a new graph from the full datastore contents. Called at the first in-sync, by `beginFromSavedState` and by
-   * `rebuild`. If it returns undefined, it is called again after each update. Must not throw.
+   * Prepares a new calculation graph from the full datastore contents. Called when the datastore is first in sync, and
+   * also by `beginFromSavedState` and `rebuild`. If it returns undefined, it is called again after each update. Must
+   * not throw.
    */
   readonly begin: (contents: Iterable<Update>) => Promise<GraphSetup | undefined>;
   /** Validates every update on arrival, from the source or from saved state. This is the agent's trust boundary. */
   readonly validate: (updates: readonly Update[]) => readonly Update[];
-  /** Saves the updates that pass both `validate` and the filter. */
+  /** Saves updates to disk after they have passed through `validate` and `GraphSetup.filter`. */
   readonly store?: Pick<StateStore, "append" | "begin"> | undefined;
   readonly events: CalcDriverEvents;
   /** Graph factory that tests can override. Defaults to creating a `CalcGraph`. */
@@ -71,7 +75,10 @@ interface Collecting {
   readonly buffer: SnapshotBuffer;
   /** True if the buffered updates equal the state saved on disk, so that they need not be saved again. */
   isSaved: boolean;
-  /** True once the buffer has the full datastore contents. Every later update then retries starting the graph. */
+  /**
+   * True once the buffered updates cover the whole datastore. From then on, each update triggers another attempt to
+   * start the calculation graph.
+   */
   isComplete: boolean;
 }
 
@@ -93,17 +100,18 @@ interface Running {
  *             <─────────────── rebuild, reset ──────────────
  * ```
  *
- * Nothing is calculated while collecting, because the graph's settings are in the datastore too. While the dataplane is
- * busy, the graph coalesces updates, so no queue grows.
+ * In the `collecting` state, updates are only stored. The graph cannot be built yet, because some of its settings come
+ * from the datastore. While the dataplane is busy, the graph coalesces updates, so no queue grows.
  *
- * Invariant: `#out` is empty except during a flush. A sequence number is marked only after the messages that it covers.
+ * Invariant: `#out` is empty except during a flush. A Typha sequence number is passed to the dataplane only after all
+ * messages for the updates up to that number.
  */
 export class CalcDriver implements SourceCallbacks {
   readonly #options: CalcDriverOptions;
   readonly #queue = new SerialQueue();
   readonly #out: ToDataplane[] = [];
   #state: Collecting | Running | { readonly phase: "stopped" };
-  /** The newest complete graph. It keeps answering queries during a rebuild. */
+  /** The newest fully loaded calculation graph. It keeps answering queries while a new graph is being built. */
   #graph: DrivenGraph | undefined;
   #status: SyncStatus = "wait-for-ready";
   #sequence: number | undefined;
@@ -175,7 +183,10 @@ export class CalcDriver implements SourceCallbacks {
     });
   }
 
-  /** Expects the full contents from the source again, and then builds and saves a new graph. The kernel keeps its rules. */
+  /**
+   * Discards the calculation graph. Once the full datastore contents have arrived again, a new graph is built and the
+   * contents are saved. The kernel keeps its rules.
+   */
   reset(): Promise<void> {
     return this.#queue.run(() => {
       if (this.#state.phase !== "stopped")
@@ -193,7 +204,8 @@ export class CalcDriver implements SourceCallbacks {
       if (state.phase === "collecting") {
         state.buffer.add(updates);
         state.isSaved = false;
-        // Observers of the previous graph would otherwise never learn of these deletions.
+        // Report deletions to observers even while the calculation graph is being rebuilt. The new graph starts from
+        // the remaining keys, so observers would otherwise never see the deletions.
         if (this.running)
           this.#options.events.onProcessed?.(
             updates.filter(({ value }) => value === undefined),
@@ -269,7 +281,10 @@ export class CalcDriver implements SourceCallbacks {
     this.#maybeFlush();
   }
 
-  /** Filters the updates, passes them to the graph and returns the filtered updates. */
+  /**
+   * Passes updates to the calculation graph, after replacing any that this node's settings forbid. Returns the updates
+   * that the graph received.
+   */
   #feed(graph: DrivenGraph, { filter }: GraphSetup, updates: readonly Update[]): readonly Update[] {
     const { clock, events } = this.#options;
     const startMs = clock.monotonicMs();

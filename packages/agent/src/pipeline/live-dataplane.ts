@@ -60,12 +60,15 @@ export class LiveDataplane implements DataplaneHandle {
    * instance, so that events are forwarded while that instance starts.
    */
   #active: DataplaneInstance = { id: 0, handle: NOOP_HANDLE };
-  /** A standby dataplane that becomes active when a rebuilt graph sends its first message. */
+  /**
+   * A standby dataplane instance. It takes over from the active instance when a rebuilt calculation graph sends its
+   * first message.
+   */
   #replacement: DataplaneInstance | undefined;
   #nextId = 0;
   /**
-   * Endpoints that the new dataplane instance has reported between taking over from the old instance and its first
-   * in-sync.
+   * Endpoints whose status a restarted dataplane has reported. Tracked from the time that it replaces the old instance
+   * until it is first in sync.
    */
   #reconfirmed: Set<string> | undefined;
   #hasReportedInSync = false;
@@ -88,7 +91,7 @@ export class LiveDataplane implements DataplaneHandle {
     this.#events = events;
   }
 
-  /** Starts the first dataplane. Rejects if it fails to start. */
+  /** Creates a LiveDataplane and starts its initial dataplane instance. Rejects if that instance fails to start. */
   static async start(
     start: StartDataplane,
     settings: DataplaneConfig,
@@ -161,7 +164,8 @@ export class LiveDataplane implements DataplaneHandle {
       try {
         for (const message of messages) this.#state.apply(message);
       } catch (error) {
-        // Inconsistent messages indicate a bug in the graph. Report it as fatal, because the sender ignores rejections.
+        // Inconsistent messages indicate a bug in the calculation graph. Call `onFatal` as well as throwing, because
+        // the caller ignores a rejected promise.
         this.#events.onFatal?.(error as Error);
         throw error;
       }
@@ -184,9 +188,9 @@ export class LiveDataplane implements DataplaneHandle {
   }
 
   /**
-   * Applies new settings by replacing the dataplane and replaying the desired state. `onApplied` and `onStatus` report
-   * when the kernel is updated. After {@link prepareReplacement}, the settings apply to the standby dataplane instead.
-   * Rejects and keeps the current dataplane if the replacement fails to start.
+   * Applies new settings by starting a new dataplane instance and replaying the desired state into it. `onApplied` and
+   * `onStatus` report when the kernel is updated. If {@link prepareReplacement} has created a standby instance, the
+   * settings apply to the standby instead. Rejects and keeps the current instance if the new one fails to start.
    */
   reconfigure(settings: DataplaneConfig): Promise<void> {
     return this.#enqueue(async () => {
@@ -211,7 +215,10 @@ export class LiveDataplane implements DataplaneHandle {
     });
   }
 
-  /** Starts a standby dataplane and stops the previous standby, if any. */
+  /**
+   * Starts a dataplane instance with new settings, to take over from the active instance later. Stops any earlier
+   * instance that is still waiting to take over.
+   */
   async #startReplacement(settings: DataplaneConfig): Promise<void> {
     const next = await this.#startNext(settings);
     const unused = this.#replacement;
@@ -225,8 +232,8 @@ export class LiveDataplane implements DataplaneHandle {
   }
 
   /**
-   * Activates `next` and stops the previous dataplane. `next` is idle until its first message, so their writes never
-   * overlap.
+   * Activates the dataplane instance `next` and stops the previous instance. `next` is idle until it receives its first
+   * message, so the two never write to the kernel at the same time.
    */
   async #activate(next: DataplaneInstance): Promise<void> {
     const previous = this.#active.handle;
@@ -286,7 +293,7 @@ export class LiveDataplane implements DataplaneHandle {
     };
   }
 
-  /** Adds the totals of previous dataplanes to the current counters. Gauges keep their current values. */
+  /** Returns the dataplane's counters, including totals from instances that it replaced. Gauges are not summed. */
   #countersWith(status: DataplaneStatus | undefined): DataplaneCounters | undefined {
     const [before, current] = [this.#previousCounters, status?.counters];
     if (before === undefined || current === undefined) return current ?? before;

@@ -92,7 +92,8 @@ export class AgentHealth {
         this.#isProbing = false;
         this.#reportDataplane();
       },
-      // A rejected probe means that the dataplane has failed permanently, so let its health report time out.
+      // The probe's promise rejects only if the dataplane has failed permanently. Report nothing, so that the
+      // dataplane's health check times out.
       () => {},
     );
   }

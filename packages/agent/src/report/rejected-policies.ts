@@ -1,14 +1,17 @@
 import type { Rejection } from "@bulrush/calc";
 import type { Logger, Metrics } from "@bulrush/service";
 
-/** Bounds the metric series, and the log lines per update, of one namespace. The admin API lists every policy. */
+/**
+ * Maximum number of rejected policies per namespace that get their own metric series, or their own log line in one
+ * update. The admin API lists every rejected policy.
+ */
 const MAX_NAMED_PER_NAMESPACE = 100;
 
 type Stage = "graph" | "dataplane";
 
 /**
- * Reports the policies that failed closed on this node in the log, a metric and the admin API. They do not affect
- * readiness, because a tenant could then block the agent's rollout.
+ * Uses the log, a metric and the admin API to report the policies that failed closed on this node. Such policies do not
+ * affect readiness. Otherwise a tenant could block the agent's rollout.
  */
 export class RejectedPolicies {
   readonly #logger: Logger;
@@ -30,7 +33,7 @@ export class RejectedPolicies {
     return [...this.#current.graph, ...this.#current.dataplane];
   }
 
-  /** Replaces the rejections of one pipeline stage and logs the changes. */
+  /** Replaces the list of policies that one stage of the agent has rejected, and logs the changes. */
   update(stage: Stage, next: readonly Rejection[]): void {
     const old = this.#current[stage];
     if (old.length === next.length && old.every((rejection, i) => rejection === next[i])) return;

@@ -12,7 +12,7 @@ const MAX_RULES = 1000;
 export function registerRuleMetrics(metrics: Metrics, logger: Logger, open: () => NftConnection): () => void {
   let nft: NftConnection | undefined;
   let snapshot: { readonly counters: ReturnType<typeof busiest> } = { counters: [] };
-  // The packet metric is collected first and refreshes the counters, so both metrics share one kernel read per scrape.
+  // Each scrape reads the rule counters from the kernel once, for the packet metric. The byte metric reuses the result.
   const refresh = (): void => {
     try {
       nft ??= open();

@@ -2,7 +2,10 @@ import type { DataplaneState } from "@bulrush/calc";
 import { explainFlow, type Flow, FlowError, type FlowVerdict, type Outcome } from "@bulrush/explain";
 import type { StagedChange, StagedConnections, TrackedFlow } from "@bulrush/dataplane";
 
-/** Maximum number of connections to evaluate. Connections that differ only in their source port count once. */
+/**
+ * Maximum number of connections to evaluate against staged policies. Connections that differ only in their source port
+ * count once.
+ */
 const MAX_EVALUATED = 10_000;
 /** Number of connections to evaluate before yielding to the event loop. A batch takes a few milliseconds. */
 const BATCH_SIZE = 100;

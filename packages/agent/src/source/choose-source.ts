@@ -16,7 +16,8 @@ export interface ChooseSourceOptions {
 }
 
 /**
- * Returns a source factory for Typha if Typha is configured, and otherwise for the datastore. The factory never throws.
+ * Returns a factory for the agent's source of updates: Typha if it is configured, otherwise the datastore. The returned
+ * factory never throws.
  *
  * @throws SYNC_CLIENT_BAD_ADDRESS, SYNC_CLIENT_TLS_INCOMPLETE or DATASTORE_BAD_CONFIG if a setting is invalid.
  */

@@ -3,8 +3,9 @@ import { hashValue } from "@bulrush/proto";
 import type { RestoredState, SourceCallbacks } from "./source.ts";
 
 /**
- * Wraps `next` so that the initial sync delivers only the differences from the restored state. Restored keys that the
- * source did not send are deleted at in-sync, never earlier.
+ * Wraps the `next` callbacks so that the initial sync delivers only the differences from the state that the agent
+ * restored from disk. Restored keys that the update source did not send are deleted when it reports in-sync, never
+ * earlier.
  *
  * Invariant: until in-sync, `unseen` holds the restored keys that the source has not sent yet.
  */

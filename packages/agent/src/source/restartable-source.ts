@@ -1,11 +1,16 @@
 import type { Source, SourceCallbacks, SourceFactory } from "./source.ts";
 
 export interface RestartableSource extends Source {
-  /** Stops the source, awaits `whileStopped`, and starts a new source, which delivers the full contents again. */
+  /**
+   * Stops the update source, awaits `whileStopped`, and starts a new source, which resends the full datastore contents.
+   */
   restart(whileStopped: () => Promise<void>): Promise<void>;
 }
 
-/** Sequence numbers keep increasing across restarts, so that a late acknowledgment cannot apply to the new source. */
+/**
+ * Wraps the agent's source of datastore updates so that it can be restarted. Sequence numbers keep increasing across
+ * restarts, so that a late acknowledgment of an old update cannot acknowledge a new one.
+ */
 export function restartableSource(create: SourceFactory, callbacks: SourceCallbacks): RestartableSource {
   let offset = 0;
   let lastSequence = 0;

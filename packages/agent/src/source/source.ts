@@ -3,7 +3,7 @@ import type { ProtectionReport } from "@bulrush/proto";
 
 /** The state that a previous run of the agent saved and that this run has already loaded. */
 export interface RestoredState {
-  /** One update per existing key, without deletions. */
+  /** The datastore contents that the agent saved, as one update per key. Contains no deletions. */
   readonly updates: readonly Update[];
   /** Unix time in milliseconds of the last saved update. */
   readonly atMs: number;
@@ -17,7 +17,7 @@ export interface SourceCallbacks extends SyncerCallbacks {
 
 /** The connection status of an update source, for health reports and metrics. */
 export interface SourceReport {
-  /** True if the source is currently receiving datastore changes. */
+  /** True if the agent is currently receiving datastore changes. */
   readonly connected: boolean;
   /** Status phrase for the readiness report, such as "connected to typha-2 (10.0.0.7:5473)". */
   readonly detail: string;
@@ -29,15 +29,15 @@ export interface SourceReport {
  */
 export interface Source {
   /**
-   * Starts the source; call it once. Unchanged keys of `restored` are not delivered again, and restored keys that no
-   * longer exist are deleted at in-sync.
+   * Starts receiving datastore updates. Call once. `restored` is the state that the agent loaded from disk. Its
+   * unchanged keys are not delivered again, and its keys that no longer exist are deleted when the sync completes.
    */
   start(restored?: RestoredState): void | Promise<void>;
-  /** Stops the source without sending deletions. Resolves after the last callback has returned. */
+  /** Stops receiving datastore updates, without emitting deletions. Resolves after the last callback has returned. */
   stop(): Promise<void>;
   /** Acknowledges that all updates up to `sequence` have been applied to the kernel. */
   ack(sequence: number): void;
-  /** Reports the node's protection status to Typha. Absent if the source reads the datastore directly. */
+  /** Tells Typha whether policy is enforced for the node's pods. Absent if the agent reads the datastore directly. */
   reportProtection?(report: ProtectionReport): void;
   /** Returns the connection status. Must be cheap, because every metrics scrape calls it. */
   report(): SourceReport;

@@ -29,8 +29,8 @@ export interface TyphaSourceOptions {
 }
 
 /**
- * Returns a factory for a source that connects to TyphaAddr or to an endpoint of Typha's Service. Settings are
- * validated here, while startup can still reread them; the factory never throws.
+ * Returns a factory for an update source that connects to TyphaAddr or to an endpoint of Typha's Service. This function
+ * validates the settings, so that agent startup can wait for them to be corrected. The returned factory never throws.
  *
  * @throws SYNC_CLIENT_TLS_INCOMPLETE, SYNC_CLIENT_BAD_ADDRESS, or an error from `kubernetesConfig`.
  */

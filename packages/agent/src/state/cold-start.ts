@@ -10,12 +10,15 @@ import type { AgentListener } from "../agent.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import { SCOPE_FILE } from "./state-files.ts";
 
-/** Blocks workload traffic on a host that has no rules yet. Reads no policy, so none can make it fail. Never throws. */
+/**
+ * Blocks workload traffic on a host that has no policy rules yet. It reads no policies, so an invalid policy cannot
+ * make it fail. Never throws.
+ */
 export function closeWorkloads({ InterfacePrefix, StateDir }: FelixConfig, logger: Logger): void {
   try {
     const nft = openNftConnection();
     try {
-      // Start with the local settings, which still apply if the recorded scope is damaged.
+      // Block by the configured interface prefixes first, in case the file of saved prefixes and pod CIDRs is corrupt.
       blockWorkloads(nft, { interfacePrefixes: InterfacePrefix, podCidrs: [] });
       const saved = readScope(StateDir);
       if (saved !== undefined)

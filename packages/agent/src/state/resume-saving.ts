@@ -12,8 +12,8 @@ interface ResumeOptions {
 }
 
 /**
- * Calls `resume` whenever saving can resume, until `signal` aborts. Repeated attempts back off, because each costs a full
- * snapshot and the disk may still be too small for it.
+ * Resumes saving the agent's state to disk by calling `resume` whenever `canResume` allows it, until `signal` aborts.
+ * Repeated attempts back off, because each writes a full snapshot, for which the disk may still lack space.
  */
 export async function resumeSaving({ clock, random, signal, canResume, resume }: ResumeOptions): Promise<void> {
   const backoff = new Backoff({ initialMs: 2 * CHECK_INTERVAL_MS, maxMs: MAX_DELAY_MS }, random);

@@ -22,9 +22,9 @@ const STATE_VERSION = 1;
 const MAGIC = "bulrush agent state";
 export const BASE_FILE = "base";
 export const TEMPORARY_FILE = "base.tmp";
-/** Exists while a start from the saved state has not succeeded. */
+/** A marker file that the agent creates before starting from its saved state, and removes once that start succeeds. */
 export const STARTING_FILE = "starting";
-/** The node's `WorkloadScope` as JSON. */
+/** Name of the file that stores the node's `WorkloadScope` as JSON. */
 export const SCOPE_FILE = "workloads.json";
 const SET_ASIDE_PREFIX = "rejected.";
 const MAX_RECORD_UPDATES = 500;
@@ -50,9 +50,12 @@ interface StateHeader {
   readonly hostname: string;
   /** Generation number of the base or journal file that has this header. */
   readonly generation: number;
-  /** Sequence number of the last delta that precedes this journal or is included in this base snapshot. */
+  /**
+   * In a journal file, the sequence number of the last delta before the journal. In a base snapshot, the sequence
+   * number of the last delta that it includes.
+   */
   readonly sequence: number;
-  /** Unix time in milliseconds at which the file was started. */
+  /** Unix time in milliseconds at which the agent began writing this state file. */
   readonly atMs: number;
 }
 
@@ -96,7 +99,10 @@ export async function listStateFiles(directory: string): Promise<string[]> {
   return names.map((name) => join(directory, name));
 }
 
-/** Renames the state to `rejected.*` for diagnosis, replacing an earlier copy. Throws ENOENT if there is no base. */
+/**
+ * Renames the agent's saved state files to `rejected.*` for diagnosis, replacing any earlier rejected files. Throws
+ * ENOENT if the base snapshot file does not exist.
+ */
 export async function setStateAside(directory: string): Promise<void> {
   await stat(join(directory, BASE_FILE));
   for (const name of await listSetAside(directory)) await unlink(join(directory, name));
@@ -108,7 +114,10 @@ async function listSetAside(directory: string): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name.startsWith(SET_ASIDE_PREFIX));
 }
 
-/** Encodes updates in order, halving them until each part fits in a frame. Throws if a single update does not. */
+/**
+ * Encodes updates as state file records, in order. A list that is too large for one record is split in half repeatedly.
+ * Throws if a single update is too large.
+ */
 export function recordsOf(updates: readonly Update[], encode: (part: readonly Update[]) => Buffer): Buffer[] {
   try {
     if (updates.length <= MAX_RECORD_UPDATES) return updates.length === 0 ? [] : [encode(updates)];
@@ -158,8 +167,9 @@ export async function readBase(directory: string, hostname: string, onUpdates: U
 }
 
 /**
- * Passes the deltas after `base` to `onUpdates`. A crash can truncate a journal or skip a generation; neither is a gap as long
- * as the delta numbers are consecutive.
+ * Reads the journal files and passes the deltas that follow the `base` snapshot to `onUpdates`. After a crash, a
+ * journal can be truncated or a generation number can be missing. Neither counts as lost data as long as the deltas'
+ * sequence numbers are consecutive.
  */
 export async function readJournals(
   directory: string,

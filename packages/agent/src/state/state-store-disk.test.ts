@@ -246,7 +246,7 @@ test("stops saving when 64 MiB are queued for a hung disk, and removes the state
   await store.flush();
   t.mock.restoreAll();
   assert.equal(await readSaved(directory), undefined);
-  // A new base snapshot must succeed after the failure.
+  // After a failed write, the state store must still be able to save a new base snapshot.
   const base = store.begin();
   await base.write([setting("A", "1")]);
   await base.done();

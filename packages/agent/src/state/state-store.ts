@@ -52,16 +52,19 @@ interface Saving {
   sequence: number;
   /** Total size of the deltas that are queued or being written. */
   pendingBytes: number;
-  /** The delta records of the last queued write. New records are added to it until the write starts. */
+  /**
+   * The encoded updates of the most recently queued disk write. Further updates join this batch until the write starts.
+   */
   batch?: Buffer[] | undefined;
   cancelSync?: CancelTimer | undefined;
 }
 
 /**
- * Persists the graph's input, so that a host can enforce policy after a reboot while its source is down.
+ * Saves datastore updates to disk, so that a host can enforce policy after a reboot even if Typha or the datastore is
+ * down.
  *
- * No method throws. The first failure is logged, removes the saved state and stops saving until the next `begin`.
- * A directory belongs to the agent that started last.
+ * No method throws. On the first failure, the store logs it, removes the saved state and stops saving until the next
+ * `begin`. If several agents use one state directory, the agent that started last owns it.
  *
  * Invariant: the files hold a prefix of the updates passed to `begin` and `append`.
  */
@@ -80,20 +83,29 @@ export class StateStore {
     return { saving: false, detail: state.phase === "failed" ? state.reason : "", bytes: 0 };
   }
 
-  /** Sets the state aside if the previous run called `attemptStart` but not `confirmStart`. Call it before `restore`. */
+  /**
+   * Sets the agent's saved state aside if the previous run failed to start from it, that is, called `attemptStart` but
+   * not `confirmStart`. Call this method before `restore`.
+   */
   async checkPreviousStart(): Promise<void> {
     if ([BASE_FILE, STARTING_FILE].every((name) => existsSync(join(this.#options.directory, name))))
       await this.setAside("The previous start from the saved state failed");
   }
 
-  /** Records that the saved state is in use. A marker file covers failures that no handler sees, such as an OOM kill. */
+  /**
+   * Writes a marker file to record that the agent is starting from its saved state. The next run uses the file to
+   * detect a failed start, even after an OOM kill.
+   */
   attemptStart(): Promise<void> {
     const marker = join(this.#options.directory, STARTING_FILE);
-    // If the disk is full, `restore` fails to start a journal and removes the state, so it is still used only once.
+    // Ignore a failure to write the marker file. On a full disk, `restore` cannot start a journal and deletes the saved
+    // state, so that state still cannot cause a crash loop.
     return this.#queue.run(() => writeFile(marker, "", { mode: 0o600 }).catch(() => {}));
   }
 
-  /** Records that the saved state did not make this start fail. */
+  /**
+   * Removes the startup marker file, so that the agent's next run does not suspect the saved state of causing a crash.
+   */
   confirmStart(): Promise<void> {
     return this.#queue.run(() => unlink(join(this.#options.directory, STARTING_FILE)).catch(() => {}));
   }
@@ -103,7 +115,7 @@ export class StateStore {
     const { directory, logger } = this.#options;
     const state = this.#state;
     this.#state = { phase: "failed", reason };
-    logger.warn("Setting the saved state aside", { directory, reason });
+    logger.warn("Renaming the saved state files so that the agent does not restore them", { directory, reason });
     if (state.phase === "saving") state.cancelSync?.();
     void this.#queue.run(async () => {
       await setStateAside(directory).catch((error: unknown) =>
@@ -114,7 +126,7 @@ export class StateStore {
     return this.confirmStart();
   }
 
-  /** Returns true if saving has failed and the directory accepts writes again. */
+  /** Returns true if saving the agent's state failed earlier, but the state directory is now writable. */
   canResume(): Promise<boolean> {
     const { directory } = this.#options;
     const path = join(directory, TEMPORARY_FILE);
@@ -122,7 +134,8 @@ export class StateStore {
       if (this.#state.phase !== "failed") return false;
       try {
         await mkdir(directory, { recursive: true, mode: 0o700 });
-        // Journals are useless without their base, and take the space that a new one needs.
+        // Delete the journal files. They are useless without their base snapshot, and take disk space that a new
+        // snapshot needs.
         for (const generation of await listJournals(directory)) await unlink(join(directory, journalName(generation)));
         await writeFile(path, Buffer.alloc(WRITE_TEST_BYTES), { mode: 0o600, flush: true });
         return true;
@@ -164,7 +177,10 @@ export class StateStore {
     return this.#state.phase === "saving";
   }
 
-  /** Replaces the saved state. Call `write` with the full contents, and `done` before the next `append`. */
+  /**
+   * Starts replacing the agent's saved state. Pass the full datastore contents to the returned `write` function, then
+   * call `done` before the next `append`.
+   */
   begin(): { write(updates: readonly Update[]): Promise<void>; done(): Promise<void> } {
     const { directory, logger } = this.#options;
     if (this.#state.phase !== "saving") this.#startSaving({ generation: 0, sequence: 0, baseBytes: 0 });
@@ -174,12 +190,12 @@ export class StateStore {
       done: () =>
         this.#run(async (writer) => {
           const keys = await writer.commitBase();
-          logger.info("Saved state snapshot", { directory, keys, bytes: writer.bytes });
+          logger.info("Saved a snapshot of the agent's state to disk", { directory, keys, bytes: writer.bytes });
         }),
     };
   }
 
-  /** Saves changes in the background. */
+  /** Appends datastore updates to the agent's saved state, without waiting for the disk write. */
   append(updates: readonly Update[]): void {
     const state = this.#state;
     if (state.phase !== "saving" || updates.length === 0) return;
@@ -202,7 +218,10 @@ export class StateStore {
     }
   }
 
-  /** Resolves when everything appended so far is visible to other processes. */
+  /**
+   * Resolves when all updates appended so far have been written to the state files, where other processes can read
+   * them.
+   */
   flush(): Promise<void> {
     return this.#queue.drained();
   }
@@ -233,7 +252,7 @@ export class StateStore {
     return batch;
   }
 
-  /** Queues a file operation, which is skipped if saving fails before it starts. */
+  /** Queues an operation on the agent's state files. The operation is skipped if an earlier one fails. */
   #run(task: (writer: StateWriter) => Promise<void>): Promise<void> {
     const state = this.#state;
     if (state.phase !== "saving") return this.flush();

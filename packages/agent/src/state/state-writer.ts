@@ -56,7 +56,7 @@ export class StateWriter {
     this.#position = position;
   }
 
-  /** The size of the base snapshot and the current journal. */
+  /** The size of the agent's saved state on disk: the base snapshot plus the current journal. */
   get bytes(): number {
     return this.#position.baseBytes + (this.#file?.kind === "journal" ? this.#file.bytes : 0);
   }
@@ -81,7 +81,10 @@ export class StateWriter {
     file.keys += present.length;
   }
 
-  /** Atomically replaces the previous state and starts a journal. Returns the number of keys in the base. */
+  /**
+   * Atomically replaces the saved state with the newly written snapshot, and starts a journal for later changes.
+   * Returns the number of keys in the snapshot.
+   */
   async commitBase(): Promise<number> {
     const { directory } = this.#options;
     const file = this.#file;
@@ -108,7 +111,7 @@ export class StateWriter {
     await writeRecords(this.#file.handle, [header]);
   }
 
-  /** Appends the next delta records, and compacts the journal if it has grown too large. */
+  /** Appends updates to the journal of the agent's saved state, and compacts the journal if it has grown too large. */
   async append(records: readonly Buffer[]): Promise<void> {
     const file = this.#file;
     assert(file?.kind === "journal", "no journal is open");

@@ -105,7 +105,7 @@ export interface AgentRig {
   /** The connection status that the fake source reports. */
   report: { connected: boolean; detail: string };
   sourceStopped: boolean;
-  /** The restored state that the agent passed to the source. */
+  /** The state that the agent restored from disk and passed to the fake update source. */
   restored: RestoredState | undefined;
   /** Resolves when the agent has finished starting. */
   readonly started: Promise<void>;

@@ -2,7 +2,7 @@ import { Backoff, type Clock, sleep } from "@bulrush/base";
 import type { FromDataplane } from "@bulrush/dataplane";
 import type { Logger } from "@bulrush/service";
 
-/** Maximum number of attempts to transfer an address, including the first attempt. */
+/** Maximum number of attempts, including the first, to transfer a migrated VM's address to its new pod in IPAM. */
 const MAX_ATTEMPTS = 5;
 const RETRY = { initialMs: 1000, maxMs: 30_000 } as const;
 

@@ -105,8 +105,8 @@ export class TunnelAddresses {
   }
 
   #recordUpdate({ key, path, value, revision }: Update): boolean {
-    // Include an IP pool's revision, because its v1 model omits fields that affect allocation. Node revisions change
-    // too often to be useful.
+    // Treat every new revision of an IP pool as a change, because the pool's v1 value omits fields that affect address
+    // allocation. Compare Nodes by value only, because their revisions change too often.
     const poolRevision = key.type === "IPPool" ? revision : "";
     const hash = value === undefined ? undefined : `${hashValue(path, value)} ${poolRevision}`;
     if (this.#hashes.get(path) === hash) return false;

@@ -53,7 +53,7 @@ export class WireguardKeys {
     for (const [family, publicKey] of this.#pending) {
       try {
         const isWritten = await publish(family, publicKey);
-        // A newer key may have arrived during the write and must stay pending.
+        // A newer WireGuard public key may have arrived while this one was being published. If so, leave it pending.
         if (this.#pending.get(family) === publicKey) this.#pending.delete(family);
         if (isWritten) logger.info("Updated the Node's WireGuard public key", { family, publicKey });
       } catch (error) {

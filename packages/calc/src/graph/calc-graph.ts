@@ -170,7 +170,7 @@ export class CalcGraph {
       this.#sets,
       this.#sequencer,
       this.#resolver,
-      // The limits apply to one node, not to the whole cluster.
+      // The namespace cost limits are per node, so skip them when the graph covers all hosts ("*").
       options.hostname === "*"
         ? undefined
         : (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
@@ -231,7 +231,7 @@ export class CalcGraph {
     this.#dispatcher.dispatchStatus(status);
   }
 
-  /** Sends the changes since the last flush to the sink. */
+  /** Emits the dataplane messages for all changes since the last flush. */
   flush(): void {
     this.#claims.flush();
     this.#overBudgetPeers.flush();
@@ -301,7 +301,10 @@ export class CalcGraph {
     return [...this.#rules.rejections, ...this.#failures.values()];
   }
 
-  /** Applies the namespace budgets early if many matches have changed. Messages still wait for `flush`. */
+  /**
+   * Enforces the per-namespace cost limits before the next `flush` if many selector matches have changed. Dataplane
+   * messages are still sent only by `flush`.
+   */
   #limitPending(): void {
     if (!this.#members.isFull) return;
     this.#rules.flush();

@@ -1,15 +1,26 @@
 import type { PodCidrPoolSettings } from "../routes/pod-cidr-pools.ts";
 
-/** What one namespace may cost on one node. Each field has a `NamespaceMax*` setting. */
+/**
+ * Limits on the resources that one namespace's policies may use on one node. Each field has a `NamespaceMax*` setting.
+ */
 export interface NamespaceLimits {
   readonly ipSets: number;
-  /** Members of selector and named port IP sets, beyond an allowance that grows with the cluster. */
+  /**
+   * Maximum total members of the IP sets for one namespace's selectors and named ports. This limit is in addition to a
+   * base allowance that grows with the cluster.
+   */
   readonly members: number;
-  /** Label conditions in the distinct selectors of rules. */
+  /**
+   * Maximum total number of label conditions in the selectors of a namespace's policy rules. Identical selectors count
+   * once.
+   */
   readonly selectorTerms: number;
-  /** Pairs of a policy and a local endpoint that it selects. Consecutive policies with one selector count less. */
+  /**
+   * Maximum number of local endpoints that a namespace's policies select, summed over the policies. A policy with the
+   * same selector and tier as the previous policy counts one eighth.
+   */
   readonly bindings: number;
-  /** Pairs of an address and a port in the namespace's EndpointSlices. */
+  /** Maximum number of (address, port) pairs in a namespace's EndpointSlices. */
   readonly serviceMembers: number;
 }
 

@@ -30,7 +30,10 @@ const BASE = [
   pod("observer", { ipv4_nets: ["10.9.9.9/32"] }),
 ];
 
-/** Checks that each state gives the same output as its expected equivalent, in every order. */
+/**
+ * Checks that each step's `actual` and `expected` datastore contents produce the same dataplane state, regardless of
+ * update order.
+ */
 function assertEquivalent(...steps: readonly (readonly [actual: KV[], expected: KV[]])[]): void {
   const states = new Map<readonly KV[], KV[]>(steps.map(([actual, expected]) => [[...BASE, ...actual], expected]));
   runSequence(

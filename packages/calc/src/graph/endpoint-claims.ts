@@ -11,11 +11,11 @@ import { addToBag, type Bag, bagSize, forEachIn, removeFromBag } from "../labels
 import { nodeAddresses } from "../routes/node-addresses.ts";
 import { hostNets, NO_NETS } from "../sets/nets.ts";
 
-/** A workload's claim to an address or interface that something else also has. */
+/** A conflict in which a workload claims an IP address or interface name that another endpoint or a node also has. */
 export interface EndpointConflict {
   /** The workload ID, which is `namespace/name` for a pod. */
   readonly workload: string;
-  /** The disputed address or interface name. */
+  /** The workload's IP address or interface name that conflicts with another resource. */
   readonly claim: string;
   readonly reason: string;
 }
@@ -24,7 +24,7 @@ interface ClaimsOptions {
   readonly hostname: string;
   /** Passes an update to the rest of the graph. */
   readonly forward: (update: Update) => void;
-  /** Lists the addresses of the workload and host endpoints forwarded so far, by key path. */
+  /** Lists the addresses of the workload and host endpoints already in the calculation graph, by key path. */
   readonly listEndpoints: () => Iterable<readonly [path: string, nets: readonly string[]]>;
   readonly onConflict: ((conflict: EndpointConflict) => void) | undefined;
 }
@@ -35,7 +35,7 @@ interface Claimant {
   readonly workload: string;
   readonly unconfirmed: readonly string[];
   readonly floating: readonly string[];
-  /** The disputed address that was last reported. */
+  /** The address in the last conflict that was reported for this workload. Used to avoid duplicate reports. */
   reported: string | undefined;
 }
 
@@ -68,7 +68,7 @@ export class EndpointClaims {
     this.#options = options;
   }
 
-  /** Forwards an update, or holds it until `flush` if it claims addresses. */
+  /** Passes a datastore update on. An update in which a workload endpoint claims IP addresses is held until `flush`. */
   onUpdate(update: Update): void {
     const { key, path } = update;
     if (key.type === "WorkloadEndpoint") {
@@ -84,7 +84,7 @@ export class EndpointClaims {
     this.#options.forward(update);
   }
 
-  /** Decides the claims that may have changed, and forwards their endpoints. */
+  /** Rechecks the IP addresses of pending workload endpoints for conflicts, then passes the resulting updates on. */
   flush(): void {
     const { forward, onConflict } = this.#options;
     for (const claimant of this.#dirty) {
@@ -104,7 +104,7 @@ export class EndpointClaims {
     this.#dirty.clear();
   }
 
-  /** Records a workload's addresses. Returns true if it is a claimant. */
+  /** Records a workload's addresses. Returns true if a tenant may have chosen any of them, such as a floating IP. */
   #setWorkload(update: Update, workload: string): boolean {
     const value = update.value as WorkloadEndpoint | undefined;
     const isUnconfirmed = value !== undefined && hasUnconfirmedAddresses(value);
@@ -145,7 +145,10 @@ export class EndpointClaims {
     this.#dirty.delete(claimant);
   }
 
-  /** Several claimants of an address lose in any case, so skipping them keeps the cost linear. */
+  /**
+   * Schedules a recheck of the workload that claims an address, if there is exactly one. If several workloads claim the
+   * address, none of them gets it, and rechecking them all would take quadratic time.
+   */
   #recheckSoleClaimant(net: string): void {
     const bag = this.#byUnconfirmed.get(net);
     if (bagSize(bag) === 1) forEachIn(bag, (claimant) => this.#dirty.add(claimant));

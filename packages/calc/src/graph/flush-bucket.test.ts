@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FlushBucket, MAX_TOKENS, TICK_MS } from "./flush-bucket.ts";
 
-/** Drains the bucket and returns the number of flushes that it allowed. */
+/** Uses up the token bucket and returns the number of flushes that it allowed. */
 function burst(bucket: FlushBucket): number {
   let count = 0;
   for (;;) {

@@ -1,6 +1,6 @@
 /** Interval at which the flush rate limiter gains one token, in milliseconds. */
 export const TICK_MS = 10;
-/** Capacity of the token bucket: the largest burst of flushes after an idle period. */
+/** Capacity of the token bucket: the largest burst of calculation graph flushes after an idle period. */
 export const MAX_TOKENS = 10;
 
 /**
@@ -24,7 +24,10 @@ export class FlushBucket {
     this.#lastTickMs = nowMs;
   }
 
-  /** Records that the graph has unflushed input. The first in-sync event guarantees an immediate flush. */
+  /**
+   * Records that the calculation graph has received input since its last flush. After the first in-sync event, a flush
+   * is allowed immediately, regardless of the rate limit.
+   */
   onEvent(inSync = false): void {
     this.#dirty = true;
     if (!inSync || this.#seenInSync) return;
@@ -32,7 +35,10 @@ export class FlushBucket {
     this.#tokens = Math.max(this.#tokens, 1);
   }
 
-  /** Adds one token per elapsed tick, including ticks that a late timer missed. Ignores earlier timestamps. */
+  /**
+   * Refills the token bucket with one token per elapsed tick, including ticks that a late timer missed. Does nothing if
+   * `nowMs` is before the last tick.
+   */
   onTick(nowMs: number): void {
     const ticks = Math.floor((nowMs - this.#lastTickMs) / TICK_MS);
     if (ticks <= 0) return;
@@ -41,8 +47,8 @@ export class FlushBucket {
   }
 
   /**
-   * Spends a token if changes are pending and a token is available. If it returns true, the caller must flush the
-   * graph.
+   * Returns true, and consumes a rate limit token, if changes are pending and a token is available. The caller must
+   * then flush the calculation graph.
    */
   takeFlush(): boolean {
     if (!this.#dirty || this.#tokens === 0) return false;

@@ -12,20 +12,23 @@ import {
 } from "@bulrush/model";
 import { tryParseSelectorCached } from "@bulrush/selector";
 
-/** With more over-budget network sets in a namespace, every selector is assumed to match one. This bounds the work. */
+/**
+ * Maximum number of over-budget NetworkSets per namespace against which rule selectors are evaluated. If a namespace
+ * has more, every selector is assumed to match one of them.
+ */
 const MAX_EVALUATED_SETS = 16;
 
-/** The values of each namespace, by key path. Empty namespaces are absent. */
+/** Values indexed by Kubernetes namespace and then by datastore key path. A namespace without values has no entry. */
 type ByNamespace<T> = Map<string, Map<string, T>>;
 
 /**
- * Keeps deny and pass rules closed when a NetworkSet or EndpointSlice that they match is over budget and has therefore
- * arrived without its addresses. Such a rule denies every peer. Only policies in the object's own namespace are changed,
- * so that a tenant cannot cut off another namespace by exceeding a budget.
+ * Makes deny and pass rules fail closed when they match a NetworkSet or EndpointSlice that exceeds its cost budget.
+ * Such an object arrives without its addresses, so the rule is rewritten to deny every peer. Only policies in the
+ * object's own namespace are changed, so that a tenant cannot cut off another namespace by exceeding a budget.
  */
 export class OverBudgetPeers {
   readonly #next: (update: Update) => void;
-  /** Policies with deny or pass rules, as received. */
+  /** The unmodified updates of the policies that have deny or pass rules. */
   readonly #policies: ByNamespace<Update> = new Map();
   readonly #setLabels: ByNamespace<LabelMap> = new Map();
   readonly #serviceNames: ByNamespace<string> = new Map();
@@ -36,7 +39,9 @@ export class OverBudgetPeers {
     this.#next = next;
   }
 
-  /** Forwards an update of any type. */
+  /**
+   * Passes a datastore update to the next stage. Rewrites a policy first if its deny or pass rules must fail closed.
+   */
   onUpdate(update: Update): void {
     const { key, path, value } = update;
     if (key.type === "Policy" && key.namespace !== "") {
@@ -64,7 +69,9 @@ export class OverBudgetPeers {
     this.#next(update);
   }
 
-  /** Forwards the policies of each namespace whose over-budget objects have changed. */
+  /**
+   * Resends a namespace's policies to the calculation graph if its over-budget NetworkSets or EndpointSlices changed.
+   */
   flush(): void {
     for (const namespace of this.#dirty)
       for (const update of this.#policies.get(namespace)?.values() ?? [])

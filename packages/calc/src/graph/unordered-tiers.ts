@@ -1,20 +1,20 @@
 import { type Policy, type Rule, type Tier, UNKNOWN_ORDER, UNKNOWN_TIER, type Update } from "@bulrush/model";
 
 /**
- * Turns the allow rules of a tier whose position is unknown into pass rules. Such a tier is evaluated first, so that no
- * other tier overrides its deny rules. It must not override theirs either.
+ * Turns allow rules into pass rules in any tier whose order is unknown. Such a tier is evaluated first, so that no
+ * other tier overrides its deny rules. If it kept its allow rules, they would override the deny rules of other tiers.
  */
 export class UnorderedTiers {
   readonly #next: (update: Update) => void;
   readonly #unordered = new Set<string>([UNKNOWN_TIER]);
-  /** Policies as received, by path. Omits the default tier, whose position is fixed. */
+  /** The unmodified policy updates, by key path. Omits policies in the default tier, whose order is fixed. */
   readonly #policies = new Map<string, Update>();
 
   constructor(next: (update: Update) => void) {
     this.#next = next;
   }
 
-  /** Forwards an update of any type, followed by the policies that it changes. */
+  /** Forwards a datastore update. If it makes a tier's order known or unknown, also resends the affected policies. */
   onUpdate(update: Update): void {
     const { key, value } = update;
     if (key.type === "Policy") return this.#onPolicy(update);

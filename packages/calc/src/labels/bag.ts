@@ -6,7 +6,7 @@
  */
 export type Bag<T extends object> = T | Set<T>;
 
-/** Adds `element` to the bag for `key`, creating the bag if necessary. */
+/** Adds `element` to the compact set (`Bag`) stored under `key`, creating the set if necessary. */
 export function addToBag<K, T extends object>(bags: Map<K, Bag<T>>, key: K, element: T): void {
   const bag = bags.get(key);
   const next = withElement(bag, element);
@@ -22,13 +22,13 @@ export function bagSize(bag: Bag<object> | undefined): number {
   return bag === undefined ? 0 : bag instanceof Set ? bag.size : 1;
 }
 
-/** Returns the bag with `element` added. May modify `bag` in place. */
+/** Adds `element` to a compact set (`Bag`) and returns the resulting set. May modify `bag` in place. */
 export function withElement<T extends object>(bag: Bag<T> | undefined, element: T): Bag<T> {
   if (bag === undefined || bag === element) return element;
   return bag instanceof Set ? bag.add(element) : new Set([bag, element]);
 }
 
-/** Returns the bag without `element`, or `undefined` if it becomes empty. May modify `bag` in place. */
+/** Removes `element` from a compact set (`Bag`), possibly in place. Returns the set, or `undefined` if it is empty. */
 export function withoutElement<T extends object>(bag: Bag<T> | undefined, element: T): Bag<T> | undefined {
   if (!(bag instanceof Set)) return bag === element ? undefined : bag;
   bag.delete(element);

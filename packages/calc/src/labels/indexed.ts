@@ -21,11 +21,14 @@ export class IndexedSelector {
   matchCount = 0;
   /** The label requirement under which the SelectorIndex stores this selector, if any. */
   indexTerm: RequiredTerm | undefined;
-  /** ID of the label whose index was last used to find this selector's items, or -1 for none. */
+  /** The label by which the endpoints and network sets that may match this selector were last looked up, or -1. */
   scanKey: LabelKey = -1;
   /**
-   * Each evaluation of an item against the selectors has a run number. These fields hold the last run that evaluated
-   * this selector (`seenRun`), began with it already matching (`oldRun`), and found that it matches (`hitRun`).
+   * The label index starts a numbered run each time it matches one object, such as an endpoint, against the selectors.
+   * These fields hold the number of the last run in which:
+   * - `seenRun`: this selector was evaluated.
+   * - `oldRun`: this selector matched the object before the run.
+   * - `hitRun`: this selector was found to match the object.
    */
   seenRun = 0;
   oldRun = 0;
@@ -62,11 +65,11 @@ export class IndexedItem<S extends IndexedSelector> {
   seenRun = 0;
 }
 
-/** A profile from which items inherit labels. It exists while at least one item references it. */
+/** A profile from which endpoints and network sets inherit labels. It exists while any of them references it. */
 export class LabelParent {
   readonly name: string;
   labels: LabelSet = NO_LABELS;
-  /** The items in the owning index that reference this profile. */
+  /** The indexed endpoints and network sets that inherit labels from this profile. */
   children: Bag<object> | undefined;
 
   constructor(name: string) {
@@ -77,7 +80,7 @@ export class LabelParent {
 export const NO_PARENTS: readonly LabelParent[] = [];
 export const NO_MATCHES: readonly never[] = [];
 
-/** Maximum number of matches stored in an array before switching to a Set. */
+/** Maximum number of matching selectors that are stored in an array before switching to a Set. */
 const MAX_ARRAY = 16;
 
 export function hasMatch<S>(matches: MatchSet<S>, selector: S): boolean {
@@ -103,6 +106,6 @@ export function withoutMatch<S>(matches: MatchSet<S>, selector: S): MatchSet<S> 
 export class KeyIndex<I extends object> {
   readonly items: Map<string, Bag<I>> = new Map();
   readonly parents: Map<string, Bag<LabelParent>> = new Map();
-  /** Number of selectors that use this index to find their items. */
+  /** Number of selectors that use this label key's index to find the items that they might match. */
   refCount = 0;
 }

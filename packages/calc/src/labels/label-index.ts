@@ -53,9 +53,12 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   readonly #parents = new Map<string, LabelParent>();
   readonly #selectors = new SelectorIndex<S>();
   readonly #keyIndexes = new Map<LabelKey, KeyIndex<I>>();
-  /** IDs of labels whose index no selector uses, oldest first. */
+  /** The labels that still have a lookup index although no selector uses it, longest unused first. */
   readonly #idleKeys = new Set<LabelKey>();
-  /** The profile whose items are being reevaluated. The key indexes no longer lead to their old matches. */
+  /**
+   * The profile whose label change is being processed. Endpoints and network sets that inherit from it must be visited
+   * directly, because the label indexes no longer find them by their old labels.
+   */
   #changingParent: LabelParent | undefined;
   #run = 0;
   readonly #started: S[] = [];
@@ -63,7 +66,8 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   evaluations = 0;
 
   /**
-   * @param items All items. The caller adds an item before `setItem` and deletes it before or after `removeItem`.
+   * @param items The labeled objects to index, such as endpoints. The caller must add an object to this map before
+   * calling `setItem`, and may delete it before or after calling `removeItem`.
    * @param profiles Profile labels. The caller must call `onProfileChanged` after each change.
    */
   constructor(listener: MatchListener<I, S>, items: ReadonlyMap<unknown, I>, profiles: ProfileLabels) {
@@ -106,7 +110,8 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
   }
 
   /**
-   * Reloads a profile's labels and reevaluates its items. A deleted profile contributes no labels.
+   * Reloads a profile's labels and reevaluates selectors for the items (endpoints or network sets) that inherit those
+   * labels. A deleted profile contributes no labels.
    *
    * @param afterItem Called after each item. It may add and remove selectors, but not items.
    */

@@ -17,9 +17,9 @@ export const NO_LABELS: LabelSet = Object.freeze([]) as LabelSet;
 const POOL_SIZE = 1 << 13;
 
 /**
- * Assigns integer IDs to label names and converts label maps to label sets.
+ * Assigns integer IDs to label names and converts label maps to label sets. Label values have no IDs.
  *
- * IDs are never released, so their number is bounded: a tenant can invent label names. Label values have no IDs.
+ * The number of IDs is capped, because IDs are never released and a tenant can create any number of label names.
  */
 export class LabelKeys {
   readonly #ids = new Map<string, number>();

@@ -15,7 +15,7 @@ interface KeyBucket<S> {
  * match is not stored.
  */
 export class SelectorIndex<S extends IndexedSelector> {
-  /** Selector buckets, indexed by label ID. */
+  /** Selectors, grouped by a label that an endpoint or network set must have to match them. */
   readonly #keys = new Map<LabelKey, KeyBucket<S>>();
   /** Selectors that require no particular label. They must be evaluated against every item. */
   readonly unindexed: S[] = [];
@@ -73,15 +73,18 @@ export class SelectorIndex<S extends IndexedSelector> {
     return this.#keys.get(key)?.byValue.get(value);
   }
 
-  /** Returns the selectors indexed by this label's presence. The caller must not modify the result. */
+  /**
+   * Returns the selectors that are indexed under this label key without a specific value, such as `has(key)`. The
+   * caller must not modify the result.
+   */
   getByKey(key: LabelKey): readonly S[] | undefined {
     return this.#keys.get(key)?.present;
   }
 
-  /** Estimates how many selectors would be evaluated for an item that satisfies the term. */
+  /** Estimates how many selectors would be evaluated for an endpoint whose labels satisfy `term`. */
   #cost(term: RequiredTerm): number {
     const bucket = this.#keys.get(term.key);
-    // The 0.5 penalty breaks ties in favor of terms that restrict the label's value.
+    // Add 0.5 if the selector term only requires the label to exist, so that ties favor terms with specific values.
     if (bucket === undefined) return term.values === undefined ? 0.5 : 0;
     if (term.values === undefined) return bucket.present.length + bucket.byValue.size + 0.5;
     let longest = 0;

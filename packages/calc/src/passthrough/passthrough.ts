@@ -21,7 +21,7 @@ import { hostMetadata } from "./node-metadata.ts";
 import { serviceMessage } from "./service-message.ts";
 
 /**
- * Forwards the messages for one kind of object to the sequencer, skipping updates that equal the previous message.
+ * Queues dataplane messages for one kind of object. Skips an update that equals the object's previous update.
  *
  * Invariant: `#last` contains the most recently queued update of each existing object.
  */

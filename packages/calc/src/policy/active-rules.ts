@@ -270,7 +270,10 @@ export class ActiveRules {
     }
   }
 
-  /** Parses a policy's selector. An invalid selector is recorded, and selects every endpoint in the policy's scope. */
+  /**
+   * Parses a policy's selector. If it is invalid, records the error and returns a selector that matches every endpoint
+   * in the policy's scope.
+   */
   #parseSelector(policy: PolicyState): Selector {
     // Bypass the selector cache because most policy selectors are unique.
     const result = tryParseSelector(policy.value?.selector ?? "");
@@ -389,7 +392,10 @@ export class ActiveRules {
     profile.active = false;
   }
 
-  /** Records the IP sets and the problem of the rules that were just sent, or clears them after a removal. */
+  /**
+   * Records which IP sets a policy or profile uses and any reason why its rules were rejected. Called after the rules
+   * are sent to the dataplane. If `compiled` is undefined, the rules were removed and the records are cleared.
+   */
   #commit(owner: PolicyState | ProfileState, compiled: CompiledRules | undefined): void {
     const { sets = [], problem: reason } = compiled ?? {};
     for (const spec of sets) this.#sets.retain(spec);

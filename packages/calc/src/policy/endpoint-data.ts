@@ -77,7 +77,7 @@ export class EndpointDataResolver {
     this.#dirty = true;
   }
 
-  /** Schedules a recomputation after a local endpoint or its inherited labels changed. */
+  /** Call when a local endpoint or its inherited labels change. The next `flush` recomputes derived endpoint fields. */
   onEndpointsChanged(): void {
     this.#dirty = true;
   }

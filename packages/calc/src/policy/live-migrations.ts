@@ -22,7 +22,7 @@ interface Migration {
   readonly selector: MatchNode | undefined;
 }
 
-/** The ways a migration can match a workload, in decreasing precedence. */
+/** The ways a VM live migration can match a workload, in decreasing precedence. */
 const MATCH_KINDS = ["selected", "target", "source"] as const;
 
 /** Pod labels that contain the VM name. The label used depends on the KubeVirt version. */
@@ -44,7 +44,7 @@ export class LiveMigrations {
     return this.#migrations.size;
   }
 
-  /** Sets a migration; `undefined` removes it. Malformed fields are treated as absent. */
+  /** Stores a VM's LiveMigration resource; `undefined` removes it. Malformed fields are treated as absent. */
   set(path: string, resource: Resource | undefined): void {
     if (resource === undefined) this.#migrations.delete(path);
     else this.#migrations.set(path, this.#parse(resource));

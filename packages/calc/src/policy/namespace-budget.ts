@@ -6,26 +6,34 @@ import type { PolicyState } from "./policy-state.ts";
 import { comparePolicies } from "./tier-lists.ts";
 
 /**
- * How many times a namespace's IP sets may hold all of the cluster's addresses before members count against its limit.
- * The allowance grows with other tenants' objects, so that those objects do not use up the limit.
+ * Multipliers for the number of IP set members that are exempt from a namespace's limit. They apply to the address
+ * counts of the namespace itself, of global objects and of other namespaces. The exemption grows with the cluster, so
+ * that other tenants' objects cannot use up a namespace's limit.
  */
 const FREE_COPIES = { own: 1, global: 2, otherNamespaces: 8 };
 
 /**
- * Decides which of one namespace's active policies fit the limits of a node. These are the costs that arise between
- * objects, which no check of a single object can see.
+ * Decides which of a namespace's active policies fit within the per-namespace limits on this node. The limits cover
+ * costs that depend on several resources, such as the number of IP set members, so validating each resource separately
+ * cannot enforce them.
  *
- * Policies are admitted in a fixed order, so the result depends only on the datastore's contents. Selectors are matched
- * only until the member limit is exceeded, and no IP set is populated before its policy is admitted.
+ * Policies are admitted in a fixed order, so the result depends only on the datastore's contents. Selector matching
+ * stops once the limit on IP set members is exceeded, and no IP set is populated before its policy is admitted.
  */
 export class NamespaceBudget {
   readonly #namespace: string;
   readonly #limits: NamespaceLimits;
   readonly #members: MemberIndex;
   readonly #policies = new Set<PolicyState>();
-  /** The selectors that the last review measured, by text. They stay indexed so that their sizes stay current. */
+  /**
+   * The selectors whose cost the last budget check measured, keyed by selector text. They stay in the label index, so
+   * that their match counts stay current.
+   */
   #selectors = new Map<string, MemberSelector>();
-  /** The value of `churn` below which no cost can have crossed a limit. */
+  /**
+   * The budget check is skipped until the running total of cost changes reaches this value. Before that, no cost can
+   * have crossed a limit.
+   */
   #reviewAt = 0;
 
   constructor(namespace: string, limits: NamespaceLimits, members: MemberIndex) {
@@ -45,10 +53,10 @@ export class NamespaceBudget {
   }
 
   /**
-   * Calls `decide` for every policy, with the name of the exceeded setting if the policy does not fit. Does nothing if
-   * the previous decisions still hold.
+   * Checks the namespace's policies against its cost limits. Calls `decide` for every policy, with the name of the
+   * exceeded limit if there is one. Does nothing if the previous decisions still hold.
    *
-   * @param bindingChurn The total number of policy and endpoint pairs that were ever added or removed.
+   * @param bindingChurn The total number of (policy, selected endpoint) pairs that were ever added or removed.
    */
   review(bindingChurn: number, decide: (policy: PolicyState, exceeded: string | undefined) => void): void {
     const index = this.#members;
@@ -76,7 +84,8 @@ export class NamespaceBudget {
         return "NamespaceMaxPolicyBindings";
       const added = policy.sets.filter(({ id }) => !sets.has(id));
       if (sets.size + added.length > limits.ipSets) return "NamespaceMaxIPSets";
-      // Service IP sets cannot be multiplied: a Service has at most two, and ServiceIndex bounds their size.
+      // Service IP sets do not count toward the selector and member limits. A Service has at most two IP sets, and
+      // ServiceIndex already limits their size.
       const selected = added.filter((spec) => spec.kind !== "service");
       let addedTerms = 0;
       for (const [text, count] of new Map(selected.map(({ selector }) => [selector.text, selector.termCount])))
@@ -87,7 +96,8 @@ export class NamespaceBudget {
         let selector = selectors.get(spec.selector.text);
         if (selector === undefined) selectors.set(spec.selector.text, (selector = index.retain(spec.selector)));
         members += spec.kind === "selector" ? selector.addressCost : selector.portCost;
-        // A rejected policy has no IP sets through which changes would count as churn, so review after every change.
+        // Budget rechecks are normally triggered by IP set changes. A rejected policy has no IP sets, so recheck the
+        // namespace's budget after every change instead.
         if (exceeds(members, maxMembers)) {
           slack = 1;
           return "NamespaceMaxIPSetMembers";
@@ -111,7 +121,10 @@ export class NamespaceBudget {
   }
 }
 
-/** Counts policy and endpoint pairs. Consecutive policies with the same selector share kernel rules, so they cost less. */
+/**
+ * Counts the endpoints that each policy selects, summed over all policies. A policy with the same selector and tier as
+ * the previous policy counts one eighth, because the two share kernel rules.
+ */
 function countBindings(ordered: readonly PolicyState[]): number {
   let count = 0;
   for (const [i, { group, tier }] of ordered.entries()) {

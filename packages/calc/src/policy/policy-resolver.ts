@@ -8,7 +8,7 @@ import { type ComputedData, hostMessage, workloadId, workloadMessage } from "./e
 import type { LocalEndpoint, PolicyGroup, PolicyState } from "./policy-state.ts";
 import { type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
 
-/** The inputs of the last message queued for an endpoint. */
+/** The data from which an endpoint's most recent dataplane message was built. */
 interface SentEndpoint {
   readonly value: WorkloadEndpoint | HostEndpoint;
   readonly lists: TierLists;
@@ -69,7 +69,7 @@ export class PolicyResolver implements PlacementListener {
     return this.#computed.size > 0;
   }
 
-  /** Sets a workload endpoint's computed fields. An empty object clears them. */
+  /** Sets a workload endpoint's BGP peer, Istio ambient and live migration fields. An empty object clears them. */
   setComputed(endpoint: LocalEndpoint, data: ComputedData): void {
     const { path } = endpoint;
     if (sameValue(this.#computed.get(path) ?? NO_COMPUTED_DATA, data)) return;

@@ -48,9 +48,14 @@ export class PolicyState {
   /** Canonical text of the policy's selector when the policy was last sent. Empty text forces a resend. */
   sentSelector = "";
   sentSets: readonly IpSetSpec[] = NO_SETS;
-  /** The IP sets that the policy needs. Unlike `sentSets`, this includes the sets of a policy that is over budget. */
+  /**
+   * The IP sets that the policy needs. Unlike `sentSets`, this is filled in even if the policy is rejected for
+   * exceeding a limit.
+   */
   sets: readonly IpSetSpec[] = NO_SETS;
-  /** The name of the limit that the policy exceeds. It then denies all traffic. */
+  /**
+   * The name of the namespace limit that the policy exceeds, if any. A policy that exceeds a limit denies all traffic.
+   */
   exceeded: string | undefined;
 
   constructor(key: PolicyKey) {

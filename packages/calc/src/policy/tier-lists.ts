@@ -17,7 +17,7 @@ export interface HostTiers {
   readonly untracked: readonly TierInfo[];
   readonly preDnat: readonly TierInfo[];
   readonly normal: readonly TierInfo[];
-  /** The subset of `normal` that also applies to forwarded traffic. */
+  /** The normal (neither untracked nor pre-DNAT) policies that also apply to forwarded traffic, grouped by tier. */
   readonly forward: readonly TierInfo[];
 }
 
@@ -107,7 +107,8 @@ function select(
   withEgress = true,
 ): readonly TierInfo[] {
   const out: TierInfo[] = [];
-  // A policy that is over budget denies everything. Omitting the policies after it keeps the lists short.
+  // A policy that exceeds its namespace's budget denies all traffic. Later policies are unreachable, so omit them from
+  // the endpoint's policy lists.
   let [isIngressOpen, isEgressOpen] = [true, withEgress];
   for (const tier of tiers) {
     const ingress: PolicyID[] = [];

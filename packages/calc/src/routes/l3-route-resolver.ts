@@ -208,7 +208,8 @@ export class L3RouteResolver {
     const text = formatCidr(cidr);
     if (kind === "block") {
       info.changeBlock(node, change);
-      // The block's owner determines whether the addresses inside it are borrowed.
+      // Recompute the routes inside the IPAM block, because the node that owns the block determines which of its
+      // addresses count as borrowed.
       this.#markSubtreeDirty(cidr);
     } else {
       if (kind === "host") info.changeHost(node, change);
@@ -247,7 +248,7 @@ export class L3RouteResolver {
     const cidr = parseCidr(text);
     if (cidr === undefined) return;
     this.#dirty.set(text, cidr);
-    // Routes inside a block can inherit the block's node, so they must be recomputed too.
+    // Routes inside an IPAM block can inherit the block's node, so they must be recomputed too.
     this.#markSubtreeDirty(cidr);
   }
 

@@ -75,7 +75,10 @@ const POOL_DEFAULTS = {
 export interface PodNetwork {
   readonly family: 4 | 6;
   readonly cidr: string;
-  /** The CIDR's network address: host-local never allocates it, and ptp uses the next address as the gateway. */
+  /**
+   * The node's tunnel address, which is the pod CIDR's network address. That address is free: the host-local IPAM
+   * plugin never allocates it, and the ptp plugin uses the next address as the gateway.
+   */
   readonly tunnelAddress: string;
 }
 

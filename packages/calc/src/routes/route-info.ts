@@ -72,7 +72,10 @@ export class RouteInfo {
     return this.#refs[0];
   }
 
-  /** Returns the kinds of tunnel or workload that use this address, considering only the first node by name. */
+  /**
+   * Returns the kinds of tunnel or workload that use this address. If several nodes use the address, only the node
+   * whose name sorts first counts.
+   */
   tunnels(): ReadonlySet<RefKind> {
     const node = this.#refs[0]?.node;
     return new Set(this.#refs.filter((ref) => ref.node === node).map((ref) => ref.kind));

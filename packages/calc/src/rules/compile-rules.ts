@@ -15,7 +15,9 @@ export interface CompiledRules {
   readonly rules: RuleLists<DataplaneRule>;
   /** The distinct IP sets that the rules reference. */
   readonly sets: readonly IpSetSpec[];
-  /** Why some rules were replaced with more restrictive ones, if they were. */
+  /**
+   * The problem that caused some rules to be replaced with more restrictive rules. Undefined if no rule was replaced.
+   */
   readonly problem: string | undefined;
 }
 
@@ -41,7 +43,8 @@ export function compileRules(
     let scanned = scanRule(rule, cache);
     if (service && oversized.has(service)) {
       problem ??= `The addresses and ports of Service ${service} exceed NamespaceMaxServiceMembers`;
-      // The Service's own IP set is empty, which is safe for allow and log rules.
+      // An oversized Service has an empty IP set. That is safe for allow and log rules, but not for deny and pass
+      // rules.
       if (scanned.rule.action === "deny" || scanned.rule.action === "pass")
         scanned = denyAddresses(scanned, cache.serviceSet(service, false));
     }

@@ -27,7 +27,7 @@ export function profileSeed(direction: "in" | "out", name: string): string {
  * preceding rules and the rule itself, so changes to later rules do not affect it.
  */
 export function identifyRules(seed: string, rules: readonly Omit<DataplaneRule, "rule_id">[]): DataplaneRule[] {
-  // Many rule lists are empty, so avoid hashing the seed for them.
+  // Many rule lists are empty, so return before computing any hash.
   if (rules.length === 0) return [];
   let hash = sha224(seed);
   const out: DataplaneRule[] = [];

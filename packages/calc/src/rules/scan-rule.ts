@@ -3,7 +3,10 @@ import type { DataplaneRule, IcmpMatch, IPVersion, PortRange, RuleProtocol } fro
 import { ALL_SELECTOR, type IpSetSpec, type NamedPortProtocol } from "../sets/ip-set-spec.ts";
 import type { SpecCache } from "./spec-cache.ts";
 
-/** A short list of port names has one IP set per name, which other rules can share. A longer list has one IP set. */
+/**
+ * Maximum number of named ports in a list for which each name gets its own IP set, which other rules can share. A
+ * longer list uses one combined IP set.
+ */
 const MAX_SEPARATE_NAMES = 4;
 
 /** A mutable dataplane rule under construction. */

@@ -8,7 +8,7 @@ import {
   serviceSet,
 } from "../sets/ip-set-spec.ts";
 
-/** Bounds on the number and total text length of the entries. A full cache is cleared, which only costs recomputation. */
+/** Limits on the number and total text length of cached selectors and IP set IDs. A full cache is cleared. */
 const MAX_ENTRIES = 1 << 15;
 const MAX_CHARACTERS = 1 << 22;
 

@@ -27,7 +27,9 @@ class Harness {
   }
 }
 
-/** Returns every pending table of the sequencer, with the name prefix of its messages. */
+/**
+ * Returns each of the EventSequencer's buffers of unsent changes, with the prefix of the message types that it emits.
+ */
 function everyTable(sequencer: EventSequencer): [PendingTable<unknown, unknown>, string][] {
   const tables = [
     [sequencer.policies, "ActivePolicy"],

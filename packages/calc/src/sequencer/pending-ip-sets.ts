@@ -13,7 +13,7 @@ interface Delta {
  * Adding and removing the same member between flushes cancels out.
  */
 export class PendingIpSets implements MemberListener {
-  /** New IP sets by ID. These sets have no pending delta. */
+  /** New IP sets to send to the dataplane, by ID. They are sent in full, so no member changes are queued for them. */
   readonly #added = new Map<string, ActiveIpSet>();
   /** IDs of previously sent IP sets to remove. Disjoint from `#added`. */
   readonly #removed = new Set<string>();

@@ -39,7 +39,7 @@ export class PendingTable<U, R> {
     this.#removes.clear();
   }
 
-  /** Number of objects that were sent and not yet removed. */
+  /** Number of objects that were sent to the dataplane and have not been removed since. */
   get sentCount(): number {
     return this.#sent.size;
   }

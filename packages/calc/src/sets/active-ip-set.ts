@@ -43,7 +43,7 @@ export class ActiveIpSet {
     return this.spec.id;
   }
 
-  /** Adds a reference to a member. */
+  /** Increments the reference count of an IP set member, adding the member if it is new. */
   add(member: string): void {
     const count = this.#counts.get(member);
     if (count !== undefined) {
@@ -73,7 +73,10 @@ export class ActiveIpSet {
     if (this.#suppress && !isHostMember(member) && --this.#broadCount === 0) this.#cover = undefined;
   }
 
-  /** Returns the members to send to the dataplane, excluding suppressed overlaps. */
+  /**
+   * Returns the IP set members to send to the dataplane. If overlap suppression is enabled, omits each member that
+   * another member's CIDR contains.
+   */
   visibleMembers(): string[] {
     const cover = this.#cover;
     if (cover === undefined) return [...this.#counts.keys()];

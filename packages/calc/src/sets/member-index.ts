@@ -12,22 +12,25 @@ import { NO_NETS } from "./nets.ts";
 
 export const NO_PORTS: readonly EndpointPort[] = [];
 
-/** Number of pending match changes at which the index asks to be flushed. */
+/** Number of pending selector match changes at which the IP set member index requests a flush. */
 const MAX_PENDING = 100_000;
 
-/** The addresses and named ports that an item contributes to IP sets. */
+/** The addresses and named ports that an endpoint or network set contributes to IP sets. */
 interface Contribution {
   readonly nets: readonly string[];
   readonly ports: readonly EndpointPort[];
 }
 
-/** A selector and the address and named port IP sets derived from it. */
+/** A selector and the IP sets derived from it, which hold either addresses or named ports. */
 export class MemberSelector extends IndexedSelector {
   sets: readonly ActiveIpSet[] = [];
   refCount = 0;
-  /** True until the first flush, while every match is still a pending change. */
+  /** True from the creation of this selector until the next flush of IP set changes. */
   isNew = true;
-  /** Upper bounds on the size of an address IP set and of a named port IP set. Every match costs at least 1. */
+  /**
+   * Upper bounds on the member counts of this selector's address IP set and named port IP set. Each matching endpoint
+   * or network set adds at least 1.
+   */
   addressCost = 0;
   portCost = 0;
 }
@@ -52,13 +55,22 @@ export class MemberIndex {
   /** Active selectors, keyed by canonical text. */
   readonly #selectors = new Map<string, MemberSelector>();
   readonly #index: LabelIndex<MemberItem, MemberSelector>;
-  /** The items that changed since the last flush, with what each had contributed to the selector's IP sets. */
+  /**
+   * For each selector, the endpoints and network sets that changed since the last flush. Each maps to its previous
+   * contribution to the selector's IP sets.
+   */
   readonly #pending = new Map<MemberSelector, Map<MemberItem, Contribution | undefined>>();
   #pendingCount = 0;
   readonly #namespaceCosts = new Map<string, number>();
-  /** The cost of all items, each counted once. */
+  /**
+   * Total cost of all endpoints and network sets. Each costs its number of addresses times its number of named ports,
+   * and at least 1.
+   */
   totalCost = 0;
-  /** Running totals of the absolute changes to the cost of items and of IP sets. */
+  /**
+   * Running totals of absolute cost changes: `itemChurn` for endpoints and network sets, and `matchChurn` for IP sets.
+   * They determine when namespace budgets must be checked again.
+   */
   itemChurn = 0;
   matchChurn = 0;
 
@@ -91,7 +103,10 @@ export class MemberIndex {
     return this.#index.evaluations;
   }
 
-  /** Returns the cost of a namespace's items. The empty name stands for cluster-scoped items. */
+  /**
+   * Returns an upper bound on the members that a namespace's endpoints and network sets can add to one IP set. Pass ""
+   * for cluster-scoped objects.
+   */
   costOf(namespace: string): number {
     return this.#namespaceCosts.get(namespace) ?? 0;
   }
@@ -137,12 +152,18 @@ export class MemberIndex {
     for (const [path, { nets }] of this.#items) if (path.startsWith("/calico/v1/host/")) yield [path, nets];
   }
 
-  /** Reevaluates the items that inherit labels from the changed profile. `afterItem` may flush the index. */
+  /**
+   * Rematches selectors against the endpoints and network sets that inherit labels from a changed profile. Calls
+   * `afterItem` after each of them; that callback may call `flush`.
+   */
   onProfileChanged(name: string, afterItem: () => void): void {
     this.#index.onProfileChanged(name, afterItem);
   }
 
-  /** Tracks the matches and costs of a selector until `release`. Call `flush` before the next item changes. */
+  /**
+   * Tracks the matches and costs of a selector until `release` is called. Call `flush` before changing another endpoint
+   * or network set.
+   */
   retain(parsed: Selector): MemberSelector {
     const selector = this.#selectorOf(parsed);
     if (selector.refCount++ === 0) this.#index.addSelector(selector);
@@ -223,7 +244,10 @@ export class MemberIndex {
   }
 }
 
-/** Bounds the work and the members that an item adds to any one IP set. */
+/**
+ * Returns an upper bound on the number of members, and so on the work, that an endpoint or network set adds to one IP
+ * set.
+ */
 function itemCost({ nets, ports }: Contribution): number {
   return (nets.length || 1) * (ports.length || 1);
 }

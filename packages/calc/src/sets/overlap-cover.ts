@@ -11,14 +11,15 @@ export class OverlapCover {
   readonly #trie4 = new CidrTrie<string>();
   readonly #trie6 = new CidrTrie<string>();
 
-  /** Inserts an existing member during initialization, without checking for overlaps. */
+  /** Inserts an existing IP set member during initialization, without checking for overlapping CIDRs. */
   fill(member: string): void {
     const cidr = parseMember(member);
     this.#trie(cidr).set(cidr, member);
   }
 
   /**
-   * Adds a member and calls `hide` for each visible member that it covers. Returns whether the new member is visible.
+   * Adds a CIDR to the IP set. Returns false if a broader member already contains it. Otherwise calls `hide` for each
+   * member that the new CIDR makes redundant, and returns true.
    */
   add(member: string, hide: (member: string) => void): boolean {
     const cidr = parseMember(member);
@@ -30,7 +31,8 @@ export class OverlapCover {
   }
 
   /**
-   * Removes a member and calls `show` for each member that becomes uncovered. Returns whether the member was visible.
+   * Removes an IP set member, and calls `show` for each member that is no longer contained in a broader CIDR as a
+   * result. Returns false if the removed member was itself contained in a broader CIDR.
    */
   remove(member: string, show: (member: string) => void): boolean {
     const cidr = parseMember(member);

@@ -16,7 +16,7 @@ interface Slice {
 
 interface Namespace {
   readonly services: Map<string, Set<Slice>>;
-  /** Number of address and port pairs in all slices. */
+  /** Number of address and port pairs in all of the namespace's EndpointSlices. */
   cost: number;
   oversized: readonly string[];
 }
@@ -29,19 +29,19 @@ interface Namespace {
  */
 export class ServiceIndex {
   /**
-   * The services that have more than an equal share of the limit, in namespaces that exceed the limit. Their IP sets
-   * with ports are empty.
+   * The Services with too many backends, whose address-and-port IP sets are left empty. A Service is listed if its
+   * namespace exceeds the backend limit and the Service uses more than an equal share of that limit.
    */
   readonly oversized: Set<string> = new Set();
   readonly #maxMembers: number;
   readonly #slices = new Map<string, Slice>();
   readonly #namespaces = new Map<string, Namespace>();
-  /** The IP sets of each service that rules use, and the slices that each set contains. */
+  /** For each Service that a policy rule references: its IP sets, and the EndpointSlices that populate each set. */
   readonly #sets = new Map<string, Map<ActiveIpSet, ReadonlySet<Slice>>>();
   readonly #dirtyServices = new Set<string>();
   readonly #dirtyNamespaces = new Map<string, Namespace>();
 
-  /** @param maxMembers Maximum number of address and port pairs per namespace. */
+  /** @param maxMembers Maximum number of Service backends (address and port pairs) per namespace. */
   constructor(maxMembers: number) {
     this.#maxMembers = maxMembers;
   }
@@ -68,7 +68,10 @@ export class ServiceIndex {
     if (sets?.size === 0) this.#sets.delete(serviceOf(set));
   }
 
-  /** Updates `oversized` and returns the services that entered or left it. Call it before `flush`. */
+  /**
+   * Recomputes which Services exceed their share of their namespace's IP set member limit (`oversized`), and returns
+   * the Services for which that changed. Call it before `flush`.
+   */
   review(): ReadonlySet<string> {
     const changed = new Set<string>();
     for (const [name, namespace] of this.#dirtyNamespaces) {

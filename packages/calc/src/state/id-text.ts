@@ -1,4 +1,5 @@
-// These IDs are long-lived map keys. They use join() because concatenation creates V8 ropes that retain their parts.
+// Formatted policy and endpoint IDs are long-lived map keys. They are built with join(), because in V8 a concatenated
+// string keeps its parts in memory.
 
 import type { PolicyID, WorkloadEndpointID } from "@bulrush/proto";
 

@@ -2,7 +2,10 @@ import type { JSX } from "preact";
 import { useRef } from "preact/hooks";
 import { saveToken } from "../data/token.ts";
 
-/** Asks for a bearer token. `reason` is the server's refusal, which says how to get one. */
+/**
+ * Renders the form that asks for a bearer token. `reason` is the server's error message, which explains how to get a
+ * token.
+ */
 export function SignInPage({ reason }: { readonly reason: string | undefined }): JSX.Element {
   const field = useRef<HTMLInputElement>(null);
   const signIn = (event: Event): void => {

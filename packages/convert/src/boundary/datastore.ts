@@ -36,14 +36,15 @@ export interface ConversionOptions {
   readonly usePodCIDR?: boolean;
   /** The workload interface name prefix (FELIX_INTERFACEPREFIX). Defaults to "cali". */
   readonly interfacePrefix?: string;
-  /** Defaults to {@link DEFAULT_BUDGETS}. */
+  /** Limits on the cost of namespaced objects. Defaults to {@link DEFAULT_BUDGETS}. */
   readonly budgets?: Budgets | undefined;
 }
 
 /** Describes how one kind of Kubernetes resource is converted to a datastore item. */
 interface Mapping {
   /**
-   * Returns the item name, or undefined to skip the resource. Runs before validation. Defaults to the resource name.
+   * Returns the name that a Kubernetes resource has after conversion, or undefined to skip the resource. Runs before
+   * validation. By default, the name is unchanged.
    */
   readonly name?: (resource: Resource) => string | undefined;
   /**
@@ -85,7 +86,8 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
 export function toItem(resource: Resource, options: ConversionOptions = {}): ConvertedItem | undefined {
   const item = convertItem(resource, options);
   if (item === undefined || item.value !== undefined) return item;
-  // A policy has no value only after an exception. If its rules caused it, its selectors can still be used.
+  // A converted policy lacks a value only if conversion threw. Retry without the original rules: if they caused the
+  // exception, the policy can still fail closed for the endpoints that it selects.
   const closed = withoutRules(item.kind, resource);
   const retried = closed && convertItem(closed, options);
   return retried ? { ...retried, issues: item.issues ?? [] } : item;
@@ -121,7 +123,10 @@ function convertItem(resource: Resource, options: ConversionOptions): ConvertedI
   }
 }
 
-/** Validates a resource, or its placeholder if validation would exceed `budget`. Returns that input and its issues. */
+/**
+ * Validates a resource. If the cost of validating it would exceed `budget`, a placeholder replaces the resource.
+ * Returns the resource or placeholder, with the validation issues.
+ */
 function validateWithinBudget(
   kind: DatastoreKind,
   resource: Resource,
@@ -142,7 +147,10 @@ function validateWithinBudget(
   };
 }
 
-/** Applies the object budget to a converted item, and sets the charge to its namespace. */
+/**
+ * Replaces a converted resource with a placeholder if its processing cost exceeds the per-object budget. Also records
+ * how much the resource counts against its namespace's budget.
+ */
 function withinBudget(item: ConvertedItem, namespace: string, budgets: Budgets): ConvertedItem {
   let { value, issues = [] } = item;
   let cost = value ? enforcementCost(item.kind, value) : 0;
@@ -155,14 +163,17 @@ function withinBudget(item: ConvertedItem, namespace: string, budgets: Budgets):
   return { ...item, value, issues, ...(charge.amount > 0 && { charge }) };
 }
 
-/** Drivers keep the issues of an item in memory, and they can be much larger than the resource. */
+/**
+ * Maximum number of validation issues kept per resource. Datastore drivers hold the issues in memory, and an unlimited
+ * list could be much larger than the resource itself.
+ */
 const MAX_ITEM_ISSUES = 100;
 
 function boundedIssues(issues: Issue[]): Issue[] {
   if (issues.length <= MAX_ITEM_ISSUES) return issues;
   const rank = (issue: Issue): number => Number(isBlocking(issue)) + Number(issue.severity === "error");
   const worst = issues.sort((a, b) => rank(b) - rank(a)).slice(0, MAX_ITEM_ISSUES);
-  return [...worst, warningAt([], `${issues.length - MAX_ITEM_ISSUES} more issues are not shown`)];
+  return [...worst, warningAt([], `${issues.length - MAX_ITEM_ISSUES} more validation issues are not shown`)];
 }
 
 function findInvalid(resource: unknown): FieldPath[] {

@@ -1,19 +1,26 @@
 import { formatIssue, formatKey, validateV1 } from "@bulrush/model";
 import type { KeyValue } from "../v1/converter.ts";
 
-// These limits keep a pair within those of the sync protocol. Typha's wire-agreement test checks that they do.
+// Size limits that ensure the sync protocol can carry every key-value pair. Typha's wire-agreement test checks them
+// against the protocol's own limits.
 const MAX_VALUE_BYTES = 15 * 1024 * 1024;
 const MAX_PATH_LENGTH = 2048;
 const MAX_DEPTH = 32;
 const MAX_FIELDS = 65_535;
 const NUMBER_BYTES = 9;
 const STRING_HEADER_BYTES = 5;
-/** More than a container's header, so that the size limit also implies the protocol's limit on containers. */
+/**
+ * Bytes counted for each array or object. This deliberately overestimates the encoded header, so that a value within
+ * the size limit is also within the sync protocol's limit on the number of arrays and objects.
+ */
 const CONTAINER_BYTES = 36;
-/** Only a value this large can hold a selector that exceeds the agent's bounds although its parts were valid. */
+/**
+ * Size above which a policy is validated again after conversion. Conversion combines selectors, and only in a policy
+ * this large can the combined selector exceed the agent's limits.
+ */
 const REVALIDATE_BYTES = 512 * 1024;
 
-/** Throws a RangeError if the sync protocol cannot carry a converted pair, or if agents would reject it. */
+/** Throws a RangeError if a v1 key-value pair exceeds the sync protocol's limits, or if agents would reject it. */
 export function checkSendable({ key, value }: KeyValue): void {
   if (formatKey(key).length > MAX_PATH_LENGTH) throw new RangeError(`The key exceeds ${MAX_PATH_LENGTH} characters`);
   const bytes = encodedBytes(value, 0);

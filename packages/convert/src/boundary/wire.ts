@@ -26,9 +26,9 @@ const MAX_REPORTED_ISSUES = 20;
 const MAX_VALUE_DEPTH = 8;
 
 /**
- * Creates the wire trust boundary: a function that maps a batch of untrusted v1 updates, from Typha or from saved
- * state, to valid ones in the same order. An invalid update is dropped, replaced or turned into a deletion, as
- * {@link RECOVERY} specifies. Pass every update of a stream through the same validator.
+ * Creates a validator for untrusted v1 updates, which come from Typha or from the agent's saved state. The validator
+ * takes a batch and returns valid updates in the same order. An invalid update is dropped, replaced or turned into a
+ * deletion, as {@link RECOVERY} specifies. Pass every update of a stream through the same validator.
  */
 export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Update[]) => Update[] {
   // The validity of the last forwarded value, by key path. Only tracks kinds that keep their last good version.

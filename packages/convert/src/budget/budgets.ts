@@ -2,9 +2,15 @@ import { errorAt, type Issue } from "@bulrush/model";
 
 /** Limits on the cost of namespaced objects, in the units of `cost.ts`. */
 export interface Budgets {
-  /** The maximum cost of one object. */
+  /**
+   * The maximum cost of one namespaced object. Cost estimates the work of validating, distributing and enforcing the
+   * object.
+   */
   readonly object: number;
-  /** The maximum total charge for the objects of one kind in one namespace. */
+  /**
+   * The maximum total cost of the objects of one kind in one namespace. Only the part of each object's cost above a
+   * fixed allowance counts.
+   */
   readonly namespace: number;
 }
 
@@ -18,7 +24,7 @@ export const FREE_COST = 1000;
 
 const CODE = "over-budget";
 
-/** Returns the blocking error for an object that does not fit a budget. */
+/** Returns the validation error for an object whose cost exceeds the per-object or per-namespace budget. */
 export function overBudgetIssue(budget: keyof Budgets, cost: number, limit: number): Issue {
   const scope = budget === "object" ? "the object budget" : "what remains of the namespace budget";
   const message = `Estimated cost ${cost} exceeds ${scope} of ${limit} (${BUDGET_VARIABLES[budget]})`;

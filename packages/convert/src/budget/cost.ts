@@ -1,4 +1,6 @@
-/** Estimates the work that an object causes, without expanding it. See docs/reference/budgets.md. */
+/**
+ * Estimates the cost of validating and enforcing a resource, without doing that work. See docs/reference/budgets.md.
+ */
 import {
   type DatastoreKind,
   type EndpointSliceResource,
@@ -18,23 +20,32 @@ import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 const COST = {
   character: 1 / 32,
   selectorCharacter: 1 / 2,
-  /** A value in a policy, which takes longer to validate and becomes kernel state. */
+  /**
+   * The cost of each value in a policy. Policy values cost more than others because they take longer to validate and
+   * are programmed into the kernel.
+   */
   policyValue: 4,
   label: 10,
-  /** Agents parse a selector for each rule, even if rules share its IP set. */
+  /**
+   * The cost per character of a selector that another rule also uses. The rules share one IP set, but agents still
+   * parse the selector once per rule.
+   */
   repeatedSelectorCharacter: 1 / 8,
   rule: 50,
   set: 100,
-  /** A pod address beyond one per IP family. It needs a route and joins every IP set that selects the pod. */
+  /**
+   * Processing cost of each pod address after the first in its IP family. Each such address needs a route and joins
+   * every IP set that selects the pod.
+   */
   extraAddress: 1000,
   /** An address and named port of a pod. The pair becomes a set element on every node whose rules use the name. */
   portMember: 10,
 } as const;
 
-/** The cost of reporting one invalid field and building the fallback without it. */
+/** Processing cost charged per invalid field of a resource, for reporting it and building a fallback resource. */
 export const ISSUE_COST = 100;
 
-/** Returns the cost of validating a resource, which may have any shape. */
+/** Estimates the work of validating a resource, in budget cost units. The resource may be malformed. */
 export function validationCost(kind: DatastoreKind, resource: Resource): number {
   const labels = labelCost(resource.metadata.labels);
   if (!RECOVERY[kind]?.policy) return Math.ceil(labels + sizeOf(resource));
@@ -80,7 +91,8 @@ function expansionCost(kind: DatastoreKind, resource: Resource): number {
     );
   }
   if (kind === "KubernetesEndpointSlice") {
-    // Agents combine addresses with ports only for Services that a rule uses, and bound the result themselves.
+    // Charge an EndpointSlice only for its addresses. Agents build (address, port) pairs only for Services that a rule
+    // references, and enforce their own limit on those pairs.
     const { endpoints } = resource as EndpointSliceResource;
     return (endpoints ?? []).reduce((sum, { addresses }) => sum + count(addresses), 0);
   }

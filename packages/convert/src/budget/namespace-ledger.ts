@@ -5,23 +5,28 @@ import type { Charge, ConvertedItem } from "../item/item.ts";
 import { FREE_COST, overBudgetIssue } from "./budgets.ts";
 import { placeholderOf } from "./placeholder.ts";
 
-/** Limits the compressed values kept per namespace. An item rejected beyond it stays rejected until it is set again. */
+/**
+ * Memory limit per namespace for the compressed copies from which over-budget objects are restored when the budget has
+ * room again. An object whose copy does not fit stays rejected until its next update.
+ */
 const MAX_RETAINED_BYTES = 16 * 1024 * 1024;
 
 interface Entry {
   readonly id: string;
   readonly charge: Charge;
-  /** The item without its value. */
+  /** The converted resource without its `value` field, which is stored compressed in `packed`. */
   readonly item: ConvertedItem;
-  /** The compressed value, or undefined if it was discarded. */
+  /** The item's converted value in compressed form, or undefined if the value was discarded. */
   packed: string | undefined;
-  /** The decision that the caller last received. */
+  /** Whether the resource fits in its namespace's cost budget, as last reported to the caller. */
   isAdmitted: boolean;
 }
 
 /**
- * Invariant: `entries` is sorted by charge and ID. Between calls, its first `admitted` entries are the longest prefix
- * that fits the budget, and `used` is their total charge.
+ * Tracks which resources of one namespace fit in its cost budget.
+ *
+ * Invariant: `entries` is sorted by charge and ID. Outside an update, `admitted` is the largest number of leading
+ * entries that fit in the budget, and `used` is their total cost.
  */
 interface Account {
   readonly entries: Entry[];
@@ -33,16 +38,18 @@ interface Account {
 const NO_CHANGES: ReadonlyMap<string, ConvertedItem> = new Map();
 
 /**
- * Applies the namespace budget to the items of one kind. The cheapest items are admitted first, so the outcome does not
- * depend on arrival order, and a large object cannot displace a smaller one. Items without a charge use no memory.
+ * Enforces each namespace's cost budget for the objects of one kind. The cheapest objects are admitted first, so the
+ * outcome does not depend on arrival order, and a large object cannot displace a smaller one. Objects too cheap to
+ * count against the budget are not tracked.
  */
 export class NamespaceLedger {
   readonly #entries = new Map<string, Entry>();
   readonly #accounts = new Map<string, Account>();
 
   /**
-   * Sets an item, or deletes it if `item` is undefined. Returns the versions to put into effect, by ID: a placeholder
-   * for each newly rejected item, which can include this one, and the original of each readmitted item.
+   * Updates a resource's charge against its namespace's budget, or removes the charge if `item` is undefined. Returns
+   * the replacements to apply, by ID: a placeholder for each resource that is newly over budget (possibly `item`
+   * itself), and the original of each resource that fits again.
    */
   update(id: string, item: ConvertedItem | undefined): ReadonlyMap<string, ConvertedItem> {
     const old = this.#entries.get(id);
@@ -70,7 +77,8 @@ export class NamespaceLedger {
   }
 
   #add(account: Account, id: string, item: ConvertedItem, charge: Charge): Entry {
-    // A string, because the buffer that zlib returns can keep a much larger allocation alive.
+    // Store the compressed value as a string, because the buffer that zlib returns can keep a much larger allocation
+    // alive.
     const packed = deflateRawSync(JSON.stringify(item.value), { level: 1 }).toString("latin1");
     const entry = { id, charge, item: { ...item, value: undefined }, packed, isAdmitted: true };
     const position = positionOf(account, entry);
@@ -96,7 +104,10 @@ export class NamespaceLedger {
   }
 }
 
-/** Moves the end of the admitted prefix to fit `limit`, and returns the entries that entered or left it. */
+/**
+ * Admits as many of a namespace's resources, in sorted order, as fit in the cost budget `limit`. Returns the resources
+ * that are newly admitted or newly rejected.
+ */
 function rebalance(account: Account, limit: number): Entry[] {
   const { entries, admitted: before } = account;
   const amountAt = (index: number): number => entries[index]?.charge.amount ?? Infinity;
@@ -105,7 +116,7 @@ function rebalance(account: Account, limit: number): Entry[] {
   return entries.slice(Math.min(before, account.admitted), Math.max(before, account.admitted));
 }
 
-/** Returns the index at which an entry is, or would be inserted. */
+/** Returns the index of an entry in the list sorted by cost and ID, or its insertion point if it is absent. */
 function positionOf({ entries }: Account, { id, charge }: Entry): number {
   let [low, high] = [0, entries.length];
   while (low < high) {

@@ -17,8 +17,9 @@ import { convertServiceAccount, parseProfileName } from "../kubernetes/profile.t
 import type { Budgets } from "./budgets.ts";
 
 /**
- * The longest field that a placeholder keeps, in characters of JSON. A placeholder for the object budget is still
- * charged to its namespace. One for the namespace budget is not, so it must be small.
+ * Maximum JSON length of a field copied from an over-budget resource to the placeholder that replaces it. The limit
+ * depends on which cost budget was exceeded. If it was the namespace's budget, the placeholder counts against no budget
+ * and must therefore be small.
  */
 const MAX_FIELD_LENGTH = { object: 131_072, namespace: 2048 } as const;
 
@@ -38,8 +39,9 @@ const IDENTITY_LABELS = [NAMESPACE_LABEL, ORCHESTRATOR_LABEL, "kubernetes.io/ser
 const MAX_LABELS = 32;
 
 /**
- * Returns the small fail-closed resource that replaces one that exceeds `budget`, in the same format (as stored, or
- * v3). It is valid if `resource` is. Returns undefined for kinds that do not affect verdicts.
+ * Returns a small fail-closed placeholder for a resource that exceeds the given cost budget. The placeholder has the
+ * same format as `resource` (as stored, or v3), and is valid if `resource` is valid. Returns undefined for kinds that
+ * do not affect policy verdicts.
  */
 export function placeholderOf(kind: DatastoreKind, resource: Resource, budget: keyof Budgets): Resource | undefined {
   const fits = (value: unknown): boolean =>
@@ -98,7 +100,7 @@ function closedRules(kind: DatastoreKind, policy: Resource): JsonObject {
   const written = isObject(spec) ? spec[field] : undefined;
   const isValid = Array.isArray(written) && written.length > 0 && written.every((type) => DIRECTIONS.includes(type));
   const types = DIRECTIONS.filter((type) => !isValid || written.includes(type));
-  // Kubernetes policies only add allowed traffic, so isolating the pods is enough.
+  // A Kubernetes NetworkPolicy has no deny action, so give it empty rule lists, which isolate the selected pods.
   const action = RECOVERY[kind]?.policy?.deny;
   const rules = types.map((type) => [type.toLowerCase(), action === undefined ? [] : [{ action }]]);
   return { [field]: types, ...Object.fromEntries(rules) };

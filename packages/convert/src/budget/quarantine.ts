@@ -35,8 +35,9 @@ const PAIRS: Partial<Record<DatastoreKind, readonly KeyValue[]>> = {
 };
 
 /**
- * Denies the traffic of over-budget pods, or of the pods of over-budget service accounts. Their placeholders can lack
- * labels, ports or addresses that a deny rule depends on. The policy exists only while it is needed.
+ * Maintains a deny-all policy for pods that exceed their resource budget, or whose service account does. An over-budget
+ * object is replaced by a placeholder, which can lack the labels, ports or addresses that a user's deny rule depends
+ * on. The deny-all policy exists only while it is needed.
  */
 export class Quarantine {
   readonly #ids = new Set<string>();
@@ -47,7 +48,10 @@ export class Quarantine {
     return this.#ids.size === 0 ? 0 : this.#pairs.length;
   }
 
-  /** Returns an item's `updates`, preceded by the policy's creation or followed by its deletion if either is due. */
+  /**
+   * Returns an object's `updates`, plus any change to the deny-all policy for over-budget objects. The policy is
+   * created before the first such object appears, and deleted after the last one is gone.
+   */
   update(id: string, item: ConvertedItem | undefined, updates: Update[], revision: string): Update[] {
     const pairs = item?.issues?.some(isOverBudget) ? PAIRS[item.kind] : undefined;
     if (pairs === undefined) {

@@ -12,9 +12,9 @@ export interface PolicySyntax {
   readonly types?: { readonly field: string; readonly values: readonly [ingress: string, egress: string] };
   /** The boolean policy fields that determine the netfilter hook. */
   readonly flags?: readonly [applyOnForward: string, ...others: string[]];
-  /** Fields that do not affect any verdict. */
+  /** Policy fields that do not affect whether traffic is allowed or denied. */
   readonly hints: readonly string[];
-  /** The deny action. Absent if the format only has allow rules. */
+  /** The name of the deny action in this policy format. Absent if the format has only allow rules. */
   readonly deny?: string;
   /** Maps an invalid field of a rule to the conditions to remove, so that the rule matches a superset of packets. */
   readonly conditionsOf: (path: FieldPath) => FieldPath[];
@@ -77,6 +77,6 @@ export const V1_SYNTAX: PolicySyntax = {
   flags: ["apply_on_forward", "untracked", "pre_dnat"],
   hints: ["namespace", "performance_hints", "staged_action", "annotations"],
   deny: "deny",
-  // A rule's Service match would match nothing if only the Service's namespace were removed.
+  // When removing a Service's namespace from a rule, remove the Service's name too. The name alone would match nothing.
   conditionsOf: ([field = ""]) => [[field], [String(field).replace(/_service_ns$/, "_service")]],
 };

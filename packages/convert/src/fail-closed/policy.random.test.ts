@@ -250,7 +250,7 @@ test("a policy with one invalid field allows nothing that the original denied", 
         const resource: Resource = { ...original, spec };
         const { policy: actual, hasBlockingError } = convert(resource);
         const blockingIssues = validateResource(applyDefaults(resource)).filter(isBlocking);
-        // A mutation that is still valid is a different policy, which may legitimately allow more.
+        // Skip a mutated policy that is still valid. It may legitimately allow more traffic than the original.
         if (!hasBlockingError && blockingIssues.length === 0) return;
         invalidCount++;
         const expected = convert(original).policy;

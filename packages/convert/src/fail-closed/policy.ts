@@ -65,7 +65,7 @@ export function failClosedPolicy(syntax: PolicySyntax, input: unknown, findInval
     if (deny && (!isList || faults.has("tier") || faults.has("unknown"))) fallbackRules.push({ action: deny });
     policy[list] = fallbackRules;
 
-    // The default policy types ignore a malformed rule list, so enable the direction of that list here.
+    // Defaulting of a policy's `types` ignores a malformed ingress or egress rule list, so add that direction here.
     const enabled = types && policy[types.field];
     if (!isList && types && Array.isArray(enabled) && enabled.length > 0)
       policy[types.field] = [...new Set([...enabled, types.values[direction]])];

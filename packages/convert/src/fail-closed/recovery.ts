@@ -67,8 +67,8 @@ export function dropInvalidFields<T>(kind: DatastoreKind, value: T, findInvalid:
 }
 
 /**
- * Returns a policy that selects the same endpoints and directions as a valid one, but allows nothing. Returns undefined
- * for other kinds.
+ * Returns a copy of a valid policy that applies to the same endpoints and directions but allows no traffic. Returns
+ * undefined if `kind` is not a policy kind.
  */
 export function withoutRules(kind: DatastoreKind, policy: Resource): Resource | undefined {
   const syntax = RECOVERY[kind]?.policy;

@@ -14,11 +14,11 @@ export interface ItemSubject {
   readonly name: string;
 }
 
-/** An object's claim on the budget of its namespace. */
+/** The estimated processing cost of one resource, which counts against its namespace's cost budget. */
 export interface Charge {
   readonly namespace: string;
   readonly amount: number;
-  /** The namespace's budget. */
+  /** The maximum total cost of the objects in the namespace. */
   readonly limit: number;
 }
 
@@ -30,7 +30,7 @@ export interface ConvertedItem extends ItemKey {
    */
   readonly value: Resource | undefined;
   readonly issues?: readonly Issue[];
-  /** Absent for cluster-scoped objects and for objects of ordinary size. */
+  /** The cost charged to the namespace's budget. Absent for cluster-scoped objects and for objects of ordinary size. */
   readonly charge?: Charge;
   /** The source resource to name in problem reports. Defaults to the item's own key. */
   readonly subject?: ItemSubject;

@@ -26,7 +26,7 @@ export interface Problem extends Omit<Issue, "path"> {
   readonly sinceMs?: number;
 }
 
-/** Attaches an issue to the resource in which it was found. */
+/** Builds a {@link Problem} from a validation issue and the identity of the resource that has the issue. */
 export function problemOf(
   { kind, namespace, name }: ItemSubject,
   issue: Issue,
@@ -46,7 +46,10 @@ export function problemOf(
 const MAX_MESSAGE_LENGTH = 1000;
 const MAX_NAME_LENGTH = 320;
 
-/** Shortens the parts of a problem that quote its input, because problems are retained, logged and served. */
+/**
+ * Truncates the fields of a conversion problem that can contain user input. Problems are kept in memory, logged and
+ * served over HTTP, so their size must be bounded.
+ */
 export function truncateProblem(problem: Problem): Problem {
   const { message, path, kind, namespace, name } = problem;
   return {

@@ -53,7 +53,8 @@ export function appliesToSelector(spec: AppliesTo, namespace: string): string {
   const add = (extra: string | undefined, prefix: string, label: string): void => {
     if (isBlank(extra)) return;
     let selector = profileSelector(extra as string, prefix);
-    // In a global policy, all() must exclude endpoints that have no namespace or service account.
+    // In a global policy's namespace or service account selector, all() must match only endpoints that have a namespace
+    // or service account, respectively.
     if (namespace === "") selector = replaceConstants(selector, hasLabel(label));
     text = text === "" ? selector.text : `(${text}) && ${selector.text}`;
   };

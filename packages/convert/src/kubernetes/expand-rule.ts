@@ -14,8 +14,9 @@ export interface PortMatch {
 }
 
 /**
- * Returns whether the peers of a rule with this many peers and ports are merged, which keeps its converted size linear.
- * The peers of a small rule stay separate, so that each has its own counter and shares its IP set with other policies.
+ * Returns true if a Kubernetes policy rule is so large that its peers must be merged, to keep the converted size
+ * linear. The peers of a small rule stay separate, so that each has its own counter and shares its IP set with other
+ * policies.
  */
 export function mergesPeers(peers: number, ports: number): boolean {
   return peers > 8 || (peers > 1 && peers * ports > 64);

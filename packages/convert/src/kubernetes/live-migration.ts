@@ -60,7 +60,8 @@ export function convertMigration(migration: Resource): Resource | undefined {
           },
         },
       }),
-      // A pod in any namespace could copy the labels.
+      // Restrict the selector to the migration's namespace. Otherwise a pod in another namespace could pose as the
+      // migration target by copying its labels.
       Target: { Selector: `${targetSelector(vmiName, uid)} && ${namespaceTerm(namespace)}` },
     },
   };

@@ -2,7 +2,10 @@ import { type Cidr, compareCidrs, containsCidr, formatCidr, parseCidr } from "@b
 import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
 
-/** Half of the parser's limit. Longer unions are not merged. */
+/**
+ * Maximum length of a selector that merges several policy peers: half of the selector parser's limit. Peers that would
+ * need a longer selector stay separate.
+ */
 const MAX_UNION_LENGTH = 524_288;
 
 /**
@@ -22,14 +25,18 @@ function mergeSelectors(peers: readonly EntityRule[], namespace: string): readon
   const selector = [...terms].join(" || ");
   if (selector.length > MAX_UNION_LENGTH) return peers;
   if (sameScope) return [{ ...first, selector }];
-  // Each term selects its own namespaces, so lift the default restriction to the policy's namespace.
+  // Each term of the merged selector already selects its namespaces. `all()` keeps the rule from also being restricted
+  // to the policy's namespace.
   return [namespace === "" ? { selector } : { selector, namespaceSelector: "all()" }];
 }
 
 /**
- * Merges IP blocks. An exception applies only to its own block, so another block can cover part of it again. The CIDRs
- * form a tree in which coverage alternates: the outermost networks and their holes are one peer, the networks inside
- * those holes are the next, and so on. Subtracting exceptions instead would take up to 128 CIDRs for each.
+ * Merges the `ipBlock` peers of a Kubernetes policy rule. An `except` CIDR applies only to its own `ipBlock`, so
+ * another `ipBlock` can include part of that CIDR again.
+ *
+ * The result has one peer per IP family and nesting level. The first peer has the outermost networks and their
+ * exceptions, the second has the networks inside those exceptions, and so on. Subtracting the exceptions from the
+ * networks instead could produce 128 CIDRs per exception.
  */
 function mergeBlocks(blocks: readonly EntityRule[]): EntityRule[] {
   const merged = new Map<string, { nets: string[]; notNets: string[] }>();
@@ -51,7 +58,10 @@ function mergeBlocks(blocks: readonly EntityRule[]): EntityRule[] {
   return [...merged.values()];
 }
 
-/** Returns each distinct CIDR, parents first, with the change in the number of blocks that cover its addresses. */
+/**
+ * Returns each distinct CIDR of the ipBlock peers, enclosing CIDRs first. `change` is the number of ipBlocks that
+ * include the CIDR minus the number that exclude it.
+ */
 function coverageChanges(blocks: readonly EntityRule[]): { cidr: Cidr; change: number }[] {
   const changes = new Map<string, { cidr: Cidr; change: number }>();
   const add = (cidr: Cidr, change: number): void => {

@@ -130,7 +130,7 @@ test("convertPod() populates the metadata and spec of the endpoint", () => {
       node: "node-1",
       pod: "web-1",
       endpoint: "eth0",
-      // sha1("shop.web-1") begins 751425ce827.
+      // The interface name ends with the first 11 hex digits of sha1("shop.web-1").
       interfaceName: "cali751425ce827",
       profiles: ["kns.shop", "ksa.shop.sa"],
       ipNetworks: ["10.0.0.1/32"],

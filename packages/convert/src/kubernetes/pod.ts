@@ -32,7 +32,10 @@ const ANNOTATIONS = {
 
 /** The pod annotations that are copied to the workload endpoint. */
 const COPIED_ANNOTATIONS = [ANNOTATIONS.containerID, ANNOTATIONS.networkStatus] as const;
-/** Longer annotations are not copied. They do not affect policy, but would be sent to every agent. */
+/**
+ * Maximum length of a pod annotation that is copied to the workload endpoint. Longer annotations are omitted, because
+ * they do not affect policy but would be sent to every agent.
+ */
 const MAX_COPIED_ANNOTATION = 4096;
 
 /**
@@ -77,7 +80,7 @@ export function isFinishedPod({ metadata, status }: PodResource): boolean {
   if (FINISHED_PHASES.has(status?.phase)) return true;
   if ((metadata.deletionTimestamp ?? undefined) === undefined) return false;
   const annotations = metadata.annotations ?? {};
-  // The CNI plugin sets the annotation to an empty string when it releases the addresses.
+  // The CNI plugin sets the pod IP annotation to an empty string when it releases the pod's addresses.
   return annotations[ANNOTATIONS.podIP] === "" || annotations[ANNOTATIONS.awsPodIPs] === "";
 }
 

@@ -31,7 +31,8 @@ export function convertResources(
 
   const trackers = new Map<DatastoreKind, KeyTracker>();
   const updates = new Map<string, Update>();
-  // In the order of admission to the namespace budget, so that no item displaces one that was already converted.
+  // Convert the cheapest resources first, which is the order in which a namespace's budget admits them. A later
+  // resource then never pushes an already converted resource over the budget.
   const items = store.items.toSorted(
     ({ item: a }, { item: b }) =>
       (a.charge?.amount ?? 0) - (b.charge?.amount ?? 0) || (a.charge ? compareStrings(a.name, b.name) : 0),

@@ -24,7 +24,7 @@ interface Entry {
   revision: string;
   readonly validity: Validity;
   readonly keys: readonly Key[];
-  /** The most recent resync generation in which the item was seen. */
+  /** The number of the most recent datastore resync in which the resource was seen. */
   generation: number;
 }
 
@@ -37,13 +37,16 @@ interface Claim {
 
 export interface TrackedChange {
   readonly updates: readonly Update[];
-  /** The validation and conversion issues of the item. */
+  /** The problems found while validating and converting the resource. */
   readonly issues: readonly Issue[];
-  /** Describes how blocking issues were handled. */
+  /** Describes what was done with a resource that has errors and cannot be used as written. */
   readonly effect?: string;
 }
 
-/** Receives an item that was rejected or readmitted because another item in its namespace changed. */
+/**
+ * Called when an object starts or stops fitting its namespace's cost budget because another object in that namespace
+ * changed.
+ */
 type BudgetListener = (item: ConvertedItem, change: TrackedChange) => void;
 
 interface Conversion {
@@ -56,12 +59,13 @@ interface Conversion {
 const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "BlockAffinity"]);
 
 /**
- * Turns changes to the items of one kind into v1 updates. It skips unchanged revisions, keeps the last good version of
- * an invalid item, and deletes keys that an item no longer produces. It also applies the namespace budget. It stores
- * values only for shared keys and for items that are charged to that budget.
+ * Converts changes to the datastore items of one resource kind into v1 updates. It skips unchanged revisions, keeps the
+ * last good version of an invalid item, and deletes keys that an item no longer produces. It also enforces each
+ * namespace's cost budget. It stores values only for items that count against a budget, and for shared keys, which
+ * several items can produce.
  *
- * Invariant: the consumer holds exactly the keys in `#entries`. For a shared key it holds the first of its `#claims`,
- * which are sorted by item name, so that every replica picks the same one.
+ * Invariant: the receiver of the updates holds exactly the keys in `#entries`. A shared key has the value of its first
+ * entry in `#claims`. Claims are sorted by item name, so that every replica picks the same value.
  */
 export class KeyTracker {
   readonly #convert: Converter;
@@ -109,7 +113,10 @@ export class KeyTracker {
     return this.#quarantine.update(id, item, updates, revision);
   }
 
-  /** Appends the updates of the items that were rejected or readmitted because the item `cause` changed. */
+  /**
+   * Appends updates for the other items that started or stopped fitting the namespace's cost budget when the item with
+   * ID `cause` changed.
+   */
   #withDecisions(updates: Update[], decisions: ReadonlyMap<string, ConvertedItem>, cause: string): Update[] {
     for (const [id, item] of decisions) {
       if (id === cause) continue;
@@ -145,7 +152,10 @@ export class KeyTracker {
     this.#generation++;
   }
 
-  /** Makes the next `set` of each item emit its values. A restored datastore reuses revisions for other contents. */
+  /**
+   * Forgets each resource's revision, so that the next `set` emits the resource again. A datastore that was restored
+   * from a backup can reuse a revision for different contents.
+   */
   forgetRevisions(): void {
     for (const entry of this.#entries.values()) entry.revision = "";
   }
@@ -179,7 +189,7 @@ export class KeyTracker {
     return { pairs: attempt(unparsableFallback(item)) ?? [], validity: "unusable", issues };
   }
 
-  /** Returns the updates that replace an item's current keys with `pairs`, deletions first. */
+  /** Returns the updates that replace a resource's current v1 keys with `pairs`, deletions first. */
   #replace(id: string, pairs: readonly KeyValue[], revision: string): Update[] {
     const obsolete = new Map(this.#entries.get(id)?.keys.map((key) => [formatKey(key), key]));
     const writes = pairs.map(({ key, value }): Update => {

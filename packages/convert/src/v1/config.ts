@@ -15,7 +15,10 @@ function hostnameOf(resourceName: string): string | undefined {
   return /^node\.(.+)$/.exec(resourceName)?.[1];
 }
 
-/** Returns whether a configuration applies by its name, `default` or `node.<hostname>`, rather than by a node selector. */
+/**
+ * Returns whether a FelixConfiguration is named `default` or `node.<hostname>`. Such a name, rather than a node
+ * selector, determines which nodes the resource applies to.
+ */
 export function isUnscoped(resourceName: string): boolean {
   return resourceName === "default" || hostnameOf(resourceName) !== undefined;
 }

@@ -182,7 +182,8 @@ const INVALID_RULES: readonly (readonly [rule: object, field: string, want: read
   [{ action: "Permit", ...TCP_80 }, "action", [DENY_TCP_80]],
   [{ ...TCP_80 }, "action", [DENY_TCP_80]],
   [{ action: "Deny", source: { selector: "global()" } }, "source.selector", [DENY]],
-  // The intended namespaces are unknown, so the deny rule must not be limited to the policy's namespace.
+  // An invalid namespaceSelector could have meant any namespace, so the deny rule must not be limited to the policy's
+  // namespace.
   [{ action: "Deny", source: { namespaceSelector: "a ==", selector: "has(b)" } }, "source.namespaceSelector", [DENY]],
   [{ action: "Deny", source: { serviceAccounts: { names: ["a'b"] } } }, "source.serviceAccounts.names[0]", [DENY]],
   // A service match without a name would match all traffic.

@@ -4,7 +4,10 @@ type StringRecord = Readonly<Record<string, string>>;
 
 /** The `maxSize` of each LRU cache. QuickLRU holds up to twice as many entries, and a label map takes about 1 KB. */
 const GENERATION_SIZE = 4096;
-/** Larger values are not cached, because the caches outlive the endpoints that use them. */
+/**
+ * Maximum length of an interning cache key. Values with longer keys are not interned, because a cache entry outlives
+ * the endpoints that use it.
+ */
 const MAX_KEY_LENGTH = 2048;
 
 /**

@@ -41,7 +41,7 @@ export interface OptionSpec {
 export interface Arguments {
   readonly positionals: readonly string[];
   has(name: string): boolean;
-  /** Returns the last value of the option. */
+  /** Returns the value of a command-line option. If the option is repeated, the last value wins. */
   get(name: string): string | undefined;
   /** Returns every value of the option, in order. */
   all(name: string): readonly string[];

@@ -104,8 +104,8 @@ async function readProposedState(before: ClusterState, args: Arguments, io: Comm
 }
 
 /**
- * Returns the cluster state with staged policies enforced. With --live, the staged policies are listed from the
- * datastore separately, because a live state has no source resources.
+ * Returns the cluster state with staged policies enforced. With --live, the state lacks the original policy resources,
+ * so this function lists the staged policies from the datastore.
  */
 async function withStagedEnforced(cluster: ClusterState, args: Arguments, io: CommandIo): Promise<ClusterState> {
   const isLive = args.has("live") && !args.has("prune");

@@ -14,10 +14,7 @@ import type { StatePair } from "./change-impact.ts";
  * before and after a change. Every rule treats addresses with the same CIDRs and memberships identically.
  */
 export class AddressTraits {
-  /**
-   * The CIDR and IP set memberships of each address that a rule or IP set lists individually, keyed by formatted
-   * address.
-   */
+  /** Maps each IP address that a rule or IP set lists individually to the rule CIDRs and IP sets that list it. */
   readonly #exact = new Map<string, string[]>();
   readonly #networks: { readonly cidr: Cidr; readonly trait: string }[] = [];
 

@@ -91,7 +91,8 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
     ...(rule.not_dst_net ?? []),
   ]);
   const endpoints = classifyEndpoints(pair, new AddressTraits(pair, nets), affected);
-  // Include the policies of unaffected endpoints, because their port rules also decide flows from affected endpoints.
+  // Include the policies of endpoints that the change does not affect, because their port rules also apply to traffic
+  // from the endpoints that it does affect.
   const relevantNames = endpoints.classes.flatMap((endpoint) => endpoint.policyNames);
   const { classes: traffic, incomplete } = classifyTraffic(rulesOf(relevantNames), states);
   const pending = new Map<string, PendingChange>();

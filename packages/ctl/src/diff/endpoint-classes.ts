@@ -6,7 +6,7 @@ import { externalAddresses } from "./external-addresses.ts";
 import { type Direction, type PolicyChain, chainNames, type StatePair, type ChangeImpact } from "./change-impact.ts";
 import type { AddressTraits } from "./address-traits.ts";
 
-/** A class of flow sources or destinations that no rule in either cluster state can distinguish. */
+/** A group of flow sources or destinations that every policy rule treats alike, both before and after a change. */
 export interface EndpointClass {
   /** Display name of the endpoint that represents this group of equivalent endpoints. */
   readonly name: string;
@@ -112,8 +112,8 @@ function workloadCandidate(pair: StatePair, id: string, before: StateWorkload, a
     before: workloadPolicyChain(pair.before, before),
     after: workloadPolicyChain(pair.after, after),
     addresses: firstAddresses(before),
-    // Pods are grouped by node only if the node has host endpoints. A pod whose address changes is not grouped with
-    // other pods.
+    // Pods with different discriminators are evaluated separately. The discriminator includes the pod's node if that
+    // node has host endpoints, and the pod's own ID if its address changes.
     discriminator: JSON.stringify([
       hasHostEndpoint(pair, host) ? host : "",
       before.endpoint.state,

@@ -41,7 +41,7 @@ test("countFlows() handles more flows than could be enumerated", () => {
     affectedDirections: ["egress"],
     policyNames: [],
   };
-  // Every ordered pair of 20,000 endpoint classes, in two IP versions, with 1,500 traffic classes.
+  // 20,000 groups of equivalent endpoints, in every ordered pair, with two IP versions and 1,500 kinds of traffic.
   assert.equal(
     countFlows(
       Array.from({ length: 20_000 }, () => end),

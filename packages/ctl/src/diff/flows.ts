@@ -2,7 +2,7 @@ import type { Flow } from "@bulrush/explain";
 import type { EndpointClass } from "./endpoint-classes.ts";
 import type { Traffic } from "./traffic.ts";
 
-/** One flow that represents all flows whose sources, destinations, protocols and ports no rule can distinguish. */
+/** One representative of a group of flows that every policy rule treats identically. */
 export interface CandidateFlow {
   readonly flow: Flow;
   readonly traffic: Traffic;
@@ -10,7 +10,10 @@ export interface CandidateFlow {
   readonly toName: string;
 }
 
-/** Yields a flow for each affected pair of endpoint classes, each traffic class and each shared IP version. */
+/**
+ * Yields the flows to compare before and after a change. An `EndpointClass` groups endpoints that policy treats alike.
+ * Each affected pair of groups gets one flow per entry of `traffic` and per IP version that both groups have.
+ */
 export function* flowsOf(
   endpoints: readonly EndpointClass[],
   traffic: readonly Traffic[],
@@ -37,7 +40,7 @@ export function* flowsOf(
     }
 }
 
-/** Counts the flows that {@link flowsOf} would yield (possibly 10^10) in time linear in the endpoint classes. */
+/** Counts the flows that {@link flowsOf} would yield (possibly 10^10) without enumerating them. */
 export function countFlows(endpoints: readonly EndpointClass[], trafficClasses: number): number {
   let pairs = 0;
   for (const family of [4, 6] as const) {

@@ -13,7 +13,7 @@ export interface Traffic {
 
 export interface TrafficClasses {
   readonly classes: readonly Traffic[];
-  /** One message for each limit that caused traffic classes to be omitted. */
+  /** Explains which traffic was left out of the policy comparison, with one message for each limit that was reached. */
   readonly incomplete: readonly string[];
 }
 
@@ -109,7 +109,7 @@ function intervals(ranges: readonly PortRange[]): readonly PortRange[] {
 
 const SOURCE_SETS: ReadonlySet<string> = new Set(["src_named_port_ip_set_ids", "not_src_named_port_ip_set_ids"]);
 
-/** Returns the ports of a protocol in the address-and-port IP sets that the rules reference. */
+/** Returns the `protocol` port numbers that occur in the members of the IP sets that `rules` reference. */
 function memberPorts(
   rules: readonly DataplaneRule[],
   protocol: string,

@@ -4,7 +4,7 @@ import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { settingOf } from "../tls/tls-options.ts";
 
-/** The shortest lifetime that Kubernetes allows. */
+/** Lifetime of the ServiceAccount token for Typha's admin API. This is the minimum that Kubernetes allows. */
 const TOKEN_SECS = 600;
 
 /**
@@ -16,7 +16,7 @@ export async function adminToken(args: Arguments, io: CommandIo, challenge: stri
   if (file !== undefined) return (await readFile(file, "utf8")).trim();
   const namespace = /^Bearer realm="([a-z0-9-]+)"$/.exec(challenge)?.[1];
   if (namespace === undefined) throw new Error("the server requires a token; set --token-file");
-  // The Kubernetes client is slow to load.
+  // Import the Kubernetes client only when it is needed, because it is slow to load.
   const { connect, kubernetesSettings, request } = await import("../install/kubernetes.ts");
   const response = connect(kubernetesSettings(io)).then(({ transport }) =>
     transport.fetch({

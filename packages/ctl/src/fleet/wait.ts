@@ -9,7 +9,10 @@ import { FILE_OPTION, readManifestsAndReport } from "../input/manifests.ts";
 import { ADMIN_OPTIONS, type AdminClient, adminClients } from "./admin-client.ts";
 import { rolloutStatus, type TyphaState } from "./rollout-status.ts";
 
-/** Maximum keys and characters per compare request, slightly below the admin API's limits. */
+/**
+ * Maximum numbers of keys and characters in one request to the compare endpoint of Typha's admin API. The limits keep
+ * requests within what the API accepts.
+ */
 const MAX_COMPARED = 10_000;
 const MAX_REQUEST_CHARACTERS = 4_000_000;
 const POLL_MS = 250;

@@ -28,7 +28,10 @@ export interface Explainer {
   targets(text: FlowText): FlowTargets;
   /** The combined dataplane state of all hosts. */
   readonly state: DataplaneState;
-  /** Evaluates a flow. `full` adds the next deciding rule, the staged verdict and the policies that do not apply. */
+  /**
+   * Evaluates a flow against policy. With `full`, the result also has the rule that would match next, the verdict if
+   * staged policies were enforced, and the policies that do not apply.
+   */
   explain(flow: Flow, full?: boolean): FlowVerdict;
 }
 

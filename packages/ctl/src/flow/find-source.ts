@@ -39,7 +39,10 @@ export function manifestReader({ resources }: Pick<ClusterState, "resources">): 
   };
 }
 
-/** Returns a policy reader backed by the datastore. Datastore errors are ignored because locations are optional. */
+/**
+ * Returns a function that reads a policy from the datastore. It ignores datastore errors, because the policy is needed
+ * only to show where a rule is defined.
+ */
 export function storeReader(io: CommandIo): PolicyReader {
   return async (id) => {
     try {

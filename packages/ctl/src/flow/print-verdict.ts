@@ -5,7 +5,10 @@ import type { Output } from "../cli/io.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";
 import type { RuleSource } from "./rule-source.ts";
 
-/** Converts a verdict to its JSON output form. Steps and alternative verdicts per side require `withSteps`. */
+/**
+ * Converts a flow's verdict to its JSON output form. The evaluation steps and what-if verdicts of each endpoint are
+ * included only if `withSteps` is true.
+ */
 export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Record<string, unknown> {
   const side = <S extends SideVerdict | HostVerdict>(sideVerdict: S): object =>
     withSteps ? sideVerdict : withoutDetails(sideVerdict);

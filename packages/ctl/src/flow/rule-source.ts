@@ -57,7 +57,7 @@ export function sourcedRules({ resource, source }: PolicyManifest): readonly Sou
   });
 }
 
-/** Returns the source field path of each converted rule in one direction. */
+/** For each converted rule of a policy in one direction, returns its original path, such as `spec.ingress[0]`. */
 function fieldsOf(resource: Resource, direction: Direction, isOneToOne: boolean): readonly string[] {
   const list = isObject(resource.spec) ? resource.spec[direction] : undefined;
   if (!Array.isArray(list)) return [];
@@ -67,8 +67,8 @@ function fieldsOf(resource: Resource, direction: Direction, isOneToOne: boolean)
 }
 
 /**
- * Returns the source field path of each rule that a Kubernetes rule expands to, ordered by protocol and then by peer.
- * The rule is converted in isolation to find the number of resulting rules.
+ * One Kubernetes policy rule expands to several Calico rules. Returns the manifest field path that each Calico rule
+ * comes from, ordered by protocol and then by peer. Converts the Kubernetes rule on its own to count them.
  */
 function fieldsOfRule(resource: Resource, direction: Direction, rule: JsonObject, i: number): readonly string[] {
   const field = `spec.${direction}[${i}]`;

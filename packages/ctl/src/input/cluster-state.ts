@@ -11,9 +11,12 @@ import { affectsEnforcement, FILE_OPTION, readManifestPaths, reportProblems } fr
 export interface ClusterState {
   /** The v1 key-value pairs that the Felix syncer produces. */
   readonly updates: readonly Update[];
-  /** The source resources. Empty if the state came from a datastore. */
+  /** The manifest resources from which the cluster state was built. Empty if it was read from a datastore. */
   readonly resources: readonly ManifestResource[];
-  /** Problems in the manifests. Empty for a datastore, because agents enforce the same fail-closed fallbacks. */
+  /**
+   * Validation problems in the manifests. Empty if the state came from a datastore: invalid resources are then replaced
+   * by the same fail-closed fallbacks that the agents enforce.
+   */
   readonly problems: readonly Problem[];
 }
 

@@ -34,7 +34,7 @@ export interface ValidationReport {
   readonly problems: readonly Problem[];
 }
 
-/** Groups the problems found by loading and conversion by resource, and adds lint warnings for valid resources. */
+/** Returns each resource's loading and conversion problems, plus lint warnings for the valid resources. */
 export function validateManifests({ resources, updates, problems }: ManifestInput): ValidationReport {
   const bySource = Map.groupBy(problems, ({ source }) => source);
   // Field errors carry the field's line instead of the resource's position, so match them by resource name.
@@ -45,7 +45,8 @@ export function validateManifests({ resources, updates, problems }: ManifestInpu
   const unattributed = new Set(problems);
   const byEntry = new Map<ManifestResource, Problem[]>();
   for (const entry of resources) {
-    // Each resource has a single position object, so object identity identifies the resource.
+    // Each resource has its own `source` position object, so that object can be the key for finding the resource's
+    // problems.
     const { kind, metadata } = entry.resource;
     const named = byName.get(resourceKey(entry.source, kind, metadata.namespace, metadata.name)) ?? [];
     const found = [...new Set([...(bySource.get(entry.source) ?? []), ...named])];

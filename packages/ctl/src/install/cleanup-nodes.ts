@@ -57,7 +57,8 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
 
   const job = args.get("owner-job");
   if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
-  // Delete any DaemonSet from an interrupted run, because its ready pods do not prove that the nodes are still clean.
+  // Delete any cleanup DaemonSet left by an interrupted run, because its ready pods do not prove that the nodes are
+  // still clean.
   await deleteDaemonSet();
   await request(`create DaemonSet ${namespace}/${name}`, apps.createNamespacedDaemonSet({ namespace, body }));
   try {

@@ -8,7 +8,7 @@ export interface DaemonSetState {
   readonly desired: number;
   readonly ready: number;
   readonly unready: readonly { readonly node: string; readonly reason: string }[];
-  /** False while the controller has pods left to create or replace. */
+  /** False while the DaemonSet controller has pods left to create or replace. */
   readonly rolledOut: boolean;
 }
 

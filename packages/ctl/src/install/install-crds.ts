@@ -13,7 +13,8 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { connect, kubernetesSettings, request, requestIfFound, waitFor } from "./kubernetes.ts";
 
-// CRDs use the untyped API because the typed API drops `enum`, `default` and `x-kubernetes-*` from plain JSON.
+// Write CRDs through the Kubernetes client's untyped API. Its typed API drops `enum`, `default` and `x-kubernetes-*`
+// from plain JSON.
 const CRDS = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" } as const;
 const FIELD_MANAGER = "bulrush";
 const DISCOVERY_TIMEOUT_MS = 120_000;

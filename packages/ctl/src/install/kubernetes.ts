@@ -53,9 +53,9 @@ function reasonOf(error: unknown): string {
 /** The result of one poll of a long-running operation. */
 export interface Progress {
   readonly summary: string;
-  /** Pending conditions, one per line. Empty on success. */
+  /** Descriptions of what the command is still waiting for. Empty once the operation has succeeded. */
   readonly pending: readonly string[];
-  /** Stops polling early because the pending conditions cannot resolve. */
+  /** True if further waiting cannot succeed, so that polling stops before the timeout. */
   readonly final?: boolean;
 }
 

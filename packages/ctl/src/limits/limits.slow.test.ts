@@ -99,7 +99,7 @@ test("limits --admin reads unspecified inputs from a running Typha", async (t) =
   const current = await limits("--admin", url);
   assert.deepEqual([current.limit, current.reason, current.connections], [804, "fraction+20%", 1000]);
   const overridden = await limits("--admin", url, "--typhas", 3, "--lower", 5000);
-  // The formula yields 4 * (1 + floor(1.2 * 1000 / 2)) = 2,404, which is below the lower limit.
+  // The computed connection limit is 4 * (1 + floor(1.2 * 1000 / 2)) = 2,404, which is below the lower limit.
   assert.deepEqual([overridden.limit, overridden.reason], [5000, "configured lower limit"]);
 });
 

@@ -56,7 +56,7 @@ function kubernetesSelectors(policies: readonly PolicyView[]): readonly PeerSele
           if (!isObject(peer) || !selects(peer)) continue;
           const name = `probe-${probes.length}`;
           locations.set(name, { policy, direction, path: [...path, peersField, i] });
-          // Copying the ports for each peer would take quadratic time.
+          // Omit the rule's ports and protocols, because converting them once per peer would take quadratic time.
           const { ports: _ports, protocols: _protocols, ...rule } = original;
           probes.push(singleRulePolicy(policy.entry.resource, name, direction, { ...rule, [peersField]: [peer] }));
         }

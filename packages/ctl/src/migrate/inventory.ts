@@ -18,7 +18,7 @@ export interface KindInventory {
   readonly resources: readonly Resource[];
 }
 
-/** Kinds that are copied first. Policies are copied last, so they never reference a missing resource. */
+/** Kinds that a datastore migration copies first. Policies come last, so they never reference a missing resource. */
 const DEPENDENCY_KINDS: readonly string[] = ["Namespace", "Tier", "ServiceAccount", "Profile", "IPPool", "Node"];
 
 /**
@@ -84,7 +84,10 @@ async function* listIfSupported(
   }
 }
 
-/** Returns a resource as it should be written to the target, or undefined if the target derives the resource itself. */
+/**
+ * Returns a resource as it should be written to the migration's target datastore, or undefined if that datastore
+ * derives the resource itself.
+ */
 export function copyFor(resource: Resource, target: DatastoreWriter["type"]): Resource | undefined {
   const copy = toExportable(resource);
   const { name } = copy.metadata;
@@ -109,7 +112,9 @@ export function copyFor(resource: Resource, target: DatastoreWriter["type"]): Re
   }
 }
 
-/** Returns an IPAM handle's name in the target: the exact `spec.handleID` in etcd, or lowercase in Kubernetes. */
+/**
+ * Returns an IPAM handle's name in the target datastore: the exact `spec.handleID` in etcd, or lowercase in Kubernetes.
+ */
 function handleName({ metadata: { name }, spec }: Resource, target: DatastoreWriter["type"]): string {
   if (target === "kubernetes") return name.toLowerCase();
   const id = isObject(spec) ? spec["handleID"] : undefined;

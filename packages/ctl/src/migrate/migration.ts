@@ -75,7 +75,7 @@ export async function migrate(options: MigrationOptions): Promise<MigrationRepor
   );
   await writeLock(source, { datastoreReady: false }, marker("source", targetName), signal);
   await writeLock(target, { datastoreReady: false }, marker("target", sourceName), signal);
-  // Read the source again to include writes made between the preflight check and the lock.
+  // Read the source datastore again, because it may have changed after the preflight check and before it was locked.
   const { supported, skipped } = await planMigration(options, STAYS_LOCKED);
   const { copied, unchanged } = await copyAll(supported, options, skipped);
   const different = await verifyCopy(supported, options);
@@ -88,7 +88,7 @@ export async function migrate(options: MigrationOptions): Promise<MigrationRepor
   return { copied, unchanged, skipped, different };
 }
 
-/** Aborts a migration by unlocking the source. The target stays locked and keeps the copied resources. */
+/** Aborts a migration by unlocking the source datastore. The target stays locked and keeps the copied resources. */
 export async function abortMigration(options: Pick<MigrationOptions, "source" | "signal">): Promise<void> {
   const { marker } = await readLock(options.source, options.signal);
   if (marker?.role !== "source") throw inputError("Cannot abort: no migration is in progress on the source");
@@ -121,7 +121,10 @@ async function checkEmpty(target: DatastoreWriter, name: string, signal: AbortSi
   throw inputError(`${name} is not empty: it has ${counts.join(", ")}; ${hint}`);
 }
 
-/** Returns whether a resource is built in or managed by Kubernetes, and so can exist in an empty target. */
+/**
+ * Returns whether a resource is built in or managed by Kubernetes. A migration's target datastore counts as empty if it
+ * has only such resources.
+ */
 function isBuiltIn(resource: Resource, target: DatastoreWriter["type"]): boolean {
   const { apiVersion, kind, metadata } = resource;
   if (kind === "Tier") return Object.hasOwn(BUILT_IN_TIERS, metadata.name);
@@ -149,7 +152,8 @@ function checkValid(copies: readonly KindInventory[], state: string): void {
       if (issue !== undefined) invalid.push(`${displayName(resource)}: ${formatIssue(issue)}`);
     }
   }
-  if (invalid.length > 0) throw inputError(`The source contains invalid resources; ${state}:\n${formatList(invalid)}`);
+  if (invalid.length > 0)
+    throw inputError(`The source datastore contains invalid resources; ${state}:\n${formatList(invalid)}`);
 }
 
 interface MigrationPlan {
@@ -169,7 +173,7 @@ async function planMigration(options: MigrationOptions, state: string): Promise<
   const inventory = await listInventory(source, signal, (message) => readErrors.add(message));
   // Skipping a malformed policy would allow the traffic that it denies, so the migration must fail.
   if (readErrors.size > 0)
-    throw inputError(`The source contains malformed data; ${state}:\n${formatList([...readErrors])}`);
+    throw inputError(`The source datastore contains malformed data; ${state}:\n${formatList([...readErrors])}`);
   const copies = copiesFor(inventory, target.type);
   checkValid(copies, state);
   const plan = await partitionBySupport(copies, options, state);
@@ -204,7 +208,10 @@ async function partitionBySupport(
   return { supported, skipped };
 }
 
-/** Writes the resources to the target. Nodes that a Kubernetes target lacks are recorded in `skipped`. */
+/**
+ * Writes the resources to the target datastore. If the target is Kubernetes, a Calico Node without a matching
+ * Kubernetes Node is recorded in `skipped` instead.
+ */
 async function copyAll(
   kinds: readonly KindInventory[],
   { target, signal, onProgress }: MigrationOptions,

@@ -8,7 +8,9 @@ type Expected = "allow" | "deny";
 /** Expectations for the egress or ingress side of a flow. Absent fields are not checked. */
 export interface SideExpectation {
   readonly expect?: Expected;
-  /** The expected deciding policy on this side, in the format of {@link PolicyTest.by}. */
+  /**
+   * The policy that is expected to decide the flow's egress or ingress verdict. Same format as {@link PolicyTest.by}.
+   */
   readonly by?: string;
 }
 

@@ -20,7 +20,7 @@ export interface DriftRepair {
   readonly by: string;
   /** The repaired objects, truncated to {@link MAX_DRIFT_ITEMS}. */
   readonly items: readonly DriftItem[];
-  /** Number of repaired objects truncated from `items`. */
+  /** Number of repaired kernel objects that did not fit in `items`. */
   readonly omitted: number;
 }
 

@@ -14,7 +14,10 @@ export interface DataplaneHandle {
    * backpressure is the only bound on the queue.
    */
   send(messages: readonly ToDataplane[]): Promise<void>;
-  /** Requests `onApplied(sequence)` once all earlier messages have been applied. Sequences must not decrease. */
+  /**
+   * Asks the dataplane to call `onApplied(sequence)` once it has applied all earlier messages. Sequence numbers must
+   * not decrease.
+   */
   mark(sequence: number): void;
   /** Makes the next apply read the kernel state and repair any drift. */
   resync(): void;
@@ -44,7 +47,10 @@ export type Log = (
 /** Event callbacks. They run on the thread that created the dataplane, never reentrantly from its methods. */
 export interface DataplaneEvents {
   readonly onStatus?: (status: DataplaneStatus) => void;
-  /** Receives the highest `mark()` sequence whose messages are all applied. Intermediate sequences may be skipped. */
+  /**
+   * Called with a sequence number that was passed to `mark()`, once all messages sent before it have been applied. If
+   * several are reached at once, only the highest is reported.
+   */
   readonly onApplied?: (sequence: number) => void;
   /** Receives the dataplane's messages to the agent, in order. */
   readonly onMessage?: (message: FromDataplane) => void;

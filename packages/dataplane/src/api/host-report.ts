@@ -44,7 +44,7 @@ export interface TierReport {
 export interface StagedConnections {
   /** Number of distinct connections evaluated. */
   readonly evaluated: number;
-  /** Number of connections skipped because the evaluation limit was reached. */
+  /** Number of connections that were not evaluated against staged policies, because there were too many. */
   readonly skipped: number;
   readonly changes: readonly StagedChange[];
 }

@@ -9,7 +9,7 @@ export const PROTECTION_PROBLEM_KINDS = [
 /** A condition on this node that leaves pod traffic unprotected or cut off. `kind` and `subject` identify it. */
 export interface ProtectionProblem {
   readonly kind: (typeof PROTECTION_PROBLEM_KINDS)[number];
-  /** `namespace/name` for a pod; otherwise the name of the device or chain. */
+  /** What the problem concerns: a pod, as `namespace/name`, or the name of a network device or firewall chain. */
   readonly subject: string;
   /** Description of the problem: a sentence that names the subject, without a final period. */
   readonly message: string;
@@ -24,7 +24,7 @@ export interface Protection {
   readonly problems: readonly ProtectionProblem[];
 }
 
-/** The protection status before the first apply. */
+/** The policy enforcement status to report for local pods before the dataplane has first programmed the kernel. */
 export const NOT_ASSESSED: Protection = { workloads: 0, problems: [] };
 
 /** Returns a phrase such as "14 of 14 local pods protected". */

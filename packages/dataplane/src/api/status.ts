@@ -8,7 +8,7 @@ import type { Protection } from "./protection.ts";
 export interface DataplaneStatus {
   /** Lifecycle phase. `retrying` replaces `in-sync` while the latest apply had a failure. */
   readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "stopped";
-  /** Human-readable explanation of the phase, such as the latest failure. */
+  /** Human-readable explanation of the dataplane's lifecycle phase, such as the latest failure. */
   readonly reason: string;
   /** True from the time that the initial rules and IP sets are in the kernel until the dataplane stops. */
   readonly ready: boolean;

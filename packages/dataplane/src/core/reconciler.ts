@@ -94,7 +94,7 @@ export class ApplyContext {
    * reported again in every apply until it is resolved.
    */
   readonly protection: { workloads: number; problems: readonly ProtectionProblem[] } = { workloads: 0, problems: [] };
-  /** The policies that currently fail closed. Like problems, they must be reported in every apply. */
+  /** The policies that the dataplane rejected, which fail closed. Reconcilers must list them again in every apply. */
   readonly rejectedPolicies: RejectedPolicy[] = [];
   requeueAtMs: number | undefined;
 

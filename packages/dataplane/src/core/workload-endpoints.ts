@@ -50,9 +50,10 @@ export function workloadKey(id: WorkloadEndpointID): string {
 /**
  * Tracks the local workload endpoints and the owner of each interface. An interface without an owner drops all traffic.
  *
- * A tenant can choose a pod name that hashes to another pod's interface name. Pods with unconfirmed addresses therefore
- * yield to all other endpoints. Of the remaining endpoints, the lowest ID owns the interface, unless they include pods of
- * different namespaces: then it has no owner. Neither has an invalid interface name.
+ * Several endpoints can claim one interface, because a tenant can choose a pod name that hashes to another pod's
+ * interface name. Pods whose addresses come only from an annotation lose to all other endpoints. Among the remaining
+ * endpoints, the one with the lowest ID is the owner. There is no owner if they include pods of different namespaces,
+ * or if the interface name is invalid.
  *
  * Invariant: `#claims` maps each interface name to a sorted, non-empty list of the endpoint keys that claim it.
  */
@@ -78,7 +79,9 @@ export class WorkloadEndpoints {
     return new Set(namespaces).size > 1 ? undefined : finalists[0];
   }
 
-  /** Like {@link ownerOf}, but `undefined` if another CNI plugin configures the interface. */
+  /**
+   * Returns the endpoint that owns the interface, or `undefined` if there is none or another CNI plugin configures it.
+   */
   managedOwnerOf(interfaceName: string): LocalWorkload | undefined {
     const owner = this.ownerOf(interfaceName);
     return owner?.attachment === undefined ? owner : undefined;
@@ -96,7 +99,7 @@ export class WorkloadEndpoints {
     return this.#claims.keys().filter((name) => this.ownerOf(name) !== undefined);
   }
 
-  /** Returns all endpoints, including endpoints that do not own their interface. */
+  /** Returns all local workload endpoints, including those that lost a conflict over an interface name. */
   all(): Iterable<LocalWorkload> {
     return this.#byKey.values();
   }

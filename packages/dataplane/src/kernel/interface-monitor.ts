@@ -15,7 +15,9 @@ export interface InterfaceMonitorOptions {
   readonly interfaces: Interfaces;
   /** Returns true for interfaces whose addresses are ignored. */
   readonly isExcluded: (name: string) => boolean;
-  /** Called when an interface's routes may have changed, even if its published state has not. */
+  /**
+   * Called when an interface's routes may have changed, even if the monitor reports no change to the interface itself.
+   */
   readonly onTouched: (name: string) => void;
   /** Called after the resync that follows lost netlink notifications. Any route may have changed in the meantime. */
   readonly onEventsLost: () => void;
@@ -42,7 +44,9 @@ interface TrackedLink {
   cancelDown: CancelTimer | undefined;
   /** The link's debounced addresses. Additions apply immediately, and removals only after {@link FLAP_MS}. */
   readonly addresses: Map<string, InterfaceAddress>;
-  /** Debounce timers of addresses that the kernel removed but that are still published. */
+  /**
+   * Debounce timers for addresses that the kernel removed. Each address is reported as present until its timer fires.
+   */
   readonly pendingRemovals: Map<string, CancelTimer>;
 }
 

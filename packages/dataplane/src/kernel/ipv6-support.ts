@@ -28,7 +28,10 @@ export function withSupportedIpv6(
   return { ...config, ipv6Support: false, wireguard: { ...config.wireguard, 6: false } };
 }
 
-/** Returns false only if IPv4 sysctls exist and IPv6 sysctls do not. Unreadable sysctls are inconclusive. */
+/**
+ * Returns whether the kernel may support IPv6. Returns false only if the IPv4 sysctls exist and the IPv6 sysctls do
+ * not. Returns true if the sysctls cannot be read.
+ */
 function mayHaveIpv6(sysctls: Sysctls): boolean {
   try {
     return (

@@ -19,8 +19,8 @@ describe("ReadBackPacer", () => {
     pacer.record(1_100, 2_100);
     assert.equal(pacer.waitMs(2_100), 100);
     pacer.record(2_200, 3_200);
-    // The three reads took 3 s, and the two pauses earned 10 ms of credit. The remaining 2.99 s exceeds the 2 s burst
-    // allowance by 0.99 s.
+    // The three kernel reads took 3 s in total, and the pacer deducts 10 ms for the idle time between them. The
+    // remaining 2.99 s exceeds the 2 s burst allowance by 0.99 s.
     assert.equal(pacer.waitMs(3_200), 19_800);
     assert.equal(pacer.waitMs(23_000), 0);
   });

@@ -37,7 +37,7 @@ export interface ApplyResult {
   readonly requeueAtMs: number;
 }
 
-/** Dispatches messages, kernel events, refreshes and applies to the reconcilers, in order. */
+/** Runs the dataplane's reconcilers in order, and passes them messages, kernel events and periodic resync requests. */
 export class Pipeline {
   readonly #options: PipelineOptions;
   readonly #host: Host;

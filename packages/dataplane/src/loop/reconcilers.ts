@@ -76,7 +76,8 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
 
-    // The policy step throws if it cannot program the rules, so all later steps can rely on the rules.
+    // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
+    // rules are in place.
     { name: "policy", reconciler: policy, refresh: "nftables" },
     { name: "pod-release", reconciler: { apply: (context) => pods.release(context) } },
     { name: "startup-block", reconciler: new StartupBlockRemoval() },

@@ -93,7 +93,7 @@ kernelTests(import.meta.filename, () => {
       const dataplane = startKernelDataplane({ NftablesFilterDenyAction: action });
       await dataplane.send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), IN_SYNC);
       for (const address of [HOST, HOST6]) {
-        // The kernel rate-limits ICMP errors, so a rejection can take several datagrams.
+        // The kernel rate-limits ICMP errors, so several probes may be needed before one is answered with a rejection.
         if (outcome === "refused") await waitFor(`${address} rejects`, async () => (await probe(address)) === outcome);
         else assert.equal(await probe(address), outcome, address);
       }

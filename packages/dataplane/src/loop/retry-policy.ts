@@ -1,7 +1,10 @@
 import { Backoff } from "@bulrush/base";
 import type { ApplyFailure } from "../core/reconciler.ts";
 
-/** A failure that has not occurred within this interval counts as new, and restarts the retry backoff. */
+/**
+ * How long a dataplane failure is remembered. If it recurs later than that, it counts as new and resets the retry
+ * backoff.
+ */
 const FORGET_MS = 60_000;
 
 /**

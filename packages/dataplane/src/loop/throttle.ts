@@ -1,6 +1,7 @@
 /**
- * Token bucket that rate-limits applies. It starts with one permit and by default gains one every 100 ms, up to ten. An
- * idle dataplane therefore applies immediately, and a busy dataplane ten times per second.
+ * Token bucket that limits how often the dataplane applies changes to the kernel. It starts with one permit and by
+ * default gains one every 100 ms, up to ten. An idle dataplane therefore applies a change immediately, and a busy
+ * dataplane applies changes ten times per second.
  */
 export class Throttle {
   readonly #capacity: number;
@@ -14,7 +15,7 @@ export class Throttle {
     this.#filledAtMs = nowMs;
   }
 
-  /** Consumes a permit and returns 0, or returns the milliseconds until a permit is available. */
+  /** Takes a permit from the token bucket and returns 0. If none is available, returns the milliseconds to wait. */
   take(nowMs: number): number {
     const gained = Math.floor((nowMs - this.#filledAtMs) / this.#intervalMs);
     if (gained > 0) {

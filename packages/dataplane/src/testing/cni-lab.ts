@@ -25,7 +25,7 @@ export class CniLab extends KernelLab {
     this.run("sysctl -qw net.ipv6.conf.default.accept_dad=0");
   }
 
-  /** Creates the pod's namespace and runs CNI ADD. Returns the name of the host-side veth, if there is one. */
+  /** Creates the pod's network namespace and runs CNI ADD. Returns the name of the host-side veth, if there is one. */
   attach(plugin: "ptp" | "bridge" | "macvlan", pod: string, host: number): string {
     this.run(`ip netns add ${pod}`);
     this.run(`ip netns exec ${pod} sysctl -qw net.ipv6.conf.default.accept_dad=0`);
@@ -50,7 +50,7 @@ export class CniLab extends KernelLab {
     return interfaces.find(({ name }) => name.startsWith("veth"))?.name ?? "";
   }
 
-  /** Kills the pod's processes and deletes its interface and namespace. */
+  /** Kills the pod's processes and deletes its interface and network namespace. */
   detach(pod: string): void {
     this.killProcesses(pod);
     this.run(`ip -n ${pod} link del eth0`);

@@ -84,7 +84,7 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       await (await startCniDataplane()).stop();
       for (const [i, name] of ["a", "b", "server"].entries()) lab.attach(plugin, name, i + 2);
       await Promise.all(["a", "server", "ext", undefined].map((name) => lab.serve(name, 80)));
-      // A Service for the server, translated as kube-proxy does it.
+      // Give the server pod a Service address, with NAT rules like those of kube-proxy.
       lab.nft(`table inet proxy {
         chain pre { type nat hook prerouting priority dstnat
           ip daddr 10.96.0.1 dnat ip to 10.65.0.4; ip6 daddr fd96::1 dnat ip6 to fd65::4; }

@@ -2,15 +2,15 @@ import type { NeighborResponder, NeighborResponderOptions } from "@bulrush/netli
 
 /** Fake ARP and NDP responders that record their addresses and open no sockets. */
 export class FakeNeighbors {
-  /** One entry per opened responder, formatted as "FAMILY at IFINDEX with MAC". */
+  /** One entry per opened ARP or NDP responder, formatted as "FAMILY at IFINDEX with MAC". */
   readonly opened: string[] = [];
-  /** Announced addresses, with one entry per announcement. */
+  /** The IP addresses announced through ARP or NDP, with one entry per announcement. */
   readonly announced: string[] = [];
-  /** Number of times the responders were polled for requests. */
+  /** Number of times the fake ARP and NDP responders were polled for requests. */
   pollCount = 0;
   /** If set, `open` throws this error. */
   openError: Error | undefined;
-  /** Indexes of the interfaces on which polling fails. */
+  /** Indexes of the interfaces on which polling for ARP and NDP requests fails. */
   readonly down: Set<number> = new Set();
   readonly #addresses = new Map<NeighborResponderOptions, ReadonlySet<string>>();
 
@@ -36,7 +36,10 @@ export class FakeNeighbors {
     };
   }
 
-  /** Returns the addresses that are currently proxied, sorted and formatted as "ADDRESS at IFINDEX". */
+  /**
+   * Returns the addresses for which ARP or NDP requests are currently answered, sorted and formatted as "ADDRESS at
+   * IFINDEX".
+   */
   proxiedAddresses(): string[] {
     return [...this.#addresses]
       .flatMap(([{ device }, addresses]) => [...addresses].map((address) => `${address} at ${device}`))

@@ -153,7 +153,7 @@ export class KernelLab {
       if (pid !== "") process.kill(Number(pid), "SIGKILL");
   }
 
-  /** Kills the pod's processes and deletes its interface and namespace. */
+  /** Kills the pod's processes and deletes its interface and network namespace. */
   removePod(name: string): void {
     this.killProcesses(name);
     this.run(`ip link del cali${name}`);
@@ -189,7 +189,7 @@ export class KernelLab {
     this.sendFrame(name, `${macs} 0800 ${packet.toString("hex")}`);
   }
 
-  /** Starts TCP echo servers in the named namespace, or on the node if `name` is undefined. */
+  /** Starts TCP echo servers in the named network namespace, or on the node if `name` is undefined. */
   async serve(name: string | undefined, ...ports: readonly number[]): Promise<void> {
     const server = this.#spawn(name, process.execPath, ["-e", SERVER, ...ports.map(String)]);
     await waitForStart(server, `TCP server on ${ports.join(", ")}`);
@@ -222,7 +222,7 @@ export class KernelLab {
     this.#spawn(name, process.execPath, ["-e", FLOOD, address, String(port)]);
   }
 
-  /** Attempts a TCP connection from the named namespace, or from the node if `name` is undefined. */
+  /** Attempts a TCP connection from the named network namespace, or from the node if `name` is undefined. */
   async connect(name: string | undefined, address: string, port: number): Promise<Outcome> {
     // The kernel completes the TCP handshake by itself, so the result does not depend on process scheduling.
     const open = (): number =>

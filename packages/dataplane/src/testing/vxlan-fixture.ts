@@ -12,7 +12,7 @@ export const ELM: ToDataplane = tunnelEndpoint("elm", `10.65.1.0, ${MAC_B}, 192.
 export const FIR: ToDataplane = tunnelEndpoint("fir", `10.65.2.0, ${MAC_C}, 172.16.0.3`);
 /** Message that enables IPv4 VXLAN. */
 export const VXLAN_ENABLED: ToDataplane = encapsulation({ vxlan_enabled: true });
-/** RouteUpdate fields for a destination on node elm. */
+/** RouteUpdate fields for a destination on the remote test node "elm". */
 export const toElm = { dst_node_name: "elm", dst_node_ip: "192.168.0.2" } as const;
 export const ELM_BLOCK: ToDataplane = clusterRoute("10.65.1.0/26", toElm);
 

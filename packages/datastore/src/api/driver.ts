@@ -34,7 +34,7 @@ export interface ListPage {
 /** A request to watch one kind for changes after a revision. */
 export interface WatchRequest {
   readonly kind: DatastoreKind;
-  /** The revision of a list or event. Only later changes are delivered. Must not be "" or "0". */
+  /** The watch delivers changes after this revision, which comes from a list or an event. Must not be "" or "0". */
   readonly revision: string;
   /** Cancels the watch, including while it is being established. */
   readonly signal: AbortSignal;

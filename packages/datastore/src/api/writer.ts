@@ -19,8 +19,9 @@ export interface StoredListRequest extends ResourceType {
   /** Restricts the list to one namespace. Defaults to all namespaces. */
   readonly namespace?: string;
   /**
-   * Called before the list ends for each malformed entry that is skipped and may be of the requested kind. The one-line
-   * message has the location and cause. Entries with an unknown namespace are reported for every namespace.
+   * Called while listing, once for each malformed datastore entry that was skipped and might be of the requested kind.
+   * `message` is one line with the location and cause. An entry whose namespace is unknown is reported regardless of
+   * the requested namespace.
    */
   readonly onMalformed?: (message: string) => void;
 }

@@ -11,7 +11,8 @@ import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../api/origi
 import { translateUid } from "./uid.ts";
 
 /**
- * Matches the label and annotation keys that are also kept on the stored object, so that clients can select by them.
+ * Matches the label and annotation keys that stay in a stored custom resource's own metadata, where Kubernetes clients
+ * can use them. Other keys are stored only inside Calico's metadata annotation.
  */
 const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\//;
 

@@ -202,7 +202,7 @@ test("parseManifest() rejects excessive nesting in JSON and YAML and reports the
   for (const levels of [40, 150]) {
     const { resources, problems } = parse(object(deep(levels)));
     assert.deepEqual(resources, []);
-    assert.match(problems.join("\n"), /^error f\.yaml:1: BGPPeer p: spec\.x(\[0\])+: Nested too deep$/);
+    assert.match(problems.join("\n"), /^error f\.yaml:1: BGPPeer p: spec\.x(\[0\])+: The value is nested too deeply$/);
   }
   for (const text of [
     object(deep(50_000)),

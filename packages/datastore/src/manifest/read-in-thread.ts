@@ -15,7 +15,7 @@ export interface WorkerLimits {
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly maxHeapMiB: number;
-  /** Terminates the worker. The caller should discard the result after an abort. */
+  /** Aborting this signal terminates the worker thread. The caller should then discard the result. */
   readonly signal: AbortSignal;
 }
 

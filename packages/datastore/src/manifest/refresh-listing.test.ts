@@ -15,7 +15,7 @@ interface Change {
   readonly title: string;
   /** Modifies a directory that contains `a.yaml`, `b.yaml` and `sub/c.yaml`. Returns the names to report as changed. */
   readonly mutate: (pathOf: (name: string) => string) => readonly string[];
-  /** Additional names to check, for which there was no file event. */
+  /** Names of manifest files to recheck even though no file system event reported them. */
   readonly pending?: readonly string[];
   /** True if the change requires a full directory listing. */
   readonly needsFullListing?: boolean;

@@ -48,7 +48,7 @@ export async function refreshListing(
   }
   if (!isComplete) return undefined;
   const files = [...filesByPath.values()];
-  // Modified files keep their position, so only additions require sorting.
+  // The file list is already sorted by path unless files were added.
   if (added.length > 0) files.sort((a, b) => compareBytes(a.path, b.path));
   return { ...listing, files };
 }

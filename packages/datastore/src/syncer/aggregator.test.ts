@@ -63,7 +63,7 @@ const ROWS: readonly [title: string, caches: number, results: readonly Result[],
     "limits a batch to 1,001 results",
     1,
     [status(0, "resync"), ...Array.from({ length: 1500 }, (_, i) => updates(`n${i}`))],
-    // The status counts as one of the 1,001 results in the first batch.
+    // A batch holds 1,001 results. The first batch has the status change and therefore only 1,000 updates.
     ["wait-for-ready", "resync", 1000, 500],
   ],
 ];

@@ -14,9 +14,9 @@ export const RESULTS_QUEUE_CAPACITY = 2000;
 const MAX_CONSOLIDATED_RESULTS = 1000;
 
 /**
- * Consumes the results of all watcher caches, batching their updates and combining their statuses. The combined status
- * is in-sync or wait-for-ready if all caches agree, and resync otherwise. Pending updates are flushed before a status
- * change, and each callback is awaited.
+ * Merges the output of the list/watch loops of all resource kinds, batching their updates and combining their sync
+ * statuses. The combined status is in-sync or wait-for-ready if all kinds agree, and resync otherwise. Pending updates
+ * are flushed before a status change, and each callback is awaited.
  */
 export class Aggregator {
   readonly #callbacks: SyncerCallbacks;

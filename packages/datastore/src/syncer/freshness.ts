@@ -3,8 +3,8 @@ import { datastoreCodeOf } from "../api/errors.ts";
 import { MIN_PROBE_INTERVAL_MS, PROBE_AFTER_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
 
 /**
- * Tracks the time since the server last responded for a kind. Probes the server after an idle period, to distinguish a
- * kind without changes from an unreachable server.
+ * Tracks the time since the datastore last responded for one resource kind. Probes the datastore after an idle period,
+ * to distinguish a kind without changes from an unreachable datastore.
  */
 export class Freshness {
   readonly #clock: Clock;
@@ -31,7 +31,7 @@ export class Freshness {
     if (this.#cancel === undefined && this.#probe === undefined) this.#schedule(PROBE_AFTER_MS);
   }
 
-  /** Sends the next scheduled probe now, unless one was sent recently. */
+  /** Probes the datastore ahead of schedule, unless it was probed recently. */
   probeNow(): void {
     if (this.#isStopped || this.#cancel === undefined) return;
     if (this.#clock.monotonicMs() - this.#lastProbeMs < MIN_PROBE_INTERVAL_MS) return;

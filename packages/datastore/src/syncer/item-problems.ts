@@ -4,17 +4,23 @@ import { isBlocking } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 
-/** Maximum number of issues reported per item. */
+/** Maximum number of validation issues reported for one datastore object. */
 const MAX_ISSUES_PER_ITEM = 20;
-/** Once this many items of a kind have problems, further items report only their first problem. */
+/**
+ * Maximum number of resources per kind whose problems are reported in detail. For further resources, only the first
+ * problem is reported.
+ */
 const MAX_DETAILED_ITEMS = 50;
-/** Maximum number of items listed per kind. All items are logged and counted. */
+/**
+ * Maximum number of resources per kind in the list of problems. Resources beyond the limit are still logged and
+ * counted.
+ */
 const MAX_LISTED_ITEMS = 1000;
 
 interface Entry {
   readonly problems: readonly Problem[];
   readonly maxProblems: number;
-  /** True if the item cannot be used as written. The blocking problems are then first in `problems`. */
+  /** True if the resource cannot be used as written. `problems` then starts with the errors that make it unusable. */
   readonly isError: boolean;
   readonly sinceMs: number;
   generation: number;
@@ -24,7 +30,7 @@ interface Entry {
 export interface InvalidItems {
   /** The number of invalid resources. */
   readonly items: number;
-  /** The earliest time at which any of these resources became invalid, in milliseconds since the epoch. */
+  /** The time at which the longest-invalid resource became invalid, in milliseconds since the epoch. */
   readonly sinceMs: number;
   /** The first problem of the resource that has been invalid the longest. */
   readonly oldest: Problem;
@@ -96,7 +102,10 @@ export class ItemProblems {
     if (changed) this.#onChange();
   }
 
-  /** Lists the problems of a bounded number of items. Namespaces take turns, so that one cannot hide the others. */
+  /**
+   * Lists the problems of up to MAX_LISTED_ITEMS resources. Resources are chosen round-robin by namespace, so that one
+   * namespace cannot fill the list.
+   */
   list(): Problem[] {
     const byNamespace = Map.groupBy(this.#byItem.values(), ({ problems }) => problems[0]?.namespace);
     return [...byNamespace.values()]

@@ -7,7 +7,7 @@ import { ROUTINE_ERROR_GRACE_MS } from "./timing.ts";
 /** The reason that a resource kind is out of sync or degraded. */
 interface KindFailure {
   readonly reason: string;
-  /** The error code. Absent while the first list is in progress. */
+  /** The datastore error code. Absent while the resource kind is being listed for the first time. */
   readonly code?: DatastoreErrorCode;
   /**
    * The time at which the kind became unhealthy, in milliseconds since the epoch. A change of reason does not reset it.
@@ -30,7 +30,7 @@ export class KindHealth {
     this.#failure = { reason: "Not listed yet", sinceMs: clock.nowMs() };
   }
 
-  /** The current failure, or undefined while the kind is healthy. */
+  /** The reason why this resource kind is not syncing, or undefined while it is healthy. */
   get failure(): KindFailure | undefined {
     return this.#failure;
   }

@@ -108,7 +108,7 @@ test("report() counts invalid resources and identifies the oldest until they are
   );
   await h.clock.advance(5000);
   const stream = h.driver.stream("NetworkPolicy");
-  // A different error in the same object does not reset its timestamp.
+  // When an invalid object's error changes, the time at which it became invalid stays the same.
   stream.emit({ type: "modified", item: policy("bad", "3", "b ==") });
   stream.emit({ type: "added", item: policy("worse", "4", "c ==") });
   await h.clock.advance(0);

@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { item, KIND, startSyncer, startWatching } from "../testing/syncer-harness.ts";
 
-/** Item "a" has its old revision, which says nothing about its contents after a restore. */
+/**
+ * The datastore's items after a restore from backup. Item "a" keeps its revision, but must still count as updated
+ * because its contents may differ.
+ */
 const RESTORED = [[item("a", "3"), item("c", "5")]];
 const CHANGES = ["updated a 3", "new c 5", "deleted b"];
 

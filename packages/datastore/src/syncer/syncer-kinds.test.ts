@@ -7,7 +7,7 @@ import { kindsOf } from "./syncer-kinds.ts";
 const FELIX = `ClusterInformation FelixConfiguration GlobalNetworkPolicy StagedGlobalNetworkPolicy NetworkPolicy
 StagedNetworkPolicy StagedKubernetesNetworkPolicy Tier GlobalNetworkSet NetworkSet IPPool HostEndpoint Node Profile
 WorkloadEndpoint BGPConfiguration BGPPeer LiveMigration`;
-/** Native kinds, which are not synced from etcd. With etcd, a controller copies Kubernetes data into Calico kinds. */
+/** Kubernetes kinds, which are not synced from etcd. With etcd, a controller copies their data into Calico kinds. */
 const NATIVE = "KubernetesNetworkPolicy KubernetesClusterNetworkPolicy KubernetesEndpointSlice KubernetesService";
 const BGP = "IPPool BGPConfiguration Node BGPPeer BGPFilter";
 

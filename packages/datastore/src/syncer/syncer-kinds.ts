@@ -31,7 +31,10 @@ const FELIX: readonly DatastoreKind[] = [
   "LiveMigration",
 ];
 
-/** Native kinds, which are not synced from etcd. With etcd, a controller copies Kubernetes data into Calico kinds. */
+/**
+ * Kubernetes resource kinds that only the Kubernetes datastore provides. With the etcd datastore, a controller copies
+ * Kubernetes data into Calico resources instead.
+ */
 const FELIX_KUBERNETES: readonly DatastoreKind[] = [
   "KubernetesNetworkPolicy",
   "KubernetesClusterNetworkPolicy",

@@ -64,7 +64,9 @@ export interface Syncer {
    * response.
    */
   upstreamAgeMs(): number | undefined;
-  /** Asks the server for a response for every kind, which resets `upstreamAgeMs`. Rate limited. */
+  /**
+   * Checks that the datastore still responds for every resource kind. Responses reset `upstreamAgeMs`. Rate limited.
+   */
   probe(): void;
   /** Returns the current validation problems of stored resources. */
   problems(): readonly Problem[];

@@ -11,8 +11,8 @@ export const DEFAULT_CONNECTION_TIMEOUT_MS = 600_000;
 /** Number of generic watch errors at one revision that triggers a relist. */
 export const MAX_ERRORS_PER_REVISION = 5;
 /**
- * A watch that ends within this time without any events counts toward a relist, because some servers reject an old
- * revision by silently closing the watch.
+ * Duration below which a watch that ends without events is suspect. Several such watches in a row trigger a relist,
+ * because some servers reject an old revision by silently closing the watch.
  */
 export const SHORT_WATCH_MS = 500;
 /**
@@ -22,7 +22,7 @@ export const SHORT_WATCH_MS = 500;
 export const SHORT_WATCHES = { initial: 5, max: 160 } as const;
 /** Idle time after which the syncer probes the server. */
 export const PROBE_AFTER_MS = 30_000;
-/** Minimum interval between probes on request. */
+/** Minimum interval between the datastore connectivity checks that callers request with `Syncer.probe()`. */
 export const MIN_PROBE_INTERVAL_MS = 3000;
 export const PROBE_TIMEOUT_MS = 10_000;
 /** How long routine errors (an expired revision or HTTP 429) must persist before they are logged as warnings. */

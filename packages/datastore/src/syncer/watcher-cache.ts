@@ -22,7 +22,9 @@ import {
 interface WatcherCacheOptions extends SyncerKind {
   readonly driver: DatastoreDriver;
   readonly clock: Clock;
-  /** Identifies this cache to the aggregator. */
+  /**
+   * The index of this resource kind in the syncer. It identifies the kind's results in the queue that all kinds share.
+   */
   readonly index: number;
   readonly queue: BoundedQueue<Result>;
   readonly connectionTimeoutMs: number;
@@ -36,7 +38,7 @@ interface ListState {
   readonly revision: string;
 }
 
-/** The next request is a watch from `revision`. */
+/** The watcher cache state in which its next datastore request is a watch from `revision`. */
 interface WatchState {
   readonly type: "watch";
   readonly revision: string;
@@ -59,7 +61,10 @@ const DISCONTINUITIES: ReadonlySet<DatastoreErrorCode> = new Set([
   "DATASTORE_UNAUTHORIZED",
   "DATASTORE_REVISION_TOO_LARGE",
 ]);
-/** Errors of an unavailable server. They leave a kind in sync until the connection timeout. */
+/**
+ * Error codes that mean the datastore is unavailable. Despite these errors, a resource kind counts as in sync until the
+ * connection timeout expires.
+ */
 const OUTAGES: ReadonlySet<DatastoreErrorCode> = new Set([
   "DATASTORE_CONNECTION_REFUSED",
   "DATASTORE_TIMEOUT",
@@ -103,13 +108,13 @@ export class WatcherCache {
   readonly #tracker: KeyTracker;
   readonly #abort = new AbortController();
   #state: State = RELIST;
-  /** True from a sign that the datastore may have been replaced until the next complete list. */
+  /** Set when the datastore may have been restored or rebuilt. Cleared by the next complete list. */
   #isUnverified = false;
   /** The open watch and the revision that it has reached. */
   #watching: { readonly stream: WatchStream; revision: string } | undefined;
   /** Ends the current delay between requests. */
   #delay: AbortController | undefined;
-  /** The last status that was queued. */
+  /** The sync status that was most recently queued for this resource kind. */
   #status: SyncStatus = "wait-for-ready";
   /** Monotonic time of the last list or watch response. Undefined while disconnected. */
   #lastResponseMs: number | undefined;
@@ -156,8 +161,8 @@ export class WatcherCache {
   }
 
   /**
-   * Aborts the loop and awaits `running`, the promise from `run`. Then queues any requested deletes and the "end"
-   * result.
+   * Stops listing and watching, and awaits `running`, the promise that `run` returned. Then queues a deletion of every
+   * known key if `sendDeletes` is set, followed by the "end" result.
    */
   async stop(running: Promise<void>, sendDeletes: boolean): Promise<void> {
     this.freshness.stop();
@@ -215,7 +220,8 @@ export class WatcherCache {
 
   async #onListError(state: ListState, error: unknown, hadPages: boolean): Promise<State> {
     const code = datastoreCodeOf(error);
-    // Treat "not found" as a missing API, which deletes all keys of the kind, only if the list returned no pages.
+    // "Not found" means that the server lacks this resource kind, so all keys of the kind are deleted. If the list had
+    // already returned pages, treat it as an ordinary error instead.
     if (code === "DATASTORE_NOT_FOUND" && !hadPages) {
       this.#onResponse();
       await this.#startResync();
@@ -240,7 +246,11 @@ export class WatcherCache {
     this.problems.startResync();
   }
 
-  /** @param missing The reason, if the list is empty because the server does not have the kind. */
+  /**
+   * Completes a list by deleting the keys that it did not contain and reporting in-sync.
+   *
+   * @param missing An explanation, set if the list is empty because the server does not serve the resource kind.
+   */
   async #finishResync(state: ListState, revision: string, missing: string | undefined): Promise<void> {
     this.#isUnverified = false;
     const deletions = this.#tracker.finishResync(revision);
@@ -248,7 +258,7 @@ export class WatcherCache {
     this.problems.finishResync();
     if (missing === undefined) this.health.recover();
     else if (KIND_BY_KEY[this.kind].optional && deletions.length === 0) {
-      // An optional API is a problem only if it disappears while it holds objects.
+      // A missing optional resource kind is healthy, unless its API disappeared while objects of that kind existed.
       if (state.type === "list" || state.type === "retry")
         this.#options.logger?.info("Optional API is not installed", { kind: this.kind });
       this.health.recover();
@@ -314,7 +324,8 @@ export class WatcherCache {
             this.health.recover();
           }
         } finally {
-          // The collected updates are already recorded as sent, so send them even if a later event ends the watch.
+          // Send `updates` even if an event in this batch ended the watch, because the watcher cache has already
+          // recorded them as sent.
           await this.#send(updates);
         }
       }
@@ -325,7 +336,10 @@ export class WatcherCache {
     return isShort ? this.#onShortWatch(state) : state;
   }
 
-  /** Appends the event's updates. Returns the revision to resume from, or undefined if a list is needed. */
+  /**
+   * Converts a watch event and appends the result to `updates`. Returns the revision from which to resume the watch, or
+   * undefined if a relist is needed.
+   */
   #applyEvent(event: WatchEvent, updates: Update[]): string | undefined {
     switch (event.type) {
       case "added":
@@ -355,7 +369,10 @@ export class WatcherCache {
     return code === "DATASTORE_EXPIRED" || errors >= MAX_ERRORS_PER_REVISION ? RELIST : { ...state, errors };
   }
 
-  /** Some servers silently close every watch from an old revision. Only a list recovers from that. */
+  /**
+   * Handles a watch that closed immediately, and relists if that keeps happening. Some datastore servers close every
+   * watch that starts at an old revision, without reporting an error.
+   */
   #onShortWatch(state: WatchState): State {
     const watches = state.shortWatches + 1;
     if (watches < this.#shortWatchLimit) return { ...state, shortWatches: watches };
@@ -428,7 +445,10 @@ function isFromServer(event: WatchEvent): boolean {
   return event.type !== "error" || datastoreCodeOf(event.error) === "DATASTORE_EXPIRED";
 }
 
-/** Compares revisions such as "12", "12/345" or "12@cluster" part by part. Other formats are never older. */
+/**
+ * Returns true if any slash-separated number in `revision` is lower than the corresponding number in `other`. Revisions
+ * look like "12", "12/345" or "12@cluster". Returns false for non-numeric revisions.
+ */
 function isOlder(revision: string, other: string): boolean {
   const others = other.split("/");
   return revision.split("/").some((part, i) => Number.parseInt(part, 10) < Number.parseInt(others[i] ?? "", 10));

@@ -81,7 +81,7 @@ export class ScriptedDriver implements DatastoreDriver {
     this.log.push(`list ${kind} ${revision}`);
     await Promise.resolve();
     const steps = this.lists.get(kind) ?? [];
-    // The last scripted step repeats for all later lists.
+    // The last scripted response is reused for all later list requests.
     const step = (steps.length > 1 ? steps.shift() : steps[0]) ?? { revision: "1" };
     for (const [i, items] of (step.pages ?? []).entries()) {
       if (i > 0) await step.pause;

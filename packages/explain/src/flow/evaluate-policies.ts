@@ -22,7 +22,7 @@ export interface PolicyLists {
 
 /** Hypothetical policy changes to apply during evaluation. */
 export interface WhatIfOptions {
-  /** A rule or tier default to skip, in order to find the next match. */
+  /** A rule, or a tier's default action, that evaluation skips in order to find what would match the flow next. */
   readonly without?: Pick<ExplainStep, "tier" | "policy" | "rule">;
   /** If set, staged policies are enforced and replace the policies with these IDs (`kind/namespace/name`). */
   readonly enforced?: ReadonlySet<string>;

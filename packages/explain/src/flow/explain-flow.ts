@@ -17,7 +17,10 @@ export interface ExplainDetails {
   readonly describeMember?: MatchContext["describeMember"];
   /** Lists the policies for a direction that do not select the endpoint, with the reasons. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
-  /** Whether to add the `next` and `staged` outcomes to each verdict. Defaults to false. */
+  /**
+   * Whether each verdict also reports what would happen without the deciding rule (`next`) and with staged policies
+   * enforced (`staged`). Defaults to false.
+   */
   readonly whatIf?: boolean;
   /** IDs (`kind/namespace/name`) of the policies that staged policies would replace or delete. */
   readonly replacedByStaged?: ReadonlySet<string>;

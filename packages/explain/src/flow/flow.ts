@@ -47,10 +47,13 @@ export interface ExplainStep {
   readonly tier: string;
   /** The policy ID (`kind/namespace/name`, or `kind/name` if global), `profile/name`, or "" for a default action. */
   readonly policy: string;
-  /** The zero-based index in the ingress or egress rules, or null if the step is not a rule. */
+  /**
+   * The zero-based index of the rule in the ingress or egress rule list. Null if this policy evaluation step is not a
+   * rule.
+   */
   readonly rule: number | null;
   readonly outcome: StepOutcome;
-  /** The action that the step applied to the flow. */
+  /** The action that this step of policy evaluation applied to the flow. */
   readonly action: "allow" | "deny" | "pass" | "log" | "none";
   /** A human-readable reason for the outcome, such as the condition that failed. */
   readonly why: string;
@@ -104,7 +107,10 @@ export interface HostVerdict extends Omit<SideVerdict, "verdict" | "unselected">
    * host's own traffic or forward (applyOnForward) for forwarded traffic.
    */
   readonly stage: "untracked" | "pre-dnat" | "normal" | "forward";
-  /** The verdict of this stage. With "none", the packet continues to the next stage. */
+  /**
+   * The verdict of this stage of host endpoint policy, such as pre-DNAT. With "none", the packet continues to the next
+   * stage.
+   */
   readonly verdict: "allow" | "deny" | "none";
 }
 

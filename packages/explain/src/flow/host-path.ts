@@ -108,7 +108,7 @@ export function evaluateHosts(
   return { verdicts, notes, ...(enforced.hasStaged && { staged: enforced.isDenied ? "deny" : "allow" }) };
 }
 
-/** Returns the stages up to and including the first stage that allows or denies. */
+/** Returns the results of a host endpoint's policy stages, ending with the first that allows or denies the flow. */
 function untilDecided(
   results: readonly HostVerdict[],
   verdictOf: (stage: HostVerdict) => HostVerdict["verdict"],
@@ -148,7 +148,10 @@ function sameHostNotes(host: string, source: ResolvedEnd, destination: ResolvedE
   return [];
 }
 
-/** Evaluates one policy stage of a host endpoint. Returns undefined for a stage without policies, except "normal". */
+/**
+ * Evaluates one stage of a host endpoint's policy, such as pre-DNAT. Returns undefined if the stage has no policies.
+ * The "normal" stage always has a verdict, even without policies.
+ */
 function evaluateStage(
   context: MatchContext,
   { id, endpoint }: HostEndpointMatch,

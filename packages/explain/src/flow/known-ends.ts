@@ -6,7 +6,10 @@ import type { FlowEnd } from "./flow.ts";
 
 /** Resolves user-supplied names to flow sources and destinations. */
 export interface KnownEnds {
-  /** Resolves a name or returns an error message. `field` names the input field in that message. */
+  /**
+   * Resolves text such as `namespace/pod` to a flow's source or destination. On failure, returns an error message that
+   * refers to the input as `field`.
+   */
   find(text: string, field: string): FlowEnd | { readonly problem: string };
 }
 

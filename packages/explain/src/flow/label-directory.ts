@@ -77,7 +77,10 @@ export class LabelDirectory {
     return out;
   }
 
-  /** Explains whether the selector of an IP set matches the owners of `address`. Returns "" for a service set. */
+  /**
+   * Explains whether an IP set's selector matches the endpoints and network sets that have `address`. Returns "" for a
+   * Service's IP set.
+   */
   describeMember(set: IpSetDescription, address: Address): string {
     if (set.kind === "service") return "";
     const owners = this.#ownersOf(address);

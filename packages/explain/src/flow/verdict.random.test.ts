@@ -159,7 +159,7 @@ function fail(seed: number, kvs: readonly KV[], flow: RandomFlow, problem: strin
     try {
       const remaining = kvsOf(candidate);
       const view = viewOf(remaining);
-      // Shrinking must preserve the flow's source and destination endpoints.
+      // A minimized test case must still contain the flow's source and destination endpoints.
       for (const end of [flow.source, flow.destination])
         if (end !== undefined && !remaining.some((kv) => kv.value === end)) return undefined;
       return findMismatch(graphOf(remaining), view, flow);

@@ -83,7 +83,8 @@ test("Explainer predicts the verdict after enforcing staged policies or removing
       if (predicted.staged !== undefined && predicted.staged !== predicted.verdict) seen.changed++;
       for (const direction of ["egress", "ingress"] as const) {
         const side: SideVerdict | undefined = predicted[direction];
-        // A missing profile has no stored rule to remove.
+        // Skip verdicts decided by a missing profile, because its implicit deny rule cannot be removed from the
+        // datastore.
         if (side?.next === undefined || side.rule === null || !isDefined(kvs, side.policy) || !choices.chance(0.3))
           continue;
         const without: SideVerdict | undefined = explainerOf(withoutRule(kvs, side, direction)).explain(flow)[

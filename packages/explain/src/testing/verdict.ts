@@ -11,7 +11,10 @@ type NaiveStep = Omit<ExplainStep, "why">;
  * can check their coverage.
  */
 export interface NaiveVerdict {
-  /** The verdict. "none" means that a host endpoint stage passes the packet to the next stage. */
+  /**
+   * The policy verdict. "none" means that this stage of host endpoint policy, such as pre-DNAT, leaves the decision to
+   * the next stage.
+   */
   readonly verdict: "allow" | "deny" | "none";
   readonly tier: string;
   readonly policy: string;

@@ -3,7 +3,7 @@
  * response. Throws on invalid input.
  */
 export interface Codec {
-  /** Decodes a whole response. */
+  /** Decodes the complete body of an API server response. */
   decode(bytes: Buffer): unknown;
   /** Returns the length of the first frame of a watch stream, or 0 if that frame is incomplete. */
   frameLength(bytes: Buffer): number;

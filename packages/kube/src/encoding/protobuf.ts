@@ -54,7 +54,7 @@ const { root } = protobuf.parse(
   { keepCase: true },
 );
 
-// JSON has an RFC 3339 string in place of a Time message, and null for the zero time.
+// Decode a protobuf Time to its Kubernetes JSON form: an RFC 3339 string, or null for the zero time.
 Object.assign(root.resolveAll().lookupType("Time").setup(), {
   toObject({ seconds }: { readonly seconds: unknown }): string | null {
     const ms = 1000 * Number(seconds);

@@ -44,8 +44,8 @@ const SIMPLE_SCHEMA = FAILSAFE_SCHEMA.withTags(
 );
 
 /**
- * Reads valid YAML without aliases, merge keys or tags, and throws otherwise. `js-yaml` is about ten times as fast as
- * `yaml`, which runs only if the caller asks for the line of a field.
+ * Parses YAML with the `js-yaml` package. Throws if the YAML is invalid or has aliases, merge keys or tags. The `yaml`
+ * package is about ten times slower, so it runs only if the caller asks for a field's line number.
  */
 function readSimpleYaml(source: string): YamlDocument[] {
   const events = parseEvents(source, {});

@@ -24,7 +24,7 @@ export function resolvePlainScalar(text: string): ScalarValue {
   const keyword = KEYWORDS.get(text);
   if (keyword !== undefined) return keyword;
   if (!/^[-+.\d]/.test(text)) return text;
-  // After a leading dot, Go allows an underscore only between two digits.
+  // In a number that starts with a dot, Go's YAML parser allows an underscore only between two digits.
   const digits = text.replaceAll(text.startsWith(".") ? /(?<=\d)_(?=\d)/g : /_/g, "");
   const [, sign, integer] = RADIX_INTEGER.exec(digits) ?? [];
   if (integer !== undefined) {
@@ -71,7 +71,7 @@ export const YAML_OPTIONS: DocumentOptions & ParseOptions & SchemaOptions = {
   resolveKnownTags: false,
   // Skip the library's duplicate key check, because `documentValue` does it in linear time.
   uniqueKeys: false,
-  // Pretty errors quote the source, which may contain a secret.
+  // Keep excerpts of the YAML text out of error messages, because the text may contain a secret.
   prettyErrors: false,
   logLevel: "error",
 };

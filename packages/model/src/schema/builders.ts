@@ -51,7 +51,7 @@ export interface Constraint<T> {
   readonly message: string;
   /** The field at which to report a violation. Defaults to the whole checked value. */
   readonly field?: string;
-  /** Returns true if the value is invalid, or the paths of the offending fields. */
+  /** Tests the constraint. To report a violation, returns either true or the paths of the offending fields. */
   readonly violated: (value: T) => boolean | readonly FieldPath[];
   /** A CEL expression that is true for valid values, so that the API server applies the constraint too. */
   readonly cel?: string;
@@ -67,12 +67,12 @@ export function constraint<T>({ message, field, violated, cel }: Constraint<T>):
   return cel === undefined ? check : { ...check, cel: { rule: cel, message } };
 }
 
-/** Adds OpenAPI keywords to the CRD without checking anything. */
+/** Adds OpenAPI keywords to the generated CRD. They have no effect on Bulrush's own validation. */
 export function openApi(keywords: JsonObject): Check<unknown> {
   return v.metadata(keywords);
 }
 
-/** Adds a CEL rule to the CRD without checking anything. */
+/** Adds a CEL rule to the generated CRD. Only the API server evaluates the rule; Bulrush's own validation does not. */
 export function celRule(rule: string, message: string): Check<unknown> {
   return { ...v.metadata({}), cel: { rule, message } };
 }
@@ -89,7 +89,7 @@ export function refine<T>(schema: Schema<T>, ...checks: Check<NoInfer<T>>[]): Sc
 
 const ENFORCEABLE = { enforceable: true } as const;
 
-/** Attaches `marks` to every issue that a schema or check reports. */
+/** Adds the fields in `marks` to every validation issue that a schema or check reports. */
 function withIssueMarks(item: Schema, marks: Partial<Issue>): Schema {
   return {
     ...item,
@@ -161,7 +161,10 @@ export function among(...values: string[]): Check<string> {
   return expect(oneOf(...values).expects, (value) => values.includes(value), { enum: values });
 }
 
-/** Like {@link oneOf}, but ignores case. The CRD and the type have the canonical spelling, which conversion restores. */
+/**
+ * Like {@link oneOf}, but ignores case. The CRD schema and the TypeScript type list only the canonical spellings.
+ * Conversion changes other spellings to those.
+ */
 export function anyCaseOf<const T extends string>(...values: T[]): Schema<T> {
   const lowerCase = new Set(values.map((value) => value.toLowerCase()));
   const test = (value: string) => lowerCase.has(value.toLowerCase());
@@ -231,7 +234,8 @@ export function required<T>(schema: Schema<T>): Present<T> {
 }
 
 /**
- * Marks a field as required in the TypeScript type but optional in validation, because other writers omit empty fields.
+ * Marks a field as required in the TypeScript type but optional in validation, because other programs that write the
+ * resource omit empty fields.
  */
 export function expected<T>(schema: Schema<T>): Present<T> {
   return { ...schema, presence: "expected" };

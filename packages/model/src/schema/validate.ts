@@ -7,11 +7,14 @@ import type { Schema } from "./builders.ts";
 const MAX_ISSUES = 50_000;
 const MAX_SHOWN_LENGTH = 80;
 
-/** Returns at most one issue per field, or a single issue for the whole value if there are over `maxIssues`. */
+/**
+ * Validates a value against a schema and returns at most one issue per field. If there are more than `maxIssues`
+ * issues, returns a single issue for the whole value.
+ */
 export function validate(schema: Schema, value: unknown, maxIssues: number = MAX_ISSUES): readonly Issue[] {
   let count = 0;
   const message = (issue: v.GenericIssue): string => {
-    if (++count > maxIssues) throw new RangeError("Too many issues");
+    if (++count > maxIssues) throw new RangeError(`Stopped validating the value after ${maxIssues} errors`);
     if (issue.type === "raw_check") return issue.expected ?? "";
     if (issue.input === undefined) return "Required field is missing";
     return `Expected ${issue.expected}, found ${describeValue(issue.input)}`;

@@ -255,7 +255,7 @@ export const V1_VALUE_SCHEMAS = {
   Resource: anyResource,
 } satisfies Record<KeyType, Schema>;
 
-/** The value type under each key type. */
+/** Maps each v1 key type to the type of its value. */
 export type ValueOf = { [K in KeyType]: Infer<(typeof V1_VALUE_SCHEMAS)[K]> };
 export type Value = ValueOf[KeyType];
 /** Labels that the profile's endpoints inherit. An endpoint's own labels take precedence. */

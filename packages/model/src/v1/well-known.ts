@@ -20,7 +20,10 @@ export const NAMESPACE_PROFILE_PREFIX = "kns.";
 /** The name prefix of service account profiles: `ksa.<namespace>.<name>`. */
 export const SERVICE_ACCOUNT_PROFILE_PREFIX = "ksa.";
 
-/** Marks the endpoint of a pod whose addresses come from an annotation. It is never copied from the pod. */
+/**
+ * The annotation that Bulrush sets on a workload endpoint whose IP addresses come from a pod annotation. Setting this
+ * annotation on the pod itself has no effect.
+ */
 export const UNCONFIRMED_ADDRESSES_ANNOTATION = "bulrush.io/unconfirmed-addresses";
 
 /** Returns whether an endpoint's addresses come from a pod annotation, which a tenant may have written. */
@@ -29,8 +32,8 @@ export function hasUnconfirmedAddresses(endpoint: { readonly annotations?: Reado
 }
 
 /**
- * The label of a placeholder for an over-budget object. Its value is "labels" if some of the object's labels are
- * missing too, and otherwise "contents".
+ * An object that exceeds its cost budget is replaced by a placeholder with this label. The label's value is "contents"
+ * if only the object's contents were dropped, or "labels" if some of its labels were dropped too.
  */
 export const OVER_BUDGET_LABEL = "bulrush.io/over-budget";
 

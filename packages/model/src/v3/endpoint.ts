@@ -117,8 +117,8 @@ export const workloadEndpointSpec = object(
     ipNATs: list(nat),
     ipv4Gateway: string(orEmpty(addressOf(4))),
     ipv6Gateway: string(orEmpty(addressOf(6))),
-    // A service account's profile name can exceed the length limit of v1 names, so that error must not reject the
-    // endpoint.
+    // An invalid profile name is reported but does not reject the endpoint, because the profile of a service account
+    // can have a name that exceeds the v1 length limit.
     profiles: list(string(nonEmpty, enforceable(v1Name))),
     interfaceName: required(
       string(

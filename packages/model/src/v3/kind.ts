@@ -419,7 +419,7 @@ export type DatastoreKind = {
   [Name in keyof Declarations]: Declarations[Name] extends { listedAs: infer List } ? List : Name;
 }[keyof Declarations];
 
-/** A kind's declaration with its defaults resolved. */
+/** The definition of a resource kind, with defaults filled in for omitted properties. */
 export interface KindInfo extends Declaration {
   readonly apiVersion: string;
   readonly kind: string;

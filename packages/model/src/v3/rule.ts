@@ -64,7 +64,10 @@ const excludedNet = refine(
   openApi({ pattern: "^([^/]*|.*/[0-9]*[1-9][0-9]*)$" }),
 );
 
-/** Keeps the selector that joins the names with the rule's other selectors within the parser's limit. */
+/**
+ * Maximum total length of a rule's service account names. Conversion combines the names and the rule's other selectors
+ * into one selector, which must fit the parser's length limit.
+ */
 const MAX_ACCOUNT_NAMES_LENGTH = 262_144;
 
 const accountNames = list(

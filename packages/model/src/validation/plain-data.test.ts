@@ -27,7 +27,7 @@ test("plainDataIssue() accepts plain data up to the nesting limit", () => {
 test("plainDataIssue() reports excessive nesting without overflowing the stack", () => {
   for (const levels of [33, 200_000]) {
     const issue = plainDataIssue(nested(levels), 32);
-    assert.equal(issue?.message, "Nested too deep");
+    assert.equal(issue?.message, "The value is nested too deeply");
     assert.equal(issue.path.length, 32);
   }
 });

@@ -24,7 +24,7 @@ function walk(value: unknown, remainingDepth: number, path: (string | number)[])
   const isPlain =
     Array.isArray(value) || value instanceof Map || Object.prototype.toString.call(value) === "[object Object]";
   if (!isPlain) return errorAt([...path], `Expected plain data, found a ${value.constructor.name}`);
-  if (remainingDepth === 0) return errorAt([...path], "Nested too deep");
+  if (remainingDepth === 0) return errorAt([...path], "The value is nested too deeply");
   for (const [key, item] of entriesOf(value)) {
     // Fast path: primitive values need no recursion.
     if (typeof item === "string" || typeof item === "number" || typeof item === "boolean") continue;

@@ -70,7 +70,8 @@ export function createConntrack(
         });
         return;
       } catch (error) {
-        // An older kernel parses the filter as the incomplete tuple of a single flow, and deletes nothing.
+        // Older kernels cannot delete conntrack entries by filter. They read the filter as the incomplete tuple of a
+        // single flow, and fail without deleting anything.
         if (!hasErrno(error, "EINVAL", "EOPNOTSUPP", "ENOENT")) throw error;
         filteredDelete = false;
       }

@@ -23,7 +23,7 @@ const BATCH_TIMEOUT = 5;
 
 /**
  * Encodes a request that binds an NFLOG group and copies `snapBytes` of each packet. The kernel returns EPERM if
- * another socket in the namespace has bound the group.
+ * another socket in the network namespace has bound the group.
  */
 export function writeBindGroup(writer: MessageWriter, seq: number, group: number, snapBytes: number): void {
   writer.message(NFULNL_MSG_CONFIG, NLM_F.REQUEST | NLM_F.ACK, seq);

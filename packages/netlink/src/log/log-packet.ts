@@ -22,7 +22,7 @@ export interface LogPacket {
 
 /** Options of an NFLOG monitor. Callbacks run on the thread that opened the monitor. */
 export interface LogMonitorOptions {
-  /** NFLOG groups to bind. Only one socket per namespace can bind a group; a second bind fails with EPERM. */
+  /** NFLOG groups to bind. Only one socket per network namespace can bind a group; a second bind fails with EPERM. */
   readonly groups: readonly number[];
   /** Number of bytes to copy from each packet. Defaults to 128, which covers the headers. */
   readonly snapBytes?: number;
@@ -32,7 +32,7 @@ export interface LogMonitorOptions {
   readonly onPackets: (packets: readonly LogPacket[]) => void;
   /** Called when packets were lost to a buffer overflow or a malformed message. */
   readonly onLost: () => void;
-  /** Called when an unrecoverable error has stopped the monitor. */
+  /** Called when an unrecoverable error has stopped the NFLOG subscription. */
   readonly onError: (error: Error) => void;
 }
 

@@ -49,7 +49,8 @@ function bindGroup(fd: number, group: number, snapBytes: number): void {
   writeBindGroup(writer, group, group, snapBytes);
   writeSync(fd, writer.bytes);
   const buffer = new Uint8Array(64 * 1024);
-  // The acknowledgment is already queued. Log packets from previously bound groups may precede it and are discarded.
+  // The kernel has already queued its acknowledgment of the request. Packets from NFLOG groups that were bound earlier
+  // may precede the acknowledgment and are discarded.
   for (;;) {
     const length = receiveNonBlocking(fd, buffer);
     if (length < 0)

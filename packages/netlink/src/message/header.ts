@@ -14,14 +14,14 @@ export const NLM_F = {
   // Flags for GET requests.
   ROOT: 0x100,
   DUMP: 0x300,
-  // Flags for NEW requests.
+  // Flags for netlink requests that create an object, such as RTM_NEWROUTE.
   REPLACE: 0x100,
   EXCL: 0x200,
   CREATE: 0x400,
   APPEND: 0x800,
   // Flags for DELETE requests.
   NONREC: 0x100,
-  // Flags for acknowledgments.
+  // Flags that the kernel sets on netlink acknowledgments.
   CAPPED: 0x100,
   ACK_TLVS: 0x200,
 } as const;

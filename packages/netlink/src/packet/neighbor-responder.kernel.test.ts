@@ -53,7 +53,7 @@ kernelTests(import.meta.filename, () => {
     const args = ["--net=" + path, "bash", "--norc", "-c", `echo word > /dev/udp/${address}/9`];
     execFileSync("nsenter", args);
   };
-  /** Returns the peer namespace's neighbor entry for the address. */
+  /** Returns the neighbor entry for `address` in the peer's network namespace. */
   const neighborEntry = (address: string): { mac: string | undefined; state: number } | undefined => {
     const entry = neighbor.neighbors({ device: peerDevice }).find((candidate) => candidate.address === address);
     return entry && { mac: entry.mac, state: entry.state ?? 0 };

@@ -10,7 +10,7 @@ const MAX_FRAMES_PER_POLL = 256;
 
 /** Watches one interface for gratuitous ARP and RARP announcements. The caller closes it. */
 export interface AnnouncementWatch {
-  /** Returns true if an announcement has arrived since the previous call. Never blocks. */
+  /** Returns true if a gratuitous ARP or RARP frame has arrived since the previous call. Never blocks. */
   poll(): boolean;
   close(): void;
 }

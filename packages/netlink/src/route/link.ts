@@ -23,7 +23,7 @@ export interface Link {
   readonly master?: number;
   /** ID of the network namespace that holds `parent`, if that is another namespace (IFLA_LINK_NETNSID). */
   readonly parentNamespaceId?: number;
-  /** Filtering options. Present only for bridges. */
+  /** The bridge options that affect packet filtering. Present only for bridges. */
   readonly bridge?: BridgeOptions;
 }
 

@@ -74,7 +74,7 @@ export function openRouteConnection(options: ConnectionOptions = {}): RouteConne
       );
       return { mac, addresses: found.map(({ address }) => address.slice(0, address.indexOf("/"))) };
     } catch (error) {
-      // The kernel returns EINVAL for the ID of a deleted namespace.
+      // The kernel returns EINVAL for the ID of a deleted network namespace.
       if (hasErrno(error, "EINVAL", "ENODEV")) return undefined;
       throw error;
     }

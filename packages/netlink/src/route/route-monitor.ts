@@ -19,7 +19,7 @@ export type MonitorGroup = "links" | "addresses" | "routes" | "neighbors";
  */
 export interface RouteMonitorOptions {
   readonly groups: readonly MonitorGroup[];
-  /** Receives a batch of events. */
+  /** Receives a batch of rtnetlink events. */
   readonly onEvents: (events: readonly RouteEvent[]) => void;
   /** Called after events were lost. The caller must list the current state again; later events arrive normally. */
   readonly onResync: () => void;

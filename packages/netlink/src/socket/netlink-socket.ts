@@ -133,7 +133,10 @@ export class NetlinkSocket {
     this.#failures = 0;
   }
 
-  /** Runs a request and counts its failure. A rejection is not a failure, except EBUSY, which a stuck dump causes. */
+  /**
+   * Runs a netlink request, and disconnects the socket after a timeout or too many consecutive failures. An error reply
+   * from the kernel does not count as a failure, except EBUSY, which indicates a stuck dump.
+   */
   #track<T>(request: () => T): T {
     try {
       const result = request();

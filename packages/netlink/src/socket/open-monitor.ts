@@ -45,7 +45,7 @@ export interface MonitorOptions {
   readonly onDatagram: (reader: MessageReader) => void;
   /** Called after each batch of datagrams. `lost` is true if the buffer overflowed or a datagram was malformed. */
   readonly onBurst: (lost: boolean) => void;
-  /** Called when an unrecoverable error has stopped the monitor. */
+  /** Called when an unrecoverable error has stopped the delivery of netlink notifications. */
   readonly onError: (error: NetlinkError) => void;
 }
 

@@ -31,7 +31,8 @@ function randomBytes(random: Random, maxLength: number): Uint8Array {
 }
 
 function datagram(random: Random, types: readonly number[]): Uint8Array {
-  // Protocol headers have 4, 8, 12 or 16 bytes. A valid address family lets the decoder reach the attributes.
+  // The fixed header before the netlink attributes has 4, 8, 12 or 16 bytes. Usually give it a valid address family, so
+  // that the decoder goes on to parse the attributes.
   const fixed = Uint8Array.from({ length: randomInt(random, 5) * 4 }, () => randomInt(random, 256));
   if (fixed.length > 0 && random() < 0.8) fixed[0] = [0, 1, 2, 3, 7, 10][randomInt(random, 6)] ?? 0;
   const body = concat([fixed, ...attributes(random, 0)]);

@@ -12,12 +12,12 @@ const CLONE_NEWNET = 0x40000000;
 
 let poolWarmed = false;
 
-/** Opens the namespace that the calling thread is in. The caller closes the file descriptor. */
+/** Opens the network namespace that the calling thread is in. The caller closes the file descriptor. */
 export function openCurrentNamespace(): number {
   return openNamespace("/proc/thread-self/ns/net");
 }
 
-/** Opens a namespace by path. The caller closes the file descriptor. */
+/** Opens a network namespace by path. The caller closes the file descriptor. */
 export function openNamespace(path: string): number {
   try {
     return openSync(path, "r");

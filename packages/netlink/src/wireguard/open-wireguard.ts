@@ -7,7 +7,7 @@ import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPe
 
 /** Maximum number of allowed IPs per message, chosen so that the peer list fits a 16-bit attribute length. */
 const MAX_ALLOWED_IPS_PER_MESSAGE = 1000;
-/** Message space that a WireGuard peer needs apart from its allowed IPs, in units of one encoded allowed IP. */
+/** When a netlink message is filled, the fixed attributes of each WireGuard peer count as three allowed IPs. */
 const PEER_OVERHEAD = 3;
 
 /**

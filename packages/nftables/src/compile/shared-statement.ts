@@ -5,7 +5,7 @@ import type { Statement } from "../statement.ts";
 export interface EncodingCache {
   /** The statement's expressions as netlink attributes. */
   readonly bytes: Map<TableFamily, Uint8Array>;
-  /** The statement's part of the canonical text by which rules are compared. */
+  /** The nftables statement as canonical text, by table family. This text is used to compare rules for equality. */
   readonly keys: Map<TableFamily, string>;
 }
 

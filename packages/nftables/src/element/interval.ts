@@ -3,7 +3,7 @@ import { invalid } from "../invalid.ts";
 import { compareBytes, predecessor, successor } from "../wire/bytes.ts";
 import { encodeKey, type KeyShape } from "./key-shape.ts";
 
-/** An inclusive range of keys. */
+/** An inclusive range of nftables set keys, such as addresses or ports. */
 export interface Interval {
   readonly first: Uint8Array;
   readonly last: Uint8Array;

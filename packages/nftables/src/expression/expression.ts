@@ -104,7 +104,10 @@ function writeData(writer: MessageWriter, expression: Expression): void {
 /** An expression decoded from a rule dump. Instances are cached and shared between rules. */
 export interface DecodedExpression {
   readonly expression: Expression;
-  /** The canonical text from {@link expressionKey}. Lookups use the set's name, even if the set is anonymous. */
+  /**
+   * The expression's canonical text, from {@link expressionKey}. The text of a set lookup contains the set's name, even
+   * if the set is anonymous.
+   */
   readonly key: string;
 }
 

@@ -2,10 +2,10 @@ import type { Verdict } from "../statement.ts";
 import type { ForwardChain, Probe } from "./forward-chain.ts";
 import { RuleEvaluator } from "./rule-evaluator.ts";
 
-/** A probe packet that a chain is certain to drop or reject. */
+/** A sample packet (probe) that a host firewall chain is certain to drop or reject. */
 export interface Drop<P extends Probe = Probe> {
   readonly probe: P;
-  /** The rule that drops the probe, numbered from 1. Undefined if the chain's default policy drops it. */
+  /** The rule that drops the simulated packet, numbered from 1. Undefined if the chain's default policy drops it. */
   readonly rule: RulePosition | undefined;
 }
 
@@ -84,7 +84,7 @@ class ChainWalk {
     return "return";
   }
 
-  /** Applies a verdict, following jumps. Returns undefined if the probe continues with the next rule. */
+  /** Applies a rule's verdict to the simulated packet, following jumps. Returns undefined if the next rule runs. */
   #follow(verdict: Verdict, position: RulePosition): Outcome | undefined {
     if ("chain" in verdict) {
       const outcome = this.enter(verdict.chain);

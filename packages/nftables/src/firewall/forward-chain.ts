@@ -15,7 +15,10 @@ export interface ForwardChain extends ForwardChainRef {
   readonly policy: "accept" | "drop";
   /** Returns the rules of this chain or of another chain in its table. */
   rules(chain: string): readonly FirewallRule[];
-  /** Looks up a key in a set of the table. `key` returns a key of the given length, or undefined if it is not known. */
+  /**
+   * Looks up a key in the named set of this chain's table. The `key` callback receives the set's key length in bytes,
+   * and returns the key to look up, or undefined if that key is not known.
+   */
   lookup(set: string, key: (bytes: number) => Uint8Array | undefined): KernelElement | "absent" | "unknown";
 }
 

@@ -21,9 +21,15 @@ import { legacyForwardChain } from "./legacy-chain.ts";
 
 /** Read-only access to the forward chains of a network namespace. Calls are synchronous and throw NetlinkError. */
 export interface FirewallReader {
-  /** Finds the nftables forward chains. The kernel cannot filter this listing, so its cost grows with all chains. */
+  /**
+   * Lists the nftables chains on the forward hook. The kernel cannot filter by hook, so the cost grows with the total
+   * number of chains.
+   */
   list(): ForwardChainRef[];
-  /** Returns undefined if the chain does not exist, is not on the forward hook, or is in a dormant table. */
+  /**
+   * Reads an nftables forward chain. Returns undefined if the chain does not exist, is not on the forward hook, or is
+   * in a dormant table.
+   */
   read(chain: ForwardChainRef): ForwardChain | undefined;
   /** Returns the FORWARD chains of iptables-legacy. */
   readLegacy(): ForwardChain[];
@@ -119,7 +125,7 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
         (message) => readRule(message).expressions.map(decodeExtension),
       ),
     ),
-    // The kernel does the lookup, so neither the size nor the type of the set matters.
+    // Ask the kernel for the one element instead of dumping the set, so that sets of any size and type work.
     lookup(set, keyOf) {
       const bytes = keyBytes(set);
       const key = bytes === undefined ? undefined : keyOf(bytes);

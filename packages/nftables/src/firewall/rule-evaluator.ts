@@ -62,7 +62,10 @@ export class RuleEvaluator {
     ]);
   }
 
-  /** Returns the rule's verdict and whether the rule certainly matches; undefined if it has no effect on the probe. */
+  /**
+   * Evaluates a firewall rule against the sample packet. Returns the rule's verdict and whether the rule is certain to
+   * match, or undefined if the rule has no effect on the packet.
+   */
   evaluate(rule: FirewallRule): { readonly verdict: Verdict; readonly certain: boolean } | undefined {
     this.#ruleReadsMark = false;
     let certain = true;
@@ -186,7 +189,10 @@ export class RuleEvaluator {
   }
 }
 
-/** Registers 1 to 4 have 16 bytes; registers 8 and up address the same memory in 4-byte words. */
+/**
+ * Returns the byte offset of an nftables register. Registers 1 to 4 hold 16 bytes each. Registers 8 and up address the
+ * same memory in 4-byte words.
+ */
 function offsetOf(register: number): number {
   return register < 8 ? (register - 1) * 16 : (register - 8) * 4;
 }

@@ -6,9 +6,15 @@ import { OperationWriter } from "./operation-writer.ts";
 /** The sequence numbers of an encoded batch, for matching kernel responses to operations. */
 export interface EncodedTransaction {
   readonly beginSeq: number;
-  /** The sequence number of the last operation's final message, the only message that requests an ACK. */
+  /**
+   * The netlink sequence number of the final message of the transaction's last operation. No other message requests an
+   * ACK.
+   */
   readonly lastSeq: number;
-  /** Maps a sequence number to an operation index. Returns -1 for BATCH_BEGIN and `undefined` for other messages. */
+  /**
+   * Maps a netlink sequence number to the index of its operation in the transaction. Returns -1 for BATCH_BEGIN, and
+   * `undefined` for any other message that is not part of an operation.
+   */
   readonly operationOf: (seq: number) => number | undefined;
 }
 

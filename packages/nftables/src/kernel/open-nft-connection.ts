@@ -87,7 +87,8 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
   function readTable(family: TableFamily, name: string): TableReadback | undefined {
     const op = `Read table ${family} ${name}`;
     try {
-      // A concurrent change can silently corrupt a dump, so accept it only if the generation is unchanged afterward.
+      // A concurrent ruleset change can silently corrupt a table dump. Accept the dump only if the nftables generation
+      // ID is the same before and after it.
       for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
         const before = generation();
         const table = tryRead({ family, name }, before);

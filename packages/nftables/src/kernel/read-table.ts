@@ -252,7 +252,8 @@ function anonymousKeys(
       interval: (set.flags & SET_FLAG.interval) !== 0,
       elements: elements.get(set.name) ?? [],
     });
-    // The canonical text omits verdicts. Identify an anonymous map by name, so that it never equals a desired set.
+    // The text by which anonymous sets are compared omits verdicts. Identify an anonymous map by its name instead, so
+    // that it is never mistaken for a desired set with the same keys.
     keys.set(set.name, (set.flags & SET_FLAG.map) === 0 ? key : `anonymous map ${set.name}`);
   }
   return keys;

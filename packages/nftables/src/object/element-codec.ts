@@ -77,7 +77,9 @@ const MAX_LIST_BYTES = 0xffff - 512;
 
 const IPV4_LIST_ELEMENTS = Math.floor(MAX_LIST_BYTES / IPV4_ELEMENT_BYTES);
 
-/** A reusable element list with prefilled attribute headers. Each write overwrites only the addresses. */
+/**
+ * A reusable buffer for encoding IPv4 set elements. Its netlink headers are prefilled, so only the addresses change.
+ */
 const ipv4List: DataView = new DataView(new ArrayBuffer(IPV4_LIST_ELEMENTS * IPV4_ELEMENT_BYTES));
 const ipv4ListBytes: Uint8Array = new Uint8Array(ipv4List.buffer);
 for (let i = 0; i < IPV4_LIST_ELEMENTS; i++)

@@ -62,7 +62,7 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
     "meta load 3 1; bitwise 1 1 0x000000ff 0x00000000; cmp neq 1 0x000000ff",
   ),
   entry(IPS, [is(meta("mark"), value(0x12345678))], "meta mark 0x12345678", "meta load 3 1; cmp eq 1 0x78563412"),
-  // Connection tracking matches.
+  // Rules that match conntrack fields.
   entry(
     IPS,
     [isNot(ct("state"), masked(6, 0))],

@@ -170,7 +170,7 @@ export const CATALOG_STATEMENTS: readonly CatalogEntry[] = [
     `${TCP_KEY}; immediate 1 0xfd000000000000000000000000000001; immediate 2 0x0050; nat dnat 6 1 1 ports 2 2 flags 0`,
     "nat-prerouting",
   ),
-  // ARP matches.
+  // Rules that match ARP fields.
   entry(
     ["arp"],
     [is(payload("arp operation"), value("reply")), is(payload("arp saddr ip"), value("10.0.0.1")), DROP],

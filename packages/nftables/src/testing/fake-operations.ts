@@ -104,7 +104,7 @@ export class FakeOperations {
   #setDormant(key: string, dormant: boolean | undefined): void {
     const table = this.#table(key);
     if (dormant === undefined || dormant === table.dormant) return;
-    // The kernel rejects further hook changes while a change to the dormant flag is uncommitted.
+    // The kernel rejects a second change to a table's dormant flag in the same transaction.
     if (this.#dormantChanged.has(key)) reject("EINVAL");
     this.#dormantChanged.add(key);
     table.dormant = dormant;

@@ -14,7 +14,10 @@ const NFTA_TABLE = 1;
 export class ChangeReader {
   #tables = new Set<string>();
 
-  /** Returns the transactions that this datagram completes. Throws NETLINK_MALFORMED for a malformed message. */
+  /**
+   * Reads one datagram of nftables notifications and returns the transactions whose notifications are now complete.
+   * Throws NETLINK_MALFORMED for a malformed message.
+   */
   read(reader: MessageReader): NftChange[] {
     const changes: NftChange[] = [];
     while (reader.next()) {

@@ -24,7 +24,7 @@ export const DATATYPE = {
   ifname: 41,
 } as const;
 
-/** The number of bits per field in the datatype number of a concatenation. */
+/** nft packs the types of a concatenated set key into one number, using this number of bits for each field. */
 export const DATATYPE_BITS = 6;
 
 /** NFT_DATA_VERDICT: the data type of a verdict map. */

@@ -7,7 +7,10 @@ export interface ReporterOptions {
   readonly live?: boolean;
   /** Whether the reporter affects /readiness. Defaults to true. */
   readonly ready?: boolean;
-  /** A report older than this fails the reporter's probes. The default, 0, disables the timeout. */
+  /**
+   * Maximum age of a component's last health report. After that, the liveness and readiness probes that depend on the
+   * component fail. The default, 0, disables the timeout.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -41,7 +44,7 @@ interface Entry {
   readonly name: string;
   readonly affectsLiveness: boolean;
   readonly affectsReadiness: boolean;
-  /** The timeout that the reporter registered with, used when there is no override. */
+  /** The timeout that the health reporter registered with. It applies unless the configuration overrides it. */
   readonly defaultTimeoutMs: number;
   timeoutMs: number;
   reportedAtMs: number;

@@ -37,7 +37,10 @@ export interface HttpServerHandle<Address = AddressInfo> {
 
 const RETRY_MS = 1000;
 const MAX_CONNECTIONS = 64;
-/** Node starts all pipelined requests at once, so one packet could otherwise queue thousands of responses. */
+/**
+ * Maximum number of pipelined HTTP requests per connection. Node.js starts them all at once, so one packet could
+ * otherwise queue thousands of responses.
+ */
 const MAX_PIPELINED_REQUESTS = 4;
 const TIMEOUTS = { handshakeTimeout: 10_000, headersTimeout: 10_000, requestTimeout: 10_000 };
 
@@ -85,7 +88,7 @@ function serve<Address>(options: ServerOptions, bind: (server: Server) => Promis
         return server.on("error", (error) => logger.warn("Failed to accept a connection", { error }));
       } catch (error) {
         server?.close();
-        if (messageOf(error) !== lastFailure) logger.warn("Failed to listen; retrying every second", { error });
+        if (messageOf(error) !== lastFailure) logger.warn("Failed to listen for HTTP requests; retrying", { error });
         lastFailure = messageOf(error);
         await sleep(clock, RETRY_MS, closing.signal).catch(() => {});
       }
@@ -106,7 +109,10 @@ function serve<Address>(options: ServerOptions, bind: (server: Server) => Promis
   };
 }
 
-/** Bounds the connections of a server. At the limit, the address with the most connections loses its oldest. */
+/**
+ * Limits a server's open connections. At the limit, closes the oldest connection of the client address that has the
+ * most connections.
+ */
 function shareConnections(server: Server, capacity: number): void {
   const pool = new FairPool<Socket>(capacity);
   server.on("connection", (socket) => {

@@ -38,7 +38,7 @@ export function createHttpsServer(
 ): Server {
   const files = [tls.keyFile, tls.certFile, tls.caFile].filter((path) => path !== "");
   let loaded = fingerprint(files);
-  /** When a replacement that is not valid yet becomes valid. */
+  /** The time at which to reload the TLS files, if their new certificate was skipped because it was not valid yet. */
   let retryAtMs = Infinity;
   const server = createServer({
     ...options,
@@ -80,7 +80,7 @@ function loadCertificates({ keyFile, certFile, caFile }: HttpTlsOptions): Secure
     const context = {
       key: readFileSync(keyFile),
       cert: readFileSync(certFile),
-      // Without an explicit list, Node would trust client certificates from public CAs.
+      // Always pass a CA list, even an empty one. Otherwise Node.js would trust client certificates from public CAs.
       ca: caFile === "" ? [] : [readFileSync(caFile)],
       minVersion: "TLSv1.2" as const,
     };

@@ -55,13 +55,13 @@ export class LogSink {
 
   /** Writes the buffer synchronously. Waits up to a second for a busy non-blocking descriptor. */
   flush(): void {
-    // Let a write in the thread pool finish first, so that lines stay in order.
+    // Give any asynchronous write time to finish first, so that log lines stay in order.
     if (this.#isAsync) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, IN_FLIGHT_WRITE_MS);
     this.#retryUntilMs = performance.now() + FLUSH_TIMEOUT_MS;
     try {
       this.#stream.flushSync();
     } catch {
-      // There is nowhere to report a failure of the log itself.
+      // Ignore the error, because a failure to write the log cannot be logged.
     }
     this.#retryUntilMs = Number.POSITIVE_INFINITY;
   }

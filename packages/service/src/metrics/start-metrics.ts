@@ -82,8 +82,8 @@ export function startMetrics(
 /** Creates a registry with the standard `process_*` and `nodejs_*` metrics. */
 function createRuntimeRegistry(): Registry {
   const register = new Registry();
-  // Sampling event loop lag every 10 ms costs an idle process 0.8% of a core and cannot be disabled. Sample rarely,
-  // drop the resulting statistics, and report utilization instead.
+  // The default metrics sample event loop lag every 10 ms, which costs an idle process 0.8% of a core. Sampling cannot
+  // be disabled, so make it rare, remove the lag metrics, and report event loop utilization instead.
   collectDefaultMetrics({ register, eventLoopMonitoringPrecision: 60_000 });
   for (const { name } of register.getMetricsAsArray())
     if (name.startsWith("nodejs_eventloop_lag_")) register.removeSingleMetric(name);

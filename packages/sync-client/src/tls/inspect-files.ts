@@ -11,7 +11,7 @@ export interface TLSFinding {
   /** The name of the check, such as "key matches certificate". */
   readonly rule: string;
   readonly ok: boolean;
-  /** An explanation of the result, including relevant names and dates. */
+  /** An explanation of the TLS check's result, including relevant names and dates. */
   readonly detail: string;
   /** The validity period of the checked certificate, in ISO 8601 format. */
   readonly validFrom?: string;
@@ -33,14 +33,17 @@ export interface InspectedFiles {
   readonly authorities: readonly X509Certificate[];
 }
 
-/** The extended key usage that each side requires (RFC 5280 section 4.2.1.12). */
+/** The extended key usage that server and client certificates need (RFC 5280 section 4.2.1.12). */
 const PURPOSES: Readonly<Record<TLSSide, { readonly oid: string; readonly name: string }>> = {
   server: { oid: "1.3.6.1.5.5.7.3.1", name: "TLS server (serverAuth)" },
   client: { oid: "1.3.6.1.5.5.7.3.2", name: "TLS client (clientAuth)" },
 };
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** Checks one side's TLS files offline: readability, key match, validity period, extended key usage and CA chain. */
+/**
+ * Checks a client's or server's TLS files offline: readability, key match, validity period, extended key usage and CA
+ * chain.
+ */
 export async function inspectFiles(side: TLSSide, files: TLSFiles, nowMs: number): Promise<InspectedFiles> {
   const findings: TLSFinding[] = [];
   const addFinding = (rule: string, ok: boolean, detail: string): void =>

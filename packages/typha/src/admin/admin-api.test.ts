@@ -257,7 +257,7 @@ test("serveAdminApi() aborts stalled snapshot downloads and frees their slots", 
     stalled.map(({ statusCode }) => statusCode),
     [200, 200],
   );
-  // The download slots must become free even though the stalled clients never disconnect.
+  // The admin API must eventually accept a new snapshot download, even though the stalled clients never disconnect.
   for (let status: number | undefined; status !== 200; ) {
     const next = await beginSnapshot(port);
     status = next.statusCode;

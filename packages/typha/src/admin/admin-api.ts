@@ -104,7 +104,8 @@ function requireToken(app: HttpApp, authorizer: AdminAuthorizer): void {
       return;
     }
     void authorizer.authorize(request.headers.authorization, request.ip).then((decision) => {
-      // Handlers release resources on the close event, which they would miss.
+      // Skip the route handler if the client disconnected during authorization. The handler would miss the close event
+      // and never release its resources.
       if (request.socket.destroyed) return;
       if ("user" in decision) {
         request.setDecorator("user", decision.user);

@@ -3,7 +3,7 @@ import { hashValue } from "@bulrush/proto";
 import type { ComparedKV, CompareRequest, CompareResponse } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
-/** Lists the KVs of a compare request that differ from the current contents of Typha's cache. */
+/** Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's cache. */
 export function compareWith(cache: SnapshotCache, { kvs }: CompareRequest): CompareResponse {
   const differing = kvs.filter((kv) => !matchesCache(cache, kv)).map(({ path }) => path);
   const { sequence, status } = cache.head;

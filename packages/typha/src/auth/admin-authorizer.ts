@@ -20,7 +20,10 @@ interface Options {
   readonly namespace: string;
 }
 
-/** A cluster-scoped virtual resource. The request path would not do: every user may get the URLs under /api. */
+/**
+ * The RBAC permission that callers of Typha's admin API need. It names a cluster-scoped virtual resource instead of the
+ * request path, because Kubernetes lets every user get non-resource URLs under /api.
+ */
 const PERMISSION = { verb: "get", group: "bulrush.io", resource: "typha-admin" };
 const MAX_REVIEWS = 16;
 const REVIEW_TIMEOUT_MS = 4000;
@@ -41,7 +44,10 @@ export class AdminAuthorizer {
     this.challenge = `Bearer realm="${options.namespace}"`;
   }
 
-  /** Decides on a request from `address`. Never rejects: without the API server, the status is 503. */
+  /**
+   * Authorizes an admin API request from the client at `address`. Never throws: if the Kubernetes API server is
+   * unavailable, the decision has HTTP status 503.
+   */
   async authorize(authorization: string | undefined, address: string): Promise<Decision> {
     const { clock, verifier } = this.#options;
     const token = bearerToken(authorization);
@@ -49,8 +55,9 @@ export class AdminAuthorizer {
     const cached = this.#allowed.get(token);
     if (cached !== undefined && clock.monotonicMs() < cached.untilMs) return cached;
 
-    // Loopback clients share an address. A token with a valid signature gets its namespace's share of the reviews
-    // instead, and skips the rate limit, so a flood of invalid tokens cannot delay it.
+    // Share the concurrent token reviews fairly between callers. A caller with a validly signed token is identified by
+    // the token's namespace, because all loopback clients have the same address. Such a caller also skips the rate
+    // limit, so a flood of invalid tokens cannot delay it.
     const claims = await verifier.verify(token, ADMIN_AUDIENCE).catch(() => undefined);
     const review = new AbortController();
     const evicted = this.#reviews.offer(claims?.sub?.replace(/:[^:]*$/, "") ?? address, review);
@@ -79,7 +86,7 @@ export class AdminAuthorizer {
       });
       return (response as { status: ReviewStatus }).status;
     };
-    // An empty list stands for the API server's own audience, which the tokens of users have.
+    // An empty `audiences` list selects the API server's own audience, for which ordinary user tokens are issued.
     const audiences = hasAdminAudience ? [ADMIN_AUDIENCE] : [];
     const identity = await create("authentication.k8s.io/v1", "TokenReview", { token, audiences });
     if (identity.authenticated !== true || identity.user === undefined)

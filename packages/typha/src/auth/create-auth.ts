@@ -13,12 +13,13 @@ export interface AuthDependencies {
   readonly isInCluster?: boolean;
 }
 
-/** Creates the authentication of the sync port and the admin API. Each is undefined if the settings disable it. */
+/** Creates the authenticators for Typha's sync port and admin API. Each is undefined if the settings disable it. */
 export function createAuth(config: TyphaConfig, { clock, openKubernetes, isInCluster }: AuthDependencies) {
   const { AdminAuthentication: mode, AgentServiceAccount: account, K8sNamespace: namespace } = config;
   let transport: KubeTransport | undefined;
   const fetch: KubeFetch = async (request) => {
-    // Concurrent first requests each open a transport. Only one is used, and the others hold no connection.
+    // Concurrent initial requests may each create a Kubernetes API transport. Only the first is kept. The others never
+    // connect, so they need no cleanup.
     const opened = transport ?? (await openKubernetes?.());
     if (opened === undefined) throw new Error("No Kubernetes API is configured");
     return (transport ??= opened).fetch(request);

@@ -8,7 +8,10 @@ export interface NodeIdentity {
   readonly refusal?: string | undefined;
 }
 
-/** The API server refuses tokens for this audience, so Typha cannot use them to act as an agent. */
+/**
+ * Audience of the tokens that agents present to Typha. The API server refuses tokens with this audience, so Typha
+ * cannot use them to impersonate an agent.
+ */
 const AUDIENCE = "bulrush-typha";
 const NODE_CLAIM = v.object({ "kubernetes.io": v.object({ node: v.object({ name: v.string() }) }) });
 
@@ -31,7 +34,8 @@ export async function identifyNode(
       return { refusal: "The token names no node; it must be bound to a Pod or Node, on Kubernetes 1.30 or later" };
     return { node: claims["kubernetes.io"].node.name };
   } catch (error) {
-    // The message can quote the token's header, and must fit in a reject message.
+    // Truncate and sanitize the error text. It can quote the untrusted token header, and it must fit in the `reject`
+    // message that is sent to the client.
     return {
       refusal: `Failed to verify the token: ${messageOf(error)
         .slice(0, 300)

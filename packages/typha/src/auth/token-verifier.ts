@@ -6,11 +6,14 @@ import { KubeError, type KubeTransport } from "@bulrush/kube";
 export type KubeFetch = KubeTransport["fetch"];
 
 const REFRESH_INTERVAL_MS = 60_000;
-/** Minimum time between refreshes, because any client can trigger one. */
+/** Minimum time between fetches of the API server's token signing keys, because any client can trigger a fetch. */
 const MIN_REFRESH_INTERVAL_MS = 1000;
-/** Well below the handshake timeout, because a handshake may wait for a refresh. */
+/**
+ * Timeout of the token verifier's API server requests. It is well below the handshake timeout, because a client's
+ * handshake may have to wait for such a request.
+ */
 const REQUEST_TIMEOUT_MS = 3000;
-/** Time that kubelets get to renew expired tokens after an outage. */
+/** Time that kubelets get to renew expired tokens after an API server outage. */
 const RENEWAL_GRACE_MS = 600_000;
 const CLOCK_SKEW_SECS = 60;
 
@@ -20,8 +23,9 @@ export function bearerToken(authorization: string | undefined): string | undefin
 }
 
 /**
- * Verifies ServiceAccount tokens against cached copies of the cluster's public keys, so it works without the API server.
- * Kubelets cannot renew tokens during an outage, so expiry is not enforced during one or shortly after it.
+ * Verifies ServiceAccount tokens against cached copies of the cluster's public keys, so that verification works while
+ * the API server is down. Expired tokens are accepted during such an outage and shortly afterward, because kubelets
+ * cannot renew them.
  */
 export class TokenVerifier {
   readonly #fetch: KubeFetch;
@@ -37,7 +41,10 @@ export class TokenVerifier {
     this.#clock = clock;
   }
 
-  /** Keeps the keys current until `signal` aborts, so that a replica has them before an outage. Never rejects. */
+  /**
+   * Periodically fetches the cluster's token verification keys until `signal` aborts, so that they are already cached
+   * if the API server goes down. Never rejects.
+   */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#refresh();
@@ -53,7 +60,8 @@ export class TokenVerifier {
     } catch (error) {
       if (!(error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWTExpired)) throw error;
     }
-    // The keys may have been rotated, or an outage may have begun.
+    // Fetch the cluster's public keys and verify again. The keys may have been rotated, or the fetch may reveal an API
+    // server outage, during which expired tokens are accepted.
     await this.#refresh();
     return this.#verifyOffline(token, audience).catch((cause: unknown) => {
       if (cause instanceof errors.JWKSNoMatchingKey && this.#keysProblem !== undefined)
@@ -92,7 +100,10 @@ export class TokenVerifier {
     }
   }
 
-  /** Reads an object, because an API server that has lost etcd still serves its keys but issues no tokens. */
+  /**
+   * Detects an API server outage by reading a Namespace. Fetching the token signing keys is not enough: an API server
+   * that has lost etcd still serves the keys, but cannot issue tokens.
+   */
   async #detectOutage(): Promise<void> {
     try {
       await this.#get("/api/v1/namespaces/default");

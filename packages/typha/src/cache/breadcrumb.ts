@@ -13,7 +13,7 @@ export interface Breadcrumb {
   readonly sequence: number;
   /** The sync status after this breadcrumb's deltas are applied. */
   readonly status: SyncStatus;
-  /** Every KV that exists at this sequence. */
+  /** The full contents of the cache at this sequence number. */
   readonly snapshot: Snapshot;
   /** The changes since the previous breadcrumb, in order. Empty if only the status changed. */
   readonly deltas: readonly KV[];
@@ -22,7 +22,7 @@ export interface Breadcrumb {
 
   /** The deltas as a WebSocket frame. All clients share it, so it must not be modified. */
   readonly frame: Buffer;
-  /** Unix time of publication. */
+  /** Unix time at which Typha's cache published this batch of updates. */
   readonly timestampMs: number;
   /** Unix time at which the newest delta arrived from the syncer. */
   readonly seenAtMs: number;

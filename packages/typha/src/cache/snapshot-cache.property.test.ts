@@ -75,7 +75,7 @@ test("the snapshot of every retained breadcrumb equals a replay of the updates u
         }
       }
 
-      // Evicted breadcrumbs are checked too, because a slow client may still reference them.
+      // Also check the update batches that the cache has evicted from its history. A slow client may still read them.
       let applied = 0;
       for (let crumb: Breadcrumb | undefined = start.next; crumb !== undefined; crumb = crumb.next) {
         const { sequence, snapshot, deltas, frame } = crumb;

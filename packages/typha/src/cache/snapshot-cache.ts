@@ -13,9 +13,9 @@ import {
 
 export interface SnapshotCacheOptions extends SnapshotEncoderOptions {
   readonly syncer: SyncerType;
-  /** Identifies this cache instance. Sequences of different epochs are not comparable. */
+  /** Identifies this cache instance. Sequence numbers from different instances are not comparable. */
   readonly epoch: string;
-  /** Unix time of the first breadcrumb. */
+  /** Unix time in milliseconds at which the cache is created. It becomes the timestamp of the first breadcrumb. */
   readonly nowMs: number;
   /** Maximum number of deltas per breadcrumb. Default 100. */
   readonly maxBatch?: number;
@@ -30,7 +30,7 @@ export interface SnapshotCacheOptions extends SnapshotEncoderOptions {
 
 export interface PublishInput {
   readonly updates: readonly Update[];
-  /** The status after the updates. Default: unchanged. */
+  /** The cache's sync status once `updates` are applied. If omitted, the status does not change. */
   readonly status?: SyncStatus | undefined;
   /** Current Unix time in milliseconds. */
   readonly nowMs: number;
@@ -44,13 +44,17 @@ export interface PublishResult {
   readonly skipped: number;
 }
 
-/** Estimated size of a breadcrumb without its deltas and the contents of its frame. */
+/** Estimated fixed memory overhead of a breadcrumb, excluding its updates and their encoded bytes. */
 const BREADCRUMB_BYTES = 640;
-/** Heap size above which a batch is split without being encoded, which bounds the encoding buffer. */
+/**
+ * Maximum in-memory size of a batch of updates. A larger batch is split before encoding, to limit the size of the
+ * encoding buffer.
+ */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
 /**
- * The state and recent history of one stream, as a chain of breadcrumbs. Time, encoding and yielding are arguments.
+ * The current state and recent history of one syncer type's update stream, stored as a chain of breadcrumbs. The caller
+ * supplies the current time and the functions that encode frames and yield to the event loop.
  *
  * ```
  *             oldest                                head <-- publish()
@@ -60,7 +64,8 @@ const MAX_BATCH_BYTES = 4 * 1024 * 1024;
  *          +-----+-----+        +-----+-----+        +-----+-----+
  *                +------------ shared trie nodes ----------+
  * ```
- * The cache does not track clients. A breadcrumb is garbage collected once it is evicted and all clients have passed it.
+ * The cache does not track clients. A breadcrumb is garbage collected once it is evicted and all clients have passed
+ * it.
  *
  * Invariant: `#retained` contains exactly the breadcrumbs from `#oldest` to `#head`.
  */
@@ -108,7 +113,10 @@ export class SnapshotCache {
     return this.#wasInSync;
   }
 
-  /** The breadcrumbs retained for resuming clients. `bytes` estimates the memory they add to the current snapshot. */
+  /**
+   * Statistics of the recent update batches (breadcrumbs) that are kept so that reconnecting clients can catch up.
+   * `bytes` estimates the memory that the batches use in addition to the current snapshot.
+   */
   get history(): { readonly count: number; readonly oldestSequence: number; readonly bytes: number } {
     const { sequence, offsetBytes } = this.#oldest;
     return { count: this.#retained.size, oldestSequence: sequence, bytes: this.#head.offsetBytes - offsetBytes };
@@ -122,8 +130,8 @@ export class SnapshotCache {
   }
 
   /**
-   * Appends breadcrumbs for the updates, then calls the listeners once. Only the last breadcrumb has the new status, so
-   * in-sync never precedes the KVs that make it true.
+   * Appends the updates to the cache's history in batches (breadcrumbs), then calls the listeners once. Only the last
+   * batch has the new sync status, so clients never see in-sync before they have all the updates.
    */
   publish(input: PublishInput): PublishResult {
     const { updates } = input;

@@ -14,8 +14,8 @@ export interface SnapshotEncoderOptions {
    */
   readonly chunkBytes?: number;
   /**
-   * How far a cached snapshot may lag the newest breadcrumb and still serve an `allowStale` request, measured as the
-   * difference in `offsetBytes`. Default 2 MiB.
+   * A previously encoded snapshot is reused for `allowStale` requests until the updates published since then exceed
+   * this estimated size. Default 2 MiB.
    */
   readonly reuseBytes?: number;
 }
@@ -55,15 +55,16 @@ export interface SnapshotCounters {
  * compresses better.
  */
 const MAX_PARTIAL_SHARE = 1 / 8;
-/** A client that needs no more keys than this threshold gets a partial snapshot, however small the cache is. */
+/** Number of keys that a partial snapshot may always contain, even if that is a large fraction of a small cache. */
 const MIN_PARTIAL_KVS = 64;
 
 /**
- * Turns snapshots into frames on demand. Frames and digests are cached per trie node, so the cost of a snapshot depends
- * on the changes since the last one, and clients share the buffers even if they start at different sequences.
+ * Encodes cache snapshots as sync protocol frames on demand. Frames and digests are cached per trie node, so only the
+ * parts that changed since the previous snapshot are encoded again. Clients share the buffers even if they start at
+ * different sequence numbers.
  *
- * Requests run one at a time. All that are waiting use the same breadcrumb, so a burst of connections is served by one
- * encoding however fast the head moves.
+ * Requests run one at a time. All waiting requests get the same version of the cache, so a burst of connections needs
+ * only one encoding, even if the cache keeps changing.
  */
 export class SnapshotEncoder {
   readonly counters: SnapshotCounters = { generated: 0, reused: 0, bytes: 0 };
@@ -75,7 +76,7 @@ export class SnapshotEncoder {
    * nodes and would keep outdated frames in memory.
    */
   readonly #chunks = new Map<number, { readonly node: WeakRef<TrieNode>; readonly frames: readonly Buffer[] }>();
-  /** The breadcrumb that the latest request used, and its full snapshot once encoded. */
+  /** The cache version (breadcrumb) used for the latest snapshot request, and its full snapshot once encoded. */
   #current: { readonly crumb: Breadcrumb; frames?: readonly Buffer[] } | undefined;
   /** Resolves when the last queued request has finished. Undefined while idle. */
   #queue: Promise<void> | undefined;

@@ -7,7 +7,7 @@ export interface Transition {
   readonly snapshot: Snapshot;
   /** The updates that changed something, with update types relative to the previous snapshot. */
   readonly deltas: readonly Entry[];
-  /** Estimated memory that the previous snapshot and the deltas do not share with the new snapshot. */
+  /** Estimated bytes of memory that are used by the previous snapshot or the deltas, but not by the new snapshot. */
   readonly unsharedBytes: number;
 }
 

@@ -31,12 +31,12 @@ interface Leaf extends Totals {
   readonly hashes: readonly number[];
 }
 
-/** Invariant: every leaf is at depth {@link DEPTH}. */
+/** A node of the hash trie that stores Typha's cache. Invariant: every leaf is at depth {@link DEPTH}. */
 export type TrieNode = Branch | Leaf;
 
 /** Depth of the trie. It gives 1,024 leaves, which is the sync protocol's maximum number of hash buckets. */
 const DEPTH = 10;
-/** Mask for the highest bit of a path hash. Hashes have 30 bits, so V8 stores them without boxing. */
+/** Mask for the highest bit of a key path's hash. Hashes have 30 bits, so V8 stores them without boxing. */
 const TOP_BIT = 1 << 29;
 const NODE_BYTES = 56;
 const POINTER_BYTES = 8;
@@ -54,7 +54,7 @@ export interface Position {
   readonly root: TrieNode;
   readonly hash: number;
   readonly leaf: Leaf;
-  /** The index of the entry in the leaf, or the index at which to add it. */
+  /** The index of the entry in its trie leaf node, or the index at which to add it. */
   readonly index: number;
   /** The entry at the path, or undefined if the path does not exist. */
   readonly entry: Entry | undefined;
@@ -107,7 +107,7 @@ export function entriesOf(node: TrieNode, out: Entry[] = []): Entry[] {
   return out;
 }
 
-/** A node and its position, numbered as in a binary heap: the root is 1, and the children of n are 2n and 2n + 1. */
+/** A trie node and its position, numbered as in a binary heap: the root is 1, and n has the children 2n and 2n + 1. */
 export interface Subtree {
   readonly id: number;
   readonly node: TrieNode;

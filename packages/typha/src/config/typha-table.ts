@@ -16,7 +16,10 @@ import {
 /** The parsed settings of a Typha process. Times are in seconds. */
 export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;
 
-/** All Typha settings, in the order of SETTINGS.md. They are read at startup from the environment and the file. */
+/**
+ * All Typha settings, in the order of SETTINGS.md. They are read at startup from the environment and the configuration
+ * file.
+ */
 export const TYPHA_TABLE = {
   ...commonSettings({ logFile: "/var/log/calico/typha.log", healthPort: 9098, metricsPort: 9093 }),
   InitializeDatastore: {

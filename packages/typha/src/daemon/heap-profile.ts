@@ -9,7 +9,10 @@ export interface HeapProfileOptions {
   readonly clock: Pick<Clock, "nowMs" | "monotonicMs">;
   readonly logger: Logger;
   readonly signals: SignalSource;
-  /** Writes the profile. The default writes a heap snapshot with mode 0600, because the heap contains TLS keys. */
+  /**
+   * Writes the heap profile to `path`. The default writes a heap snapshot with mode 0600, because the heap contains TLS
+   * keys.
+   */
   readonly write?: (path: string) => void;
 }
 

@@ -79,7 +79,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     logger: earlyLogger,
     signal: shutdown.signal,
     read: () => readSettings(options.env, options.configFile),
-    // Open the log after validating the datastore configuration, so that a validation error cannot leak it.
+    // Validate the datastore configuration first, so that a validation error cannot leave the log file open.
     create: (read) => ({
       datastore: datastoreConfig(options.env, read.loaded.values),
       logger: openLog(PROGRAM, read.loaded, earlyLogger),

@@ -17,13 +17,13 @@ export interface CacheFeederOptions {
 const BATCHES_PER_YIELD = 5;
 
 /**
- * Batches a syncer's updates and publishes them to the snapshot cache, once per flush window.
+ * Collects a syncer's updates for a short period, the flush window, and then publishes them to the snapshot cache.
  *
- * KVs keep their order. A status is published after all KVs of its window, so it can be delayed but never overtakes a
- * KV.
+ * Updates keep their order. A sync status is published after all updates from the same window, so it can be delayed but
+ * never overtakes an update.
  *
- * Invariant: between calls, `#pending` has at most `maxBatch` updates, and a timer runs only while a KV or status is
- * pending.
+ * Invariant: between calls, `#pending` has at most `maxBatch` updates, and a timer runs only while an update or status
+ * is pending.
  */
 export class CacheFeeder implements SyncerCallbacks {
   readonly #options: CacheFeederOptions;

@@ -45,7 +45,10 @@ export class DatastoreInitializer {
     this.#options = options;
   }
 
-  /** Resolves when the datastore may be served. Rejects only if `signal` aborts. */
+  /**
+   * Resolves when the datastore has passed the startup checks, so that Typha may serve its contents. Rejects only if
+   * `signal` aborts.
+   */
   async waitUntilServable(signal: AbortSignal): Promise<void> {
     const { mode, writer } = this.#options;
     await this.#retry(signal, "Cannot check the datastore for legacy v1 data", async (attemptSignal) => {
@@ -58,7 +61,10 @@ export class DatastoreInitializer {
       );
   }
 
-  /** Tries initialization in `auto` mode, then polls until ClusterInformation exists. Never rejects. */
+  /**
+   * Tries to initialize the datastore if the initialization mode is `auto`, then polls until ClusterInformation exists.
+   * Never rejects.
+   */
   async initializeInBackground(signal: AbortSignal): Promise<void> {
     const { mode, writer, clock, logger } = this.#options;
     if (mode === "always" || writer.type === "file") return;
@@ -83,8 +89,8 @@ export class DatastoreInitializer {
   }
 
   /**
-   * Initializes the datastore again whenever `isUninitialized` returns true, because the cluster at its address may be
-   * rebuilt. Runs until `signal` aborts, and then rejects.
+   * Initializes the datastore again whenever `isUninitialized` returns true, which happens if the cluster is rebuilt
+   * while Typha is running. Runs until `signal` aborts, and then rejects.
    */
   async keepInitialized(isUninitialized: () => boolean, signal: AbortSignal): Promise<void> {
     const { mode, writer, clock, logger } = this.#options;

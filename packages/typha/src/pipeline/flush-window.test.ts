@@ -49,8 +49,8 @@ test("FlushWindow.waitMs() reserves three eighths of the time for other work und
 });
 
 test("FlushWindow.waitMs() adds no pause if updates are sparse", () => {
-  // A fan-out to clients plus the batching pause would take 43 ms. With updates 40 ms apart, that would add latency but
-  // rarely batch anything.
+  // Sending a batch to all clients and then pausing would take 43 ms. With updates 40 ms apart, the pause would add
+  // latency but rarely combine any updates.
   assert.deepEqual(simulatePublishTimes(new FlushWindow(), 40, 27), [0, 40, 80]);
   assert.deepEqual(simulatePublishTimes(new FlushWindow(), 20, 15), [0, 20, 40, 60, 80]);
   assert.deepEqual(simulatePublishTimes(new FlushWindow(), 20, 15.5).slice(0, 3), [0, 25, 50]);

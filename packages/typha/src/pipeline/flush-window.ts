@@ -4,13 +4,13 @@
  */
 const PAUSE_RATIO = 3 / 5;
 /**
- * Threshold for the mean interval between updates, as a multiple of the duration of a fan-out to clients. At or above
- * it, updates are too sparse to benefit from batching.
+ * Updates are too sparse to benefit from batching once the mean interval between them reaches this threshold. The unit
+ * is the time needed to send one batch to all clients.
  */
 const SPARSE_FAN_OUTS = 4 / 3;
 /** Weight of a new sample in the moving average of the update interval. */
 const MEAN_WEIGHT = 1 / 8;
-/** Cap on a sample of the update interval, so that a long idle period does not dominate the moving average. */
+/** Cap on the measured time between datastore updates, so that an idle period does not dominate the moving average. */
 const MAX_INTERVAL_MS = 1000;
 /** Maximum time that batching may delay an update. */
 const MAX_WAIT_MS = 100;
@@ -60,7 +60,7 @@ export class FlushWindow {
     this.#publishedMs = nowMs;
   }
 
-  /** Records the duration of the last fan-out, from the publish to the write to the last client. */
+  /** Records how long the latest batch of updates took from being published until it was written to every client. */
   onFanOut(durationMs: number): void {
     this.#fanOutMs = durationMs;
   }

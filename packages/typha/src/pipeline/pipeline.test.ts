@@ -35,7 +35,7 @@ test("Pipeline flushes pending updates before it reports its datastore revision"
   });
   const [source] = sources;
   assert.ok(source !== undefined);
-  // Fan-outs that take longer than the update interval make the feeder batch updates.
+  // Report that sending to the clients takes longer than the interval between updates, so that updates are batched.
   for (let i = 0; i < 20; i++) {
     await source.onUpdates([settingUpdate(`/calico/v1/config/a=${i}@${i + 1}`)]);
     pipeline.stream.onFanOut?.(100);

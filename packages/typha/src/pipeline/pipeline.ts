@@ -22,7 +22,7 @@ export interface PipelineOptions {
   readonly yieldToEventLoop: () => Promise<void>;
   /** Returns the number of connected clients, which determines the compression threshold. */
   readonly clients: () => number;
-  /** Maximum number of KVs per breadcrumb. */
+  /** Maximum number of key-value updates that the cache publishes as one batch (a breadcrumb). */
   readonly maxBatch: number;
   /**
    * Memory budget for the recent breadcrumbs that are kept so that reconnecting clients can resume without a snapshot.

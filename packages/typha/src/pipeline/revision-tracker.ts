@@ -19,7 +19,7 @@ const SETTLE_MS = 1000;
  * the newest revision of the other kinds.
  */
 const CATCH_UP_MS = 10_000;
-/** Revisions observed within this interval are merged into one entry. */
+/** Time resolution of the datastore revision history. Revisions seen within this interval share one history entry. */
 const GRANULARITY_MS = 100;
 
 /**
@@ -95,7 +95,7 @@ export class RevisionTracker {
         ({ revision } = page);
       }
     } catch (error) {
-      // A kind that the API server does not serve cannot lag.
+      // If the API server does not serve this resource kind, Typha cannot have missed any updates to it.
       if (datastoreCodeOf(error) === "DATASTORE_NOT_FOUND") this.#markRecovered(kind);
       throw error;
     }
@@ -135,7 +135,10 @@ export class RevisionTracker {
     if (this.#interrupted.delete(kind)) this.#recoveredAtMs = this.#clock.monotonicMs();
   }
 
-  /** Records an observed revision. A composite revision counts as its lowest part, which all parts have reached. */
+  /**
+   * Records a datastore revision that the syncer observed. For a composite revision such as "12/345", records the
+   * lowest number, because every underlying watch has reached it.
+   */
   #record(text: string, kind?: string): void {
     const revision = minOf(text.split("/").map((part) => revisionNumber(part) ?? 0));
     this.#settle();
@@ -147,7 +150,7 @@ export class RevisionTracker {
     else this.#recent.push({ atMs, revision });
   }
 
-  /** Records that a lagging kind has caught up. */
+  /** Records that the watch of a lagging resource kind has caught up. */
   #markCaughtUp(kind: string, atMs: number): void {
     if (this.#lagging.delete(kind)) this.#recoveredAtMs = Math.max(this.#recoveredAtMs, atMs);
   }

@@ -1,4 +1,7 @@
-/** Whatever conversion produces, the cache sends it, a client decodes it, and the agent's validator accepts it. */
+/**
+ * Tests that every value produced by resource conversion can be sent by Typha's cache, decoded by a sync client and
+ * accepted by the agent's validator.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -31,7 +34,7 @@ function deliver(resource: object): { received: Update[]; problems: string[] } {
   });
   const sent = cache.publish({ updates, nowMs: 0 }).crumbs.flatMap(({ frame }) => kvsOf(frame));
   assert.equal(sent.length, updates.length);
-  // Snapshots and the agent's saved state encode a KV again, possibly alone.
+  // Each KV must also be encodable in a message of its own, as can happen in a snapshot or the agent's saved state.
   const saved = sent.flatMap((kv) => kvsOf(encodeMessage({ type: "snapshot", kvs: [kv] })));
   assert.deepEqual(saved, sent);
   const validate = createWireValidator(({ path }, issues) => assert.fail(`${path}: ${JSON.stringify(issues)}`));

@@ -36,8 +36,10 @@ function makeFleet({ seed = 1, settings, ...rest }: Case): SimulatedFleet {
 }
 
 /**
- * Asserts the rebalancing guarantees: replicas differ by at most 10% of the mean, fewer than 1% of clients (or a single
- * client) moved twice, and no client was shed while all other replicas were full.
+ * Asserts the rebalancing guarantees:
+ * - The replicas' connection counts differ by at most 10% of the mean.
+ * - Fewer than 1% of the clients, or only one client, moved twice.
+ * - No client was told to move while all other replicas were full.
  */
 function assertBalanced(
   fleet: SimulatedFleet,
@@ -99,7 +101,7 @@ for (const testCase of fleets) {
 }
 
 test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 replicas)", async () => {
-  // 8,240 streams are 412 per replica, and the limit is (1 + floor(1.2 * 2000 / 19)) * 3 = 381.
+  // Replicas average 8,240 / 20 = 412 connections, above the limit of (1 + floor(1.2 * 2000 / 19)) * 3 = 381.
   const settings = { syncerTypes: 3, lower: 1 };
   const fleet = makeFleet({ servers: 20, nodes: 2000, connections: 8240, settings });
   await fleet.run(10);

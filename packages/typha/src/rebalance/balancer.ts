@@ -22,13 +22,13 @@ export interface BalancerSettings {
   readonly syncerTypes: number;
   readonly basis: LimitBasis["type"];
   readonly rebalanceBelowLimit: boolean;
-  /** Interval between shed connections, before up to 10% jitter is added. */
+  /** Interval between client disconnects while rebalancing, before up to 10% jitter is added. */
   readonly dropIntervalMs: number;
-  /** Interval between counts of replicas and nodes, before up to 10% jitter is added. */
+  /** How often to count the cluster's Typha replicas and nodes. Up to 10% jitter is added to this interval. */
   readonly pollIntervalMs: number;
 }
 
-/** A client stream that can be shed to another replica. */
+/** A client stream that can be moved to another Typha replica to rebalance load. */
 export interface BalancedStream {
   /** Identifies the client process across reconnects. */
   readonly clientId: string;
@@ -46,7 +46,10 @@ export interface BalancerOptions {
   readonly random: () => number;
   readonly logger: Logger;
   readonly metrics: BalancerMetrics;
-  /** Random identifier of this process, used to recognize its own load response. */
+  /**
+   * Random ID of this Typha process. When it queries the load of all replicas, it recognizes its own response by this
+   * ID.
+   */
   readonly instance: string;
   /** Lists the ready replicas, possibly including this replica. May reject. */
   readonly listTyphas: (signal: AbortSignal) => Promise<readonly TyphaEndpoint[]>;
@@ -62,18 +65,18 @@ export interface BalancerOptions {
 /** The syncer type to reserve a connection slot for. "" means any type; undefined reserves nothing. */
 export type Reserve = string | undefined;
 
-/** Maximum interval between load requests to other replicas, before jitter. */
+/** Maximum interval between polls of the other replicas' connection load, before jitter. */
 const LOAD_POLL_INTERVAL_MS = 10_000;
 /** Timeout for listing replicas and for fetching a replica's load. */
 const REQUEST_TIMEOUT_MS = 5000;
 /** Target time for shedding all excess connections. The drop interval is shortened if necessary to meet it. */
 const MAX_SHEDDING_MS = 150_000;
 const MIN_GAP_MS = 20;
-/** Connections younger than this are never shed. */
+/** Minimum age of a client connection before Typha may close it to rebalance load. */
 const MIN_CONNECTION_AGE_MS = 45_000;
 /**
- * The balancer warns of a rebalancing loop if the shed clients that reconnect to this replica exceed both
- * LOOP_WARNING_COUNT and LOOP_WARNING_RATIO.
+ * Thresholds for the warning about a rebalancing loop, in which disconnected clients return to this replica. The number
+ * of returning clients must exceed both the count and the ratio of all connections.
  */
 const LOOP_WARNING_COUNT = 5;
 const LOOP_WARNING_RATIO = 0.02;
@@ -218,7 +221,7 @@ export class Balancer {
       logger.info("Connection limit changed", { ...limit, typhas: this.#typhas, nodes: this.#nodes });
   }
 
-  /** Returns the total streams of all replicas, or undefined if any replica's load is unknown. */
+  /** Returns the number of client streams on all Typha replicas, or undefined if any replica's load is unknown. */
   #totalStreams(): number | undefined {
     const others = this.#peers.total(this.#options.clock.monotonicMs());
     return others === undefined ? undefined : others + this.#options.streams().length;
@@ -280,7 +283,10 @@ export class Balancer {
     return plan;
   }
 
-  /** Reserves a slot on a target replica, then sheds one stream if the target's updated load still justifies it. */
+  /**
+   * Reserves a connection slot on another replica. Then asks one client to move there, if that replica's latest load
+   * still justifies the move.
+   */
   async #shed({ targets, syncer }: ShedPlan & { readonly type: "shed" }): Promise<void> {
     const { clock, streams, random, metrics } = this.#options;
     const [chosen] = pickTargets(targets, 1, random);
@@ -306,7 +312,10 @@ export class Balancer {
     ]);
   }
 
-  /** Returns the delay before shedding the next connection, spreading the surplus evenly over the remaining time. */
+  /**
+   * Returns the delay before the next client is asked to move to another replica. The `surplus` moves are spread evenly
+   * over the rest of the rebalancing period.
+   */
   #gapMs(surplus: number): number {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#sheddingUntilMs === undefined || nowMs >= this.#sheddingUntilMs)
@@ -319,7 +328,10 @@ export class Balancer {
     return Math.min(this.#limit.limit, this.#options.settings.upper);
   }
 
-  /** Returns the longest-connected eligible stream, so that no client is moved twice in a row. */
+  /**
+   * Chooses the client stream to move to another replica. Picks the oldest eligible connection, so that no client is
+   * moved twice in a row.
+   */
   #chooseStream(streams: readonly BalancedStream[]): BalancedStream | undefined {
     const { clock } = this.#options;
     const newestMs = clock.nowMs() - MIN_CONNECTION_AGE_MS;
@@ -344,7 +356,7 @@ export class Balancer {
     else logger.info("Connection shedding is no longer blocked by a lack of capacity", { streams, limit });
   }
 
-  /** Reports shed clients that reconnected to this replica, which indicates a rebalancing loop. */
+  /** Reports clients that this replica asked to move but that reconnected to it, which indicates a rebalancing loop. */
   #reportReconnects(): void {
     const { clock, streams, metrics, logger } = this.#options;
     const all = streams();

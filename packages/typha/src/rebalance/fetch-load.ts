@@ -36,12 +36,12 @@ export async function fetchLoad(
   for await (const chunk of response as AsyncIterable<string>) {
     text += chunk;
     if (text.length > MAX_RESPONSE_BYTES)
-      throw new Error(`Load response from ${address} exceeds ${MAX_RESPONSE_BYTES} bytes`);
+      throw new Error(`The load report from replica ${address} exceeds ${MAX_RESPONSE_BYTES} bytes`);
   }
   if (response.statusCode !== 200)
-    throw new Error(`Load request to ${address} failed with HTTP ${response.statusCode}`);
+    throw new Error(`The request for the load report of replica ${address} failed with HTTP ${response.statusCode}`);
   const load = v.safeParse(LOAD_BODY, text);
-  if (!load.success) throw new Error(`Invalid load response from ${address}: ${load.issues[0].message}`);
+  if (!load.success) throw new Error(`Invalid load report from replica ${address}: ${load.issues[0].message}`);
   return load.output;
 }
 

@@ -7,7 +7,7 @@ import { parseSelector, type Selector } from "@bulrush/selector";
  * Invariant: `#names` contains the nodes that have been received and not deleted since.
  */
 export class NodeCounter {
-  /** Whether each node should run an agent. */
+  /** Maps each node name to whether that node should run an agent. */
   readonly #names = new Map<string, boolean>();
   readonly #agentSelector: Selector;
   #isComplete = false;
@@ -45,7 +45,7 @@ export class NodeCounter {
 
   #count({ key, type, value }: Update): void {
     if (key.type !== "Resource" || key.kind !== "Node") return;
-    // An invalid Node still counts, because its agent still connects.
+    // Count a Node even if its resource is invalid, because its agent still connects to Typha.
     if (type === "deleted" || (type === "unknown" && value === undefined)) this.#names.delete(key.name);
     else this.#names.set(key.name, value === undefined || this.#selects(value as Partial<NodeResource>));
   }

@@ -25,7 +25,7 @@ interface Entry {
 export class PeerTable {
   readonly #instance: string;
   #entries = new Map<string, Entry>();
-  /** IDs of the endpoints that belong to the local replica. */
+  /** IDs of the Typha Service endpoints that point to this replica itself. */
   #localIds = new Set<string>();
 
   constructor(instance: string) {
@@ -77,13 +77,13 @@ export class PeerTable {
     if (type !== undefined) entry.sentTypes = addCounts(entry.sentTypes, [[type, 1]]);
   }
 
-  /** Discards the load of a replica that did not respond. */
+  /** Forgets the connection counts last reported by a Typha replica that has stopped responding. */
   markUnreachable(id: string): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined) entry.load = undefined;
   }
 
-  /** Returns the ID of the endpoint that currently uses `address`. */
+  /** Returns the ID of the Typha replica that currently uses `address`. */
   idOf(address: string): string | undefined {
     return this.#findByAddress(address)?.endpoint.id;
   }
@@ -99,7 +99,9 @@ export class PeerTable {
     });
   }
 
-  /** Returns the total streams of the other replicas, or undefined if any replica's load is unknown. */
+  /**
+   * Returns the number of client streams on the other Typha replicas, or undefined if any replica's load is unknown.
+   */
   total(nowMs: number): number | undefined {
     let sum = 0;
     for (const entry of this.#entries.values()) {

@@ -39,28 +39,28 @@ export type ShedPlan =
   | {
       readonly type: "shed";
       readonly reason: "limit" | "imbalance";
-      /** Syncer type to shed, or undefined for any type if a peer does not report counts by type. */
+      /** Syncer type of the clients to disconnect. Undefined (any type) if a replica does not report counts by type. */
       readonly syncer: string | undefined;
-      /** Number of streams to shed, at least 1. */
+      /** Number of client streams to move to other replicas, at least 1. */
       readonly surplus: number;
       readonly targets: readonly ShedTarget[];
     };
 
-/** A replica that can receive shed clients. */
+/** A Typha replica that can accept the clients that this replica disconnects to rebalance load. */
 export interface ShedTarget {
   readonly address: string;
-  /** Number of streams that the replica should receive. Always positive. */
+  /** Number of client streams that should move to this Typha replica. Always positive. */
   readonly weight: number;
 }
 
 /**
- * Tolerated difference between replicas, as a fraction of the mean. It is half of the 10% balance target, because load
- * reports are seconds old.
+ * Tolerated difference in stream counts between replicas, as a fraction of the mean. The goal is to stay within 10%.
+ * The tolerance is half of that, because the replicas' load reports are seconds old.
  */
 const TOLERANCE = 0.05;
 /**
- * If replicas average at least this number of streams, a difference of two streams between replicas is within the 10%
- * balance target and is tolerated.
+ * Minimum average number of client connections per Typha replica at which rebalancing tolerates a difference of two
+ * connections. From this average upward, such a difference is within the 10% balance target.
  */
 const MIN_MEAN_FOR_SLACK = 20;
 const SLACK_STREAMS = 2;
@@ -94,7 +94,10 @@ export function planShed(inputs: ShedInputs): ShedPlan {
   return balanceByType(inputs) ?? balanceTotals(inputs) ?? { type: "idle", stuck: false };
 }
 
-/** Plans to shed the syncer type with the largest surplus. Returns undefined if types are balanced or unreported. */
+/**
+ * Plans to move client streams to other replicas, for the syncer type of which this replica has the largest surplus.
+ * Returns undefined if every type is balanced, or if a replica does not report its stream counts by type.
+ */
 function balanceByType(inputs: ShedInputs): ShedPlan | undefined {
   let plan: (ShedPlan & { readonly type: "shed" }) | undefined;
   for (const [syncer, own] of inputs.ownTypes) {
@@ -106,7 +109,10 @@ function balanceByType(inputs: ShedInputs): ShedPlan | undefined {
   return plan;
 }
 
-/** Plans to even out the total stream counts. Returns undefined if they are balanced. */
+/**
+ * Plans how to shed clients so that all Typha replicas have similar connection totals, across all syncer types. Returns
+ * undefined if the totals are already balanced.
+ */
 function balanceTotals(inputs: ShedInputs): ShedPlan | undefined {
   const imbalance = findImbalance(
     inputs.own,
@@ -116,8 +122,8 @@ function balanceTotals(inputs: ShedInputs): ShedPlan | undefined {
   if (imbalance === undefined) return undefined;
   const syncers = typesBySurplus(inputs);
   if (syncers === undefined) return { type: "shed", reason: "imbalance", syncer: undefined, ...imbalance };
-  // Shed streams of a syncer type only to peers that have fewer streams of that type, so that each type stays balanced.
-  // A peer with a lower total always has such a type.
+  // Keep each syncer type balanced: move its connections only to replicas that have fewer connections of that type. A
+  // replica with fewer connections in total always has fewer of at least one type.
   for (const syncer of syncers) {
     const own = inputs.ownTypes.get(syncer) ?? 0;
     const fewer = new Set(
@@ -152,7 +158,10 @@ function findImbalance(
   return isUneven && surplus >= 1 && targets.length > 0 ? { surplus, targets } : undefined;
 }
 
-/** Returns the local syncer types by descending surplus, or undefined if a peer does not report counts by type. */
+/**
+ * Sorts the syncer types by how far this Typha's connection count exceeds the average of all replicas, largest excess
+ * first. Returns undefined if another replica does not report its counts by type.
+ */
 function typesBySurplus({ ownTypes, peers }: ShedInputs): readonly string[] | undefined {
   const found: { readonly syncer: string; readonly above: number }[] = [];
   for (const [syncer, own] of ownTypes) {
@@ -182,7 +191,7 @@ export function pickTargets(targets: readonly ShedTarget[], count: number, rando
   while (picked.length < count && remaining.length > 0) {
     let sample = random() * remaining.reduce((sum, { weight }) => sum + weight, 0);
     let index = remaining.findIndex(({ weight }) => (sample -= weight) < 0);
-    // Floating-point error can put the sample just past the last target.
+    // Floating-point error can make the weighted random choice miss every replica. Use the last replica then.
     if (index < 0) index = remaining.length - 1;
     pushAll(
       picked,

@@ -1,4 +1,7 @@
-/** Time during which a shed client is not shed again. If it reconnects, it found no better replica. */
+/**
+ * Minimum time before the same client is asked again to move to another replica. A client that returns sooner has found
+ * no better replica.
+ */
 const COOLDOWN_MS = 10 * 60_000;
 const MAX_ENTRIES = 20_000;
 
@@ -19,7 +22,10 @@ export class RecentlyShed {
     }
   }
 
-  /** Counts the streams whose clients reconnected after being shed recently. All times must use the same clock. */
+  /**
+   * Counts the clients that came back after this Typha recently disconnected them to rebalance load. All times must use
+   * the same clock.
+   */
   countReconnected(
     streams: readonly { readonly clientId: string; readonly connectedAtMs: number }[],
     nowMs: number,

@@ -59,7 +59,7 @@ test("a stream with a slow handshake consumes its expired reservation, not a new
   const reservations = new Reservations();
   reservations.add(0, "felix");
   reservations.add(2500, "felix");
-  // The client connected in time, but its reservation expired during the handshake.
+  // The client connected in time, but the connection slot reserved for it expired during the handshake.
   assert.equal(reservations.count(3100, []), 1);
   assert.equal(reservations.count(3200, felix(2600)), 1);
 });

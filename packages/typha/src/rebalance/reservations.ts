@@ -1,10 +1,11 @@
 /**
- * Time for which a connection slot stays reserved for a client that another replica is shedding. A client that has not
- * connected by then is assumed to have gone elsewhere.
+ * How long a connection slot stays reserved for a client that another Typha replica has redirected here. A client that
+ * has not connected by then is assumed to have gone elsewhere.
  */
 const TTL_MS = 3000;
 /**
- * Reservations are retained past expiry, so that a client with a slow handshake does not consume a newer reservation.
+ * How long a reservation of a connection slot is remembered. This exceeds its TTL, so that a client with a slow
+ * handshake does not consume another client's newer reservation.
  */
 const RETENTION_MS = 2 * TTL_MS;
 
@@ -13,7 +14,7 @@ interface Reservation {
   readonly type: string | undefined;
 }
 
-/** A connected client stream that can consume a reservation. */
+/** A connected client, which may take a connection slot that was reserved for rebalancing. */
 interface Arrival {
   readonly clientId: string;
   readonly connectedAtMs: number;
@@ -38,12 +39,18 @@ export class Reservations {
     this.#reservations = [...this.#reservations, { atMs: nowMs, type }];
   }
 
-  /** Returns the number of outstanding reservations. `arrivals` must contain all connected streams. */
+  /**
+   * Returns the number of connection slots still reserved for clients that other replicas are sending to this replica.
+   * `arrivals` must contain all connected client streams.
+   */
   count(nowMs: number, arrivals: Iterable<Arrival>): number {
     return this.#outstanding(nowMs, arrivals).length;
   }
 
-  /** Returns the outstanding reservations by syncer type, omitting untyped reservations. */
+  /**
+   * Returns the number of reserved connection slots for each syncer type. Omits slots that were reserved without a
+   * type.
+   */
   countTypes(nowMs: number, arrivals: Iterable<Arrival>): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
     for (const { type } of this.#outstanding(nowMs, arrivals))
@@ -52,7 +59,8 @@ export class Reservations {
   }
 
   #outstanding(nowMs: number, arrivals: Iterable<Arrival>): readonly Reservation[] {
-    // Drop reservations dated in the future. They predate a backward clock step and would last too long.
+    // Drop connection slot reservations that are dated in the future. They were made before the clock was set back and
+    // would last too long.
     const reservations = this.#reservations.filter(({ atMs }) => atMs <= nowMs && nowMs - atMs < RETENTION_MS);
     const [oldest] = reservations;
     const recentArrivals =
@@ -68,7 +76,10 @@ export class Reservations {
   }
 }
 
-/** Returns the index of the oldest reservation valid for a stream, preferring its own syncer type, or -1 if none is. */
+/**
+ * Matches a newly connected client to a reservation for a redirected connection. Returns the index of the oldest
+ * reservation that was valid when the client connected, preferring the client's syncer type, or -1 if there is none.
+ */
 function findReservation({ connectedAtMs, type }: Arrival, reservations: readonly Reservation[]): number {
   const isOpen = ({ atMs }: Reservation): boolean => atMs <= connectedAtMs && connectedAtMs - atMs < TTL_MS;
   const typedIndex = reservations.findIndex((reservation) => reservation.type === type && isOpen(reservation));

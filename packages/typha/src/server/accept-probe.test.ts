@@ -18,7 +18,8 @@ interface Fixture {
 }
 
 /**
- * Starts a server on 127.0.0.1 and its probe. If `connectError` is set, connections to other addresses fail with it.
+ * Starts a server on 127.0.0.1 and an AcceptProbe that checks the server. If `connectError` is set, connections to any
+ * other address fail with that error.
  */
 async function createFixture(
   t: TestContext,

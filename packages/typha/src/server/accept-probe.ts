@@ -5,16 +5,19 @@ import { peerName } from "./peer-name.ts";
 /** Interval between self-test connections to the sync port. */
 const INTERVAL_MS = 10_000;
 const TIMEOUT_MS = 5000;
-/** Number of consecutive failed probes after which a problem is reported. */
+/** Number of consecutive failed self-test connections to the sync port after which a problem is reported. */
 const FAILURE_THRESHOLD = 2;
 /** Errors of connect(2) for an unreachable address, for example with IPv6 disabled. They do not fail the probe. */
 const UNREACHABLE_CODES = ["EADDRNOTAVAIL", "ENETUNREACH", "EAFNOSUPPORT"];
 
 export interface AcceptProbeOptions {
   readonly clock: Clock;
-  /** Called with the reason after repeated probe failures, and with undefined after each success. */
+  /**
+   * Called with the reason after Typha repeatedly fails to connect to its own sync port, and with undefined after each
+   * success.
+   */
   readonly onResult: (problem: string | undefined) => void;
-  /** Opens the probe connection. Defaults to a TCP connection. */
+  /** Opens the connection with which Typha probes its own sync port. Defaults to a TCP connection. */
   readonly connect?: (host: string, port: number) => Socket;
 }
 
@@ -55,7 +58,10 @@ export class AcceptProbe {
     this.#address = undefined;
   }
 
-  /** Returns true, and closes the socket, if it is the probe's own connection. The listener must then ignore it. */
+  /**
+   * Returns true, and closes the socket, if `accepted` is the connection that Typha opened to probe its own listener.
+   * The listener must then ignore the socket.
+   */
   isOwn(accepted: Socket): boolean {
     if (this.#localAddress === undefined || peerName(accepted) !== this.#localAddress) return false;
     accepted.destroy();
@@ -88,7 +94,10 @@ export class AcceptProbe {
     });
   }
 
-  /** Probes the next address after an unreachable address. Ends without a failure if none is left. */
+  /**
+   * Probes the listener on the next address, because the previous address was unreachable. If no address remains, the
+   * probe ends without reporting a failure.
+   */
   #tryNextAddress(port: number, [host, ...others]: readonly string[]): void {
     if (host === undefined) {
       this.#end(undefined);

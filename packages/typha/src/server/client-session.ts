@@ -20,7 +20,7 @@ import type { Violation, Transport } from "./transport.ts";
 
 /** Time allowed for a graceful close before the socket is destroyed. */
 const CLOSE_TIMEOUT_MS = 3000;
-/** Time for which a shed client is still served while it connects to another replica. */
+/** How long Typha keeps serving a client after asking it to move to another replica. */
 const HANDOVER_TIMEOUT_MS = 5000;
 /** Final frame for a client that has already received its goodbye message. */
 const EMPTY_FRAME: Buffer = Buffer.alloc(0);
@@ -28,7 +28,7 @@ const EMPTY_FRAME: Buffer = Buffer.alloc(0);
 const CLOSE_GOING_AWAY = 1001;
 const CLOSE_POLICY = 1008;
 
-/** The retry hints of a reject or goodbye. */
+/** Tells a rejected or disconnected client when to reconnect and which other servers to try. */
 export interface RetryHints {
   readonly retryAfterMs: number;
   /** Other servers to try, as host:port. */
@@ -44,7 +44,7 @@ export interface SessionContext extends StreamContext {
   /** Returns the reason to reject a valid hello, or undefined after reserving a slot for the client. */
   admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
-  /** Whether this server has yet to read the datastore up to a client's revision. */
+  /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */
   isBehind(type: SyncerType, revision: number): boolean;
   onStreaming(session: ClientSession): void;
   onClosed(session: ClientSession): void;
@@ -55,9 +55,12 @@ type State =
   | { readonly type: "hello"; readonly deadlineMs: number }
   | { readonly type: "waiting"; readonly deadlineMs: number; readonly hello: Hello; readonly cache: SnapshotCache }
   | { readonly type: "opening" }
-  /** `leaveByMs` is set once the client has been handed over to another server. */
+  /**
+   * The client is receiving updates. Once it has been told to move to another server, `leaveByMs` is its deadline to
+   * disconnect.
+   */
   | { readonly type: "streaming"; readonly leaveByMs?: number }
-  /** `finish` sends the final frame when the write in flight has completed. */
+  /** The client connection is closing. `finish` sends the final frame once the pending socket write has completed. */
   | { readonly type: "closing"; readonly deadlineMs: number; readonly finish?: () => void }
   | { readonly type: "closed" };
 

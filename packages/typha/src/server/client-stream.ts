@@ -17,23 +17,26 @@ import type { SyncServerSettings } from "./settings.ts";
 import { StreamCursor } from "./stream-cursor.ts";
 import type { Transport } from "./transport.ts";
 
-/** The services that a stream needs from its server. */
+/** The dependencies that the sync server provides to each client's update stream. */
 export interface StreamContext {
   readonly clock: Clock;
   readonly metrics: ServerMetrics;
   readonly settings: SyncServerSettings;
-  /** Returns a number in [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
   /** Runs the callback on a later turn of the event loop. */
   readonly defer: (callback: () => void) => void;
-  /** Returns the current ping frame, which clients of one type share. */
+  /** Returns the current ping frame, which all clients of a syncer type share. */
   pingFrame(type: SyncerType): Buffer;
   /** Returns the Unix time of the datastore's last response if the stream is stale. */
   staleSinceMs(type: SyncerType): number | undefined;
   propagation(type: SyncerType): PropagationWindow;
 }
 
-/** The reason to end a stream. With `abort`, the peer is not reading, so a goodbye would not reach it. */
+/**
+ * The reason to end a client's stream. `abort` means that the client has stopped reading, so a goodbye message would
+ * not reach it.
+ */
 export type StreamVerdict =
   | { readonly abort: false; readonly code: GoodbyeCode; readonly reason: string }
   | { readonly abort: true; readonly reason: string };
@@ -42,10 +45,10 @@ export type StreamVerdict =
 export interface StreamProgress {
   /** The last sequence written to the socket. 0 until the snapshot is complete. */
   readonly sentSequence: number;
-  /** The last sequence that the client acknowledged. */
+  /** The last sequence number that the client acknowledged. */
   readonly appliedSequence: number | undefined;
   readonly protection: ProtectionReport | undefined;
-  /** The age of the oldest breadcrumb that the socket has not accepted yet. */
+  /** The age of the oldest batch of updates (breadcrumb) that has not been written to the client's socket yet. */
   readonly lagMs: number;
   readonly bytesSent: number;
   /** How the stream started (deltas, partial or full snapshot). Undefined before the welcome and after `stop()`. */
@@ -72,7 +75,7 @@ interface SendingDeltas {
 
 interface Write {
   readonly startedAtMs: number;
-  /** Unix time of the oldest breadcrumb in this socket write, or undefined if the write contains no breadcrumbs. */
+  /** Unix time of the oldest update batch (breadcrumb) in this socket write, or undefined if the write has none. */
   readonly oldestTimestampMs: number | undefined;
 }
 
@@ -86,7 +89,8 @@ const SWEEPS_PER_SAMPLE = 8;
  * ```
  *  opening --begin()--> snapshot --written--> deltas          any state --stop()--> stopped
  * ```
- * Invariant: at most one write is in flight. The rest of the client's queue is the shared breadcrumb chain.
+ * Invariant: at most one socket write is in flight. Unsent updates are not queued per client: they stay in the cache's
+ * list of update batches (breadcrumbs), which all clients share.
  */
 export class ClientStream {
   readonly #context: StreamContext;
@@ -118,7 +122,7 @@ export class ClientStream {
     return this.#write !== undefined;
   }
 
-  /** Sends the welcome and starts the stream. Call once. */
+  /** Sends the `welcome` message to the client and starts streaming updates. Call once. */
   begin({ resume, crumb, frames, buckets }: Opening, connectionId: string): void {
     const { epoch, syncer, head } = this.#cache;
     const { serverName, pingIntervalMs } = this.#context.settings;
@@ -190,7 +194,10 @@ export class ClientStream {
     return undefined;
   }
 
-  /** Checks the timeouts and limits, and sends a ping if one is due. Returns a verdict if the stream must end. */
+  /**
+   * Checks the client's timeouts and limits, and sends a ping if one is due. Returns the reason if the client must be
+   * disconnected.
+   */
   sweep(nowMs: number): StreamVerdict | undefined {
     const state = this.#state;
     if (!("cursor" in state)) return undefined;

@@ -9,7 +9,7 @@ export interface DrainOptions {
   readonly random: () => number;
   readonly settings: SyncServerSettings;
   readonly logger: Logger;
-  /** Returns the remaining sessions in any state. */
+  /** Returns the client sessions that are still open, whatever their state. */
   readonly sessions: () => readonly ClientSession[];
 }
 
@@ -23,7 +23,7 @@ export function drainGapMs(connections: number, budgetMs: number, maxGapMs: numb
  * jitter), one random client receives a goodbye message.
  */
 export class Drain {
-  /** Resolves when no session is left. */
+  /** Resolves when the last client session has closed. */
   readonly done: Promise<void>;
   readonly #options: DrainOptions;
   readonly #gapMs: number;

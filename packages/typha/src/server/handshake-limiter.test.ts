@@ -38,7 +38,8 @@ test("HandshakeLimiter releases the slot of a handshake after 100 ms", async () 
   assert.equal(started.length, 64);
   await clock.advance(1);
   assert.equal(started.length, 128);
-  // A slow handshake has already released its slot, so finishing it must not release another.
+  // The limiter has already freed this slow handshake's concurrency slot. Finishing the handshake must not free a
+  // second slot.
   permits[0]?.done();
   assert.equal(started.length, 128);
   assert.equal(limiter.total, 129);

@@ -45,8 +45,9 @@ export class HandshakeLimiter {
   }
 
   /**
-   * Calls `start` as soon as a slot is free, possibly synchronously. If too many handshakes are pending, the oldest
-   * one of the peer with the most is ended, and its `evict` is called.
+   * Queues a handshake and calls `start` as soon as the concurrency limit allows, possibly synchronously. If too many
+   * handshakes are pending, the limiter picks the peer that has the most. It ends that peer's oldest handshake and
+   * calls the handshake's `evict` callback.
    */
   enqueue(peer: string, start: () => void, evict: () => void): HandshakePermit {
     const entry: Entry = { state: "waiting", peer, start, evict, cancelTimer: () => {} };

@@ -34,7 +34,7 @@ async function run(steps: readonly Step[]): Promise<void> {
   const clock = new ManualClock(0);
   const { cache, server } = memoryServer(clock);
 
-  // Every publish creates one breadcrumb, so a version is also a sequence number.
+  // Each publish increments both `version` and the cache's sequence number, so the two stay equal.
   let version = 0;
   const clients: { transport: FakeTransport; clientVersion: number; required: number }[] = [];
   for (const step of [IN_SYNC, SETTLE, ...steps, SETTLE]) {

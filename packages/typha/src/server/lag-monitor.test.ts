@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LagMonitor } from "./lag-monitor.ts";
 
-/** Evaluates the lag once per second from `fromMs`, changing it by `stepMs` each time. Returns the distinct results. */
+/**
+ * Feeds the monitor one sample of a client's lag per second, starting at `fromMs`. The lag changes by `stepMs` each
+ * time. Returns the monitor's distinct results.
+ */
 function evaluateSeries(
   monitor: LagMonitor,
   fromMs: number,

@@ -326,7 +326,7 @@ test("SyncListener reloads valid certificates and keeps the current ones if the 
   for (const name of ["server.key", "server.crt", "ca.crt"]) copyFileSync(certificateFile(name), file(name));
   const clock = new ManualClock(Date.now());
   const { port, cache, logger, listener, metrics } = await serve({ commonName: "typha-client" }, NO_PINGS, clock, file);
-  // The reloader sets its next timer only after a real file read, so time has to keep advancing.
+  // Keep advancing the manual clock, because the TLS reloader sets its next timer only after a real file read.
   const reloadUntil = (done: () => boolean) => waitFor(done, { intervalMs: 10, onRetry: () => clock.advance(10_000) });
   const hasLogged = (text: string) => (): boolean => logger.records.some(({ message }) => message.startsWith(text));
   const old = dial(port, clientTls("client-cn"), testHello("old"));

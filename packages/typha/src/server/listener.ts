@@ -14,7 +14,7 @@ interface ListenerOptions extends SyncEndpointOptions {
   readonly random: () => number;
   /** Receives an authenticated client. Its hello must arrive before `deadlineMs` (monotonic). */
   readonly onAccepted: (transport: Transport, deadlineMs: number) => void;
-  /** Receives a client whose certificate or token was refused, to send it the reason. */
+  /** Called when a client's certificate or token is rejected, so that the server can send the reason to the client. */
   readonly onRefused: (transport: Transport, reason: string) => void;
 }
 
@@ -82,7 +82,7 @@ export class SyncListener {
     return this.#endpoint?.certificates?.problem();
   }
 
-  /** Opens the port, retrying until `close`. */
+  /** Starts listening on the sync port. Retries failures until `close` is called. */
   start(): void {
     try {
       this.#endpoint ??= new SyncEndpoint(this.#options, (transport, refusal) => this.#onUpgraded(transport, refusal));
@@ -92,7 +92,7 @@ export class SyncListener {
     }
   }
 
-  /** Stops accepting. Existing connections stay open. */
+  /** Stops accepting connections on the sync port. Existing connections stay open. */
   close(): void {
     this.#release();
     this.#endpoint?.certificates?.close();

@@ -21,7 +21,8 @@ test("openingFor() never sends an outdated snapshot to a client from another rep
   };
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 0 });
   assert.deepEqual(await open({}), ["snapshot", 1]);
-  // The cached snapshot lacks y, so a client that already has y would delete and recreate it.
+  // The cached snapshot predates setting "y". A client that already has "y" must not receive that snapshot, because it
+  // would delete and then recreate the setting.
   cache.publish({ updates: [settingUpdate("y=1@2")], nowMs: 0 });
   assert.deepEqual(await open({}), ["snapshot", 1], "a client without state receives the cached snapshot");
   const resume = { epoch: "of another server", sequence: 7 };

@@ -9,13 +9,10 @@ export interface Opening extends EncodedSnapshot {
 }
 
 /**
- * Chooses the cheapest way to bring a client up to date.
- *
- * ```
- *  same epoch, sequence retained -> deltas
- *  digests, few keys differ ------> buckets (partial snapshot)
- *  otherwise ---------------------> snapshot
- * ```
+ * Chooses the cheapest way to bring a connecting client up to date:
+ * - `deltas`: send only the missed updates, if the client last synced from this cache and they are still retained.
+ * - `buckets`: send only the hash buckets whose digests differ between client and server, if few keys are affected.
+ * - `snapshot`: otherwise, send everything.
  */
 export async function openingFor(hello: Hello, cache: SnapshotCache): Promise<Opening> {
   const crumb = resumePoint(hello, cache);
@@ -26,8 +23,9 @@ export async function openingFor(hello: Hello, cache: SnapshotCache): Promise<Op
 }
 
 /**
- * Whether to delay the welcome of a client that already has state. A cache that is still filling would resend
- * everything, and one that is behind the client's revision would roll the client back.
+ * Returns whether a client that already has data must wait before Typha starts its stream. If Typha's cache is still
+ * filling, starting now would resend everything. If the cache is behind the client's datastore revision, starting now
+ * would roll the client back.
  */
 export function shouldWait(
   hello: Hello,

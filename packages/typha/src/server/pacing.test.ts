@@ -95,7 +95,7 @@ test("a stale server sheds its clients gradually, and only while another replica
   assert.deepEqual(fixture.goodbyesMs, [], "no other replica is available");
   peers = ["10.0.1.1:5473"];
   await fixture.advance(10);
-  // 120 clients per minute is two per second. The tolerance covers the alignment of the sweep timer.
+  // Typha sheds 120 clients per minute, or two per second. The exact count depends on when its periodic timer fires.
   const early = fixture.goodbyesMs.length;
   assert.ok(early >= 18 && early <= 22, `${early} after ten seconds`);
   assert.equal(fixture.maxGoodbyesWithin(400), 1);

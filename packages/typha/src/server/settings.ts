@@ -6,17 +6,20 @@ export interface SyncServerSettings {
   readonly maxConnections: number;
   /** Total timeout for the TLS handshake, WebSocket upgrade and hello message. */
   readonly handshakeTimeoutMs: number;
-  /** A client is disconnected if a write to it takes longer than this. */
+  /** Timeout for a write to a client's socket. The client is disconnected when it expires. */
   readonly writeTimeoutMs: number;
   /** Interval between pings, before up to 10% jitter is added. */
   readonly pingIntervalMs: number;
   /** A client is disconnected if it does not reply to a ping within this time. */
   readonly pongTimeoutMs: number;
-  /** A client is disconnected if it lags by more than this and is not catching up. */
+  /**
+   * Maximum time by which a client may lag behind the cache. A client that lags more and is not catching up is
+   * disconnected.
+   */
   readonly maxFallBehindMs: number;
-  /** Time after its snapshot during which a client may exceed `maxFallBehindMs`. */
+  /** Grace period after a client has been sent its snapshot, during which it may lag by more than `maxFallBehindMs`. */
   readonly newClientGraceMs: number;
-  /** A client is disconnected if its unsent breadcrumbs retain more memory than this. */
+  /** Maximum memory that a client's unsent updates may retain before Typha disconnects the client. */
   readonly maxBacklogBytes: number;
   /** Maximum time that a client with existing state waits for this replica to catch up before it is rejected. */
   readonly inSyncWaitMs: number;

@@ -20,7 +20,10 @@ export class StreamCursor {
   #crumb: Breadcrumb;
   #sentStatus: SyncStatus | undefined;
 
-  /** `openingFrames` bring the client to `crumb`. `headSequence` is the cache's sequence at the time of the welcome. */
+  /**
+   * @param openingFrames The first frames to send, which bring the client up to the cache version `crumb`.
+   * @param headSequence The cache's newest sequence number when Typha sent the client its welcome message.
+   */
   constructor(openingFrames: readonly Buffer[], crumb: Breadcrumb, headSequence: number) {
     this.#openingFrames = [...openingFrames];
     this.#headSequence = headSequence;
@@ -29,7 +32,8 @@ export class StreamCursor {
   }
 
   /**
-   * The last breadcrumb read for this client. Initially, the breadcrumb of the client's snapshot or resume position.
+   * The client's position in the cache's history: the last update batch (breadcrumb) read for it. Starts at the
+   * client's snapshot or resume position.
    */
   get crumb(): Breadcrumb {
     return this.#crumb;

@@ -27,7 +27,10 @@ export interface SyncEndpointOptions {
   /** Rate-limited log for events that unauthenticated peers can cause. */
   readonly log: RateLimitedLog;
   readonly metrics: ServerMetrics;
-  /** Checks the Authorization header of an upgrade; never rejects. Undefined if node identity is disabled. */
+  /**
+   * Identifies a client's node from the Authorization header of its WebSocket upgrade request. The promise never
+   * rejects. This option is undefined if node authentication is disabled.
+   */
   readonly identifyNode?: ((authorization: string | undefined) => Promise<NodeIdentity>) | undefined;
   /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
   readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
@@ -37,7 +40,10 @@ interface Peer {
   readonly name: string;
   /** Why the peer's certificate is not acceptable for a sync client. */
   readonly refusal: string | undefined;
-  /** The peer has this server's own identity. Always true without TLS. */
+  /**
+   * True if the peer is another Typha replica: its certificate has the same identity as this server's. Always true
+   * without TLS.
+   */
   readonly isReplica: boolean;
   /** Why the peer's HTTP request was refused. */
   requestProblem?: string;
@@ -154,7 +160,7 @@ export class SyncEndpoint {
 
   #track(socket: Socket, peer: Peer): void {
     this.#peers.set(socket, peer);
-    // Node responds to a malformed request itself, then destroys the socket with the parser's error.
+    // Node.js responds to a malformed HTTP request itself, then destroys the socket with the parser's error.
     socket.on("error", (error: NodeJS.ErrnoException) => {
       if (error.code?.startsWith("HPE_") === true) peer.requestProblem = error.message;
     });
@@ -163,7 +169,10 @@ export class SyncEndpoint {
     });
   }
 
-  /** Logs and counts a connection that closed without an upgrade, unless it was a port probe or a load request. */
+  /**
+   * Logs and counts a connection that closed without a WebSocket upgrade. Ignores port probes and requests in which
+   * another replica asks for this Typha's load.
+   */
   #reportRefusal({ name: peer, refusal, isReplica, requestProblem }: Peer): void {
     const { log, metrics } = this.#options;
     if (refusal !== undefined && !isReplica) {
@@ -177,10 +186,11 @@ export class SyncEndpoint {
 
   #onTlsError(error: Error, socket: TLSSocket & { readonly _parent?: Socket }): void {
     const { logger, log, metrics } = this.#options;
-    // After a failed handshake only the underlying socket knows the address, and Node has no public accessor for it.
+    // After a failed TLS handshake, only the underlying TCP socket has the client's address. Node.js has no public
+    // accessor for that socket.
     const peer = peerName(socket._parent ?? socket);
     socket.destroy();
-    // TCP probes disconnect without sending anything.
+    // Log a connection reset only at debug level, because TCP health checks disconnect without sending anything.
     if (hasCode(error, "ECONNRESET")) logger.debug("Peer disconnected during the TLS handshake", { peer });
     else {
       metrics.rejected("tls");

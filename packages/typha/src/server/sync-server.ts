@@ -12,7 +12,7 @@ import type { ServerMetrics } from "./server-metrics.ts";
 import { type SyncServerSettings, sweepIntervalMs } from "./settings.ts";
 import type { Transport } from "./transport.ts";
 
-/** How long watches have to reach a client's revision before the datastore is probed. */
+/** How long Typha waits for its watches to reach a client's datastore revision before it probes the datastore. */
 const REVISION_WAIT_MS = 3000;
 const MAX_CLIENT_REVISIONS = 64;
 
@@ -31,7 +31,7 @@ export interface ServedStream {
   readonly upstreamAgeMs: () => number;
   /** Returns the revision that the cache has reached, or undefined if revisions are not comparable between replicas. */
   readonly revisionState?: () => RevisionState | undefined;
-  /** Requests a datastore response for every resource kind. */
+  /** Probes the datastore for every resource kind, to check that the cache is up to date. */
   readonly probe?: () => void;
   /** Receives the duration of each fan-out to clients, which determines the batching delay. */
   readonly onFanOut?: (durationMs: number) => void;
@@ -61,7 +61,10 @@ const REDIRECT_CODES: ReadonlySet<RejectCode | GoodbyeCode> = new Set([
   "internal",
 ]);
 
-/** Maximum reconnect delay by code. Each client is sent a random 50% to 100% of it, to spread out reconnects. */
+/**
+ * Maximum reconnect delay for each reject or goodbye code. Each client is told to wait a random 50% to 100% of the
+ * maximum, to spread out reconnects.
+ */
 const RETRY_AFTER_MS: Partial<Record<RejectCode | GoodbyeCode, number>> = {
   "too-many-connections": 10_000,
   "shutting-down": 2000,
@@ -115,7 +118,10 @@ export class SyncServer {
   readonly #idPrefix: string;
   readonly #pings = new Map<SyncerType, { readonly atMs: number; readonly frame: Buffer }>();
   readonly #propagation = new Map<SyncerType, PropagationWindow>();
-  /** Per syncer type, ascending client revisions that are ahead of this replica, and when each was first seen. */
+  /**
+   * Datastore revisions that clients have reported but this replica has not reached, with the time each was first
+   * reported. Each syncer type has its own list, in ascending order.
+   */
   readonly #clientRevisions = new Map<SyncerType, { revision: number; readonly atMs: number }[]>();
   #nextId = 1;
   #drain: Drain | undefined = undefined;
@@ -301,8 +307,9 @@ export class SyncServer {
   }
 
   /**
-   * Returns whether this replica has yet to reach a client's datastore revision. A datastore restored from a backup may
-   * never reach it, so the wait also ends once every kind has responded since the revision was first seen.
+   * Returns whether this Typha is behind the datastore revision that a client reports. A datastore restored from a
+   * backup may never reach that revision. Typha therefore also counts as caught up once it has received a datastore
+   * response for every resource kind since the revision was first reported.
    */
   #isBehind(type: SyncerType, revision: number): boolean {
     const stream = this.#streams.get(type);
@@ -312,7 +319,8 @@ export class SyncServer {
     if (revision <= state.revision) return !state.isCaughtUp;
     const ahead = (this.#clientRevisions.get(type) ?? []).filter((entry) => entry.revision > state.revision);
     this.#clientRevisions.set(type, ahead);
-    // A client with a higher revision must not extend the wait of the others.
+    // Time each awaited revision separately, so that a client with a higher revision does not prolong the wait of
+    // clients that connected earlier.
     let seen = ahead.find((entry) => entry.revision >= revision) ?? ahead[MAX_CLIENT_REVISIONS - 1];
     if (seen === undefined) ahead.push((seen = { revision, atMs: nowMs }));
     seen.revision = Math.max(seen.revision, revision);
@@ -363,7 +371,8 @@ export class SyncServer {
   }
 
   /**
-   * Schedules a fraction of the clients of each stale cache to be redirected to healthy replicas before the next sweep.
+   * Gradually moves clients to other replicas when this Typha has lost contact with the datastore. Each periodic call
+   * schedules redirects for a fraction of the affected clients.
    */
   #shedStaleClients(): void {
     if (this.#drain !== undefined) return;
@@ -385,7 +394,10 @@ export class SyncServer {
   }
 }
 
-/** Returns whose share of the capacity a connection uses: its authenticated node, or else its address. */
+/**
+ * Identifies a connection's owner, so that connection slots can be shared fairly among owners. The owner is the
+ * authenticated node, or else the remote IP address.
+ */
 function ownerOf({ node, peer }: Transport): string {
   return node === undefined ? peer.replace(/:\d+$/, "") : `node ${node}`;
 }

@@ -55,7 +55,8 @@ function createCertificate(name: string, subject: string, ...extraArgs: readonly
 }
 
 /**
- * Connects with a client certificate and returns the reject reason under each identity rule (undefined if accepted).
+ * Connects with a client certificate. For each client identity rule under test, returns the reason that it rejects the
+ * certificate, or undefined if it accepts it.
  */
 async function checkAllRules(ca: Buffer, cert: Buffer): Promise<readonly (string | undefined)[]> {
   const [serverKey, serverCert] = ["server.key", "server.crt"].map((name) => readFileSync(certificateFile(name)));

@@ -10,7 +10,7 @@ export interface TlsReloaderOptions {
   readonly logger: Logger;
   /** Called with the new key and certificates after they pass validation. */
   readonly onReloaded: (material: TlsMaterial) => void;
-  /** Called once per successful or refused reload. */
+  /** Called each time that changed TLS files are loaded or refused. */
   readonly onResult: (result: "reloaded" | "refused") => void;
 }
 
@@ -27,7 +27,7 @@ const POLL_INTERVAL_MS = 10_000;
 export class TlsReloader {
   readonly #options: TlsReloaderOptions;
   #material: TlsMaterial;
-  /** The error of the last poll, and whether it has been reported. */
+  /** The error from the last attempt to reload the TLS files, and whether it has been reported. */
   #failure: { readonly reason: string; isReported: boolean } | undefined = undefined;
   #cancelTimer: CancelTimer = () => {};
   #closed = false;

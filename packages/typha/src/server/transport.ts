@@ -22,7 +22,7 @@ export interface TransportHandlers {
 export interface Transport {
   /** Remote address for logs and the admin API, such as "10.0.0.7:41234". */
   readonly peer: string;
-  /** The node name that the peer has proved, or undefined if node identity is disabled. */
+  /** The client's authenticated node name, or undefined if node identity verification is disabled. */
   readonly node?: string | undefined;
   start(handlers: TransportHandlers): void;
   /** Writes WebSocket frames in one batch. Calls `done` asynchronously once the kernel has accepted all bytes. */

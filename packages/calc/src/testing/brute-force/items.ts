@@ -9,7 +9,10 @@ export interface Item {
   readonly ports: readonly EndpointPort[];
 }
 
-/** Returns an item's effective labels. Its own labels take precedence, followed by its profiles in order. */
+/**
+ * Returns the effective labels of an endpoint or network set. Its own labels take precedence, followed by the labels of
+ * its profiles in order.
+ */
 export function labelsOf(
   contents: Contents,
   ownLabels: LabelMap,

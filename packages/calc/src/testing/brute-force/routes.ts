@@ -15,7 +15,10 @@ import { mustCidr } from "./items.ts";
 
 type RefType = "workload" | "wireguard" | "ipip" | "vxlan";
 
-/** Workload and tunnel types, in order of precedence when they share an address. */
+/**
+ * The possible users of an IP address: a workload or a tunnel device. If several share an address, the first in this
+ * list takes precedence.
+ */
 const REF_TYPES: readonly RefType[] = ["workload", "wireguard", "ipip", "vxlan"];
 
 /** A source of a route: an IP pool, IPAM block, borrowed address, host address, or workload or tunnel address. */

@@ -29,7 +29,7 @@ export function ruleIds(state: DataplaneState): { readonly actual: RuleIds; read
   return { actual, expected };
 }
 
-/** Comma-separated rule IDs, keyed by the string that seeds the ID hashes of their rule list. */
+/** The comma-separated rule IDs of each rule list. The key is the seed string from which the list's IDs are hashed. */
 export type RuleIds = Readonly<Record<string, string>>;
 
 /** Caches the computed IDs of each rule list, which is safe because the lists are immutable. */

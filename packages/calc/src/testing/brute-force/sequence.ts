@@ -145,7 +145,7 @@ export function randomSequence(d: Choices): Sequence {
     const existing = d.chance(0.35) && live.size > 0 ? d.pick([...live.values()]) : undefined;
     if (existing === undefined) {
       const kv = randomKV(d, kinds);
-      // A graph for all hosts has no local node for a BGPPeer to select.
+      // A calculation graph that covers all hosts has no local node for a BGPPeer to select.
       if (!(isAllHosts && kv.key.type === "Resource" && kv.key.kind === "BGPPeer")) set(kv);
     } else if (existing.key.type === "Policy" && d.chance(0.2)) {
       // Replace the policy with a copy of another kind, so that only the kind changes in endpoint policy lists.
@@ -184,7 +184,7 @@ function mutate(d: Choices, kv: KV, kinds: readonly (readonly [number, KVGenerat
       if (formatKey(other.key) === formatKey(key)) return other;
       continue;
     }
-    // These fields must stay consistent with the key or with each other, so they are not changed.
+    // Random mutations skip these fields, because they must stay consistent with the datastore key or each other.
     const fixed = new Set([
       "cidr",
       "namespace",

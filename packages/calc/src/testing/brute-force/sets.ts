@@ -35,7 +35,7 @@ export function setId(spec: SetSpec): string {
 /** The expected type and members of a dataplane IP set. */
 export interface ExpectedSet {
   readonly type: string;
-  /** The members, in sorted order. */
+  /** The IP set's expected members, in sorted order. */
   readonly members: readonly string[];
 }
 

@@ -66,7 +66,8 @@ function isSameStage({ v1: a }: PolicyView, { v1: b }: PolicyView): boolean {
 }
 
 /**
- * Returns whether `earlier` selects every endpoint of `policy`, by selector text or by the endpoints in the manifests.
+ * Returns whether the policy `earlier` selects every endpoint that `policy` selects. Compares the selector text first,
+ * and then the endpoints that each selector matches in the manifests.
  */
 function covers(earlier: PolicyView, policy: PolicyView, inventory: LintInventory): boolean {
   if (earlier.v1.selector === policy.v1.selector || selectsAll(earlier.v1.selector)) return true;

@@ -54,7 +54,7 @@ export class FlowBlocklist {
     return next;
   }
 
-  /** True from {@link markRecheckDue}, in this or a previous run, until {@link clearRecheckDue}. */
+  /** True while established flows still need to be rechecked against policy. Survives a restart of the agent. */
   get isRecheckDue(): boolean {
     return this.#isRecheckDue;
   }
@@ -69,7 +69,10 @@ export class FlowBlocklist {
     return new Transaction().addTable(table).addChain(table, RECHECK_MARKER_CHAIN).operations;
   }
 
-  /** Marks the flow recheck as done. The next {@link write} removes the marker from the kernel. */
+  /**
+   * Records that established flows have been rechecked against policy. The next {@link write} deletes the nftables
+   * chain that marks the recheck as pending.
+   */
   clearRecheckDue(): void {
     if (!this.#isRecheckDue) return;
     this.#isRecheckDue = false;
@@ -83,11 +86,11 @@ export class FlowBlocklist {
       if (table === undefined) continue;
       this.#isRecheckDue ||= table.chains.has(RECHECK_MARKER_CHAIN);
       const expiresAtMs = Number(EXPIRY_COMMENT.exec(table.chains.get(HOOKS[0])?.rules[0]?.comment ?? "")?.[1] ?? 0);
-      // Cap the remaining time, because the wall clock may have been set back.
+      // Cap how much longer the flows stay blocked, because the wall clock may have been set back.
       const untilMs = now.monotonicMs + Math.min(Math.max(expiresAtMs - now.unixMs, 0), BLOCK_MS);
       const elements = table.sets.get(shapeOf(family).name)?.elements ?? new Set<string>();
       for (const element of elements) this.#expiries[family].set(element, untilMs);
-      // A table that contains only the marker chain needs no rewrite.
+      // Do not rewrite a blocklist table that blocks no flows and only records that a flow recheck is pending.
       if (elements.size > 0 || !this.#isRecheckDue) this.#changed.add(family);
     }
   }

@@ -21,7 +21,7 @@ export class FlowRecheck implements Reconciler {
   #isAdopted = false;
   #isDue = false;
   #attempts = 0;
-  /** The number of nftables transactions when the blocked flows were last evaluated. */
+  /** The value of the nftables transaction counter when the blocked flows were last evaluated against policy. */
   #generation = -1;
 
   constructor(host: Host, ruleset: RulesetManagers) {

@@ -12,7 +12,7 @@ export interface FirstPacket {
    */
   readonly inInterface: string;
   readonly outInterface: string;
-  /** Source IP address. Both addresses are in canonical text form. */
+  /** Source IP address. The source and destination addresses are in canonical text form. */
   readonly source: string;
   readonly destination: string;
   /** IP protocol number. */
@@ -51,7 +51,7 @@ export class PacketEvaluator {
   readonly #table: TableState;
   readonly #sets: SetContents;
 
-  /** The table must not change while the evaluator is in use. */
+  /** Creates a packet evaluator for an nftables table. The table must not change while the evaluator is in use. */
   constructor(table: TableState) {
     this.#table = table;
     this.#sets = new SetContents(table.sets);
@@ -121,7 +121,7 @@ export class PacketEvaluator {
           break;
         case "nat":
         case "masquerade":
-          // Address translation is not modeled.
+          // The packet evaluator does not simulate NAT, so it cannot determine the verdict.
           return "unknown";
         default:
           return unreachable(statement);

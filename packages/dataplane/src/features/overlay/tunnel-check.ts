@@ -20,7 +20,7 @@ export interface TunnelState {
 }
 
 export interface Tunnel {
-  /** Returns undefined if the tunnel is disabled. */
+  /** Returns the tunnel's state, or undefined if the tunnel is disabled. */
   state(): TunnelState | undefined;
 }
 

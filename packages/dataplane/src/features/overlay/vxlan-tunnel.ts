@@ -142,7 +142,7 @@ export class VxlanTunnel implements Reconciler {
   /** Yields batches of netlink operations. The caller must apply each batch before requesting the next. */
   *#planBatches(access: RouteAccess): Generator<readonly RouteOperation[]> {
     const find = () => access.links().find(({ name }) => name === this.deviceName);
-    // Without a local tunnel endpoint, a leftover device's address may now belong to another node.
+    // Also delete the VXLAN device if this node has no tunnel endpoint. Its address may now belong to another node.
     if (!this.isEnabled || this.#localEndpoint === undefined) {
       if (find()?.kind === "vxlan") yield [deleteLinkOperation(this.deviceName)];
       return;
@@ -188,7 +188,10 @@ function write(access: RouteAccess, operations: readonly RouteOperation[]): Oper
     .filter(({ error, operation }) => !(operation.kind === "delete-neighbor" && isNotFound(error)));
 }
 
-/** A failed neighbor entry affects one remote node, not the device. */
+/**
+ * Returns the VXLAN device fault that the failed operations indicate, if any. Failed neighbor entries are ignored,
+ * because each affects only one remote node.
+ */
 function deviceFault(failures: readonly OperationFailure[]): TunnelFault | undefined {
   const failure = failures.find(({ operation }) => !("neighbor" in operation));
   if (failure === undefined) return undefined;
@@ -197,7 +200,7 @@ function deviceFault(failures: readonly OperationFailure[]): TunnelFault | undef
   return { cause: "failed", error: failure.error.message };
 }
 
-/** Returns `undefined` if the node has no complete tunnel endpoint in this family. */
+/** Returns a node's VXLAN tunnel endpoint for one IP family, or `undefined` if any of its addresses is missing. */
 function endpointOf(message: VXLANTunnelEndpointUpdate, family: Family): VxlanPeer | undefined {
   const endpoint =
     family === 4

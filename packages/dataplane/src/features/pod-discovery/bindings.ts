@@ -30,10 +30,10 @@ export type Binding =
   | { readonly state: "bound"; readonly veth: Veth }
   | { readonly state: "delayed"; readonly veth: Veth; readonly untilMs: number };
 
-/** An endpoint that needs an interface. */
+/** A workload endpoint that pod discovery must match to a host-side veth. */
 export interface BindRequest {
   readonly addresses: readonly string[];
-  /** Unbound veths that have one of the endpoint's addresses. */
+  /** Veths that have one of the workload endpoint's addresses and are not yet matched to any endpoint. */
   readonly candidates: readonly Veth[];
   /** True if the endpoint's addresses may have been reassigned to another pod before the datastore was updated. */
   readonly mayBeStale: boolean;

@@ -58,7 +58,10 @@ kernelTests(import.meta.filename, () => {
     const pods = [cniPod("friend", 2, "open"), cniPod("attacker", 3, "open"), cniPod("victim", 4, "from-2")];
     const send = (pod: string, to: string, from: string, payload: string): void =>
       lab.sendFrame(pod, `${to}${from}`.replaceAll(":", "") + payload);
-    /** Sends the frames and returns the names of those that reached the victim. Veth delivery is synchronous. */
+    /**
+     * Sends Ethernet frames from `pod` and returns the names of those that reached the pod `victim`. No wait is needed,
+     * because veth delivery is synchronous.
+     */
     const delivered = (pod: string, frames: ReturnType<typeof attacks>): string[] => {
       const [own, victim] = [lab.macOf(pod), lab.macOf("victim")];
       return Object.entries(frames).flatMap(([name, [payload, to = victim]]) => {

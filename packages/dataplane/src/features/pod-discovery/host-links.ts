@@ -11,7 +11,7 @@ const AWS_VETH = /^eni[0-9a-f]{11}$/;
 
 /** The parts of the main routing table that show where pods are. Devices are interface indexes. */
 export interface RouteSummary {
-  /** Devices of direct /32 and /128 routes, by address. */
+  /** Output interface indexes of the /32 and /128 routes that have no gateway, keyed by destination address. */
   readonly hostRoutes: ReadonlyMap<string, readonly number[]>;
   /** Indexes of the interfaces that have a route through a gateway. */
   readonly transit: ReadonlySet<number>;
@@ -96,10 +96,12 @@ export interface LinkEvidence {
 }
 
 /**
- * Sorts the node's links into pod interfaces and external interfaces. The remaining veths and bridges, such as Docker's
- * or a bridge that pods share with an uplink, stay unclassified: policy applies only to their pod-address packets.
+ * Classifies the node's links as pod interfaces or external interfaces. Other veths and bridges, such as Docker's or a
+ * bridge that pods share with an uplink, stay unclassified. On those links, policy applies only to packets that have a
+ * pod address.
  *
- * A pod address alone is not sufficient, because Calico IPAM ignores pod CIDRs and may use this node's range elsewhere.
+ * An address in this node's pod CIDR is not enough to identify a local pod, because Calico IPAM ignores pod CIDRs and
+ * may assign the address on another node.
  */
 export function classifyLinks(evidence: LinkEvidence): PodNetwork {
   const { cniBridges, endpointAddresses, interfaces, links, nodeAddresses, podCidrs, routes, used } = evidence;

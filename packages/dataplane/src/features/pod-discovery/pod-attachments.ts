@@ -37,7 +37,7 @@ interface Pod {
   workload: LocalWorkload;
   readonly addresses: readonly string[];
   binding: Binding;
-  /** Monotonic time since which `binding` is `detached`. */
+  /** Monotonic time at which the pod lost its interface. Set only while `binding` is `detached`. */
   detachedAtMs?: number | undefined;
   /** True if the pod's addresses may have been reassigned without the datastore reflecting it yet. */
   mayBeStale: boolean;
@@ -114,7 +114,8 @@ export class PodAttachments implements Reconciler {
       const link = this.#links?.byIndex.get(device);
       if (device === 0 || (link !== undefined && this.#links?.mayCarryPods(link) !== true)) return false;
       if (via === undefined) return singleAddress(route.destination) !== undefined;
-      // Ignore route changes that cannot reclassify an uplink, because routes to other nodes change frequently.
+      // Routes to other nodes change frequently, so ignore a change unless it could affect whether its interface counts
+      // as an uplink.
       return (kind === "route" ? this.#routes?.transit : this.#routes?.defaults)?.has(device) !== true;
     });
     if (!isRelevant || this.#routes === undefined) return false;
@@ -128,10 +129,11 @@ export class PodAttachments implements Reconciler {
   }
 
   /**
-   * Updates the bindings and the pod network. Call it before the ruleset is rendered.
+   * Matches local pods to their veths, and updates the addresses and interfaces by which rules recognize pod traffic.
+   * Call it before the ruleset is rendered.
    *
-   * @throws DataplaneError DATAPLANE_MONITOR if the first discovery fails. Continuing would remove the rules with which
-   * the previous run protected the pods.
+   * @throws DataplaneError DATAPLANE_MONITOR if the first pod discovery fails. Continuing would remove the rules with
+   * which the agent's previous run protected the pods.
    */
   apply(context: ApplyContext): void {
     if (!this.#dirty) return;
@@ -242,7 +244,8 @@ export class PodAttachments implements Reconciler {
       // An AWS veth's name contains the same hash of the pod's name as the endpoint's interface name.
       const hash = pod.workload.endpoint.name.slice(-11);
       const certain = found.filter(({ name }) => name === `eni${hash}`);
-      // An annotation could name the address of another pod that is starting, so it does not identify a veth.
+      // Do not select a veth by an address that comes only from a pod annotation. The annotation could name the address
+      // of another pod that is starting.
       if (certain.length === 0 && hasUnconfirmedAddresses(pod.workload.endpoint)) return [];
       pod.seenOnVeth ||= found.length > 0;
       // Prefer veths that never had an endpoint, so that a leftover veth cannot block a pod that reuses its address.
@@ -292,8 +295,9 @@ export class PodAttachments implements Reconciler {
     const wasBound = pod.binding.state === "bound";
     pod.binding = binding;
     if (binding.state !== "detached") pod.detachedAtMs = undefined;
-    // Kubernetes publishes an address only after the interface exists, so an address without one is left over from an
-    // earlier sandbox, for example after a reboot. Other datastores may declare an endpoint ahead of its interface.
+    // Kubernetes publishes a pod's address only after its interface exists. An address without an interface is
+    // therefore left over from an earlier pod sandbox, for example after a reboot. Other datastores may declare an
+    // endpoint before its interface exists.
     if (binding.state === "detached" || (binding.state === "missing" && this.#host.config.kubernetesDatastore))
       pod.mayBeStale = true;
     if (wasBound) for (const address of pod.addresses) this.#released.add(address);
@@ -371,7 +375,10 @@ export class PodAttachments implements Reconciler {
     return network.bridges;
   }
 
-  /** Enables netfilter on pod bridges with per-bridge options. The sysctls would also affect bridges without pods. */
+  /**
+   * Enables netfilter on each bridge that carries pods. Uses per-bridge options, because the bridge-nf-call sysctls
+   * would also affect other bridges.
+   */
   #enableBridgeNetfilter(bridges: readonly string[], links: HostLinks, kernel: Kernel): void {
     this.#bridgeErrors.clear();
     for (const name of bridges) {

@@ -18,7 +18,7 @@ interface NodeFacts {
   readonly bridgeError: (bridge: string) => string | undefined;
 }
 
-/** Counts the running pods and describes each one on which policy is not enforced. Pure. */
+/** Counts the running pods and describes each one on which policy is not enforced. Has no side effects. */
 export function assessPods(pods: Iterable<AssessedPod>, node: NodeFacts): Protection {
   const running = [...pods].filter((pod) => isRunning(pod, node));
   const problems = running.flatMap((pod): ProtectionProblem[] => {
@@ -37,7 +37,8 @@ export function assessPods(pods: Iterable<AssessedPod>, node: NodeFacts): Protec
  */
 function isRunning({ addresses, binding, workload }: AssessedPod, { interfaces }: NodeFacts): boolean {
   if (interfaces.get(workload.endpoint.name) !== undefined) return true;
-  // Otherwise a tenant could make any agent unready by annotating a pod that never starts.
+  // A pod with no interface, whose addresses come only from an annotation, does not count as running. Otherwise a
+  // tenant could make any agent unready by annotating a pod that never starts.
   if (binding.state !== "bound" && hasUnconfirmedAddresses(workload.endpoint)) return false;
   if (binding.state === "missing") return workload.id.orchestrator === "k8s" && addresses.length > 0;
   return binding.state !== "detached";

@@ -39,7 +39,8 @@ kernelTests(import.meta.filename, () => {
     } while (managers.hasDeferredRemovals);
   };
   /**
-   * Returns flood packet counts before and after policy. Uses a separate table, as rewritten rules lose their counters.
+   * Returns how many test packets reached the policy rules and how many passed them. The counters are in a separate
+   * nftables table, because rewriting a rule resets its counter.
    */
   const counts = (): { received: bigint; passed: bigint } => {
     const chains = nft.readTable("ip", "probe")?.chains;
@@ -92,7 +93,7 @@ kernelTests(import.meta.filename, () => {
     workload("b", { name: "calib", profile_ids: ["open"], tiers: [tier("default", [P])] }),
   ];
 
-  /** Alternates between two states and asserts that no packet leaked. */
+  /** Repeatedly programs `change` and `revert` under traffic, and asserts that no denied packet gets through. */
   const alternate = async (change: readonly ToDataplane[], revert: readonly ToDataplane[]): Promise<void> => {
     const before = counts();
     let batches = 0;

@@ -14,7 +14,10 @@ export class PolicyReconciler implements Reconciler {
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
 
-  /** `onGap` is called before a write that restores missing rules. Its operations become part of that write. */
+  /**
+   * `onGap` is called before an nftables transaction that restores missing rules. The operations that it returns are
+   * added to that transaction.
+   */
   constructor(host: Host, onGap: () => readonly NftOperation[]) {
     this.managers = new RulesetManagers(host);
     const tables = this.managers.allTables;

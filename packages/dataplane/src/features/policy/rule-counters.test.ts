@@ -7,7 +7,7 @@ const count = (packets: number): Pick<CountedRule, "counter"> => ({
   counter: { packets: BigInt(packets), bytes: BigInt(packets * 100) },
 });
 
-/** The counted rules of a workload endpoint with one policy in one tier. */
+/** The nftables rules and packet counters of a workload endpoint with one policy in one tier. */
 const ENDPOINT: readonly CountedRule[] = [
   { chain: "filter-cali-tw-calia", ...count(50) },
   { chain: "filter-cali-tw-calia", comment: "Start of tier security" },

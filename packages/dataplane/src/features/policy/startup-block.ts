@@ -20,7 +20,7 @@ const TABLE = { family: "inet", name: `${TABLE_NAME}-startup` } as const;
 /** Neighbor solicitation and advertisement (RFC 4861), which established IPv6 connections need. */
 const NEIGHBOR_DISCOVERY = [135, 136];
 
-/** Identifies the traffic of local workloads without knowing the workloads. */
+/** The interface prefixes and pod CIDRs that identify local workload traffic before any endpoint is known. */
 export interface WorkloadScope {
   readonly interfacePrefixes: readonly string[];
   readonly podCidrs: readonly string[];

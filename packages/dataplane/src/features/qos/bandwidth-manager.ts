@@ -10,7 +10,7 @@ import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
 import { type Bandwidth, planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "./bandwidth-plan.ts";
 import { tokenBucketOf } from "./token-bucket.ts";
 
-/** Planning passes per apply: the first creates an IFB device and the second configures it. */
+/** Programming a bandwidth limit takes up to two passes: one creates the IFB device and the next configures it. */
 const ROUNDS = 2;
 
 const UNLIMITED: Bandwidth = { ingress: undefined, egress: undefined };
@@ -48,7 +48,7 @@ export class BandwidthManager implements Reconciler {
       return;
     }
     const changed = new Set(this.#dirty);
-    /** Interfaces with a failed write. Later passes skip them. */
+    /** Interfaces for which a kernel write failed. The remaining rounds of the loop below skip them. */
     const failedInterfaces = new Set<string>();
     const access = context.kernel.routes;
     try {
@@ -76,7 +76,7 @@ export class BandwidthManager implements Reconciler {
   inspect({ routes: access }: Kernel): readonly DriftItem[] {
     const limited = [...this.#limited];
     const { operations, owners } = this.#plan(access, true, new Set());
-    // Planning updates `#limited` as if the plan were applied, so restore it.
+    // Restore the set of bandwidth-limited interfaces, because `#plan` updates it as if the plan had been applied.
     this.#limited.clear();
     for (const name of limited) this.#limited.add(name);
     return driftOf(new Set(owners), operations, owners);

@@ -83,7 +83,7 @@ describe("BandwidthManager", () => {
     assert.deepEqual(reconcile().failures, []);
     return kernel.writes.map((text) => text.split(" ")[0] ?? "");
   };
-  /** Returns the device and rate of each root token bucket, such as "calia 1250000". */
+  /** Returns the device and rate of each root token bucket (tbf) qdisc, such as "calia 1250000". */
   const buckets = (): string[] =>
     kernel.queues
       .qdiscs()

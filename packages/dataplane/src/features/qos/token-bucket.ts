@@ -32,8 +32,9 @@ export function tokenBucketOf(
 }
 
 /**
- * Returns true if the kernel's token bucket matches the desired bucket. The kernel reports bursts as rounded times, so
- * the burst is compared through `limit`, which includes it, and the peak burst with a tolerance.
+ * Returns true if the kernel's token bucket qdisc has the desired settings. The kernel rounds the burst sizes that it
+ * reports. This function therefore compares `limit`, which includes the burst size, and allows a small difference in
+ * `peakBurst`.
  */
 export function isSameBucket(desired: TokenBucket, actual: TokenBucket | undefined): boolean {
   if (actual === undefined) return false;

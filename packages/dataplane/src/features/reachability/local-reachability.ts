@@ -38,7 +38,7 @@ interface ClusterHost {
 /** An ARP or NDP responder for one interface and IP family. */
 interface Listener {
   readonly responder: NeighborResponder;
-  /** The interface index, MAC and source address that the responder was opened with. A change reopens it. */
+  /** The ARP or NDP responder's interface index, MAC and source address. The responder is reopened if they change. */
   readonly key: string;
 }
 
@@ -237,7 +237,7 @@ export class LocalReachability implements Reconciler {
       const canonical = formatAddress(address);
       if (ownerOf(canonical, hosts) === config.FelixHostname) addresses.add(canonical);
     }
-    // Each node's kernel replies for that node's own addresses.
+    // Exclude node addresses, because each node's kernel already answers ARP and NDP requests for its own addresses.
     for (const { addresses: hostAddresses } of interfaces.all())
       for (const address of hostAddresses) addresses.delete(address);
     for (const { address } of this.#hosts[family].values()) addresses.delete(formatAddress(address));

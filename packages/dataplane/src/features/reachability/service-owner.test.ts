@@ -23,7 +23,7 @@ describe("ownerOf()", () => {
       const owner = ownerOf(address, hashed(HOSTS)) ?? "";
       shares.set(owner, (shares.get(owner) ?? 0) + 1);
     }
-    // Each host expects 100 addresses; 47 is five standard deviations.
+    // Each host should own about 100 Service addresses. The tolerance of 47 is five standard deviations.
     for (const host of HOSTS) assert.ok(Math.abs((shares.get(host) ?? 0) - 100) < 47, `${host} ${shares.get(host)}`);
   });
 

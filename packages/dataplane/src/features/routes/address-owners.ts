@@ -16,7 +16,7 @@ export type OwnerChange =
 export class AddressOwners {
   readonly #devices = new Map<string, number>();
 
-  /** Returns the interface index of the destination's recorded owner. */
+  /** Returns the interface index of the local workload that is recorded as the owner of a route destination. */
   deviceOf(destination: string): number | undefined {
     return this.#devices.get(destination);
   }
@@ -26,7 +26,10 @@ export class AddressOwners {
     this.#devices.set(destination, device);
   }
 
-  /** Compares a destination's recorded owner with its desired owner. `key` is any route key of the destination. */
+  /**
+   * Detects whether a local address has been freed or claimed, by comparing its recorded interface with its desired
+   * interface. `key` is the key of any route to the address.
+   */
   detectChange(destination: string, key: RouteKey, candidates: RouteCandidates, interfaces: Interfaces): OwnerChange {
     const from = this.#devices.get(destination);
     const device = candidates.localDevice(destination, key, interfaces);

@@ -153,7 +153,7 @@ describe("BgpPeerAddresses", () => {
 
     it("are removed on retry when the first listing fails", async () => {
       const addressesOf = host.routes.addresses.bind(host.routes);
-      // The first address listing is the interface monitor's and must succeed.
+      // Let the first request for addresses succeed, because the interface monitor makes it at startup.
       const failing = [false, true, true];
       host.routes.addresses = () => {
         if (failing.shift() === true) throw new Error("EINTR");

@@ -44,7 +44,7 @@ export class BgpPeerAddresses implements Reconciler {
   /** The current peering addresses, as /32 or /128 CIDRs. */
   #peering: readonly string[] = [];
   #isResyncDue = true;
-  /** True until the first successful scan for addresses left by a previous run. */
+  /** True until the first successful scan for BGP peering addresses that a previous agent run left on interfaces. */
   #mayHaveLeftovers = true;
 
   constructor({ config, endpoints, interfaces }: Host, onRoutesLost: (name: string) => void) {
@@ -159,8 +159,8 @@ export class BgpPeerAddresses implements Reconciler {
       desired.includes(address) && (isIpv6(address) || scope === "link");
     const correct = new Set(actual.filter(isCorrect).map(({ address }) => address));
     const stale = actual.filter((entry) => !isCorrect(entry) && this.#isOwned(entry));
-    // Delete a peering address with the wrong scope first, because it conflicts. Delete other stale addresses last, so
-    // that the interface always has an address.
+    // A BGP peering address with the wrong scope conflicts with its replacement, so delete it first. Delete other stale
+    // addresses last, so that the interface always has an address.
     const [first, last] = [true, false].map((conflicts) =>
       stale
         .filter(({ address }) => desired.includes(address) === conflicts)
@@ -177,7 +177,8 @@ export class BgpPeerAddresses implements Reconciler {
   #isOwned({ address, protocol, scope }: InterfaceAddress): boolean {
     if (protocol === OWN_PROTOCOL) return true;
     if (this.#seenAddresses.size === 0) return false;
-    // The kernel derives an IPv6 address's scope from its prefix, so only an IPv4 scope indicates ownership.
+    // Link scope identifies an address as Bulrush's only for IPv4, because the kernel derives an IPv6 address's scope
+    // from its prefix.
     return this.#seenAddresses.has(address) || (address.endsWith("/32") && !isIpv6(address) && scope === "link");
   }
 }

@@ -27,7 +27,10 @@ export class FlowCleanup {
     return this.#pending.size;
   }
 
-  /** True if {@link run} should be called again immediately: addresses remain and the last run succeeded. */
+  /**
+   * True if {@link run} should be called again immediately: more addresses need conntrack cleanup, and the last run
+   * succeeded.
+   */
   get hasMore(): boolean {
     return this.#pending.size > 0 && !this.#failedLast;
   }

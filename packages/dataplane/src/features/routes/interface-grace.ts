@@ -27,14 +27,17 @@ export class InterfaceGrace {
     const indices = new Set<number>();
     for (const { index, name } of this.#interfaces.all()) {
       indices.add(index);
-      // Desired routes mean that the endpoint has arrived, so the grace period ends.
+      // An interface with desired routes has a known workload endpoint, so end its route removal grace period.
       if (hasRoutes(name)) this.#firstSeenMs.set(index, -Infinity);
       else if (!this.#firstSeenMs.has(index)) this.#firstSeenMs.set(index, nowMs);
     }
     for (const index of this.#firstSeenMs.keys()) if (!indices.has(index)) this.#firstSeenMs.delete(index);
   }
 
-  /** Returns true while the route's interface is in its grace period. */
+  /**
+   * Returns true while the route's interface is in its grace period, during which unexpected routes on a newly seen
+   * interface are not removed.
+   */
   covers(route: Route | undefined, nowMs: number): boolean {
     const endMs = this.#endMs(route);
     return endMs !== undefined && nowMs < endMs;

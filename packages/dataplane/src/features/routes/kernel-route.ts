@@ -1,7 +1,7 @@
 import type { Route } from "@bulrush/netlink";
 import type { Winner } from "./route-candidates.ts";
 
-/** The index of "lo" in every namespace (LOOPBACK_IFINDEX). The kernel attaches deviceless IPv6 routes to it. */
+/** The index of "lo" in every network namespace (LOOPBACK_IFINDEX). The kernel uses it for deviceless IPv6 routes. */
 const LOOPBACK = 1;
 
 /** Converts the desired route that was selected for a destination to a netlink route. */

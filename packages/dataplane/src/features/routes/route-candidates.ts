@@ -40,7 +40,7 @@ export interface Winner {
  */
 export class RouteCandidates {
   readonly #bySource = new Map<string, Map<RouteKey, Candidate>>();
-  /** The competing candidates for each route key. There is rarely more than one. */
+  /** The requested routes for each destination and metric. There is rarely more than one. */
   readonly #byKey = new Map<RouteKey, Candidate[]>();
   readonly #metrics = new Set<number>();
 
@@ -89,12 +89,12 @@ export class RouteCandidates {
     else this.#byKey.set(key, remaining);
   }
 
-  /** Returns every route key that has a candidate. */
+  /** Returns the keys (destination and metric) of all requested routes. */
   keys(): Iterable<RouteKey> {
     return this.#byKey.keys();
   }
 
-  /** Yields the route keys that have a candidate on the interface. */
+  /** Yields the keys of all routes that are requested on an interface. */
   *keysOf(interfaceName: string): Generator<RouteKey> {
     for (const routeClass of ROUTE_CLASSES)
       yield* this.#bySource.get(sourceOf(routeClass, interfaceName))?.keys() ?? [];

@@ -23,7 +23,10 @@ const SHARED_PROTOCOLS: ReadonlySet<number> = new Set([1, KERNEL_PROTOCOL, 3, 4,
 /** The settings that determine which kernel routes Bulrush owns. */
 export interface RouteOwnership {
   readonly InterfacePrefix: readonly string[];
-  /** If true, Bulrush owns every route on a workload interface; otherwise only routes with its protocols. */
+  /**
+   * If true, Bulrush owns every route on a workload interface. Otherwise, it owns only the routes that have one of
+   * Bulrush's route protocol numbers.
+   */
   readonly RemoveExternalRoutes: boolean;
   readonly DeviceRouteProtocol: number;
   /** Whether Bulrush programs the IPIP routes to other nodes. If omitted, it does not. */

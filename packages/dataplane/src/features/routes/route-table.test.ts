@@ -228,7 +228,7 @@ describe("RouteTable", () => {
     };
     table.queueResync();
     reconcile(60_000);
-    // The deletion omits protocol and scope, so it matches even if they change.
+    // The delete request omits the route's protocol and scope, so it matches the route even if they change.
     const selector = { destination: "10.65.0.2/32", device: 5, metric: 1024, tos: 16 };
     assert.deepEqual(requested, [{ kind: "delete-route", route: selector }]);
   });

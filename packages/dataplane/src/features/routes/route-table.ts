@@ -45,13 +45,16 @@ export class RouteTable {
   readonly #candidates = new RouteCandidates();
   readonly #kernel = new Map<RouteKey, Route>();
   readonly #dirty = new Set<RouteKey>();
-  /** The distinct metrics of all desired and listed routes. There are only a few. */
+  /** The few distinct route metrics (priorities) of the desired routes and of the routes read from the kernel. */
   readonly #metrics = new Set<number>();
   readonly #rescan = new Set<string>();
   readonly #grace: InterfaceGrace;
   /** Route keys that are dirty because the kernel rejected their last write. */
   readonly #rejected = new Set<RouteKey>();
-  /** Freed addresses that `release` has not returned yet, because the route deletion's response was lost. */
+  /**
+   * Addresses that workloads no longer use and that {@link release} still has to report. They carry over to the next
+   * call if the kernel's response to a route deletion is lost.
+   */
   readonly #freed: string[] = [];
   /** Interfaces for which the "IPv6 is disabled" warning has been logged. */
   readonly #withoutIpv6 = new Set<string>();
@@ -97,7 +100,8 @@ export class RouteTable {
   touchInterface(name: string): void {
     this.#rescan.add(name);
     if (this.#interfaces.get(name) === undefined) this.#withoutIpv6.delete(name);
-    // The kernel reports route deletions before the interface event that caused them, so they are not drift.
+    // Do not count this interface's recently deleted routes as drift. The kernel reports route deletions before the
+    // interface change that caused them.
     this.#reportedDeletions = this.#reportedDeletions.filter(({ interfaceName }) => interfaceName !== name);
     for (const key of this.#candidates.keysOf(name)) this.#dirty.add(key);
   }
@@ -121,7 +125,7 @@ export class RouteTable {
           interfaceName: this.#interfaces.byIndex(route.device ?? 0)?.name,
         });
     } else {
-      // The event may be for an earlier Bulrush write, so confirm the change with a route listing.
+      // Bulrush's own earlier write may have caused this route event, so list the kernel's routes to check for drift.
       if (!this.#dirty.has(key)) this.#suspects.add(key);
       this.#resyncNeeded = true;
     }
@@ -301,7 +305,7 @@ export class RouteTable {
     return drift;
   }
 
-  /** Removes cached routes whose interface has been deleted, as the kernel has. */
+  /** Removes the cached routes of deleted interfaces. The kernel has already deleted those routes. */
   #pruneDeletedInterfaces(): void {
     for (const [key, { device }] of this.#kernel)
       if (device !== undefined && this.#interfaces.byIndex(device) === undefined) {
@@ -390,7 +394,8 @@ export class RouteTable {
   }
 
   /**
-   * Returns true if a route must be deferred: conntrack cleanup is pending, or `release` has not seen its new owner.
+   * Returns true if a route cannot be programmed yet. Either conntrack cleanup is pending for its address, or
+   * `release()` has not yet recorded the workload that now owns the address.
    */
   #mustWait(
     { candidate: { routeClass, target }, device }: Winner,

@@ -15,10 +15,11 @@ import { StaticNeighbors } from "./static-neighbors.ts";
 
 /**
  * Programs the main routing table. Each address of an active local workload gets a route and, if its MAC address is
- * known, a static neighbor. Each apply calls `release` before the rules change and `apply` afterwards.
+ * known, a static neighbor entry. The dataplane calls `release` before it updates the nftables rules, and `apply`
+ * afterward.
  */
 export class RoutesManager implements Reconciler {
-  /** Other features add their routes to these tables before `release`. */
+  /** The main routing table of each IP family. Other reconcilers add their routes before {@link release} runs. */
   readonly tables: ReadonlyMap<Family, RouteTable>;
   readonly #config: DataplaneConfig;
   readonly #endpoints: WorkloadEndpoints;

@@ -86,7 +86,7 @@ export class StaticNeighbors {
     this.#stale = operations.length > 0 && !this.#write(context, operations, keys);
   }
 
-  /** Returns false if an operation must be retried. */
+  /** Writes neighbor entry changes to the kernel. Returns false if any change must be retried. */
   #write(context: ApplyContext, operations: readonly RouteOperation[], keys: readonly string[]): boolean {
     const errors = new Map(context.kernel.routes.apply(operations).map(({ index, error }) => [index, error]));
     const earlierFailures = context.failures.length;
@@ -105,7 +105,10 @@ export class StaticNeighbors {
     return context.failures.length === earlierFailures;
   }
 
-  /** Refreshes the cached neighbor entries from the kernel, adopts correct entries, and returns the drift. */
+  /**
+   * Rereads the kernel's neighbor entries and returns the drift. Entries that are already correct are recorded as
+   * written.
+   */
   #resync(access: RouteAccess): DriftItem[] {
     this.#resyncNeeded = false;
     const listed = this.#list(access);

@@ -11,7 +11,9 @@ import { sysctlDrift } from "./sysctl-drift.ts";
 interface Setting {
   readonly path: string;
   readonly value: string;
-  /** If true, a failed write logs a warning and does not keep the endpoint down. */
+  /**
+   * If true, failing to write this sysctl only logs a warning and does not stop the endpoint from being reported as up.
+   */
   readonly optional?: boolean;
 }
 

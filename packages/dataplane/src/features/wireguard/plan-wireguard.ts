@@ -165,7 +165,10 @@ interface WireguardLeftovers {
    * Bulrush's protocol number must be removed too.
    */
   readonly tables: readonly number[];
-  /** The current WireGuard table, if a Bulrush rule refers to it. Its routes may use a device with an old name. */
+  /**
+   * The ID of the current WireGuard routing table, if one of Bulrush's routing rules refers to it. The table may still
+   * have routes through a WireGuard device with a previously configured name.
+   */
   readonly ownTable: number | undefined;
 }
 

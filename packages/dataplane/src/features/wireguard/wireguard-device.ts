@@ -62,7 +62,7 @@ export class WireguardDeviceManager implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
   readonly #hosts: WireguardHosts;
-  /** The endpoint last written for each peer, by public key. */
+  /** The UDP endpoint last programmed for each WireGuard peer, by public key. */
   readonly #endpoints = new Map<string, string>();
   #connection: WireguardConnection | undefined;
   #isDirty = true;
@@ -70,7 +70,7 @@ export class WireguardDeviceManager implements Reconciler {
   #isResyncDue = false;
   #nextCheckMs = 0;
   #isUnsupported = false;
-  /** Why the device or its routing rule could not be set up. A failed route to one peer does not count. */
+  /** Why the WireGuard device or its routing rule could not be set up. A failed route to one peer does not count. */
   #error: string | undefined;
   /** The last threaded NAPI error that was logged, or "" if there is none. */
   #threadingError = "";
@@ -78,9 +78,12 @@ export class WireguardDeviceManager implements Reconciler {
   #leftoversRemoved = false;
   /** True if WireGuard is disabled and fully removed, so no further resyncs are needed. */
   #isClean = false;
-  /** This host's public key: "" if it has none, undefined if not yet known. */
+  /** This host's WireGuard public key: "" if it has none, undefined if not yet known. */
   #publicKey: string | undefined;
-  /** The device's key and the datastore's key at the last status update. Used to suppress duplicate updates. */
+  /**
+   * The WireGuard public keys that the device and the datastore had when the last status update was sent. Used to
+   * suppress duplicate status updates.
+   */
   #reportedKeys = "";
 
   constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces) {
@@ -204,7 +207,8 @@ export class WireguardDeviceManager implements Reconciler {
     if (link === undefined || connection === undefined) {
       sync.isUnsupported = !sync.context.hasFailed;
       this.#publicKey = "";
-      // Without a device, withdraw the key and the routes. Traffic that peers encrypt would otherwise be lost.
+      // Without a WireGuard device, withdraw this node's public key and the WireGuard routes. Peers would otherwise
+      // keep sending encrypted traffic that this node cannot receive.
       this.#clearRouting(sync);
       return;
     }
@@ -298,7 +302,8 @@ export class WireguardDeviceManager implements Reconciler {
     const plan = this.#hosts.plan(this.#publicKey ?? "");
     const isReady = !sync.context.hasFailed;
     write(sync, planRoutes(table, device, plan, access.routes({ family, table }), family));
-    // Add the rule even if a route failed: a route affects one peer, but without the rule nothing is encrypted.
+    // Add the WireGuard routing rule even if writing a route failed. A missing route affects one peer, but without the
+    // routing rule nothing is encrypted.
     if (!isReady) return;
     const routeFailures = sync.context.failures.length;
     write(sync, planRules(this.#desiredRule(), table, rulesOf(access, family)));
@@ -350,7 +355,8 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   /**
-   * Removes the routing rule and flushes its table, but only if the rule or device shows that Bulrush owns the table.
+   * Removes the WireGuard routing rule and flushes the WireGuard routing table. Does nothing unless an existing rule or
+   * the WireGuard device shows that the table belongs to Bulrush.
    */
   #clearRouting(sync: SyncState, ownsTable = false): void {
     const { access } = sync;
@@ -369,7 +375,10 @@ export class WireguardDeviceManager implements Reconciler {
     );
   }
 
-  /** Reports the public key if it differs from the datastore's key. Reports again only when either key changes. */
+  /**
+   * Reports the WireGuard device's public key to the agent if the datastore has a different key for this node. Reports
+   * again only when either key changes.
+   */
   #publishKey({ messages }: ApplyContext): void {
     if (this.#publicKey === undefined) return;
     const { publishedKey } = this.#hosts;
@@ -387,13 +396,13 @@ export class WireguardDeviceManager implements Reconciler {
 interface SyncState {
   readonly access: RouteAccess;
   readonly context: ApplyContext;
-  /** The netlink operations written during this sync. */
+  /** The netlink operations sent during this reconciliation of the WireGuard device. */
   readonly operations: RouteOperation[];
   readonly changes: WireguardChange[];
-  /** True if this sync changed the threaded NAPI setting. */
+  /** True if this reconciliation changed the WireGuard device's threaded NAPI setting. */
   isThreadingChanged: boolean;
   isUnsupported: boolean;
-  /** The device and its routing rule are in place. */
+  /** True if the WireGuard device and its routing rule are set up. */
   isRouted: boolean;
 }
 

@@ -1,17 +1,17 @@
 import { createHash } from "node:crypto";
 import type { KeyField, Right, SetState } from "@bulrush/nftables";
 
-/** Sets whose elements take at most this many characters are named after them, such as `cali-ports-80_443`. */
+/** Maximum length of an element list that is spelled out in an nftables set's name, as in `cali-ports-80_443`. */
 const MAX_READABLE_NAME = 40;
 
 type ConstantSet = Extract<Right, { kind: "set" }> & { readonly contents: SetState };
 
 /**
- * Returns a reference to a set that is named after its elements, which must be canonical, sorted and disjoint.
- * `DesiredTable` programs the set while a rule references it.
+ * Returns a reference to an nftables set whose name is derived from its elements. The elements must be canonical,
+ * sorted and disjoint. `DesiredTable` programs the set while a rule references it.
  *
- * Unlike an anonymous set, it is shared by all rules with the same list. That matters because the kernel searches a
- * table's sets linearly. It is also filled before its rules take effect (stage-transaction.ts).
+ * Unlike an anonymous set, this set is shared by all rules with the same elements. Sharing matters because the kernel
+ * searches a table's sets linearly. The set is also filled before its rules take effect (stage-transaction.ts).
  */
 export function constantSet(
   prefix: string,

@@ -66,8 +66,8 @@ export class DesiredSet {
   }
 
   /**
-   * Returns the elements to add as `desired` and the elements to delete as `current`. Valid only after the set has been
-   * written to the kernel.
+   * Returns the set's pending changes: `desired` holds the elements to add, and `current` holds the elements to delete.
+   * Valid only after the set has been written to the kernel.
    */
   difference(): { readonly desired: SetState; readonly current: SetState } {
     assert(this.#applied, () => `Set ${this.name} is not in the kernel`);

@@ -26,16 +26,22 @@ type Rendered =
   | { readonly kind: "chain"; readonly state: ChainState; readonly references: ReadonlySet<ObjectKey> }
   | { readonly kind: "map"; readonly state: VerdictMapState; readonly references: ReadonlySet<ObjectKey> };
 
-/** Lets a chain fail closed by itself. Without a guard, a failure blocks the transaction that all chains share. */
+/**
+ * Fallback rules that let a single nftables chain fail closed. A failing chain without fallback rules blocks the
+ * transaction that programs all chains.
+ */
 export interface ChainGuard {
   /** The policy, profile or endpoint that owns the chain, as shown in logs: for example "policy np/default/web". */
   readonly object: string;
   readonly policy?: PolicyID | undefined;
-  /** The rules that replace the chain's own if they cannot be rendered or the kernel rejects them. */
+  /** The fallback rules to program if the chain's normal rules cannot be rendered or the kernel rejects them. */
   readonly fallback: ChainState["rules"];
 }
 
-/** A live chain that has its fallback rules. */
+/**
+ * A chain that uses its fail-closed fallback rules, because its own rules could not be rendered or the kernel rejected
+ * them.
+ */
 export interface ChainFailure extends ChainGuard {
   readonly reason: string;
 }
@@ -56,7 +62,10 @@ export class DesiredTable {
   readonly name: string;
   /** If true, the table exists in the kernel only while it has a base chain. */
   readonly onDemand: boolean;
-  /** Returns the guard of a chain that is referenced but not registered. Without one, {@link renderPending} throws. */
+  /**
+   * Returns the fallback rules (a `ChainGuard`) for a chain that is referenced but not registered. If it returns
+   * undefined, {@link renderPending} throws.
+   */
   guardMissingChain: (name: string) => ChainGuard | undefined = () => undefined;
   readonly #guards = new Map<ObjectKey, ChainGuard>();
   readonly #failures = new Map<ObjectKey, ChainFailure>();
@@ -125,8 +134,9 @@ export class DesiredTable {
   }
 
   /**
-   * Gives up on chains and sets that the kernel rejects. Each guarded chain that is rejected or uses a rejected set gets
-   * its fallback rules, until it is registered again or {@link retryFailed} is called.
+   * Handles chains and sets that the kernel rejected. A chain that was rejected, or that uses a rejected set, switches
+   * to its fail-closed fallback rules if it has any. It keeps them until it is registered again or {@link retryFailed}
+   * is called.
    */
   failClosed(reasons: ReadonlyMap<ObjectKey, string>): void {
     for (const [key, guard] of this.#guards) {

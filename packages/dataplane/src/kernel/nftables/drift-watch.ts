@@ -92,7 +92,7 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     pushAll(this.#items, items);
   }
 
-  /** Returns the objects repaired since the last call, and the process that had changed them. */
+  /** Returns the nftables objects repaired since the last call, and the process that had changed them. */
   takeRepair(): { items: DriftItem[]; by: string } {
     if (this.#items.length === 0) return { items: [], by: "" };
     const by = this.#changedBy;

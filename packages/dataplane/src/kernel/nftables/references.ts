@@ -4,7 +4,7 @@ import type { ChainState, Statement, VerdictMapState } from "@bulrush/nftables";
 /** Identifies an object in a table by kind and name, such as "chain filter-cali-INPUT" or "set cali40s-...". */
 export type ObjectKey = string;
 
-/** Capacity of the key cache for each object kind. A full cache is cleared. */
+/** Maximum number of cached {@link ObjectKey} strings per kind of nftables object. A full cache is cleared. */
 const MAX_CACHED_KEYS = 16_384;
 
 /** Returns a memoized key builder, so that each key string is concatenated and hashed only once. */

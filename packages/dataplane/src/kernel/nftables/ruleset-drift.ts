@@ -3,7 +3,7 @@ import type { DriftItem } from "../../api/drift-report.ts";
 
 export type RulesetDriftKind = "chain" | "set" | "map";
 
-/** A chain, set or map that a repair modifies. */
+/** An nftables chain, set or map that has drifted from its desired state. */
 export interface DriftedObject {
   readonly kind: RulesetDriftKind;
   /** The table family and object name, such as "ip filter-cali-FORWARD". */

@@ -34,7 +34,10 @@ import {
 const MAX_ATTEMPTS = 10;
 /** The attempt number from which a failing ruleset write rebuilds the nftables tables from scratch. */
 const REBUILD_FROM_ATTEMPT = 7;
-/** The number of failed attempts after which drift is ruled out as the cause, and the rejected parts are left out. */
+/**
+ * The number of failed nftables writes after which kernel drift is ruled out as the cause. Later attempts omit the
+ * parts of the ruleset that the kernel rejects.
+ */
 const SKIP_FROM_ATTEMPT = 3;
 const INITIAL_BACKOFF_MS = 1;
 /** The errors that the kernel returns for an unsupported family, chain type or statement. */
@@ -47,7 +50,7 @@ export interface ProgrammerOptions {
   readonly clock: Clock;
   readonly tables: readonly DesiredTable[];
   readonly counters: DataplaneCounters;
-  /** Aborts the backoff between attempts. `apply()` then throws the signal's reason. */
+  /** Aborts the backoff between nftables write attempts. `apply()` then throws the signal's reason. */
   readonly signal: AbortSignal;
   /** The watch for external changes. It is paused during our own writes, because a subscriber slows them down. */
   readonly watch?: DriftWatch;
@@ -77,9 +80,9 @@ export interface ProgrammerOptions {
  * A rebuild writes a standby copy of each table without hooks, moves the hooks to the copy atomically, and then moves
  * them back the same way (table-swap.ts). Packets never see missing rules or a partly filled set.
  *
- * After three failed attempts, rejected chains fail closed if they have a guard, and unsupported tables that enforce no
- * policy are skipped until restart. After the last attempt, the tables that the kernel did not reject are written on
- * their own.
+ * After three failed attempts, rejected chains switch to their fail-closed fallback rules if they have any, and
+ * unsupported tables that enforce no policy are skipped until restart. After the last attempt, the tables that the
+ * kernel did not reject are written on their own.
  *
  * A failed transaction changes nothing. New interval sets are written first (stage-transaction.ts), and an oversized
  * transaction is split (split-transaction.ts). Both sequences are safe to interrupt.
@@ -295,8 +298,8 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Rebuilds the tables from scratch through standby copies. Every step leaves one complete ruleset active, so the next
-   * attempt can continue after an interruption.
+   * Rebuilds the nftables tables from scratch while temporary (standby) copies enforce policy. Every step leaves one
+   * complete ruleset active, so the next attempt can continue after an interruption.
    */
   #rebuild(): void {
     const { nft } = this.#options;
@@ -351,8 +354,8 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Returns the extra operations to write with the restored rules if packets may have bypassed policy. Otherwise
-   * returns an empty transaction.
+   * Returns the extra nftables operations to commit when repairing a ruleset that may have let packets bypass policy.
+   * Returns an empty transaction if policy was enforced throughout.
    */
   #gapOperations(): Transaction {
     const transaction = new Transaction();
@@ -387,8 +390,8 @@ export class RulesetProgrammer {
   }
 
   /**
-   * Runs a transaction outside the desired state, such as a flowtable device update, without triggering drift
-   * detection.
+   * Runs an nftables transaction for a change that the desired ruleset does not track, such as a flowtable device
+   * update. The change does not trigger drift detection.
    */
   runOutOfBand(transaction: Transaction): void {
     this.#runOne(transaction);
@@ -423,9 +426,12 @@ export class RulesetProgrammer {
     this.#hasGap ||= items.length > 0 && this.#options.causesGap?.(items) === true;
   }
 
-  /** Counts and logs the objects that a repair modified, excluding our own pending changes. */
+  /**
+   * Counts and logs as drift the nftables objects that a repair transaction modified. Objects that the agent was about
+   * to change anyway are excluded.
+   */
   #countDrift(repair: Transaction, pendingKeys: ReadonlySet<string>): void {
-    // Differences found before our first write are not drift.
+    // Until the dataplane has written the ruleset once, differences from the desired rules do not count as drift.
     if (!this.#hasApplied) return;
     const { items, objects } = rulesetDrift(repair, pendingKeys);
     for (const { kind } of objects) this.#options.counters.drift[kind]++;
@@ -445,9 +451,10 @@ function rejectedObjects(error: CodedError, table: DesiredTable, isRebuild: bool
   const reasons = new Map<ObjectKey, string>();
   for (const { errnoName, operation } of error instanceof NftError ? error.failures : []) {
     const [kind, family, , name = ""] = operation.split(" ");
-    // No chain is to blame if the table itself is rejected.
+    // If the kernel rejected the table itself, do not report any of its chains or sets as rejected.
     if (family === table.family && kind === "add-table") return new Map();
-    // ENOENT usually means that another process has just deleted an object. In a rebuild, it means a missing module.
+    // ENOENT usually means that another process has just deleted an nftables object. While a table is rebuilt from
+    // scratch, it means that a kernel module is missing.
     if (family !== table.family || (errnoName === "ENOENT" && !isRebuild)) continue;
     const reason = `The kernel rejected ${operation}: ${errnoName}`;
     if (kind === "add-rule") reasons.set(chainKey(name), reason);

@@ -1,6 +1,8 @@
 import { type NftOperation, Transaction } from "@bulrush/nftables";
 
-/** Upper estimates of encoded operation sizes, used to fill the parts of a split transaction. */
+/**
+ * Upper estimates of the encoded sizes of nftables operations, used to decide where to split an oversized transaction.
+ */
 const ELEMENT_BYTES = 100;
 const RULE_BYTES = 1500;
 const OTHER_BYTES = 200;
@@ -54,7 +56,7 @@ function stageOf(operation: NftOperation, newChains: ReadonlySet<string>): numbe
     case "delete-set":
       return 3;
     default:
-      // All other operations go in the part of the transaction that is never split, which is always safe.
+      // By default, an nftables operation goes in the atomic part of a split transaction. That is always safe.
       return 2;
   }
 }

@@ -27,9 +27,7 @@ export function stageIntervalSets(transaction: Transaction): Transaction[] {
   return firstStage.operations.every(({ kind }) => kind === "add-table") ? [transaction] : [firstStage, rest];
 }
 
-/**
- * Returns true if the operations both delete and write to the same table. A plain deletion does not prevent staging.
- */
+/** Returns true if the operations delete an nftables table and also write to that table. */
 function recreatesTable(operations: readonly NftOperation[]): boolean {
   const deleted = new Set<string>();
   for (const { kind, table } of operations) if (kind === "delete-table") deleted.add(`${table.family} ${table.name}`);

@@ -55,7 +55,7 @@ describe("a table rebuild", () => {
     const run = host.nft.run.bind(host.nft);
     host.nft.run = (transaction, options) => {
       run(transaction, options);
-      // Ignore writes to the table used to recheck established flows after a policy change. It has no policy rules.
+      // Ignore writes to calico-blocklist. That table only blocks terminated flows and has no policy rules.
       if (transaction.operations.some(({ table }) => table.name !== "calico-blocklist")) history.push(activeTables());
     };
   });

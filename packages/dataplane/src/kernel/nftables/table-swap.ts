@@ -3,7 +3,7 @@ import { type NftOperation, planTable, type TableReadback, type TableState, Tran
 /** The name suffix of the standby table, which enforces policy while the primary table is rebuilt. */
 const STANDBY_SUFFIX = "-standby";
 
-/** Returns a copy of the table under its standby name. */
+/** Returns a copy of an nftables table with the "-standby" name suffix, for use while the original is rebuilt. */
 export function standbyOf(state: TableState): TableState {
   return { ...state, name: standbyName(state.name) };
 }

@@ -22,7 +22,7 @@ export interface EtcdDatastoreConfig {
   readonly caPem?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Overrides the default cost budgets. */
+  /** Overrides the default limits on the estimated processing cost of resources. */
   readonly budgets?: Budgets;
   /** Idle time before a watch sends a progress request. Defaults to 30,000 ms. */
   readonly watchIdleMs?: number;

@@ -267,7 +267,7 @@ test("full lists run one at a time, but a single-item list does not wait", async
   assert.equal((await first.next()).done, true);
   await waiting;
   assert.deepEqual(requestedKeys, ["tiers/", "bgppeers/p", "ippools/"]);
-  // Abandoning a list also lets the next list start.
+  // A list request that is abandoned before its last page must not block the next list request.
   await second.return?.();
   assert.equal((await list("GlobalNetworkSet").next()).done, false);
 });

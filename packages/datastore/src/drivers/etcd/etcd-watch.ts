@@ -20,7 +20,7 @@ export interface EtcdWatchOptions {
   readonly request: WatchRequest;
   /** Idle time before the watch sends a progress request. */
   readonly idleMs: number;
-  /** Time to wait for a create or progress response. */
+  /** Time to wait for etcd to confirm a new watch or to answer a progress request. */
   readonly responseTimeoutMs: number;
   /** The watch delivers events after this revision. */
   readonly from: ClusterRevision;
@@ -49,7 +49,7 @@ export class EtcdWatch implements WatchStream {
   readonly #options: EtcdWatchOptions;
   readonly #open: OpenWatch;
   readonly #initialPages: (readonly Item[])[];
-  /** Buffered events of a revision that may continue in the next fragment. */
+  /** Events held back because the next fragment of etcd's watch response may have more events of the same revision. */
   #bufferedEvents: readonly Event[] = [];
   #failure: unknown;
   #isEnded = false;
@@ -152,8 +152,9 @@ export class EtcdWatch implements WatchStream {
   }
 
   /**
-   * Returns true if etcd has had no writes since the list. In that state, etcd ignores progress requests because it has
-   * not reached the watch's start revision, and the watch cannot have missed an event.
+   * Returns true if etcd has had no writes since the revision that this watch continues from. The watch then cannot
+   * have missed an event. In that state, etcd ignores progress requests, because it has not reached the first revision
+   * that the watch requested.
    */
   async #isIdle(): Promise<boolean> {
     const { range, from, request } = this.#options;

@@ -142,7 +142,7 @@ export class EtcdWriter implements DatastoreWriter {
     const matchesName = (entry: KeyValue): boolean => {
       const found = readStored(kind, entry);
       if (found !== undefined) return found.metadata.name === name;
-      // Only its key identifies a malformed entry.
+      // The etcd value is malformed, so take the resource name from the key.
       return names.includes(parseResourceKey(kind, entry.key.toString("utf8"))?.name ?? "");
     };
     const names = hasOriginalName(kind) ? [name, `default.${name}`] : [name];

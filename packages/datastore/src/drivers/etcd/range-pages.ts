@@ -7,7 +7,10 @@ import { statusOf } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";
 
 const DEFAULT_PAGE_ITEMS = 500;
-/** After a page smaller than this, a reduced page size doubles again. */
+/**
+ * Size in bytes below which an etcd list page counts as small. If the number of items per page was reduced earlier, it
+ * doubles after each small page.
+ */
 const SMALL_PAGE_BYTES = 1024 * 1024;
 
 export interface RangePage {

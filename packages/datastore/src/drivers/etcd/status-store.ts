@@ -27,7 +27,7 @@ export class EtcdStatusStore implements StatusStore {
 
   async list(prefix: string, signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
     const found = new Map<string, string>();
-    // The prefix range ends at "0", the ASCII character after "/".
+    // The key prefix ends in "/". Replace that with "0", the next ASCII character, to get the end of the etcd range.
     const range = { key: prefix, end: `${prefix.slice(0, -1)}0` };
     for await (const { entries } of rangePages(this.#client, range, { signal }))
       for (const { key, value } of entries) found.set(key.toString("utf8"), value.toString("utf8"));

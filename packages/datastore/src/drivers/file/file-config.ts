@@ -16,6 +16,6 @@ export interface FileDatastoreConfig {
   readonly interfacePrefix?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Overrides the default cost budgets. */
+  /** Overrides the default limits on the estimated processing cost of resources. */
   readonly budgets?: Budgets;
 }

@@ -20,7 +20,7 @@ interface LogEntry {
 
 /** Number of events retained per kind for slow watches. */
 const MAX_EVENTS_PER_KIND = 10_000;
-/** Size of the replaced and deleted items that the log of a kind may keep in memory. */
+/** Maximum total size of the replaced and deleted resources that each kind's watch event log keeps in memory. */
 const MAX_STALE_BYTES = 4 * 1024 * 1024;
 
 /**
@@ -46,7 +46,7 @@ export class FileStore {
 
   /** Replaces the store's contents with `items`, which must have unique keys. Returns the number of changed items. */
   replaceAll(items: Iterable<SourcedItem>): number {
-    // Compact before logging new events, so that a watch that has kept up does not expire.
+    // Compact the event history before appending new events, so that an up-to-date watch does not expire.
     for (const [kind, bytes] of this.#staleBytes) {
       if (bytes <= MAX_STALE_BYTES) continue;
       this.#compact(kind, 0);

@@ -146,7 +146,10 @@ export class FileWriter implements DatastoreWriter {
     this.#running = undefined;
   }
 
-  /** Runs one session. Errors reject the affected operations instead of this promise. */
+  /**
+   * Runs one batch of queued operations, holding the directory lock if any of them writes. Errors reject the affected
+   * operations instead of the returned promise.
+   */
   async #runSession(): Promise<void> {
     const isWrite = this.#queue.some((operation) => operation.isWrite);
     let lock: FileLock | undefined;

@@ -22,7 +22,7 @@ export class Hints {
     return true;
   }
 
-  /** Returns and clears the changed paths. Returns undefined if a full scan is needed. */
+  /** Returns the file paths that changed since the last call, or undefined if the whole directory must be scanned. */
   take(): ReadonlySet<string> | undefined {
     const paths = this.#paths;
     this.#paths = new Set();

@@ -83,7 +83,8 @@ test("a directory of 10,000 policies is read once, and then only changed files a
 
   for (let i = 0; i < BURST; i++) write(i, 3);
   const burst = await readBatches(stream, BURST, clock);
-  // A batch has at most 500 events. A scan that overlaps the writes may add one more batch.
+  // A watch delivers at most 500 events per batch. A directory scan that runs while the files are being written may add
+  // one more batch.
   assert.ok(burst.length <= 3, `${burst.length} batches`);
   const third = await list();
   assert.equal([...third.items].filter(([name, item]) => item !== second.items.get(name)).length, BURST);

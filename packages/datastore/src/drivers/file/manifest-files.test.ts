@@ -12,7 +12,7 @@ function tier(name: string): string {
   return `apiVersion: projectcalico.org/v3\nkind: Tier\nmetadata: {name: ${name}}\n`;
 }
 
-/** Returns a ManifestFiles in which a.yaml (stamp 1) defines tier "a". */
+/** Returns a ManifestFiles that has loaded a.yaml. The file defines tier "a" and has the stat fingerprint "1". */
 function loadedFiles(): ManifestFiles {
   const files = new ManifestFiles({ settleMs: 20, removalMs: 100 });
   const { read } = files.update([file("a.yaml", "1")], 0);

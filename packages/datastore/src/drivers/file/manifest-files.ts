@@ -3,14 +3,20 @@ import { compareBytes } from "../../manifest/compare-bytes.ts";
 import type { ManifestFile } from "../../manifest/list-files.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
 
-/** The longest wait for a file that may have been renamed, as a multiple of the removal delay. */
+/**
+ * A missing manifest file may have been renamed if a new file has the same size. The delay before its resources are
+ * removed is then multiplied by this factor.
+ */
 const RENAME_FACTOR = 300;
 
 interface FileState {
   /** The stat fingerprint of the file when it was last read. */
   stamp: string;
   bytes: number;
-  /** The resources of the file. While it has an error, also those of earlier versions that could not be read now. */
+  /**
+   * The resources in the manifest file. While the file has an error, resources that can no longer be read from it are
+   * kept from its earlier versions.
+   */
   resources: readonly ManifestResource[];
   problems: readonly Problem[];
 }
@@ -24,11 +30,14 @@ interface PendingChange {
 export interface SettleTimes {
   /** The delay after a write, which avoids reading a partially written file. */
   readonly settleMs: number;
-  /** The delay for a missing or empty file, because editors move or truncate a file before they rewrite it. */
+  /**
+   * How long a manifest file must stay missing or empty before its resources are deleted. Editors briefly move or
+   * truncate a file when they save it.
+   */
   readonly removalMs: number;
 }
 
-/** The files that are ready to be read after an `update`. */
+/** The changed manifest files that can be read now, and when to check again on files that may still be changing. */
 export interface FilesToRead {
   readonly read: readonly ManifestFile[];
   /** Milliseconds until files that may still be changing should be checked again, or undefined if there are none. */
@@ -112,7 +121,10 @@ export class ManifestFiles {
     this.#waiting.set(file.path, { stamp: file.stamp, sinceMs: -Infinity });
   }
 
-  /** Records a file's parsed contents. If the new version has an error, its readable resources apply, but none is deleted. */
+  /**
+   * Records a manifest file's parsed contents. If the file has an error, its readable resources take effect, but no
+   * resource of the previous version is deleted.
+   */
   setContents(file: ManifestFile, parsed: ParsedManifest): void {
     const state = this.#states.get(file.path);
     const hasErrors = parsed.problems.some((problem) => problem.severity === "error");

@@ -19,7 +19,10 @@ export interface ManifestReaderOptions {
 }
 
 const INLINE_BYTES = 64 * 1024;
-/** The most that one scan parses inline, which bounds the time until the next scan can pick up an urgent change. */
+/**
+ * Maximum number of manifest bytes that one directory scan parses synchronously. The limit keeps scans short, so that
+ * the next scan can pick up an urgent change soon.
+ */
 const SCAN_BYTES = 512 * 1024;
 const TIMEOUT_MS = 120_000;
 const MAX_HEAP_MIB = 1024;
@@ -50,8 +53,8 @@ export class ManifestReader {
   }
 
   /**
-   * Returns the parsed file. Unless `wait` is set, returns undefined while a large file is being parsed or if this
-   * scan has parsed enough; call again after `onReady`.
+   * Reads and parses a manifest file. Unless `wait` is set, returns undefined if a worker thread has yet to parse the
+   * file or the current directory scan has reached its byte limit. In that case, call again after `onReady`.
    */
   async read(file: ManifestFile, wait: boolean): Promise<ParsedManifest | undefined> {
     const { inlineBytes = INLINE_BYTES, maxFileBytes } = this.#options;

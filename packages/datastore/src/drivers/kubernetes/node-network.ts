@@ -19,7 +19,7 @@ export interface NodeNetwork {
    * The node's addresses, at most one entry per IP family. `nodeAddress` includes the prefix length: "192.0.2.7/24".
    */
   readonly addresses: readonly { family: 4 | 6; nodeAddress: string; tunnelAddress: string }[];
-  /** True sets `NetworkUnavailable=False`. False leaves the condition unchanged. */
+  /** Whether to set the Node condition `NetworkUnavailable=False`. If false, the condition is left unchanged. */
   readonly available: boolean;
 }
 

@@ -26,7 +26,7 @@ export class DeferredRemovals {
     this.#queued.set(kernelSet, elements.add(element));
   }
 
-  /** Cancels the deferred removal of an element. */
+  /** Cancels the deferred removal of an IP set element. */
   cancel(kernelSet: DesiredSet, element: string): void {
     for (const stage of [this.#queued, this.#due]) {
       const elements = stage.get(kernelSet);
@@ -45,7 +45,7 @@ export class DeferredRemovals {
     this.#due.delete(kernelSet);
   }
 
-  /** Returns the elements that the next transaction may delete. Call it once before each transaction. */
+  /** Returns the IP set elements that the next nftables transaction may delete. Call once before each transaction. */
   advance(): ReadonlyMap<DesiredSet, ReadonlySet<string>> {
     const due = this.#due;
     this.#due = this.#queued;

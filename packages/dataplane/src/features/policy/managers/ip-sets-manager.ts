@@ -164,7 +164,7 @@ export class IpSetsManager implements Manager {
     }
   }
 
-  /** Resolves members to their kernel sets. Skips invalid members and members of a disabled IP family. */
+  /** Assigns each IP set member to its nftables set. Skips invalid members and members of a disabled IP family. */
   #resolve(id: string, { kernelSets, type }: IpSet, members: readonly string[]): SetEntry[] {
     const out: SetEntry[] = [];
     for (const member of members) {
@@ -257,8 +257,8 @@ function listKernelSets({ main, net }: KernelSets): DesiredSet[] {
 }
 
 /**
- * Returns the removals that must be deferred: addresses that an added CIDR covers, and CIDRs that cover an added
- * address.
+ * Returns the IP set elements whose removal must be deferred because they overlap an element being added. These are
+ * addresses inside an added CIDR, and CIDRs that contain an added address.
  */
 function findRetained(
   { kernelSets }: IpSet,

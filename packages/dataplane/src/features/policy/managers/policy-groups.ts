@@ -60,7 +60,7 @@ export class PolicyGroups implements Manager {
     );
   }
 
-  /** Replaces the list of group chains that an endpoint chain references. Pass no tiers to release them all. */
+  /** Records which shared policy group chains an endpoint's chain jumps to. Empty `tiers` releases all references. */
   setReferences(endpointChain: string, layer: Layer, direction: Direction, tiers: readonly GroupedTier[]): void {
     const names: string[] = [];
     for (const { groups } of tiers)
@@ -70,7 +70,7 @@ export class PolicyGroups implements Manager {
     else this.#groupsByEndpointChain.set(endpointChain, names);
   }
 
-  /** Removes unused group chains. Must run after the workload and host endpoint managers. */
+  /** Removes the chains of unused policy groups. Must run after the workload and host endpoint managers. */
   completeDeferredWork(): void {
     for (const name of this.#unused)
       if (this.#refCounts.get(name) === 0) {

@@ -21,7 +21,7 @@ describe("guarded chains", () => {
     const endpoints = new WorkloadEndpoints();
     const config = testConfig();
     const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log: () => {} });
-    /** Returns the rules of every chain of both families after these messages. */
+    /** Applies `messages` and returns the rules of every IPv4 and IPv6 chain. */
     const render = (...messages: readonly ToDataplane[]): Map<string, string[]> => {
       for (const message of messages) {
         endpoints.onUpdate(message);

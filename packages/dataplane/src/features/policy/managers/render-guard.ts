@@ -5,8 +5,8 @@ import { COUNTER, DROP, jump, verdict } from "../render/statements.ts";
 const DROP_ALL = [commented("Failed to render rules", COUNTER, verdict(DROP))];
 
 /**
- * Returns the guard of a chain that only the traffic of one policy, profile or endpoint enters. If the chain fails, it
- * drops that traffic.
+ * Returns fallback rules that drop all of a chain's traffic if its own rules cannot be rendered or programmed. Use it
+ * only for a chain that belongs to one policy, profile or endpoint.
  *
  * @param failsafeChain The full name of a chain to run first, so that the host remains reachable on its failsafe ports.
  */

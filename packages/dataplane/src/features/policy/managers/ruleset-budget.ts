@@ -2,16 +2,24 @@ import { compareStrings } from "@bulrush/base";
 import type { DataplaneRule } from "@bulrush/proto";
 import { MAX_INLINE_NETS } from "../render/rule/net-match.ts";
 
-/** Costs relative to one set element, which takes about 15 microseconds to program. */
+/**
+ * The cost of programming a policy rule. One unit is the time to add an nftables set element, about 15 microseconds.
+ */
 const RULE_COST = 8;
 const MATCH_COST = 4;
-/** The time to program sets grows with the square of their number, so a namespace can afford only about 1,000. */
+/**
+ * The cost of one nftables set in a namespace's ruleset budget. Programming time grows with the square of the number of
+ * sets, so this cost limits a namespace to about 1,000 sets.
+ */
 const SET_COST = 100;
 
 interface Cost {
-  /** The cost of a policy's rules and elements. */
+  /** The cost of programming a policy's rules, CIDRs and ports. One nftables set element costs 1. */
   readonly units: number;
-  /** The text of each list that needs a set. A namespace pays for equal lists once, because they share the set. */
+  /**
+   * Each CIDR or port list that needs an nftables set, as text. Identical lists share a set, so the policy's namespace
+   * is charged for them once.
+   */
   readonly sets: ReadonlySet<string>;
 }
 
@@ -29,7 +37,7 @@ export class RulesetBudget {
     this.#limit = limit;
   }
 
-  /** Records a policy's rules. Global policies, whose namespace is "", are not limited. */
+  /** Charges the cost of a policy's rules to its namespace. Global policies, whose namespace is "", are not charged. */
   set(namespace: string, policy: string, rules: readonly DataplaneRule[]): void {
     if (namespace === "") return;
     const policies = this.#namespaces.get(namespace) ?? new Map<string, Cost>();
@@ -45,13 +53,18 @@ export class RulesetBudget {
     this.#dirty.add(namespace);
   }
 
-  /** Throws if the last {@link settle} rejected the policy. */
+  /**
+   * Throws if the last call to {@link settle} found that the policy does not fit its namespace's ruleset cost limit.
+   */
   check(policy: string): void {
     if (this.#rejected.has(policy))
       throw new Error(`The namespace's policies on this node exceed NamespaceMaxRulesetCost (${this.#limit})`);
   }
 
-  /** Decides which policies fit, and returns those for which the decision changed. */
+  /**
+   * Decides which policies fit within their namespace's NamespaceMaxRulesetCost. Returns the policies that started or
+   * stopped fitting.
+   */
   settle(): string[] {
     const changed: string[] = [];
     for (const namespace of this.#dirty) {

@@ -78,7 +78,7 @@ export class RulesetManagers implements Manager {
     ];
   }
 
-  /** The IP tables, the ARP table and the bridge table. */
+  /** All desired nftables tables: one per IP family, the ARP table and the bridge table. */
   get allTables(): readonly DesiredTable[] {
     return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable];
   }
@@ -98,7 +98,10 @@ export class RulesetManagers implements Manager {
     for (const table of this.allTables) table.renderPending();
   }
 
-  /** Returns one failure for each policy, profile or endpoint that currently fails closed, by `object`. */
+  /**
+   * Returns one failure for each policy, profile or endpoint that currently fails closed, keyed by the failure's
+   * `object` field.
+   */
   failures(): Map<string, ChainFailure> {
     return new Map(this.allTables.flatMap((table) => [...table.failures].map((failure) => [failure.object, failure])));
   }

@@ -52,7 +52,7 @@ const NEIGHBOR_DISCOVERY = [IPV6, ...icmpv6Types(BRIDGED_ICMPV6)];
 const ALLOW = [verdict(ACCEPT)];
 const DENY = [COUNTER, verdict(DROP)];
 
-/** The contents of the bridge table. */
+/** The chains and maps of the nftables table in the `bridge` family. */
 export interface BridgeRuleset {
   /** The bridge table's base chains and the chains of each pod's bridge port. */
   readonly chains: readonly ChainState[];
@@ -61,7 +61,10 @@ export interface BridgeRuleset {
   readonly maps: readonly VerdictMapState[];
 }
 
-/** Renders the bridge table. `gateways` are the host's own addresses on pod bridges, which no port may claim. */
+/**
+ * Renders the bridge-family nftables table for pods that are attached to a Linux bridge. `gateways` are the host's own
+ * addresses on those bridges, which no bridge port may spoof.
+ */
 export function renderBridgeTable(pods: readonly BridgedWorkload[], gateways: readonly string[]): BridgeRuleset {
   if (pods.length === 0) return { chains: [], owners: new Map(), maps: [] };
   const addresses = pods.flatMap(({ endpoint }) => addressesOf(endpoint));
@@ -141,8 +144,8 @@ function toPodRules({ endpoint }: BridgedWorkload): RuleState[] {
 }
 
 /**
- * Renders the chains of a pod's bridge port. They also enforce the packet rate limit and admin state, which are keyed
- * by an interface name that IP hooks do not see.
+ * Renders the chains of a pod's bridge port. They also enforce the pod's packet rate limit and admin-down state,
+ * because netfilter's IP hooks do not see the name of the bridge port.
  */
 function portChains(pod: BridgedWorkload, direction: Direction, rules: readonly RuleState[]): ChainState[] {
   const { name, qos_controls, state } = pod.endpoint;

@@ -16,7 +16,7 @@ export function decide(layer: Layer, decision: "accepted" | "passed"): Statement
   return goto(layered(layer, CHAIN[decision]));
 }
 
-/** Renders the shared chains that set the accept and pass mark bits in each layer. */
+/** Renders the shared chains that set the accept and pass mark bits, once each for raw, mangle and filter. */
 export function decisionChains({ marks }: DataplaneConfig): ChainState[] {
   return LAYERS.flatMap((layer) => [
     chain(layer, CHAIN.accepted, [rule(setMark(marks.accept))]),

@@ -27,7 +27,7 @@ function lookup(layer: Layer, name: string, side: PacketSide): RuleState {
   return rule({ kind: "vmap", key: interfaceOn(side), map: layered(layer, name) });
 }
 
-/** Chain names of local workloads for one direction and IP family, without the layer prefix. */
+/** Chain names of local workloads for one direction and IP family, without a prefix such as "filter-". */
 export interface WorkloadChains {
   readonly byInterface: ChainByInterface;
   /**
@@ -56,7 +56,7 @@ export function workloadDispatch(
   };
 }
 
-/** Dispatch to the wildcard host endpoint, which covers every interface that has no endpoint of its own. */
+/** Describes the jump to the wildcard host endpoint, which covers every interface that has no endpoint of its own. */
 export interface WildcardDispatch {
   /** The wildcard endpoint's chain name, without the layer prefix. */
   readonly chain: string;

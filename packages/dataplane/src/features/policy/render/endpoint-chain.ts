@@ -56,7 +56,7 @@ export interface EndpointChainInput {
   readonly failsafeChain?: string;
 }
 
-/** Rules that all endpoint chains of a layer share. They are cached so that a diff can compare them by identity. */
+/** Rules that many endpoint chains have in common. They are cached so that a diff can compare them by identity. */
 interface CommonRules {
   /** Cached unconditional jump rules, by target chain. */
   readonly jumps: Map<string, RuleState>;
@@ -156,8 +156,8 @@ function tunnelRules({ kind, direction, layer }: EndpointChainInput, config: Dat
 }
 
 /**
- * Renders the jumps to each tier's policies and groups, in order. Most jumps see packets that have no verdict yet, so
- * the early return for accepted packets is added only after every fifth jump.
+ * Renders the jumps to each tier's policies and policy groups, in order. Most policies leave a packet undecided, so the
+ * rule that returns early for accepted packets is added only after every fifth jump.
  *
  *     clear the pass mark
  *     jump 1; if undecided, jump 2, 3, 4, 5; if accepted, return

@@ -41,7 +41,7 @@ const LAYER = "filter";
  */
 const NEIGHBOR_DISCOVERY_TYPES = [130, 131, 132, 133, 135, 136];
 
-/** Returns a jump to a chain in the filter layer. */
+/** Returns a jump to the chain `filter-<name>`. */
 const jumpTo = (name: string): ReturnType<typeof jump> => jump(layered(LAYER, name));
 
 /**
@@ -101,7 +101,7 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
         verdict(ACCEPT),
       ),
     );
-  // Admin state and rate limits must precede the endpoint chains, any of which accepts established flows.
+  // Check for admin-down workloads and apply rate limits first, because every endpoint chain accepts established flows.
   if (topology.adminDown) rules.push(rule(jumpTo(CHAIN.adminDown)));
   if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
   pushAll(rules, flowOffloadRules(config, family));

@@ -7,7 +7,7 @@ export const FLOW_LOG_GROUPS: Readonly<Record<Direction, number>> = { ingress: 1
 
 const FORMAT_TAG = "B1";
 const SEPARATOR = "|";
-/** Length limits for tier and policy names, so that the prefix fits the kernel's 127 bytes (NF_LOG_PREFIXLEN). */
+/** Length limits for tier and policy names, so that an NFLOG prefix fits the kernel's 127 bytes (NF_LOG_PREFIXLEN). */
 const MAX_TIER = 40;
 const MAX_POLICY = 60;
 

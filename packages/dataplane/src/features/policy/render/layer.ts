@@ -23,7 +23,7 @@ export function commented(comment: string, ...statements: readonly Statement[]):
   return { statements, comment };
 }
 
-/** Base chain names by netfilter hook, without the layer prefix. */
+/** Base chain names by netfilter hook, without a prefix such as "filter-". */
 export const HOOK_CHAIN = {
   prerouting: "PREROUTING",
   input: "INPUT",

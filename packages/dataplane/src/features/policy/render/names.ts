@@ -2,7 +2,9 @@ import { createHash } from "node:crypto";
 import type { PolicyKind } from "@bulrush/model";
 import type { PolicyID } from "@bulrush/proto";
 
-/** Maximum chain name length: the kernel's 255 bytes minus the longest layer prefix, "mangle-". */
+/**
+ * Maximum chain name length: the kernel's 255 bytes minus "mangle-", the longest prefix that is added to chain names.
+ */
 const MAX_CHAIN_NAME = 248;
 
 /** Maximum set name length. It matches ipset's limit, for compatibility with existing tools. */

@@ -98,7 +98,7 @@ function natOutgoing(config: DataplaneConfig, family: Family, sets: SetLookup, h
       natRule(undefined),
     ];
   if (!hasVxlan) return [...before, natRule(undefined)];
-  // SNAT to a fixed address preserves source ports, so only the VXLAN port needs remapping.
+  // SNAT to a fixed address preserves source ports, so only packets sent from the VXLAN port need a new source port.
   const portMatch = outgoingAddress(config, family) === undefined ? [] : [isPort("src", config.VXLANPort)];
   return [...before, natRule(portRangeExcludingVxlan(config), isProtocol("udp"), ...portMatch), natRule(undefined)];
 }

@@ -8,11 +8,14 @@ import type { RuleOwner } from "./rule/log-prefix.ts";
 import { renderRules } from "./rule/render-rule.ts";
 import type { SetLookup } from "./set-shape.ts";
 
-/** One direction of a policy or profile in one layer, before it is rendered for a family. */
+/**
+ * The ingress or egress rules of a policy or profile in one layer (raw, mangle or filter), before they are rendered as
+ * an IPv4 or IPv6 chain.
+ */
 export interface PolicyChain {
   readonly layer: Layer;
   readonly direction: Direction;
-  /** The chain name without the layer prefix. */
+  /** The chain name without its `raw-`, `mangle-` or `filter-` prefix. */
   readonly name: string;
   readonly rules: readonly DataplaneRule[];
   readonly owner: RuleOwner;

@@ -6,7 +6,10 @@ import { chain, type Layer, layered, rule } from "./layer.ts";
 import { type Direction, policyChain, shortPolicyId } from "./names.ts";
 import { jump, match, meta, RETURN, unmarked, verdict } from "./statements.ts";
 
-/** The number of policy jumps between early-return checks for packets that already have a verdict. */
+/**
+ * Number of policies that a policy group's chain evaluates between checks for a verdict. A packet that has a verdict
+ * leaves the chain at the next check.
+ */
 export const RETURN_STRIDE = 5;
 
 /**
@@ -34,7 +37,10 @@ export function groupPolicies(
   return groups;
 }
 
-/** Returns a group's chain name without the layer prefix: the chain of its only policy, or a hash of its policy IDs. */
+/**
+ * Returns the chain name of a policy group, without a prefix such as "filter-". A group with one policy uses that
+ * policy's chain. Otherwise, the name contains a hash of the policy IDs.
+ */
 export function groupChain(direction: Direction, group: PolicyGroup): string {
   const [only, second] = group;
   if (only !== undefined && second === undefined) return policyChain(direction, only);
@@ -44,8 +50,8 @@ export function groupChain(direction: Direction, group: PolicyGroup): string {
 }
 
 /**
- * Renders the chain that evaluates a group's policies in order. Most jumps see packets that have no verdict yet, so the
- * early return is added only after every fifth jump.
+ * Renders the chain that jumps to each policy of a policy group in order. Most policies leave a packet undecided, so
+ * the rule that returns early for decided packets is added only after every fifth jump.
  *
  *     jump 1; if undecided, jump 2, 3, 4, 5; if decided, return
  *     jump 6; if undecided, jump 7, ...

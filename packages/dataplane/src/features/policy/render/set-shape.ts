@@ -7,7 +7,7 @@
  * on the current members, so a restarted agent renders the same ruleset.
  */
 interface SetShape {
-  /** Names of the one or two kernel sets that a rule must search. */
+  /** Names of the one or two nftables sets that hold the IP set's members. */
   readonly names: readonly string[];
 }
 

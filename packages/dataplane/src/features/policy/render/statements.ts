@@ -19,7 +19,7 @@ import {
  * only once.
  */
 
-/** Capacity of each builder's statement cache. A full cache is cleared. */
+/** Maximum number of nftables statements that each memoized function caches. A full cache is cleared. */
 const MAX_CACHED = 4096;
 
 /** Wraps a statement builder so that it returns the same object for the same argument. */
@@ -114,7 +114,10 @@ export function equals(left: Operand, value: Literal): Statement {
   return match(left, "==", { kind: "value", value });
 }
 
-/** Memoized set match builders by operand. Operands are interned, so their identity is a valid key. */
+/**
+ * For each operand, a memoized function that builds the statement that matches the operand against a named set. Equal
+ * operands are the same object, so they can be WeakMap keys.
+ */
 const setMatches = new WeakMap<Operand, (name: string) => Statement>();
 
 export function inSet(left: Operand, name: string): Statement {

@@ -1,6 +1,6 @@
 /** The host and cluster features in use, which determine the top-level chains and rules to render. */
 export interface Topology {
-  /** Pods may be attached by interfaces without the workload prefix. */
+  /** True if pod interfaces may have names that lack a workload interface prefix such as "cali". */
   readonly discoveredPods: boolean;
   /** At least one bridge carries pods. */
   readonly podBridges: boolean;

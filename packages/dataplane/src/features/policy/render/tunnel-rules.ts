@@ -11,7 +11,7 @@ import { allow, deny } from "./verdicts.ts";
 
 /** IDs of the IP sets that contain host addresses. */
 export const HOST_SETS = {
-  /** All cluster hosts, plus `ExternalNodesCIDRList`. */
+  /** The IP set of all cluster hosts, plus the CIDRs in the `ExternalNodesCIDRList` setting. */
   all: "all-hosts-net",
   /** Remote hosts that have a VXLAN tunnel endpoint, plus `ExternalNodesCIDRList`. */
   vxlan: "all-vxlan-net",

@@ -4,8 +4,9 @@ import type { Layer } from "./layer.ts";
 import { ACCEPT, COUNTER, DROP, RETURN, setMark, verdict } from "./statements.ts";
 
 /**
- * Returns the statements that allow a packet at the current hook. If the configured allow action is RETURN, they set
- * the accept mark for our later chains and leave the verdict to subsequent rules. The raw layer always uses accept.
+ * Returns the statements that allow a packet at the current netfilter hook. If the configured allow action is RETURN,
+ * the statements set the accept mark for Bulrush's later chains and leave the verdict to subsequent rules. Raw chains
+ * always use accept.
  */
 export function allow(layer: Layer, config: DataplaneConfig): Statement[] {
   const action = layer === "mangle" ? config.NftablesMangleAllowAction : config.NftablesFilterAllowAction;

@@ -13,7 +13,7 @@ export interface EtcdClientOptions {
   readonly config: EtcdDatastoreConfig;
   readonly clock: Clock;
   readonly logger?: DatastoreLogger | undefined;
-  /** A number in [0, 1) that selects the first endpoint, to spread clients across members. Random by default. */
+  /** A number in [0, 1) that selects the etcd endpoint to try first, to spread clients evenly. Random by default. */
   readonly start?: number;
   readonly resolveSrv?: ResolveSrv | undefined;
 }
@@ -32,7 +32,7 @@ export interface OpenWatch {
 export class EtcdClient {
   readonly #options: EtcdClientOptions;
   #endpoints: readonly Endpoint[] = [];
-  /** Index of the endpoint to connect to next. */
+  /** Index of the etcd endpoint to connect to next. */
   #next: number;
   /** Connection attempts since the endpoints were last resolved. */
   #connectAttempts = 0;

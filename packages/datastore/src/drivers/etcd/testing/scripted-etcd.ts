@@ -181,7 +181,7 @@ function identity(bytes: Buffer): Buffer {
 
 const SILENT = Symbol("silent");
 
-/** Converts a scripted outcome to fields that can be spread over the default response. */
+/** Converts a test's scripted response to the fields that override the fake etcd's default response. */
 function asObject<T>(scripted: Scripted<T> | undefined): object {
   return scripted === "silent" ? { [SILENT]: true } : ((scripted ?? {}) as object);
 }

@@ -121,7 +121,10 @@ export class DirectoryIndex {
     return undefined;
   }
 
-  /** Yields the effective definition of every resource, in no particular order. */
+  /**
+   * Yields every resource, in no particular order. If several files define a resource, the first file in path order
+   * wins.
+   */
   *entries(): Iterable<ManifestResource> {
     for (const [path, text] of this.#unparsed) this.#parse(path, text);
     for (const [key, paths] of this.#pathsByResource) {

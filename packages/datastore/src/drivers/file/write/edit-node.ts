@@ -35,7 +35,7 @@ function mergeMap(document: Document, map: YAMLMap, value: Readonly<Record<strin
     if (pair === undefined) map.items.push(document.createPair(name, field));
     else pair.value = mergeNode(document, pair.value, field);
   }
-  // An empty flow map that gains fields reads better as a block.
+  // When an empty YAML map (`{}`) gains fields, switch it to block style for readability.
   if (existing.size === 0) map.flow = Object.keys(value).length === 0;
   return map;
 }

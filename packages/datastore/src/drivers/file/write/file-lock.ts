@@ -90,7 +90,7 @@ async function tryLink(from: string, to: string): Promise<boolean> {
 }
 
 interface Contender {
-  /** The path of the temporary file that contains this process's owner record. */
+  /** The path of the temporary file that identifies this process as the prospective lock owner. */
   readonly candidate: string;
   readonly owner: LockOwner;
   readonly clock: Clock;

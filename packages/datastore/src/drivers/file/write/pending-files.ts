@@ -100,7 +100,8 @@ export class PendingFiles {
       try {
         await syncDirectory(directory);
       } catch (error) {
-        // Fail every write, because it is unknown which renames would survive a power loss.
+        // Syncing the directory failed, so any renamed file could be lost on power failure. Report every write as
+        // failed.
         for (const [path] of entries) failures.set(path, asWriteError(path, error));
       }
     }

@@ -21,7 +21,10 @@ const STREAM_OPTIONS = { sendInitialEvents: true, idleMs: 30_000, timeoutSeconds
  * cost.
  */
 const MIN_STREAMED_PAGE_SIZE = 50;
-/** A page of this size is returned even if it has fewer objects. */
+/**
+ * Size in bytes at which a page of a streamed list is returned, even if it has fewer than MIN_STREAMED_PAGE_SIZE
+ * objects.
+ */
 const STREAMED_PAGE_BYTES = 1024 * 1024;
 /** The page size used after a continue token expires, so that the retry finishes in fewer requests. */
 const LARGE_PAGE_SIZE = 5000;
@@ -40,7 +43,8 @@ interface ListReaderOptions {
 export class ListReader {
   readonly #options: ListReaderOptions;
   /**
-   * The last list failure by collection path. It selects the strategy of the next attempt and is cleared on success.
+   * Why the last list request for each API path failed. The reason determines how the request is retried. A successful
+   * list removes the entry.
    */
   readonly #lastFailure = new Map<string, "not-served" | "stream-failed" | "expired">();
   #mayStream: boolean;

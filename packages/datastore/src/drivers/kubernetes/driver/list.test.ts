@@ -81,7 +81,10 @@ test("list() falls back to pagination when the server's etcd is too old for stre
   );
 });
 
-/** Returns a fault that streams `tiers` objects and the optional `event`, and ends without the final bookmark. */
+/**
+ * Returns a request handler that simulates a broken streaming list. It sends the given number of Tiers and the optional
+ * `event`, then ends without the final bookmark.
+ */
 function brokenStream(tiers: number, event: object | undefined): Fault {
   return (_, response) => {
     const added = Array.from({ length: tiers }, (__, i) => {
@@ -386,7 +389,7 @@ test("list() stops when its signal aborts during discovery or the list request",
     abort.abort(new Error("enough"));
     await assert.rejects(listing, /enough/);
     server.faults.length = 0;
-    // The shared discovery request outlives the aborted list, so let it time out.
+    // Aborting a list does not cancel the API discovery request that lists share. Let that request time out.
     await clock.advance(120_000);
     await listAll(driver, "Tier");
   }

@@ -15,7 +15,7 @@ import type { Source } from "./source.ts";
 /** The result of converting an API server object. */
 export type ReadResult =
   | { readonly type: "item"; readonly item: Item }
-  /** The object produces no item, for example an unscheduled or hostNetwork pod. */
+  /** The Kubernetes object has no Calico equivalent. Examples are unscheduled and hostNetwork pods. */
   | { readonly type: "hidden"; readonly revision: string }
   /** The object lacks a valid name, namespace or resourceVersion. `revision` is "" if it is unknown. */
   | { readonly type: "malformed"; readonly message: string; readonly revision: string };

@@ -19,7 +19,7 @@ export interface Source {
   readonly namespaced: boolean;
   /** True for a Calico CRD, which may be installed after startup. */
   readonly isCalico: boolean;
-  /** Converts an object to an item, or returns undefined if the object produces no item. Never throws. */
+  /** Converts a Kubernetes object to its Calico form, or returns undefined if it has none. Never throws. */
   readonly convert: (resource: Resource, options: ConversionOptions) => ConvertedItem | undefined;
 }
 
@@ -104,8 +104,9 @@ export function collectionOf({ source: { apiVersion, plural }, ...subset }: Sele
 }
 
 /**
- * Joins the revisions of a kind's resource types with slashes (`12/345`). Each watch resumes from its own part, so an
- * event of one type cannot cause events of another type to be skipped.
+ * Builds the revision of a kind that derives from several Kubernetes resource types, by joining their revisions with
+ * slashes (`12/345`). Each type's watch resumes from its own revision, so an event of one type cannot cause events of
+ * another type to be skipped.
  */
 export function joinRevisions(parts: readonly string[]): string {
   return parts.every((part) => part === "") ? "" : parts.join("/");

@@ -46,7 +46,7 @@ async function startSyncer(t: TestContext, prepare: (fixture: DriverFixture) => 
   return { ...fixture, syncer, statuses, updates, state };
 }
 
-/** Returns the number of list requests for a collection, excluding probes. */
+/** Returns the number of list requests for a collection, excluding the driver's health probes (`limit=1`). */
 function countLists(server: FakeApiServer, root: string): number {
   const lists = server.requests.filter(({ path, query }) => path === root && !query.has("watch"));
   return lists.filter(({ query }) => query.get("limit") !== "1").length;
@@ -59,7 +59,10 @@ function watchRevisions(server: FakeApiServer, root: string): (string | null)[] 
     .map(({ query }) => query.get("resourceVersion"));
 }
 
-/** Returns the creations and deletions, sorted. A list after a lost connection also emits every remaining key. */
+/**
+ * Returns the creations and deletions, sorted. Omits updates, because a relist after a lost connection emits one for
+ * every existing key.
+ */
 function keyChanges(updates: readonly string[]): string[] {
   return updates.filter((update) => !update.startsWith("updated ")).sort();
 }

@@ -285,7 +285,8 @@ export function driverCompliance(
       first.close();
       assert.ok(event?.type === "modified");
       assert.match(event.revision ?? "", /^\d+\/\d+$/);
-      // Delete while no watch is open. The Namespace revision must not cause the ServiceAccount deletion to be skipped.
+      // Delete a ServiceAccount and update a Namespace while no watch is open. The resumed Profile watch must report
+      // the deletion, even though the Namespace has a later revision.
       await server.remove(object("v1", "ServiceAccount", "to-delete"));
       await server.put(object("v1", "Namespace", NAMESPACE, {}, { labels: { team: "c" } }));
       const second = await watchFrom(driver, "Profile", event.revision ?? "");

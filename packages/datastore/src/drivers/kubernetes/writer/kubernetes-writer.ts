@@ -182,7 +182,8 @@ export class KubernetesWriter implements DatastoreWriter {
     for (const name of names) {
       const object = await this.#read(target, id, name, signal);
       if (object === undefined) continue;
-      // The object stored under this name may be a policy that the user created under a different name.
+      // A policy's stored name can differ from the name that the user gave it, so check that this object is the
+      // requested one.
       if (this.#toStored(id, object)?.resource.metadata.name === id.name) return { object, name };
     }
     return undefined;

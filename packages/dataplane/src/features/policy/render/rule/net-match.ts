@@ -5,14 +5,17 @@ import { constantSet } from "../../../../kernel/nftables/constant-set.ts";
 import { address, addressKey, inNet, match, notInNet, type Side } from "../statements.ts";
 import { withoutOverlaps } from "../without-overlaps.ts";
 
-/** Longer CIDR lists use a set. A few comparisons are cheaper for the kernel to program than another set. */
+/**
+ * Maximum number of CIDRs that are compared one by one. Longer lists use an nftables set, which costs the kernel more
+ * to program than a few comparisons.
+ */
 export const MAX_INLINE_NETS = 4;
 
 /** The condition that one field of a policy rule places on packets of one IP family. */
 export type FieldMatch =
   /** No packet of the IP family can match, so the rule is omitted. */
   | { readonly kind: "never" }
-  /** All statements must match. An empty list matches every packet. */
+  /** A packet must match all of these nftables statements. An empty list matches every packet. */
   | { readonly kind: "all"; readonly statements: readonly Statement[] }
   /** At least one of two or more alternatives must match. Each alternative is an AND of statements. */
   | { readonly kind: "any"; readonly alternatives: readonly (readonly Statement[])[] };

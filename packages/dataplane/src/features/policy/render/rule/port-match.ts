@@ -8,8 +8,8 @@ import { addressAndPort, inSet, isPort, match, notInSet, port, type Side } from 
 import { anyOf, ALWAYS, type FieldMatch } from "./net-match.ts";
 
 /**
- * Longer port lists use an interval set. The kernel stores other port sets as bitmaps, which take quadratic time to
- * fill: 5 s for 30,000 ports.
+ * Maximum number of ports in a plain nftables set; longer lists use an interval set. The kernel stores a plain port set
+ * as a bitmap, which takes quadratic time to fill: 5 s for 30,000 ports.
  */
 const MAX_BITMAP_PORTS = 64;
 
@@ -25,7 +25,7 @@ export function mergePorts(ports: readonly PortRange[]): PortRange[] {
   return merged;
 }
 
-/** Returns one match for the whole port list, or no match for an empty list. */
+/** Returns one nftables match statement for the whole port list, or no statements if the list is empty. */
 function comparePorts(side: Side, op: "==" | "!=", ports: readonly PortRange[] = []): Statement[] {
   return ports.length === 0 ? [] : [match(port(side), op, portsOperand(mergePorts(ports)))];
 }
@@ -38,7 +38,8 @@ function portsOperand(ranges: readonly PortRange[]): Right {
       : { kind: "range", first: only.first, last: only.last };
   const interval = ranges.length > MAX_BITMAP_PORTS || ranges.some(({ first, last }) => first !== last);
   const elements = ranges.map(({ first, last }) => {
-    // Set elements are encoded only with the whole transaction, where an error could not be traced to this rule.
+    // Validate the ports now. An error during the later encoding of the nftables transaction could not be traced to
+    // this policy rule.
     assert(
       first === (first & 0xffff) && last === (last & 0xffff) && first <= last,
       () => `Invalid ports ${first}-${last}`,

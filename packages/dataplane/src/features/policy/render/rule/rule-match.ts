@@ -84,7 +84,10 @@ function add({ groups, statements }: Draft, field: FieldMatch): boolean {
   return true;
 }
 
-/** Requires the operand to be in every listed IP set. Each IP set is a separate OR over its kernel sets. */
+/**
+ * Requires a packet field to be in every listed IP set. An IP set may consist of several nftables sets, any one of
+ * which can match.
+ */
 function addSets(draft: Draft, operand: Operand, ids: readonly string[] | undefined, sets: SetLookup): boolean {
   if (ids === undefined) return true;
   for (const id of ids) if (!add(draft, matchSet(operand, sets(id).names))) return false;
