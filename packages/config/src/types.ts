@@ -4,7 +4,10 @@ import type { SettingType } from "./setting.ts";
 
 const INT32_MAX = 2 ** 31 - 1;
 
-/** Returns a setting type whose resource field is a string. The type rejects the text `none`. */
+/**
+ * Returns the type of a setting that is a string in the FelixConfiguration CRD. To accept the text `none`, wrap the
+ * type in {@link orNone}.
+ */
 export function stringType<T>(label: string, parse: SettingType<T>["parse"]): SettingType<T> {
   return { label, field: stringField(), parse };
 }

@@ -95,7 +95,9 @@ function inputsOf({ balance, connections }: StatusView): Inputs {
   };
 }
 
-/** Renders the connection limit calculator. The server computes the forecast, so it matches the real limit. */
+/**
+ * Renders the connection limit calculator. Typha computes the results with the formula that it uses for its own limit.
+ */
 function LimitCalculator({ status }: { readonly status: StatusView }): JSX.Element {
   const [inputs, setInputs] = useState<Inputs>(() => inputsOf(status));
   const [forecast, setForecast] = useState<LimitForecast>();

@@ -9,7 +9,8 @@ import { entitySelector } from "../item/selector.ts";
 const MAX_UNION_LENGTH = 524_288;
 
 /**
- * Returns a few peers that together match the same traffic as `peers`, and whose total size is linear in the input.
+ * Merges a rule's IP block peers and its selector peers. The result matches the same traffic, and its number of CIDRs
+ * and selector terms is linear in the input.
  * @param namespace The policy's namespace. Empty for cluster-scoped policies.
  */
 export function mergePeers(peers: readonly EntityRule[], namespace: string): EntityRule[] {

@@ -17,7 +17,7 @@ export interface ProtectionProblem {
   readonly remedy: string;
 }
 
-/** Whether policy takes effect on this node. Any problem makes the agent unready. */
+/** The local pod count and the reasons why policy is not enforced on this node. Any reason makes the agent unready. */
 export interface Protection {
   /** Number of running local pods, protected or not. */
   readonly workloads: number;

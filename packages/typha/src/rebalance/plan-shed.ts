@@ -16,7 +16,7 @@ export interface KnownPeer {
 }
 
 export interface ShedInputs {
-  /** Number of streams on the local replica. */
+  /** Number of client connections to this Typha replica. */
   readonly own: number;
   /** The local replica's stream counts by syncer type. */
   readonly ownTypes: TypeCounts;

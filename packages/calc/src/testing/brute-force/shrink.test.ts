@@ -9,7 +9,7 @@ import { shrink } from "./shrink.ts";
 const policyOf = (step: Step): Policy | undefined =>
   "set" in step && step.set.key.type === "Policy" ? (step.set.value as Policy) : undefined;
 
-/** Simulates a bug that is triggered by a policy with an inbound Log rule, followed by a flush. */
+/** Simulates a bug that occurs when the calculation graph is flushed after it receives an inbound Log rule. */
 function fails({ steps }: Sequence): boolean {
   const index = steps.findIndex((step) => policyOf(step)?.inbound_rules.some(({ action }) => action === "log"));
   return index >= 0 && steps.slice(index).some((step) => "flush" in step);

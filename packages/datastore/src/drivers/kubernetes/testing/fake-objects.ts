@@ -31,7 +31,7 @@ export function rootOf(apiVersion: string): string {
   return apiVersion === "v1" ? "/api/v1" : `/apis/${apiVersion}`;
 }
 
-/** Every collection that the driver may request, with Calico's kinds in crd.projectcalico.org/v1. */
+/** The API resources that the Kubernetes driver may list. Calico's kinds use the group crd.projectcalico.org/v1. */
 export const COLLECTIONS: readonly Collection[] = KINDS.flatMap((facts): readonly Collection[] => {
   const { apiVersion, kind } = facts;
   if (apiVersion !== "projectcalico.org/v3") return [facts];
