@@ -124,6 +124,19 @@ void test("denies the traffic of over-budget pods and service accounts", () => {
   }
 });
 
+void test("converts a pod's addresses and floating IPs without comparing every pair", () => {
+  const annotations = {
+    "cni.projectcalico.org/podIPs": times(200_000, () => "10.0.0.1").join(),
+    "cni.projectcalico.org/floatingIPs": JSON.stringify(times(200_000, () => "::1")),
+  };
+  assert.equal(convert([pod({ annotations }, {})]).codes[0], "over-budget");
+});
+
+void test("rejects a long invalid quantity without quadratic backtracking", () => {
+  const annotations = { "kubernetes.io/ingress-bandwidth": `${"1".repeat(1_000_000)}x` };
+  assert.ok(convert([pod({ annotations })]).problems.some(({ message }) => message.includes("invalid quantity")));
+});
+
 void test("empties and marks over-budget network sets and EndpointSlices", () => {
   const slice = {
     apiVersion: "discovery.k8s.io/v1",

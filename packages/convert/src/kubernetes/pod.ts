@@ -230,12 +230,14 @@ function parseJsonStrings(field: string, text: string | undefined): readonly str
 
 /** Maps each floating IP to the pod IP of the same family. */
 function natsOf(text: string | undefined, networks: readonly Cidr[]): readonly NatSpec[] {
+  if (text === undefined) return [];
   const out: NatSpec[] = [];
+  const byFamily = Map.groupBy(networks, ({ family }) => family);
   for (const external of parseJsonStrings(ANNOTATIONS.floatingIPs, text)) {
     const address = parseAddress(external);
     const field = ["metadata", "annotations", ANNOTATIONS.floatingIPs];
     if (address === undefined) throw new InvalidPodError(field, `Expected an address, found "${external}"`);
-    const podNetwork = networks.find((network) => network.family === address.family);
+    const podNetwork = byFamily.get(address.family)?.[0];
     if (podNetwork === undefined) continue;
     const [internal = ""] = formatCidr(podNetwork).split("/");
     out.push({ internalIP: internal, externalIP: formatCidr(cidrOf(address)).split("/")[0] ?? "" });
