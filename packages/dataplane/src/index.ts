@@ -9,6 +9,7 @@ export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierR
 export type { DataplaneEvents, DataplaneHandle, InspectableDataplane } from "./api/handle.ts";
 export { PROTECTION_PROBLEM_KINDS, type Protection, type ProtectionProblem } from "./api/protection.ts";
 export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
+export { overBudgetPolicies } from "./features/policy/managers/ruleset-budget.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type { DataplaneCounters, DataplaneStatus, EndpointStatus, FromDataplane } from "./api/status.ts";
 export { VXLAN_DEVICE } from "./kernel/interface-names.ts";

@@ -112,12 +112,35 @@ kernelTests(import.meta.filename, () => {
     const lists = (count: number, first: number) =>
       times(count, (i) => rule("allow", { protocol: TCP, dst_ports: [port(80), port(first + i)] }));
     const cheaper = policyId("np/guest/q");
-    await running.send(policy(TENANT, lists(500, 1000)));
-    await running.send(policy(cheaper, lists(499, 2000)), policy(OTHER, ALLOW));
+    await running.send(policy(TENANT, lists(600, 1000)));
+    await running.send(policy(cheaper, lists(599, 2000)), policy(OTHER, ALLOW));
     assert.deepEqual(rejected(), [TENANT]);
     assert.deepEqual(await reachable(), [false, true]);
     await running.send({ msg: "ActivePolicyRemove", id: cheaper });
     assert.deepEqual(await reachable(), [true, true]);
+  });
+
+  it("keeps enforcing policy when pods with floating IPs and a DSCP claim unusual addresses", async () => {
+    await running.stop();
+    running = startKernelDataplane({ ...SETTINGS, FloatingIPs: "Enabled" });
+    const v4 = ["0.0.0.0", "0.0.0.1", "127.0.0.1", "224.0.0.1", "255.255.255.254", "255.255.255.255", "0.0.0.0"];
+    const v6 = ["::", "::1", "::ffff:0.0.0.1", "::ffff:0:1", "fe80::1", "ff02::1", `${"ffff:".repeat(7)}ffff`];
+    const many = times(5000, (i) => `10.70.${i >> 7}.${(i & 127) * 2}`);
+    const ghosts = [0, 0, 63].map((dscp, i) =>
+      workload(`ghost${i}`, {
+        ipv4_nets: [...v4, ...(i === 0 ? many : [])].map((address) => `${address}/32`),
+        ipv6_nets: v6.map((address) => `${address}/128`),
+        ipv4_nat: v4.map((address) => ({ ext_ip: address, int_ip: address })),
+        ipv6_nat: v6.map((address) => ({ ext_ip: address, int_ip: address })),
+        qos_policies: [{ destination: "", dscp }],
+      }),
+    );
+    await running.send(policy(OTHER, ALLOW), pod("b", OTHER), ...ghosts, IN_SYNC);
+    assert.equal(await reaches("b"), true);
+    for (const family of ["ip", "ip6"] as const) {
+      const chains = [...(running.kernel.nft.readTable(family, "calico")?.chains.keys() ?? [])].join();
+      assert.match(chains, /fip-dnat/);
+    }
   });
 
   it("drops a pod's packets to the host's loopback addresses unless the host translated them", async () => {

@@ -72,10 +72,12 @@ export class PolicyReconciler implements Reconciler {
   /** Passes failed policies to the agent, which reports them, and logs other objects when they start to fail. */
   #reportFailures({ log, rejectedPolicies }: ApplyContext): void {
     const failures = this.managers.failures();
-    for (const { object, policy, reason } of failures.values())
+    for (const { object, policy, reason, fallback } of failures.values())
       if (policy !== undefined) rejectedPolicies.push({ id: policy, reason });
-      else if (!this.#failedObjects.has(object))
-        log("error", "Failed to program rules; dropping the object's traffic", { object, error: reason });
+      else if (!this.#failedObjects.has(object)) {
+        const effect = fallback.length > 0 ? "dropping the object's traffic" : "skipping the feature";
+        log("error", `Failed to program rules; ${effect}`, { object, error: reason });
+      }
     this.#failedObjects = new Set(failures.keys());
   }
 

@@ -7,6 +7,7 @@ import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { DSCP_SET, dscpChain } from "../render/dscp-chain.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
+import { skipOnFailure } from "./render-guard.ts";
 import { withoutOverlaps } from "../render/without-overlaps.ts";
 
 /**
@@ -58,7 +59,7 @@ export class DscpManager implements Manager {
         }
       present[family] = byDscp.size > 0;
       const chain = dscpChain(byDscp, family);
-      table.registerChain(chain.name, () => chain);
+      table.registerChain(chain.name, () => chain, skipOnFailure("DSCP marking"));
     }
     if (present[4] === this.#present[4] && present[6] === this.#present[6]) return;
     this.#present = present;

@@ -7,6 +7,7 @@ import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { type FloatingIp, floatingIpChains } from "../render/floating-ips.ts";
 import type { Manager } from "./manager.ts";
+import { skipOnFailure } from "./render-guard.ts";
 
 /** OpenStack endpoints get their floating IPs regardless of the `FloatingIPs` setting. */
 const OPENSTACK = "openstack";
@@ -45,7 +46,8 @@ export class FloatingIpsManager implements Manager {
     if (text === this.#fingerprint) return;
     this.#fingerprint = text;
     for (const [family, table] of this.#tables)
-      for (const chain of floatingIpChains(floating[family], family)) table.registerChain(chain.name, () => chain);
+      for (const chain of floatingIpChains(floating[family], family))
+        table.registerChain(chain.name, () => chain, skipOnFailure("floating IPs"));
     const present = { 4: floating[4].length > 0, 6: floating[6].length > 0 };
     if (present[4] === this.#present[4] && present[6] === this.#present[6]) return;
     this.#present = present;

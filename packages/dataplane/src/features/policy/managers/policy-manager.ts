@@ -3,7 +3,7 @@ import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
 import { ownerOfChain, shortPolicyId } from "../render/names.ts";
-import { isStaged, type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
+import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import { dropOnFailure } from "./render-guard.ts";
@@ -47,8 +47,7 @@ export class PolicyManager implements Manager {
     switch (message.msg) {
       case "ActivePolicyUpdate": {
         const { inbound_rules, outbound_rules } = message.policy;
-        if (!isStaged(message.id))
-          this.#budget.set(message.id.namespace, ownerKey(message.id), inbound_rules.concat(outbound_rules));
+        this.#budget.set(ownerKey(message.id), message);
         this.#put(ownerKey(message.id), policyChains(message.id, message.policy), inbound_rules, outbound_rules);
         return;
       }

@@ -13,3 +13,8 @@ const DROP_ALL = [commented("Failed to render rules", COUNTER, verdict(DROP))];
 export function dropOnFailure(object: string, failsafeChain?: string): ChainGuard {
   return { object, fallback: failsafeChain === undefined ? DROP_ALL : [rule(jump(failsafeChain)), ...DROP_ALL] };
 }
+
+/** Returns the guard of a shared chain that enforces no policy. If the chain fails, it is left empty. */
+export function skipOnFailure(feature: string): ChainGuard {
+  return { object: feature, fallback: [] };
+}

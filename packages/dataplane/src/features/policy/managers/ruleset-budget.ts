@@ -1,5 +1,7 @@
 import { compareStrings } from "@bulrush/base";
-import type { DataplaneRule } from "@bulrush/proto";
+import type { DataplaneRule, PolicyID, ToDataplane } from "@bulrush/proto";
+import { shortPolicyId } from "../render/names.ts";
+import { isStaged } from "../render/policy-chains.ts";
 import { MAX_INLINE_NETS } from "../render/rule/net-match.ts";
 
 /**
@@ -9,9 +11,13 @@ const RULE_COST = 8;
 const MATCH_COST = 4;
 /**
  * The cost of one nftables set in a namespace's ruleset budget. Programming time grows with the square of the number of
- * sets, so this cost limits a namespace to about 1,000 sets.
+ * sets, so this cost limits a namespace to about 1,200 sets.
  */
-const SET_COST = 100;
+const SET_COST = 80;
+/** The first units of each policy, about two rules, count a quarter, so that 10,000 ordinary policies fit. */
+const DISCOUNTED_UNITS = 32;
+
+type PolicyUpdate = Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>;
 
 interface Cost {
   /** The cost of programming a policy's rules, CIDRs and ports. One nftables set element costs 1. */
@@ -37,9 +43,11 @@ export class RulesetBudget {
     this.#limit = limit;
   }
 
-  /** Charges the cost of a policy's rules to its namespace. Global policies, whose namespace is "", are not charged. */
-  set(namespace: string, policy: string, rules: readonly DataplaneRule[]): void {
-    if (namespace === "") return;
+  /** Charges the cost of a policy's rules to its namespace. Global and staged policies are not charged. */
+  set(policy: string, update: PolicyUpdate): void {
+    const { namespace } = update.id;
+    if (namespace === "" || isStaged(update.id)) return;
+    const rules = update.policy.inbound_rules.concat(update.policy.outbound_rules);
     const policies = this.#namespaces.get(namespace) ?? new Map<string, Cost>();
     this.#namespaces.set(namespace, policies.set(policy, costOf(rules)));
     this.#dirty.add(namespace);
@@ -57,8 +65,7 @@ export class RulesetBudget {
    * Throws if the last call to {@link settle} found that the policy does not fit its namespace's ruleset cost limit.
    */
   check(policy: string): void {
-    if (this.#rejected.has(policy))
-      throw new Error(`The namespace's policies on this node exceed NamespaceMaxRulesetCost (${this.#limit})`);
+    if (this.#rejected.has(policy)) throw new Error(reasonFor(this.#limit));
   }
 
   /**
@@ -88,6 +95,21 @@ export class RulesetBudget {
   }
 }
 
+/** Returns the active policies of a node that its dataplane would reject, given NamespaceMaxRulesetCost. */
+export function overBudgetPolicies(
+  policies: readonly PolicyUpdate[],
+  limit: number,
+): (PolicyID & { readonly reason: string })[] {
+  const budget = new RulesetBudget(limit);
+  for (const update of policies) budget.set(shortPolicyId(update.id), update);
+  const rejected = new Set(budget.settle());
+  return policies.flatMap(({ id }) => (rejected.has(shortPolicyId(id)) ? [{ ...id, reason: reasonFor(limit) }] : []));
+}
+
+function reasonFor(limit: number): string {
+  return `The namespace's policies on this node exceed NamespaceMaxRulesetCost (${limit})`;
+}
+
 function standalone({ sets, units }: Cost): number {
   return units + SET_COST * sets.size;
 }
@@ -106,5 +128,5 @@ function costOf(rules: readonly DataplaneRule[]): Cost {
       if (ports.length > 1) sets.add(ports.map(({ first, last }) => `${first}-${last}`).join());
     }
   }
-  return { units, sets };
+  return { units: units - 0.75 * Math.min(units, DISCOUNTED_UNITS), sets };
 }
