@@ -173,7 +173,11 @@ export class CalcGraph {
       // The namespace cost limits are per node, so skip them when the graph covers all hosts ("*").
       options.hostname === "*"
         ? undefined
-        : (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
+        : {
+            // Up to twice the limit, only the pods that the policies select are closed.
+            maxMatchCost: 2 * config.limits.bindings,
+            createBudget: (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
+          },
     );
     this.#endpointData = new EndpointDataResolver(this.#keys, options.hostname, config.istioAmbient);
     if (config.istioAmbient) this.#sets.retain(AMBIENT_SET);

@@ -63,5 +63,5 @@ export const DEFAULT_CALC_CONFIG: CalcGraphConfig = {
   explicitIPIPEnabled: undefined,
   explicitVXLANEnabled: undefined,
   istioAmbient: false,
-  limits: { ipSets: 2000, members: 100_000, selectorTerms: 20_000, bindings: 25_000, serviceMembers: 50_000 },
+  limits: { ipSets: 2000, members: 100_000, selectorTerms: 20_000, bindings: 50_000, serviceMembers: 50_000 },
 };

@@ -26,7 +26,7 @@ function pod(namespace: string, i: number, host = HOST, names = ["p0"]): KV {
 function guestNets(count: number): KV {
   const value = {
     nets: times(count, (i) => `${address(i + 10)}/32`),
-    labels: labelMap({}),
+    labels: labelMap({ "projectcalico.org/namespace": "guest" }),
     profile_ids: ["kns.guest"],
   };
   return { key: { type: "NetworkSet", name: "guest/nets" }, value };
@@ -145,6 +145,64 @@ test("does not charge a namespace for another tenant's addresses", () => {
   assert.deepEqual(
     run([[namespaced("shop", "wide", distinctRules(8)), guestNets(1000)]], limits({ members: 10 })).rejected,
     [],
+  );
+});
+
+test("omits a tenant that floods another namespace's IP sets from allow rules only", () => {
+  const exact: Rule[] = [{ action: "deny", src_selector: "all()" }, { "!src_selector": "all()" }];
+  const wide = namespaced("shop", "wide", [...exact, { protocol: "tcp", dst_ports: ["p0"] }, ...distinctRules(20)]);
+  const states = [[wide], [wide, guestNets(100)]];
+  const { harness, rules, initialMembers } = run(states, limits({ members: 100 }));
+  const [deny, negated, named, allow] = rules("wide");
+  const all = [setId.selector("all()")];
+  assert.deepEqual([deny?.src_ip_set_ids, negated?.not_src_ip_set_ids], [all, all]);
+  assert.deepEqual(named?.dst_named_port_ip_set_ids?.map(initialMembers), [["10.0.0.1,tcp:1"]]);
+  assert.deepEqual(allow?.src_ip_set_ids?.map(initialMembers), [["10.0.0.1/32"]]);
+  assert.match(harness.graph.rejections()[0]?.reason ?? "", /omit namespace guest/);
+  runSequence(
+    states.map((state) => [...BASE, ...state]),
+    () => {},
+    limits({ members: 100 }),
+  );
+});
+
+const guestSelectors = (count: number, kind: "NetworkPolicy" | "StagedNetworkPolicy" = "NetworkPolicy"): KV[] =>
+  times(count, (i) => {
+    const selector = `projectcalico.org/namespace == 'guest' && !has(x${i}) && !has(off)`;
+    return policy(`s${i}`, { selector, inbound_rules: [{}] }, kind, "guest");
+  });
+
+test("stops matching the selectors of a namespace that has far too many bindings", () => {
+  const [policies, pods] = [guestSelectors(300), times(100, (i) => pod("guest", i + 10))];
+  for (const first of [policies, pods]) {
+    const { harness, rejected, rules } = run([first, [...policies, ...pods]], limits({ bindings: 500 }));
+    assert.equal(rejected.length, 300);
+    assert.deepEqual(
+      ["s0", "victim"].flatMap(rules).map(({ action }) => action),
+      ["deny", "allow"],
+    );
+    assert.ok(harness.graph.activity.selectorEvaluations < 5000);
+  }
+});
+
+test("does not close enforced policies because staged policies have too many bindings", () => {
+  const state = [namespaced("guest", "good", [{}]), ...guestSelectors(20, "StagedNetworkPolicy")];
+  assert.equal(run([state], limits({ bindings: 3 })).rules("good")[0]?.action, "allow");
+});
+
+test("stops and resumes matching independently of the update order", () => {
+  const crowded = [...guestSelectors(3), pod("guest", 3), pod("guest", 4)];
+  const states = [
+    guestSelectors(3),
+    crowded,
+    [...crowded, profileLabels("kns.guest", { off: "" })],
+    guestSelectors(7),
+    guestSelectors(6),
+  ];
+  runSequence(
+    states.map((state) => [...BASE, ...state]),
+    () => {},
+    limits({ bindings: 3 }),
   );
 });
 

@@ -115,7 +115,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
    *
    * @param afterItem Called after each item. It may add and remove selectors, but not items.
    */
-  onProfileChanged(name: string, afterItem?: () => void): void {
+  onProfileChanged(name: string, afterItem?: (item: I) => void): void {
     const parent = this.#parents.get(name);
     if (parent === undefined) return;
     const labels = this.#profiles.get(name);
@@ -126,7 +126,7 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
     this.#changingParent = parent;
     forEachIn(parent.children, (child) => {
       this.#rematch(child as I);
-      afterItem?.();
+      afterItem?.(child as I);
     });
     this.#changingParent = undefined;
   }

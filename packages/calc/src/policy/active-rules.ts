@@ -1,15 +1,5 @@
 import { assert, messageOf } from "@bulrush/base";
-import {
-  type HostEndpoint,
-  type Policy,
-  type PolicyKey,
-  type ProfileRules,
-  sameValue,
-  type WorkloadEndpoint,
-} from "@bulrush/model";
-import { parseSelector, type Selector, tryParseSelector } from "@bulrush/selector";
-import { bagSize, forEachIn, withElement, withoutElement } from "../labels/bag.ts";
-import { LabelIndex } from "../labels/label-index.ts";
+import { type HostEndpoint, type Policy, type PolicyKey, type ProfileRules, sameValue, type WorkloadEndpoint } from "@bulrush/model";
 import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import { type CompiledRules, compileRules, DENY_ALL, type RuleLists } from "../rules/compile-rules.ts";
@@ -20,35 +10,28 @@ import type { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
-import type { NamespaceBudget } from "./namespace-budget.ts";
-import {
-  type EndpointKey,
-  LocalEndpoint,
-  PolicyGroup,
-  PolicyState,
-  ProfileState,
-  type Rejection,
-  sameContent,
-  samePlacement,
-} from "./policy-state.ts";
+import type { NamespaceBudget, Reviewer } from "./namespace-budget.ts";
+import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
+import { type EndpointKey, LocalEndpoint, type PolicyGroup, PolicyState, ProfileState, type Rejection, sameContent, samePlacement } from "./policy-state.ts";
 
-/** Notified of changes that affect the policy lists of local endpoints. */
-export interface PlacementListener {
-  /** Called when an endpoint is added, changed or removed, or when its matching policies change. */
-  onEndpointDirty(endpoint: LocalEndpoint): void;
-  /**
-   * Called when a policy joins or leaves a group of policies with the same selector, or when its tier, order, types or
-   * flags change.
-   */
-  onGroupDirty(group: PolicyGroup): void;
+/** The limits on each namespace. */
+interface Limits {
+  readonly maxMatchCost: number;
+  createBudget(namespace: string): NamespaceBudget;
+}
+
+interface Restriction {
+  /** The reason to replace all rules with deny-all rules. */
+  readonly problem?: string | undefined;
+  /** See {@link PolicyState.omitted}. */
+  readonly omitted?: string | undefined;
 }
 
 /** Empty rule lists that all profiles without rules share, to save memory. */
 const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
 
 /**
- * Tracks the active policies and profiles, which apply to at least one local endpoint. Policies with the same selector
- * are matched as a group.
+ * Tracks the active policies and profiles, which apply to at least one local endpoint.
  *
  * Activation is deferred until `flush`, so a policy stays active if it loses its last endpoint and gains another
  * between flushes.
@@ -59,24 +42,19 @@ const NO_RULES: ProfileRules = { inbound_rules: [], outbound_rules: [] };
  * and the IP sets of those rules are retained.
  */
 export class ActiveRules {
-  readonly #keys: LabelKeys;
   readonly #cache = new SpecCache();
   readonly #services: ServiceIndex;
-  readonly #createBudget: ((namespace: string) => NamespaceBudget) | undefined;
+  readonly #limits: Limits | undefined;
   readonly #budgets = new Map<string, NamespaceBudget>();
-  #bindingChurn = 0;
-  readonly #selectorErrors = new Map<PolicyState, string>();
   readonly #rejections = new Map<PolicyState | ProfileState, Rejection>();
   readonly #sets: IpSetRegistry;
   readonly #sequencer: EventSequencer;
   readonly #listener: PlacementListener;
-  readonly #index: LabelIndex<LocalEndpoint, PolicyGroup>;
+  readonly #matcher: PolicyMatcher;
   readonly #endpoints = new Map<string, LocalEndpoint>();
   readonly #policies = new Map<string, PolicyState>();
   readonly #profileRules = new Map<string, ProfileRules>();
   readonly #profiles = new Map<string, ProfileState>();
-  readonly #groups = new Map<string, PolicyGroup>();
-  #lastGroupId = 0;
   readonly #dirtyPolicies = new Set<PolicyState>();
   readonly #dirtyProfiles = new Set<ProfileState>();
 
@@ -87,30 +65,21 @@ export class ActiveRules {
     sets: IpSetRegistry,
     sequencer: EventSequencer,
     listener: PlacementListener,
-    createBudget: ((namespace: string) => NamespaceBudget) | undefined,
+    limits: Limits | undefined,
   ) {
-    this.#keys = keys;
     this.#services = services;
-    this.#createBudget = createBudget;
+    this.#limits = limits;
     this.#sets = sets;
     this.#sequencer = sequencer;
     this.#listener = listener;
-    this.#index = new LabelIndex(
-      {
-        onMatchStarted: (group, endpoint) => {
-          if (group.matchCount === 1) this.#markPoliciesDirty(group);
-          this.#bindingChurn += bagSize(group.policies);
-          listener.onEndpointDirty(endpoint);
-        },
-        onMatchStopped: (group, endpoint) => {
-          if (group.matchCount === 0) this.#markPoliciesDirty(group);
-          this.#bindingChurn += bagSize(group.policies);
-          listener.onEndpointDirty(endpoint);
-        },
-      },
-      this.#endpoints,
+    this.#matcher = new PolicyMatcher({
+      keys,
       profiles,
-    );
+      endpoints: this.#endpoints,
+      listener,
+      onPolicyDirty: (policy) => this.#markDirty(policy),
+      maxCost: limits?.maxMatchCost ?? Infinity,
+    });
   }
 
   get endpoints(): Iterable<LocalEndpoint> {
@@ -126,7 +95,7 @@ export class ActiveRules {
   }
 
   get evaluations(): number {
-    return this.#index.evaluations;
+    return this.#matcher.evaluations;
   }
 
   /** Returns the sorted names of profiles that local endpoints reference but that do not exist. */
@@ -139,7 +108,7 @@ export class ActiveRules {
 
   /** Calls `visit` for every local endpoint that matches the selector shared by the policies in `group`. */
   forEachEndpoint(group: PolicyGroup, visit: (endpoint: LocalEndpoint) => void): void {
-    this.#index.forEachMatch(group, visit);
+    this.#matcher.forEachEndpoint(group, visit);
   }
 
   /** Sets a local endpoint, or removes it if `value` is `undefined`. `labels` must be the label set of `value`. */
@@ -163,8 +132,7 @@ export class ActiveRules {
     // Add the new profile references first, so that an unchanged profile's count never drops to zero.
     for (const name of distinct(value?.profile_ids)) this.#useProfile(name, 1);
     for (const name of distinct(old?.profile_ids)) this.#useProfile(name, -1);
-    if (value === undefined) this.#index.removeItem(endpoint);
-    else this.#index.setItem(endpoint, labels, value.profile_ids ?? []);
+    this.#matcher.onEndpointChanged(endpoint, labels);
     this.#listener.onEndpointDirty(endpoint);
   }
 
@@ -176,23 +144,13 @@ export class ActiveRules {
       if (value === undefined) return;
       this.#policies.set(text, (policy = new PolicyState(key)));
     }
-    const { value: old, group: oldGroup } = policy;
+    const old = policy.value;
     if (old === undefined && value === undefined) return;
     if (old !== undefined && value !== undefined && sameValue(old, value)) return;
     policy.value = value;
-    const selectorUnchanged = value !== undefined && old !== undefined && value.selector === old.selector;
-    if (!selectorUnchanged && this.#selectorErrors.delete(policy)) policy.sentSelector = "";
-    const group = selectorUnchanged ? oldGroup : value && this.#groupOf(this.#parseSelector(policy));
-    policy.group = group;
-    if (group !== oldGroup) {
-      if (group !== undefined) group.policies = withElement(group.policies, policy);
-      if (oldGroup !== undefined) oldGroup.policies = withoutElement(oldGroup.policies, policy);
-      if (group !== undefined) this.#listener.onGroupDirty(group);
-      if (oldGroup !== undefined) this.#leaveGroup(oldGroup);
-    } else if (group !== undefined && old !== undefined && value !== undefined && !samePlacement(old, value))
-      this.#listener.onGroupDirty(group);
-    // An inactive policy is marked dirty later, when it first matches a local endpoint.
-    if (value === undefined || policy.isNeeded || policy.sentValue !== undefined) this.#dirtyPolicies.add(policy);
+    if (!old || !value || value.selector !== old.selector) this.#matcher.onSelectorChanged(policy);
+    if (policy.group && old && value && !samePlacement(old, value)) this.#listener.onGroupDirty(policy.group);
+    this.#markDirty(policy);
   }
 
   setProfileRules(name: string, input: ProfileRules | undefined): void {
@@ -206,13 +164,14 @@ export class ActiveRules {
 
   /** Reevaluates the local endpoints that inherit labels from the changed profile. */
   onProfileChanged(name: string): void {
-    this.#index.onProfileChanged(name);
+    this.#matcher.onProfileChanged(name);
   }
 
   /**
    * Queues updates for active policies and profiles, and removals for inactive ones. IP sets are flushed separately.
    */
   flush(): void {
+    this.#matcher.flush();
     this.#invalidateServices(this.#services.review());
     const changed = new Map<PolicyState, CompiledRules | undefined>();
     for (const policy of this.#dirtyPolicies) {
@@ -232,26 +191,32 @@ export class ActiveRules {
     this.#dirtyProfiles.clear();
   }
 
-  #markPoliciesDirty(group: PolicyGroup): void {
-    forEachIn(group.policies, (policy) => this.#dirtyPolicies.add(policy));
+  /** Skips an inactive policy, which is marked when it first matches a local endpoint. */
+  #markDirty(policy: PolicyState): void {
+    if (policy.value === undefined || policy.isNeeded || policy.sentValue !== undefined)
+      this.#dirtyPolicies.add(policy);
   }
 
   #budgetOf(namespace: string): NamespaceBudget | undefined {
-    if (namespace === "" || this.#createBudget === undefined) return undefined;
+    if (namespace === "" || this.#limits === undefined) return undefined;
     let budget = this.#budgets.get(namespace);
-    if (budget === undefined) this.#budgets.set(namespace, (budget = this.#createBudget(namespace)));
+    if (budget === undefined) this.#budgets.set(namespace, (budget = this.#limits.createBudget(namespace)));
     return budget;
   }
 
   #reviewBudgets(onChanged: (policy: PolicyState) => void): void {
-    const decide = (policy: PolicyState, exceeded: string | undefined): void => {
-      if (policy.exceeded === exceeded) return;
-      policy.exceeded = exceeded;
-      if (policy.group !== undefined) this.#listener.onGroupDirty(policy.group);
-      onChanged(policy);
+    const reviewer: Reviewer = {
+      setsWithout: (policy, omitted) => this.#compilePolicy(policy, { omitted }).sets,
+      decide: (policy, exceeded, omitted) => {
+        if (policy.exceeded === exceeded && policy.omitted === omitted) return;
+        policy.exceeded = exceeded;
+        policy.omitted = omitted;
+        if (policy.group !== undefined) this.#listener.onGroupDirty(policy.group);
+        onChanged(policy);
+      },
     };
     for (const [namespace, budget] of this.#budgets) {
-      budget.review(this.#bindingChurn, decide);
+      budget.review(this.#matcher.bindingChurn, reviewer);
       if (budget.isEmpty) this.#budgets.delete(namespace);
     }
   }
@@ -270,37 +235,6 @@ export class ActiveRules {
     }
   }
 
-  /**
-   * Parses a policy's selector. If it is invalid, records the error and returns a selector that matches every endpoint
-   * in the policy's scope.
-   */
-  #parseSelector(policy: PolicyState): Selector {
-    // Bypass the selector cache because most policy selectors are unique.
-    const result = tryParseSelector(policy.value?.selector ?? "");
-    if (result.ok) return result.selector;
-    this.#selectorErrors.set(policy, result.error.message);
-    policy.sentSelector = "";
-    const { namespace } = policy.id;
-    return parseSelector(namespace && `projectcalico.org/namespace == "${namespace}"`);
-  }
-
-  #groupOf(selector: Selector): PolicyGroup {
-    let group = this.#groups.get(selector.text);
-    if (group === undefined) {
-      group = new PolicyGroup(++this.#lastGroupId, selector, this.#keys);
-      this.#groups.set(group.text, group);
-      this.#index.addSelector(group);
-    }
-    return group;
-  }
-
-  #leaveGroup(group: PolicyGroup): void {
-    this.#listener.onGroupDirty(group);
-    if (group.policies !== undefined) return;
-    this.#groups.delete(group.text);
-    this.#index.removeSelector(group);
-  }
-
   #useProfile(name: string, change: 1 | -1): void {
     let profile = this.#profiles.get(name);
     if (profile === undefined) this.#profiles.set(name, (profile = new ProfileState(name)));
@@ -317,31 +251,32 @@ export class ActiveRules {
     return !(value && sentValue && sentSelector === policy.sentSelector && sameContent(sentValue, value));
   }
 
-  #compilePolicy(policy: PolicyState, problem = this.#selectorErrors.get(policy)): CompiledRules {
-    return this.#compile(policy.value ?? {}, (direction) => policySeed(direction, policy.tier, policy.id), problem);
+  #compilePolicy(policy: PolicyState, { problem = policy.selectorError, omitted }: Restriction = {}): CompiledRules {
+    const seedOf = (direction: "in" | "out"): string => policySeed(direction, policy.tier, policy.id);
+    return this.#compile(policy.value ?? {}, seedOf, { problem, omitted });
   }
 
-  /** Compiles rules. Substitutes deny-all rules if `problem` is given or the compiler throws. */
-  #compile(lists: Partial<RuleLists>, seedOf: (direction: "in" | "out") => string, problem?: string): CompiledRules {
+  /** Compiles rules. Substitutes deny-all rules if the compiler throws. */
+  #compile(
+    lists: Partial<RuleLists>,
+    seedOf: (direction: "in" | "out") => string,
+    { problem, omitted }: Restriction = {},
+  ): CompiledRules {
     const { oversized } = this.#services;
     if (problem !== undefined) return { ...compileRules(DENY_ALL, seedOf, this.#cache, oversized), problem };
     try {
-      return compileRules(lists, seedOf, this.#cache, oversized);
+      return compileRules(lists, seedOf, this.#cache, oversized, omitted);
     } catch (error) {
-      return this.#compile(lists, seedOf, messageOf(error));
+      return this.#compile(lists, seedOf, { problem: messageOf(error) });
     }
   }
 
   #sendPolicy(policy: PolicyState, precompiled: CompiledRules | undefined): void {
-    const { value, tier, exceeded, sentSelector: selector } = policy;
+    const { value, tier, exceeded, omitted, sentSelector: selector } = policy;
     if (value === undefined) return;
+    const problem = exceeded && `The policies of namespace ${policy.id.namespace} exceed ${exceeded} on this node`;
     const compiled =
-      exceeded === undefined
-        ? (precompiled ?? this.#compilePolicy(policy))
-        : this.#compilePolicy(
-            policy,
-            `The policies of namespace ${policy.id.namespace} exceed ${exceeded} on this node`,
-          );
+      precompiled && !problem && !omitted ? precompiled : this.#compilePolicy(policy, { problem, omitted });
     this.#sequencer.policies.update(policy.text, {
       msg: "ActivePolicyUpdate",
       id: policy.id,

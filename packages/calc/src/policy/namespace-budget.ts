@@ -1,5 +1,6 @@
 import { compareStrings } from "@bulrush/base";
 import type { NamespaceLimits } from "../graph/config.ts";
+import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import type { MemberIndex, MemberSelector } from "../sets/member-index.ts";
 import { isStaged } from "../state/id-text.ts";
 import type { PolicyState } from "./policy-state.ts";
@@ -12,6 +13,15 @@ import { comparePolicies } from "./tier-lists.ts";
  */
 const FREE_COPIES = { own: 1, global: 2, otherNamespaces: 8 };
 
+const MEMBER_LIMIT = "NamespaceMaxIPSetMembers";
+
+export interface Reviewer {
+  /** Returns the IP sets that a policy needs if its allow rules omit a namespace. */
+  setsWithout(policy: PolicyState, omitted: string): readonly IpSetSpec[];
+  /** Receives the new values of {@link PolicyState.exceeded} and {@link PolicyState.omitted}. */
+  decide(policy: PolicyState, exceeded: string | undefined, omitted: string | undefined): void;
+}
+
 /**
  * Decides which of a namespace's active policies fit within the per-namespace limits on this node. The limits cover
  * costs that depend on several resources, such as the number of IP set members, so validating each resource separately
@@ -19,6 +29,9 @@ const FREE_COPIES = { own: 1, global: 2, otherNamespaces: 8 };
  *
  * Policies are admitted in a fixed order, so the result depends only on the datastore's contents. Selector matching
  * stops once the limit on IP set members is exceeded, and no IP set is populated before its policy is admitted.
+ *
+ * If the members fit only without the largest other namespace, allow rules omit that namespace. A tenant that floods
+ * this namespace's IP sets therefore cuts off only itself.
  */
 export class NamespaceBudget {
   readonly #namespace: string;
@@ -35,6 +48,10 @@ export class NamespaceBudget {
    * have crossed a limit.
    */
   #reviewAt = 0;
+  /** The smallest distance between a cost and its limit in the last review. */
+  #slack = 0;
+  /** Caches the results of `setsWithout`, because a namespace over its limit is reviewed after every change. */
+  readonly #narrowed = new Map<PolicyState, { readonly omitted: string; readonly sets: readonly IpSetSpec[] }>();
 
   constructor(namespace: string, limits: NamespaceLimits, members: MemberIndex) {
     this.#namespace = namespace;
@@ -49,40 +66,63 @@ export class NamespaceBudget {
   onPolicyChanged(policy: PolicyState): void {
     if (policy.isNeeded) this.#policies.add(policy);
     else this.#policies.delete(policy);
+    this.#narrowed.delete(policy);
     this.#reviewAt = 0;
   }
 
   /**
-   * Checks the namespace's policies against its cost limits. Calls `decide` for every policy, with the name of the
-   * exceeded limit if there is one. Does nothing if the previous decisions still hold.
+   * Checks the namespace's policies against its cost limits. Does nothing if the previous decisions still hold.
    *
    * @param bindingChurn The total number of (policy, selected endpoint) pairs that were ever added or removed.
    */
-  review(bindingChurn: number, decide: (policy: PolicyState, exceeded: string | undefined) => void): void {
+  review(bindingChurn: number, reviewer: Reviewer): void {
     const index = this.#members;
-    const limits = this.#limits;
     const churn = (): number => bindingChurn + index.matchChurn + index.itemChurn * FREE_COPIES.otherNamespaces;
     if (churn() < this.#reviewAt) return;
-    let slack = Infinity;
-    const exceeds = (cost: number, limit: number): boolean => {
-      slack = Math.min(slack, Math.max(1, Math.abs(cost - limit)));
-      return cost > limit;
-    };
+    const previous = this.#selectors;
+    this.#selectors = new Map();
+    this.#slack = Infinity;
     const policies = [...this.#policies].sort(compareAdmission);
-    const ordered = [...this.#policies].sort((a, b) => compareStrings(a.tier, b.tier) || comparePolicies(a, b));
+    let exceeded = this.#admit(policies, ({ sets }) => sets);
+    let omitted: string | undefined;
+    // A staged policy must not change what the enforced policies allow.
+    const overflows = policies.some((policy, i) => exceeded[i] === MEMBER_LIMIT && !isIdle(policy));
+    const largest = overflows ? index.largestNamespace(this.#namespace) : undefined;
+    if (largest !== undefined) {
+      const retried = this.#admit(policies, (policy) => this.#setsWithout(policy, largest, reviewer));
+      const helps = policies.every(
+        (policy, i) => isIdle(policy) || !retried[i] || (retried[i] !== MEMBER_LIMIT && exceeded[i]),
+      );
+      if (helps) [exceeded, omitted] = [retried, largest];
+    }
+    for (const [i, policy] of policies.entries()) reviewer.decide(policy, exceeded[i], omitted);
+    for (const selector of previous.values()) index.release(selector);
+    this.#reviewAt = churn() + this.#slack;
+  }
+
+  /** Admits policies in order. Returns, for each one, the name of the setting that it exceeds, if any. */
+  #admit(
+    policies: readonly PolicyState[],
+    setsOf: (policy: PolicyState) => readonly IpSetSpec[],
+  ): (string | undefined)[] {
+    const limits = this.#limits;
+    const ordered = policies.toSorted((a, b) => compareStrings(a.tier, b.tier) || comparePolicies(a, b));
     const bindings = {
       all: countBindings(ordered),
       enforced: countBindings(ordered.filter(({ id }) => !isStaged(id))),
     };
     const maxMembers = limits.members + this.#freeMembers();
-    const selectors = new Map<string, MemberSelector>();
+    const selectors = new Set<string>();
     const sets = new Set<string>();
     let [terms, members] = [0, 0];
 
-    const admit = (policy: PolicyState): string | undefined => {
-      if (exceeds(isStaged(policy.id) ? bindings.all : bindings.enforced, limits.bindings))
+    return policies.map((policy) => {
+      if (
+        policy.group?.scope.isClosed ||
+        this.#exceeds(isStaged(policy.id) ? bindings.all : bindings.enforced, limits.bindings)
+      )
         return "NamespaceMaxPolicyBindings";
-      const added = policy.sets.filter(({ id }) => !sets.has(id));
+      const added = setsOf(policy).filter(({ id }) => !sets.has(id));
       if (sets.size + added.length > limits.ipSets) return "NamespaceMaxIPSets";
       // Service IP sets do not count toward the selector and member limits. A Service has at most two IP sets, and
       // ServiceIndex already limits their size.
@@ -92,25 +132,34 @@ export class NamespaceBudget {
         if (!selectors.has(text)) addedTerms += count;
       if (terms + addedTerms > limits.selectorTerms) return "NamespaceMaxSelectorTerms";
       for (const spec of selected) {
-        if (members > maxMembers) return "NamespaceMaxIPSetMembers";
-        let selector = selectors.get(spec.selector.text);
-        if (selector === undefined) selectors.set(spec.selector.text, (selector = index.retain(spec.selector)));
+        if (members > maxMembers) return MEMBER_LIMIT;
+        selectors.add(spec.selector.text);
+        const selector = this.#selectors.get(spec.selector.text) ?? this.#members.retain(spec.selector);
+        this.#selectors.set(selector.text, selector);
         members += spec.kind === "selector" ? selector.addressCost : selector.portCost;
         // Budget rechecks are normally triggered by IP set changes. A rejected policy has no IP sets, so recheck the
         // namespace's budget after every change instead.
-        if (exceeds(members, maxMembers)) {
-          slack = 1;
-          return "NamespaceMaxIPSetMembers";
+        if (this.#exceeds(members, maxMembers)) {
+          this.#slack = 1;
+          return MEMBER_LIMIT;
         }
       }
       terms += addedTerms;
       for (const { id } of added) sets.add(id);
       return undefined;
-    };
-    for (const policy of policies) decide(policy, admit(policy));
-    for (const selector of this.#selectors.values()) index.release(selector);
-    this.#selectors = selectors;
-    this.#reviewAt = churn() + slack;
+    });
+  }
+
+  #exceeds(cost: number, limit: number): boolean {
+    this.#slack = Math.min(this.#slack, Math.max(1, Math.abs(cost - limit)));
+    return cost > limit;
+  }
+
+  #setsWithout(policy: PolicyState, omitted: string, reviewer: Reviewer): readonly IpSetSpec[] {
+    let entry = this.#narrowed.get(policy);
+    if (entry?.omitted !== omitted)
+      this.#narrowed.set(policy, (entry = { omitted, sets: reviewer.setsWithout(policy, omitted) }));
+    return entry.sets;
   }
 
   #freeMembers(): number {

@@ -3,8 +3,9 @@ import { sameValue } from "@bulrush/model";
 import { forEachIn } from "../labels/bag.ts";
 import type { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { workloadIdText } from "../state/id-text.ts";
-import type { ActiveRules, PlacementListener } from "./active-rules.ts";
+import type { ActiveRules } from "./active-rules.ts";
 import { type ComputedData, hostMessage, workloadId, workloadMessage } from "./endpoint-message.ts";
+import type { PlacementListener } from "./policy-matcher.ts";
 import type { LocalEndpoint, PolicyGroup, PolicyState } from "./policy-state.ts";
 import { type HostTiers, sameTiers, TierLists } from "./tier-lists.ts";
 

@@ -21,15 +21,33 @@ const NEEDED_EVERYWHERE = "AssumeNeededOnEveryNode";
 /** The tier of policies that do not specify a tier. */
 const DEFAULT_TIER = "default";
 
+/** The number of label conditions in an ordinary policy selector, which are not charged to its scope. */
+const FREE_TERMS = 16;
+
+/** The enforced policies of a namespace, its staged policies, or all cluster-scoped policies. */
+export interface PolicyScope {
+  readonly namespace: string;
+  /** The groups, by selector text. */
+  readonly groups: Map<string, PolicyGroup>;
+  /** The sum of the groups' matches and extra terms. */
+  cost: number;
+  /** Whether the selectors are too costly to match. */
+  isClosed: boolean;
+}
+
 /** The policies that share a selector and therefore apply to the same endpoints. */
 export class PolicyGroup extends IndexedSelector {
   /** ID of this policy group, unique within a calculation graph. */
   readonly id: number;
+  readonly scope: PolicyScope;
+  readonly extraTerms: number;
   policies: Bag<PolicyState> | undefined;
 
-  constructor(id: number, selector: Selector, keys: LabelKeys) {
+  constructor(id: number, scope: PolicyScope, selector: Selector, keys: LabelKeys) {
     super(selector, keys);
     this.id = id;
+    this.scope = scope;
+    this.extraTerms = Math.max(0, selector.termCount - FREE_TERMS);
   }
 }
 
@@ -57,6 +75,9 @@ export class PolicyState {
    * The name of the namespace limit that the policy exceeds, if any. A policy that exceeds a limit denies all traffic.
    */
   exceeded: string | undefined;
+  /** Another namespace whose addresses the policy's allow rules omit, because they do not fit. */
+  omitted: string | undefined;
+  selectorError: string | undefined;
 
   constructor(key: PolicyKey) {
     this.id = { name: key.name, namespace: key.namespace, kind: key.kind };

@@ -1,4 +1,4 @@
-import type { Rule } from "@bulrush/model";
+import { NAMESPACE_LABEL, type Rule } from "@bulrush/model";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { IpSetSpec } from "../sets/ip-set-spec.ts";
 import { identifyRules } from "./rule-ids.ts";
@@ -29,12 +29,15 @@ export const DENY_ALL: RuleLists = { inbound_rules: [{ action: "deny" }], outbou
  *
  * A rule whose destination is one of the `oversized` Services fails closed for that Service only, because the Service
  * may belong to another tenant: an allow rule matches nothing, and a deny or pass rule denies all ports of its addresses.
+ *
+ * @param omitted A namespace whose endpoints and network sets are left out of allow rules.
  */
 export function compileRules(
   lists: Partial<RuleLists>,
   seedOf: (direction: "in" | "out") => string,
   cache: SpecCache,
   oversized: ReadonlySet<string>,
+  omitted?: string,
 ): CompiledRules {
   const sets = new Map<string, IpSetSpec>();
   let problem: string | undefined;
@@ -48,6 +51,11 @@ export function compileRules(
       if (scanned.rule.action === "deny" || scanned.rule.action === "pass")
         scanned = denyAddresses(scanned, cache.serviceSet(service, false));
     }
+    const narrowed = omitted && scanned.rule.action === "allow" && omitNamespace(scanned, omitted, cache);
+    if (narrowed) {
+      problem ??= `Allow rules omit namespace ${omitted}, whose addresses exceed NamespaceMaxIPSetMembers on this node`;
+      scanned = narrowed;
+    }
     for (const spec of scanned.sets) sets.set(spec.id, spec);
     return scanned.rule;
   };
@@ -56,6 +64,38 @@ export function compileRules(
     outbound_rules: identifyRules(seedOf("out"), (lists.outbound_rules ?? []).map(scan)),
   };
   return { rules, sets: [...sets.values()], problem };
+}
+
+const POSITIVE_SETS = [
+  "src_ip_set_ids",
+  "dst_ip_set_ids",
+  "src_named_port_ip_set_ids",
+  "dst_named_port_ip_set_ids",
+] as const;
+
+/**
+ * Removes a namespace from a rule's IP sets. Negated sets stay complete, so the rule can only match less. Returns
+ * undefined if no set can contain the namespace.
+ */
+function omitNamespace(scanned: ScannedRule, namespace: string, cache: SpecCache): ScannedRule | undefined {
+  const sets = new Map(scanned.sets.map((spec) => [spec.id, spec]));
+  const replaced = new Set<string>();
+  const narrow = (id: string): string => {
+    const spec = sets.get(id);
+    if (spec === undefined || spec.kind === "service") return id;
+    if (spec.selector.restrictions.get(NAMESPACE_LABEL)?.mustHaveOneOfValues?.includes(namespace) === false) return id;
+    const addresses = cache.selectorSet(`${NAMESPACE_LABEL} != "${namespace}" && (${spec.selector.text})`);
+    const next =
+      spec.kind === "selector" ? addresses : cache.namedPortSet(addresses.selector, spec.protocol, [...spec.names]);
+    sets.set(next.id, next);
+    replaced.add(id);
+    return next.id;
+  };
+  const rule = { ...scanned.rule };
+  for (const field of POSITIVE_SETS) if (rule[field]) rule[field] = rule[field].map(narrow);
+  if (replaced.size === 0) return undefined;
+  const used = new Set(POSITIVE_SETS.flatMap((field) => [...(rule[field] ?? []), ...(rule[`not_${field}`] ?? [])]));
+  return { rule, sets: [...sets.values()].filter(({ id }) => used.has(id) || !replaced.has(id)) };
 }
 
 function denyAddresses(scanned: ScannedRule, addresses: IpSetSpec): ScannedRule {

@@ -111,6 +111,15 @@ export class MemberIndex {
     return this.#namespaceCosts.get(namespace) ?? 0;
   }
 
+  /** Returns the namespace other than `except` whose items cost the most. The lowest name wins a tie. */
+  largestNamespace(except: string): string | undefined {
+    let [largest, most] = ["", 0];
+    for (const [name, cost] of this.#namespaceCosts)
+      if (name !== "" && name !== except && (cost > most || (cost === most && name < largest)))
+        [largest, most] = [name, cost];
+    return largest || undefined;
+  }
+
   /**
    * Adds or updates an endpoint or network set, identified by its datastore key path. `nets` must be canonical and free
    * of duplicates. Returns true if the item is new.

@@ -39,7 +39,7 @@ const STARTUP = settings(
       type: felix.positive(1_000_000_000),
       default: 100_000,
       critical: false,
-      doc: "Maximum nftables cost of one namespace's policies on a node: about 8 per rule, 4 per selector, 1 per port or CIDR, and 100 per distinct list of ports or CIDRs.",
+      doc: "Maximum nftables cost of one namespace's policies on a node: at most about 8 per rule, 4 per selector, 1 per port or CIDR, and 80 per distinct list of ports or CIDRs.",
     },
     StateDir: {
       type: text("path"),
@@ -71,7 +71,7 @@ const STARTUP = settings(
     },
     NamespaceMaxPolicyBindings: {
       type: felix.positive(1_000_000_000),
-      default: 25_000,
+      default: 50_000,
       critical: false,
       doc: "Maximum number of pairs of a policy and a pod that it selects, per namespace and node.",
     },

@@ -3,6 +3,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { validateManifests } from "../input/validation.ts";
 import { FILE_OPTION, readManifests, reportProblems } from "../input/manifests.ts";
+import { nodeLimitProblems } from "../input/node-limits.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 
 const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
@@ -11,7 +12,7 @@ export const validate: Command = {
   usage: ["validate -f PATH [-o FORMAT]"],
   description: [
     "Validate the kind, fields, selectors, addresses and ports of every resource, and check for duplicate definitions. Errors are reported with file, line and field.",
-    "Namespaced resources are also checked against the cost budgets, BULRUSH_OBJECT_BUDGET and BULRUSH_NAMESPACE_BUDGET.",
+    "Namespaced resources are also checked against the cost budgets, BULRUSH_OBJECT_BUDGET and BULRUSH_NAMESPACE_BUDGET, and against the FELIX_NAMESPACEMAX* limits on each node.",
     "Exits with 1 if any resource is invalid. Warnings about likely mistakes do not affect the exit code.",
   ],
   options: [FILE_OPTION, outputOption(FORMATS, "text")],
@@ -28,7 +29,9 @@ export const validate: Command = {
 
 async function runValidate(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const { validations, problems } = validateManifests(await readManifests(args.required("file"), io));
+  const input = await readManifests(args.required("file"), io);
+  const found = [...input.problems, ...nodeLimitProblems(input, io.env)];
+  const { validations, problems } = validateManifests({ ...input, problems: found });
   const invalidCount = validations.filter((result) => !result.valid).length;
   if (format !== "text") await printItems(io.out, format, validations);
   else {
