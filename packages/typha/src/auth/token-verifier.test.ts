@@ -43,3 +43,14 @@ test("an unknown key reloads the keys, at most once per second", async () => {
   await verifier.verify(after.token, "typha");
   await assert.rejects(verifier.verify(before.token, "typha"));
 });
+
+test("an outage does not revive a token that had already expired", async () => {
+  const { key, token } = await issue("a");
+  const clock = new ManualClock(7_200_000);
+  let isUp = true;
+  const verifier = new TokenVerifier(async () => (isUp ? { keys: [key] } : assert.fail("down")), clock);
+  await assert.rejects(verifier.verify(token, "typha"), /"exp"/);
+  isUp = false;
+  await clock.advance(86_400_000);
+  await assert.rejects(verifier.verify(token, "typha"), /"exp"/);
+});

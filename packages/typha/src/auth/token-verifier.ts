@@ -24,8 +24,8 @@ export function bearerToken(authorization: string | undefined): string | undefin
 
 /**
  * Verifies ServiceAccount tokens against cached copies of the cluster's public keys, so that verification works while
- * the API server is down. Expired tokens are accepted during such an outage and shortly afterward, because kubelets
- * cannot renew them.
+ * the API server is down. Kubelets cannot renew tokens during such an outage, so a token that was valid when the outage
+ * began is accepted until shortly after it ends.
  */
 export class TokenVerifier {
   readonly #fetch: KubeFetch;
@@ -33,6 +33,8 @@ export class TokenVerifier {
   #keys = createLocalJWKSet({ keys: [] });
   #keysProblem: string | undefined;
   #lastOutageMs = -Infinity;
+  /** Monotonic time at which the API server last responded, not counting the grace period after an outage. */
+  #lastHealthyMs = -Infinity;
   #nextRefreshMs = -Infinity;
   #refreshed: Promise<unknown> = Promise.resolve();
 
@@ -71,14 +73,18 @@ export class TokenVerifier {
   }
 
   async #verifyOffline(token: string, audience: string): Promise<JWTPayload> {
-    const isInGrace = this.#clock.monotonicMs() - this.#lastOutageMs < RENEWAL_GRACE_MS;
+    const outageSecs = this.#isInGrace() ? (this.#clock.monotonicMs() - this.#lastHealthyMs) / 1000 : 0;
     const { payload } = await jwtVerify(token, this.#keys, {
       audience,
       requiredClaims: ["exp", "sub"],
       currentDate: new Date(this.#clock.nowMs()),
-      clockTolerance: isInGrace ? Number.MAX_SAFE_INTEGER : CLOCK_SKEW_SECS,
+      clockTolerance: Math.min(CLOCK_SKEW_SECS + outageSecs, Number.MAX_SAFE_INTEGER),
     });
     return payload;
+  }
+
+  #isInGrace(): boolean {
+    return this.#clock.monotonicMs() - this.#lastOutageMs < RENEWAL_GRACE_MS;
   }
 
   #refresh(): Promise<unknown> {
@@ -111,6 +117,7 @@ export class TokenVerifier {
       const isAnswer = error instanceof KubeError && [403, 404].includes(Number(error.data["status"]));
       if (!isAnswer) this.#lastOutageMs = this.#clock.monotonicMs();
     }
+    if (!this.#isInGrace()) this.#lastHealthyMs = this.#clock.monotonicMs();
   }
 
   #get(path: string): Promise<unknown> {

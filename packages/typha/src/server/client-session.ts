@@ -45,7 +45,7 @@ export interface SessionContext extends StreamContext {
   admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */
-  isBehind(type: SyncerType, revision: number): boolean;
+  isBehind(hello: Hello, revision: number): boolean;
   onStreaming(session: ClientSession): void;
   onClosed(session: ClientSession): void;
 }
@@ -125,7 +125,7 @@ export class ClientSession {
   pump(): void {
     const state = this.#state;
     if (state.type !== "waiting") this.#stream?.pump();
-    else if (!shouldWait(state.hello, state.cache, (type, revision) => this.#context.isBehind(type, revision)))
+    else if (!shouldWait(state.hello, state.cache, (revision) => this.#context.isBehind(state.hello, revision)))
       void this.#open(state.hello, state.cache);
   }
 

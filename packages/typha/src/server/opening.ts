@@ -1,4 +1,4 @@
-import type { Hello, SyncerType, Welcome } from "@bulrush/proto";
+import type { Hello, Welcome } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { EncodedSnapshot } from "../cache/snapshot-encoder.ts";
@@ -27,14 +27,10 @@ export async function openingFor(hello: Hello, cache: SnapshotCache): Promise<Op
  * filling, starting now would resend everything. If the cache is behind the client's datastore revision, starting now
  * would roll the client back.
  */
-export function shouldWait(
-  hello: Hello,
-  cache: SnapshotCache,
-  isBehind: (type: SyncerType, revision: number) => boolean,
-): boolean {
-  const { revision, syncer } = hello;
+export function shouldWait(hello: Hello, cache: SnapshotCache, isBehind: (revision: number) => boolean): boolean {
+  const { revision } = hello;
   if (!hasState(hello) || resumePoint(hello, cache) !== undefined) return false;
-  return !cache.wasInSync || (revision !== undefined && isBehind(syncer, revision));
+  return !cache.wasInSync || (revision !== undefined && isBehind(revision));
 }
 
 function hasState({ digests, revision }: Hello): boolean {

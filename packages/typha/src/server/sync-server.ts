@@ -14,7 +14,8 @@ import type { Transport } from "./transport.ts";
 
 /** How long Typha waits for its watches to reach a client's datastore revision before it probes the datastore. */
 const REVISION_WAIT_MS = 3000;
-const MAX_CLIENT_REVISIONS = 64;
+/** Exceeds the number of clients that can wait at once, because reaching it restarts every wait. */
+const MAX_CLIENT_REVISIONS = 65_536;
 
 /** A syncer's progress in reading the datastore. */
 export interface RevisionState {
@@ -119,10 +120,10 @@ export class SyncServer {
   readonly #pings = new Map<SyncerType, { readonly atMs: number; readonly frame: Buffer }>();
   readonly #propagation = new Map<SyncerType, PropagationWindow>();
   /**
-   * Datastore revisions that clients have reported but this replica has not reached, with the time each was first
-   * reported. Each syncer type has its own list, in ascending order.
+   * The last datastore revision at which each client was ahead of this replica, and when the client first reported it.
+   * The key is the syncer type and hostname, so a wait continues when the client reconnects.
    */
-  readonly #clientRevisions = new Map<SyncerType, { revision: number; readonly atMs: number }[]>();
+  readonly #clientRevisions = new Map<string, { readonly revision: number; readonly atMs: number }>();
   #nextId = 1;
   #drain: Drain | undefined = undefined;
   #cancelSweep: () => void = () => {};
@@ -148,7 +149,7 @@ export class SyncServer {
       admit: (session, hello) => this.#admit(session, hello),
       retryHints: (code) => this.#retryHints(code),
       pingFrame: (type) => this.#pingFrame(type),
-      isBehind: (type, revision) => this.#isBehind(type, revision),
+      isBehind: (hello, revision) => this.#isBehind(hello, revision),
       staleSinceMs: (type) => this.#staleSinceMs(type),
       propagation: (type) => this.propagation(type),
       onStreaming: (session) => this.#onStreaming(session),
@@ -309,21 +310,21 @@ export class SyncServer {
   /**
    * Returns whether this Typha is behind the datastore revision that a client reports. A datastore restored from a
    * backup may never reach that revision. Typha therefore also counts as caught up once it has received a datastore
-   * response for every resource kind since the revision was first reported.
+   * response for every resource kind since this client first reported the revision.
    */
-  #isBehind(type: SyncerType, revision: number): boolean {
+  #isBehind({ syncer: type, hostname }: Hello, revision: number): boolean {
     const stream = this.#streams.get(type);
     const state = stream?.revisionState?.();
     if (stream === undefined || state === undefined) return false;
     const nowMs = this.#options.clock.monotonicMs();
     if (revision <= state.revision) return !state.isCaughtUp;
-    const ahead = (this.#clientRevisions.get(type) ?? []).filter((entry) => entry.revision > state.revision);
-    this.#clientRevisions.set(type, ahead);
-    // Time each awaited revision separately, so that a client with a higher revision does not prolong the wait of
-    // clients that connected earlier.
-    let seen = ahead.find((entry) => entry.revision >= revision) ?? ahead[MAX_CLIENT_REVISIONS - 1];
-    if (seen === undefined) ahead.push((seen = { revision, atMs: nowMs }));
-    seen.revision = Math.max(seen.revision, revision);
+    // Time each client separately, so that a false revision from one node neither ends nor prolongs another node's wait.
+    const client = `${type} ${hostname}`;
+    let seen = this.#clientRevisions.get(client);
+    if (seen?.revision !== revision) {
+      if (this.#clientRevisions.size >= MAX_CLIENT_REVISIONS) this.#clientRevisions.clear();
+      this.#clientRevisions.set(client, (seen = { revision, atMs: nowMs }));
+    }
     if (!state.isCaughtUp) return true;
     const waitedMs = nowMs - seen.atMs;
     if (stream.upstreamAgeMs() < waitedMs) return false;
