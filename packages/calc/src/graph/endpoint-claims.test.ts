@@ -100,3 +100,18 @@ test("reports each address and interface conflict once", () => {
   }
   assert.deepEqual(reports, ["ghost 10.0.0.1/32", "twin calidb"]);
 });
+
+test("reports a duplicate status address once, but not an address that moves to another pod", () => {
+  const reports: string[] = [];
+  const graph = new CalcGraph({
+    hostname: HOST,
+    sink: () => {},
+    onConflict: ({ workload: name, reason }) => reports.push(`${name} ${reason.split(" ")[0]}`),
+  });
+  const deleted = { key: pod("old").key, value: undefined };
+  for (const batch of [[pod("old")], [pod("db"), deleted], [CONFIRMED], [CONFIRMED, pod("db")], [pod("twin")]]) {
+    graph.onUpdates(batch.map(({ key, value }) => update(key, value)));
+    graph.flush();
+  }
+  assert.deepEqual(reports, ["ghost db", "twin db"]);
+});

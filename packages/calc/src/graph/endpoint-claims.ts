@@ -10,6 +10,7 @@ import {
 import { addToBag, type Bag, bagSize, forEachIn, removeFromBag } from "../labels/bag.ts";
 import { nodeAddresses } from "../routes/node-addresses.ts";
 import { hostNets, NO_NETS } from "../sets/nets.ts";
+import { DuplicateAddresses } from "./duplicate-addresses.ts";
 
 /** A conflict in which a workload claims an IP address or interface name that another endpoint or a node also has. */
 export interface EndpointConflict {
@@ -46,6 +47,7 @@ interface Claimant {
  * - A pod with an unconfirmed address has no endpoint while that address is assigned or another pod also claims it.
  *   Keeping the endpoint without the address would let the pod send traffic that deny rules do not match.
  * - A floating IP is ignored while it is assigned.
+ * - Workloads that are assigned the same address both keep it, and are reported.
  * - Local workloads with the same interface name are reported. The dataplane chooses the owner, because only it knows
  *   whether the CNI plugin uses that name.
  *
@@ -60,6 +62,7 @@ export class EndpointClaims {
   readonly #claimants = new Map<string, Claimant>();
   readonly #byUnconfirmed = new Map<string, Bag<Claimant>>();
   readonly #byFloating = new Map<string, Bag<Claimant>>();
+  readonly #duplicates = new DuplicateAddresses();
   readonly #dirty = new Set<Claimant>();
   readonly #interfaces = new Map<string, { readonly name: string; readonly workload: string }>();
   readonly #byInterface = new Map<string, Bag<{ readonly workload: string }>>();
@@ -72,7 +75,9 @@ export class EndpointClaims {
   onUpdate(update: Update): void {
     const { key, path } = update;
     if (key.type === "WorkloadEndpoint") {
-      if (key.hostname === this.#options.hostname) this.#setInterface(update, key.workload);
+      const isLocal = key.hostname === this.#options.hostname;
+      this.#duplicates.onWorkload(update, key.workload, isLocal);
+      if (isLocal) this.#setInterface(update, key.workload);
       if (this.#setWorkload(update, key.workload)) return;
     } else if (key.type === "HostEndpoint" && this.#tracksEndpoints) {
       const value = update.value as HostEndpoint | undefined;
@@ -102,6 +107,9 @@ export class EndpointClaims {
       claimant.reported = claim;
     }
     this.#dirty.clear();
+    this.#duplicates.flush((workload, claim, holder) =>
+      onConflict?.({ workload, claim, reason: `${holder} has the same address; it matches the selectors of both` }),
+    );
   }
 
   /** Records a workload's addresses. Returns true if a tenant may have chosen any of them, such as a floating IP. */
