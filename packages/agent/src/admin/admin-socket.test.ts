@@ -101,6 +101,14 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     await close();
   });
 
+  it("lists the policies that failed closed", async () => {
+    const rejected = [{ kind: "NetworkPolicy", namespace: "guest", name: "big", reason: "Too many IP sets" }] as const;
+    const { close, path } = await serve({ rejected: () => [...rejected] });
+    const response = await get(path, "/api/v1/rejected");
+    assert.deepEqual([response.statusCode, JSON.parse(await readBody(response))], [200, { rejected }]);
+    await close();
+  });
+
   it("explains the requested flow, returning 400 for an invalid flow and 500 for an exception", async () => {
     const requests: unknown[] = [];
     let results: (() => HostExplanation)[] = [

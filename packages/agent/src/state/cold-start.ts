@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { FelixConfig } from "@bulrush/config";
 import { blockWorkloads, type WorkloadScope } from "@bulrush/dataplane";
@@ -8,7 +8,7 @@ import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/service";
 import type { AgentListener } from "../agent.ts";
 import { SerialQueue } from "../serial-queue.ts";
-import { SCOPE_FILE } from "./state-files.ts";
+import { SCOPE_FILE, TEMPORARY_SCOPE_FILE } from "./state-files.ts";
 
 /**
  * Blocks workload traffic on a host that has no policy rules yet. It reads no policies, so an invalid policy cannot
@@ -49,7 +49,10 @@ export function recordWorkloadScope(config: FelixConfig, logger: Logger): AgentL
         const text = JSON.stringify(scope);
         if (text === written) return;
         await mkdir(StateDir, { recursive: true, mode: 0o700 });
-        await writeFile(join(StateDir, SCOPE_FILE), text, { mode: 0o600, flush: true });
+        // Write a copy first, so that a crash or a full disk leaves the previous scope intact.
+        const copy = join(StateDir, TEMPORARY_SCOPE_FILE);
+        await writeFile(copy, text, { mode: 0o600, flush: true });
+        await rename(copy, join(StateDir, SCOPE_FILE));
         written = text;
       })
       .catch((error: unknown) => logger.warn("Failed to save the node's pod CIDRs and interface prefixes", { error }));

@@ -26,6 +26,7 @@ export const TEMPORARY_FILE = "base.tmp";
 export const STARTING_FILE = "starting";
 /** Name of the file that stores the node's `WorkloadScope` as JSON. */
 export const SCOPE_FILE = "workloads.json";
+export const TEMPORARY_SCOPE_FILE = "workloads.tmp";
 const SET_ASIDE_PREFIX = "rejected.";
 const MAX_RECORD_UPDATES = 500;
 const COMPRESS_FROM_BYTES = 512;
@@ -95,7 +96,15 @@ export async function listJournals(directory: string): Promise<readonly number[]
 /** Returns the paths that a store may have written; some may not exist. Throws if `directory` cannot be listed. */
 export async function listStateFiles(directory: string): Promise<string[]> {
   const journals = (await listJournals(directory)).map(journalName);
-  const names = [BASE_FILE, TEMPORARY_FILE, STARTING_FILE, SCOPE_FILE, ...journals, ...(await listSetAside(directory))];
+  const names = [
+    BASE_FILE,
+    TEMPORARY_FILE,
+    STARTING_FILE,
+    SCOPE_FILE,
+    TEMPORARY_SCOPE_FILE,
+    ...journals,
+    ...(await listSetAside(directory)),
+  ];
   return names.map((name) => join(directory, name));
 }
 
