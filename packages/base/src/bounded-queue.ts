@@ -8,12 +8,16 @@ export class BoundedQueue<T> {
   readonly capacity: number;
   #items: T[] = [];
   #head = 0;
+  readonly #weigh: (item: T) => number;
+  #weight = 0;
   #spaceWaiters: (() => void)[] = [];
   #itemWaiters: (() => void)[] = [];
 
-  constructor(capacity: number) {
+  /** @param weigh Returns how much of the capacity an item uses. The item that fills the queue may exceed the capacity. */
+  constructor(capacity: number, weigh: (item: T) => number = () => 1) {
     assert(capacity > 0, "Queue capacity must be positive");
     this.capacity = capacity;
+    this.#weigh = weigh;
   }
 
   /** The number of queued items. */
@@ -22,20 +26,22 @@ export class BoundedQueue<T> {
   }
 
   get isFull(): boolean {
-    return this.size >= this.capacity;
+    return this.#weight >= this.capacity;
   }
 
   /** Appends an item. Throws an AssertionError if the queue is full. */
   push(item: T): void {
     assert(!this.isFull, () => `Queue exceeded its capacity of ${this.capacity}`);
     this.#items.push(item);
+    this.#weight += this.#weigh(item);
     wake(this.#itemWaiters);
   }
 
   /** Removes and returns the oldest item, or returns undefined if the queue is empty. */
   shift(): T | undefined {
     if (this.size === 0) return undefined;
-    const item = this.#items[this.#head];
+    const item = this.#items[this.#head] as T;
+    this.#weight -= this.#weigh(item);
     this.#items[this.#head] = undefined as T;
     this.#head++;
     if (this.#head > 1024 && this.#head * 2 > this.#items.length) {

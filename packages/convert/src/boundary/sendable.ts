@@ -20,12 +20,16 @@ const CONTAINER_BYTES = 36;
  */
 const REVALIDATE_BYTES = 512 * 1024;
 
-/** Throws a RangeError if a v1 key-value pair exceeds the sync protocol's limits, or if agents would reject it. */
-export function checkSendable({ key, value }: KeyValue): void {
+/**
+ * Returns an upper bound of a v1 value's encoded size in bytes. Throws a RangeError if the key or value exceeds the
+ * sync protocol's limits, or if agents would reject it.
+ */
+export function checkSendable({ key, value }: KeyValue): number {
   if (formatKey(key).length > MAX_PATH_LENGTH) throw new RangeError(`The key exceeds ${MAX_PATH_LENGTH} characters`);
   const bytes = encodedBytes(value, 0);
   const [issue] = bytes > REVALIDATE_BYTES && key.type === "Policy" ? validateV1(key, value) : [];
   if (issue !== undefined) throw new RangeError(formatIssue(issue));
+  return bytes;
 }
 
 /** Returns an upper bound of a value's encoded size. Throws as soon as a part exceeds a limit. */

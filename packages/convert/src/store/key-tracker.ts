@@ -51,6 +51,8 @@ type BudgetListener = (item: ConvertedItem, change: TrackedChange) => void;
 
 interface Conversion {
   readonly pairs: KeyValue[];
+  /** The estimated encoded size of the values. */
+  readonly bytes: number;
   readonly validity: Validity;
   readonly issues: Issue[];
 }
@@ -76,6 +78,7 @@ export class KeyTracker {
   readonly #onBudgetChange: BudgetListener;
   #generation = 0;
   #size = 0;
+  #emittedBytes = 0;
 
   constructor(convert: Converter, onBudgetChange: BudgetListener = () => {}) {
     this.#onBudgetChange = onBudgetChange;
@@ -85,6 +88,13 @@ export class KeyTracker {
   /** The number of v1 keys that have been emitted and not deleted. */
   get size(): number {
     return this.#size + this.#quarantine.size;
+  }
+
+  /** Returns the estimated encoded size of the values that were emitted since the previous call. */
+  takeEmittedBytes(): number {
+    const bytes = this.#emittedBytes;
+    this.#emittedBytes = 0;
+    return bytes;
   }
 
   /** Records an added or modified item. Equal revisions of an item must have equal contents. Never throws. */
@@ -106,7 +116,8 @@ export class KeyTracker {
     return this.#describe(item, id, next, this.#withDecisions(updates, decisions, id));
   }
 
-  #write(item: ConvertedItem, id: string, { pairs, validity }: Conversion, revision: string): Update[] {
+  #write(item: ConvertedItem, id: string, { pairs, bytes, validity }: Conversion, revision: string): Update[] {
+    this.#emittedBytes += bytes;
     const updates = this.#replace(id, pairs, revision);
     const generation = this.#entries.get(id)?.generation ?? this.#generation;
     this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation });
@@ -174,10 +185,11 @@ export class KeyTracker {
 
   #pairsOf(item: ConvertedItem): Conversion {
     const issues = [...(item.issues ?? [])];
+    let bytes = 0;
     const attempt = (resource: Resource | undefined): KeyValue[] | undefined => {
       try {
         const converted = resource && this.#convert(resource, item);
-        converted?.forEach(checkSendable);
+        bytes = converted?.reduce((sum, pair) => sum + checkSendable(pair), 0) ?? 0;
         return converted;
       } catch (error) {
         if (resource === item.value) issues.push(errorAt([], `Conversion failed: ${messageOf(error)}`));
@@ -185,11 +197,11 @@ export class KeyTracker {
       }
     };
     const pairs = attempt(item.value) ?? attempt(item.value && withoutRules(item.kind, item.value));
-    if (pairs) return { pairs, validity: issues.some(isBlocking) ? "fallback" : "valid", issues };
-    return { pairs: attempt(unparsableFallback(item)) ?? [], validity: "unusable", issues };
+    if (pairs) return { pairs, bytes, validity: issues.some(isBlocking) ? "fallback" : "valid", issues };
+    return { pairs: attempt(unparsableFallback(item)) ?? [], bytes, validity: "unusable", issues };
   }
 
-  /** Returns the updates that replace a resource's current v1 keys with `pairs`, deletions first. */
+  /** Returns the updates that replace a resource's current v1 keys with `pairs`. */
   #replace(id: string, pairs: readonly KeyValue[], revision: string): Update[] {
     const obsolete = new Map(this.#entries.get(id)?.keys.map((key) => [formatKey(key), key]));
     const writes = pairs.map(({ key, value }): Update => {
@@ -199,7 +211,9 @@ export class KeyTracker {
     const deletions = [...obsolete].map(
       ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
     );
-    const updates = [...deletions, ...writes].flatMap((update) =>
+    // Deletions come first, except that an address must stay in deny rules while it moves between parts of a network set.
+    const ordered = deletions[0]?.key.type === "NetworkSet" ? [...writes, ...deletions] : [...deletions, ...writes];
+    const updates = ordered.flatMap((update) =>
       SHARED_KEYS.has(update.key.type) ? this.#arbitrate(id, update) : update,
     );
     for (const { type } of updates) {

@@ -23,7 +23,7 @@ import { parseDscp } from "@bulrush/config";
 import { normalizeAddress, normalizeCidr } from "../item/addresses.ts";
 import { clampQosControls } from "../kubernetes/qos.ts";
 import { parseWorkloadName } from "../kubernetes/workload-name.ts";
-import type { Converter } from "./converter.ts";
+import type { Converter, KeyValue } from "./converter.ts";
 import { ValueInterner } from "./value-interner.ts";
 import { sortedMap } from "./sorted-map.ts";
 
@@ -150,7 +150,7 @@ export const convertHostEndpoint: Converter<Required<ResourceOf<HostEndpointSpec
 export const convertNetworkSet: Converter<ResourceOf<NetworkSetSpec>> = ({ metadata, spec }, { namespace, name }) => {
   const nets = [...new Set(spec?.nets?.map(normalizeCidr))];
   const labels = metadata.labels ?? {};
-  if (namespace === "") return [{ key: { type: "NetworkSet", name }, value: { nets, labels: labelsOf(labels) } }];
+  if (namespace === "") return globalSetParts(name, nets, labelsOf(labels));
   const value = {
     nets,
     labels: labelsOf(labels, { [NAMESPACE_LABEL]: namespace }),
@@ -158,3 +158,26 @@ export const convertNetworkSet: Converter<ResourceOf<NetworkSetSpec>> = ({ metad
   };
   return [{ key: { type: "NetworkSet", name: `${namespace}/${name}` }, value }];
 };
+
+/** This many CIDRs of the greatest length fit in one value of the sync protocol. */
+const MAX_UNSPLIT_NETS = 300_000;
+const SET_PARTS = 31;
+
+/**
+ * Splits a GlobalNetworkSet that may be too large to send into sets named `NAME#N`. They have the same labels, so rules
+ * match their union. A CIDR's part depends only on its text, so editing the set does not move other CIDRs.
+ */
+function globalSetParts(name: string, nets: readonly string[], labels: ReadonlyMap<string, string>): KeyValue[] {
+  const parts =
+    nets.length <= MAX_UNSPLIT_NETS ? new Map([[name, nets]]) : Map.groupBy(nets, (net) => `${name}#${partOf(net)}`);
+  return Array.from(parts, ([part, members]) => ({
+    key: { type: "NetworkSet", name: part },
+    value: { nets: members, labels },
+  }));
+}
+
+function partOf(net: string): number {
+  let part = 0;
+  for (let i = 0; i < net.length; i++) part = (part * 17 + net.charCodeAt(i)) % SET_PARTS;
+  return part;
+}

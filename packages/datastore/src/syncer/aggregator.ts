@@ -3,15 +3,22 @@ import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 
 /** A message from one kind's list/watch loop (WatcherCache) to the Aggregator. Each sender's messages stay in order. */
 export type Result =
-  | { readonly type: "updates"; readonly updates: readonly Update[] }
+  /** `bytes` is the estimated encoded size of the values. */
+  | { readonly type: "updates"; readonly updates: readonly Update[]; readonly bytes?: number }
   | { readonly type: "status"; readonly cache: number; readonly status: SyncStatus }
   /** The sending WatcherCache has stopped and sends no more messages. */
   | { readonly type: "end" };
 
-/** The capacity of the aggregator's input queue. A full queue applies backpressure to the watcher caches. */
+/** The capacity of the aggregator's input queue, in slots. A full queue applies backpressure to the watcher caches. */
 export const RESULTS_QUEUE_CAPACITY = 2000;
-/** Maximum number of additional queued results that are merged into a batch after its first result. */
-const MAX_CONSOLIDATED_RESULTS = 1000;
+/** A batch is delivered once its results exceed this number of slots. */
+const MAX_BATCH_SLOTS = 1000;
+const SLOT_BYTES = 8192;
+
+/** Returns the number of queue slots that a result uses, so that the queue is bounded in bytes as well as in length. */
+export function slotsOf(result: Result): number {
+  return result.type === "updates" && result.bytes ? Math.ceil(result.bytes / SLOT_BYTES) : 1;
+}
 
 /**
  * Merges the output of the list/watch loops of all resource kinds, batching their updates and combining their sync
@@ -42,9 +49,10 @@ export class Aggregator {
     await this.#callbacks.onStatusUpdated(this.#status);
     while (this.#running > 0) {
       await this.#queue.whenItem();
-      for (let count = 0; count <= MAX_CONSOLIDATED_RESULTS; count++) {
+      for (let slots = 0; slots <= MAX_BATCH_SLOTS; ) {
         const result = this.#queue.shift();
         if (result === undefined) break;
+        slots += slotsOf(result);
         await this.#handleResult(result);
       }
       await this.#flush();

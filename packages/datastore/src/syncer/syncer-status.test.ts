@@ -114,3 +114,20 @@ test("upstreamAgeMs() is undefined until every kind has had a response", async (
   const h = await startSyncer({ error: "DATASTORE_FAILED" });
   assert.equal(h.syncer.upstreamAgeMs(), undefined);
 });
+
+test("a blocked consumer stops a list of large objects after 24 MiB", async () => {
+  const blocked = Promise.withResolvers<void>();
+  const h = harness({ callbacks: { onStatusUpdated() {}, onUpdates: () => blocked.promise } });
+  const spec = { node: "n".repeat(2 ** 20) };
+  const items = Array.from({ length: 100 }, (_, i) => {
+    const small = item(`i${i}`, String(i + 1));
+    return { ...small, value: small.value && { ...small.value, spec } };
+  });
+  h.driver.lists.set(KIND, [{ pages: [items], revision: "100" }]);
+  h.syncer.start();
+  await h.advance(0);
+  assert.ok((h.syncer.report()[0]?.keys ?? 0) <= 25);
+  blocked.resolve();
+  await h.advance(0);
+  assert.equal(h.syncer.report()[0]?.keys, 100);
+});

@@ -4,7 +4,7 @@ import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bu
 import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
-import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY } from "./aggregator.ts";
+import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY, slotsOf } from "./aggregator.ts";
 import type { InvalidItems } from "./item-problems.ts";
 import { kindsOf } from "./syncer-kinds.ts";
 import { DEFAULT_CONNECTION_TIMEOUT_MS } from "./timing.ts";
@@ -93,7 +93,7 @@ class WatcherSyncer implements Syncer {
     const { driver, clock, callbacks, logger, onProblems } = options;
     const { nodeName = "", connectionTimeoutMs = DEFAULT_CONNECTION_TIMEOUT_MS } = options;
     this.type = type;
-    const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY);
+    const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
     const kinds = kindsOf(type, driver.type, { nodeName, usePodCIDR: driver.usePodCIDR === true });
     this.#aggregator = new Aggregator(kinds.length, queue, callbacks);
     this.#caches = kinds.map(

@@ -416,7 +416,7 @@ export class WatcherCache {
       const updates = this.#track(item);
       // Await only when the queue is full. Awaiting after every item would split the list page into tiny batches.
       if (queue.isFull) await this.#send(updates);
-      else if (updates.length > 0) queue.push({ type: "updates", updates });
+      else if (updates.length > 0) queue.push({ type: "updates", updates, bytes: this.#tracker.takeEmittedBytes() });
     }
   }
 
@@ -427,7 +427,7 @@ export class WatcherCache {
   }
 
   async #send(updates: readonly Update[]): Promise<void> {
-    if (updates.length > 0) await this.#push({ type: "updates", updates });
+    if (updates.length > 0) await this.#push({ type: "updates", updates, bytes: this.#tracker.takeEmittedBytes() });
   }
 
   async #push(result: Result): Promise<void> {
