@@ -51,11 +51,11 @@ async function token(account: string, audience: string, isBound = true): Promise
   return (body as { status: { token: string } }).status.token;
 }
 
-/** Signs a copy of a token that expired an hour ago. The API server issues none for less than ten minutes. */
-function expire(original: string): string {
+/** Signs a copy of a token that expired at Unix time `exp`. The API server issues none for less than ten minutes. */
+function expire(original: string, exp = Date.now() / 1000 - 3600): string {
   const [header, payload = ""] = original.split(".");
-  const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as { iat: number };
-  const text = `${header}.${Buffer.from(JSON.stringify({ ...claims, exp: claims.iat - 3600 })).toString("base64url")}`;
+  const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as object;
+  const text = `${header}.${Buffer.from(JSON.stringify({ ...claims, exp })).toString("base64url")}`;
   return `${text}.${sign("sha256", Buffer.from(text), readFileSync(kube.files.serviceAccountKey)).toString("base64url")}`;
 }
 
@@ -151,10 +151,15 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
   });
 
   test("without the API server, an expired token still proves its node to a replica that never saw it", async () => {
-    const elm = expire(await token("bulrush-agent", "bulrush-typha"));
+    const issued = await token("bulrush-agent", "bulrush-typha");
     const viewer = await token("bulrush-viewer", "bulrush-admin");
     await kube.apiserver.kill();
+    // Typha tolerates 60 seconds of clock skew, so this token becomes invalid just after the outage begins.
+    const invalidAt = Math.ceil(Date.now() / 1000) + 1;
+    const elm = expire(issued, invalidAt - 60);
+    await waitFor(() => Date.now() / 1000 >= invalidAt);
     assert.equal(await connect("elm", elm, second), "accepted");
+    assert.match(await connect("elm", expire(issued), second), /"exp"/);
     assert.match(await connect("oak", elm, second), /hostname must be elm/);
     assert.equal(await status(viewer), 503);
   });
