@@ -407,9 +407,9 @@ export class Agent {
         this.#metrics.onProcessed(updates, durationMs);
         for (const listener of this.#listeners) listener.onUpdates?.(updates);
       },
-      onConflict: (conflict) => {
-        this.#metrics.onInvalid();
-        logger.warn("Endpoint conflict", { ...conflict });
+      onConflict: ({ isRoutine, ...conflict }) => {
+        if (!isRoutine) this.#metrics.onInvalid();
+        logger[isRoutine ? "info" : "warn"]("Endpoint conflict", conflict);
       },
       onFlushed: (messages) => {
         this.#metrics.onFlushed(messages);

@@ -32,14 +32,15 @@ export class DuplicateAddresses {
   }
 
   /** Reports each new duplicate once. An address that moved between workloads since the last flush is not reported. */
-  flush(report: (workload: string, net: string, holder: string) => void): void {
+  flush(report: (workload: string, net: string, holder: string, isLocal: boolean) => void): void {
     for (const [path, duplicate] of this.#duplicates) {
       const holder = this.#localByNet.get(duplicate.net);
       if (holder === undefined) {
         this.#duplicates.delete(path);
         const successor = this.#localByPath.get(path);
         if (successor !== undefined) this.#setLocal(successor);
-      } else if (!duplicate.isReported) report(duplicate.workload, duplicate.net, holder.workload);
+      } else if (!duplicate.isReported)
+        report(duplicate.workload, duplicate.net, holder.workload, this.#localByPath.has(path));
       duplicate.isReported = true;
     }
   }

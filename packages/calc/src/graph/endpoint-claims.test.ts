@@ -106,12 +106,12 @@ test("reports a duplicate status address once, but not an address that moves to 
   const graph = new CalcGraph({
     hostname: HOST,
     sink: () => {},
-    onConflict: ({ workload: name, reason }) => reports.push(`${name} ${reason.split(" ")[0]}`),
+    onConflict: ({ workload: name, reason, isRoutine }) => reports.push(`${name} ${reason.split(" ")[0]} ${isRoutine}`),
   });
   const deleted = { key: pod("old").key, value: undefined };
   for (const batch of [[pod("old")], [pod("db"), deleted], [CONFIRMED], [CONFIRMED, pod("db")], [pod("twin")]]) {
     graph.onUpdates(batch.map(({ key, value }) => update(key, value)));
     graph.flush();
   }
-  assert.deepEqual(reports, ["ghost db", "twin db"]);
+  assert.deepEqual(reports, ["ghost db false", "twin db true"]);
 });

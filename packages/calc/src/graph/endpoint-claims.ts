@@ -19,6 +19,8 @@ export interface EndpointConflict {
   /** The workload's IP address or interface name that conflicts with another resource. */
   readonly claim: string;
   readonly reason: string;
+  /** True if healthy clusters have this conflict briefly, as when the pods of a rebooted node exchange addresses. */
+  readonly isRoutine?: boolean;
 }
 
 interface ClaimsOptions {
@@ -107,8 +109,13 @@ export class EndpointClaims {
       claimant.reported = claim;
     }
     this.#dirty.clear();
-    this.#duplicates.flush((workload, claim, holder) =>
-      onConflict?.({ workload, claim, reason: `${holder} has the same address; it matches the selectors of both` }),
+    this.#duplicates.flush((workload, claim, holder, isLocal) =>
+      onConflict?.({
+        workload,
+        claim,
+        reason: `${holder} has the same address; it matches the selectors of both`,
+        isRoutine: isLocal,
+      }),
     );
   }
 
