@@ -96,7 +96,7 @@ export class KubeAdmin {
   }
 
   /** Creates an object. Throws `KubeResponseError` on failure, with status 409 if the object already exists. */
-  async create(object: KubeObject, { dryRun = false } = {}): Promise<KubeObject> {
+  async create(object: KubeObject, { dryRun = false }: { dryRun?: boolean } = {}): Promise<KubeObject> {
     return this.#requestOrThrow("POST", `${await this.#collection(object)}${dryRun ? "?dryRun=All" : ""}`, object);
   }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { must, messageOf } from "@bulrush/base";
+import { maxOf, messageOf, must } from "@bulrush/base";
 import pMap from "p-map";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
 import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
@@ -10,6 +10,7 @@ import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import type { Attack } from "./attacks.ts";
+import type { Growth } from "./memory.ts";
 import { Monitor } from "./monitor.ts";
 import { type Flow, HOSTS, kubernetesPolicy, podPeer, PODS, times, unusedAddress, WORKLOADS } from "./resources.ts";
 import { directoryWriter, tenantWriter, type Writer } from "./writers.ts";
@@ -17,12 +18,11 @@ import { directoryWriter, tenantWriter, type Writer } from "./writers.ts";
 export type Mode = "no admission" | "admission" | "directory";
 
 /** The effect of one attack. */
-export interface Measurement {
+export interface Measurement extends Growth {
   readonly attack: string;
   /** Longest time that a policy change in another namespace took to be enforced. */
   readonly delayMs: number;
-  /** Peak resident memory of `process`, which grew the most, less its memory before the first attack. */
-  readonly growthMB: number;
+  /** The process that grew the most during the attack. */
   readonly process: string;
   /** Number of objects that an admission policy refused. */
   readonly refused: number;
@@ -97,8 +97,7 @@ export class Fixture {
     await pMap(objects, (object) => this.tenant.delete(object), WRITES);
     delays.push(await monitor.toggleCanary());
     await monitor.waitUntil("open", TO_TENANT);
-    const [process, growthMB] = monitor.takeGrowthMB().reduce((a, b) => (b[1] > a[1] ? b : a));
-    return { attack: `${this.#mode}: ${name}`, delayMs: Math.max(...delays), growthMB, process, refused: 0 };
+    return { attack: `${this.#mode}: ${name}`, delayMs: maxOf(delays), ...monitor.takeGrowth(), refused: 0 };
   }
 
   /**

@@ -102,7 +102,7 @@ function buildValue({ root, kind }: Field, sizes: ReadonlyMap<string, number>, v
     // The API server requires these values.
     if (present.includes("http")) value["action"] = "Allow";
     if (present.includes("clusterIPs")) value["clusterIP"] = "None";
-    if (/ontainers\[\]$/.test(path)) value["image"] = "none";
+    if (path.endsWith("ontainers[]")) value["image"] = "none";
     if (present.includes("icmp") || present.includes("notICMP")) value["protocol"] = "ICMP";
     return value;
   }

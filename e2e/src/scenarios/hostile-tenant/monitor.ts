@@ -5,7 +5,7 @@ import { waitFor } from "@bulrush/testkit";
 import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
 import type { LabCluster } from "../../harness/lab/cluster.ts";
 import type { Program } from "../../harness/program.ts";
-import { PeakMemory } from "./memory.ts";
+import { type Growth, PeakMemory } from "./memory.ts";
 import { ALLOWED, CANARIES, CANARY_POLICY, DENIED, type Flow, HOSTS, POLICIES } from "./resources.ts";
 import type { Writer } from "./writers.ts";
 
@@ -66,9 +66,11 @@ export class Monitor {
     }
   }
 
-  /** Returns each process's peak memory since the previous call, relative to the start. */
-  takeGrowthMB(): [process: string, megabytes: number][] {
-    return [...this.#memory].map(([name, memory]) => [name, memory.takeGrowthMB()]);
+  /** Returns the process that grew most since the previous call, and the largest total growth of any process. */
+  takeGrowth(): Growth & { readonly process: string } {
+    const all = [...this.#memory].map(([process, memory]) => ({ process, ...memory.takeGrowth() }));
+    const totalGrowthMB = all.reduce((max, growth) => Math.max(max, growth.totalGrowthMB), 0);
+    return { ...all.reduce((a, b) => (b.growthMB > a.growthMB ? b : a)), totalGrowthMB };
   }
 
   async stop(): Promise<void> {

@@ -45,12 +45,12 @@ export function unusedAddress(index: number): string {
   return `10.${128 + ((index >> 15) & 127)}.${(index >> 7) & 255}.${(index & 127) * 2}`;
 }
 
-export function kubernetesPolicy(name: string, spec: object, namespace = TENANT): KubeObject {
+export function kubernetesPolicy(name: string, spec: object, namespace: string = TENANT): KubeObject {
   const metadata = { name, namespace };
   return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { podSelector: {}, ...spec } };
 }
 
-export function calicoPolicy(name: string, spec: object, namespace = TENANT): KubeObject {
+export function calicoPolicy(name: string, spec: object, namespace: string = TENANT): KubeObject {
   return { apiVersion: CALICO_V3, kind: "NetworkPolicy", metadata: { name, namespace }, spec };
 }
 

@@ -57,6 +57,7 @@ export const hostileTenant: Scenario = {
       worstGrowthMB: largest.growthMB,
       worstGrowthProcess: largest.process,
       worstGrowthAttack: largest.attack,
+      totalGrowthMB: results.reduce((max, { totalGrowthMB }) => Math.max(max, totalGrowthMB), 0),
     };
   },
 };
