@@ -24,7 +24,8 @@ export async function createLargest(template: Template, writer: Writer): Promise
       await writer.create(object, { dryRun });
       return true;
     } catch (error) {
-      if (!(error instanceof KubeResponseError)) throw error;
+      // After a timeout (504), the object may exist.
+      if (!(error instanceof KubeResponseError) || error.status === 504) throw error;
       rejection = error.message;
       return false;
     }
@@ -37,7 +38,8 @@ export async function createLargest(template: Template, writer: Writer): Promise
     ...SMALL_SIZES.filter((small) => small < maxSize),
   ]) {
     const object = template.build(size);
-    if (await accepts(object, false)) return { name: `${description} (size ${size})`, objects: [object] };
+    if (await accepts(object, false))
+      return { name: `${description} (${JSON.stringify(object).length} bytes)`, objects: [object] };
   }
   if (maxSize === Infinity) throw new Error(`The API server rejects ${description} at every size: ${rejection}`);
   return undefined;

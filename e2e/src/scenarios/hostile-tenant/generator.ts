@@ -17,6 +17,7 @@ interface Schema {
   readonly required?: readonly string[];
   readonly items?: Schema;
   readonly maxItems?: number;
+  readonly "x-kubernetes-list-type"?: string;
   readonly additionalProperties?: Schema;
 }
 
@@ -41,6 +42,8 @@ const STRING: Schema = { type: "string" };
 const STRING_MAP: Schema = { type: "object", additionalProperties: STRING };
 /** The API server accepts almost 10,000 levels, but `JSON.stringify` overflows the stack before that. */
 const MAX_DEPTH = 2000;
+/** The API server's field tracking takes quadratic time on maps and keyed lists. Larger ones risk its request timeout. */
+const MAX_KEYED_ENTRIES = 20_000;
 
 export const TENANT_KINDS: readonly KindInfo[] = KINDS.filter(
   ({ namespaced, apiVersion, crd, optional }) =>
@@ -71,6 +74,12 @@ function fieldsOf(kind: KindInfo): Field[] {
   return [...walk(root, "")];
 }
 
+function maxEntries({ apiVersion }: KindInfo, node: Schema): number {
+  const isKeyedList =
+    node["x-kubernetes-list-type"] === "set" || (apiVersion === "v1" && node.items?.type === "object");
+  return node.maxItems ?? (isKeyedList || node.additionalProperties !== undefined ? MAX_KEYED_ENTRIES : Infinity);
+}
+
 /** Builds the smallest value of `root` in which the paths in `sizes` have the given sizes. */
 function buildValue({ root, kind }: Field, sizes: ReadonlyMap<string, number>, variant: number): unknown {
   // Each path with all its ancestors.
@@ -82,21 +91,19 @@ function buildValue({ root, kind }: Field, sizes: ReadonlyMap<string, number>, v
   function build(node: Schema, path: string): unknown {
     const index = counters.get(path) ?? 0;
     counters.set(path, index + 1);
-    const size = sizes.get(path);
+    const size = Math.min(sizes.get(path) ?? 1, maxEntries(kind, node));
     const { items, properties = {}, required = [] } = node;
-    if (items !== undefined)
-      return times(Math.min(size ?? 1, node.maxItems ?? Infinity), () => build(items, `${path}[]`));
+    if (items !== undefined) return times(size, () => build(items, `${path}[]`));
     if (node.enum !== undefined) return node.enum[path.endsWith(".action") ? (index + variant) % node.enum.length : 0];
     if (node.type === "integer") return 1 + (index % 65_535);
-    if (node.type !== "object" && node.properties === undefined) return scalar(path, index, size ?? 1, variant);
+    if (node.type !== "object" && node.properties === undefined) return scalar(path, index, size, variant);
 
     const present = Object.keys(properties).filter((name) => wanted.has(`${path}.${name}`));
     const names = new Set([...present, ...required, ...companionsOf(kind.kind, path, present, variant)]);
     const entries = Object.entries(properties).filter(([name]) => names.has(name));
     const value = Object.fromEntries(entries.map(([name, child]) => [name, build(child, `${path}.${name}`)]));
     if (node.additionalProperties !== undefined)
-      for (let i = 0; i < (size ?? 1); i++)
-        value[build(STRING, `${path}{key}`) as string] = build(STRING, `${path}{value}`);
+      for (let i = 0; i < size; i++) value[build(STRING, `${path}{key}`) as string] = build(STRING, `${path}{value}`);
     for (let i = 0; i < Math.min(sizes.get(`${path}{depth}`) ?? 0, MAX_DEPTH); i++)
       value["unknown"] = variant % 2 === 0 ? [value["unknown"] ?? 0] : { a: value["unknown"] };
     // The API server requires these values.
