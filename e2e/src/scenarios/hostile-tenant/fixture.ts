@@ -93,6 +93,8 @@ export class Fixture {
     const monitor = this.#monitor;
     // Each kind has its own watch, so the first change can overtake the attack.
     const delays = [await monitor.toggleCanary(), await monitor.toggleCanary()];
+    if (this.#mode === "directory")
+      await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));
     if (isolates) await monitor.waitUntil("closed", TO_TENANT);
     await pMap(objects, (object) => this.tenant.delete(object), WRITES);
     delays.push(await monitor.toggleCanary());
@@ -136,6 +138,17 @@ export class Fixture {
       await this.#monitor.waitUntil("open", TO_TENANT);
     }
     prober.remove(namespace);
+  }
+
+  /** Waits for a marker policy in a larger file than `objects`. The directory driver reads files smallest first. */
+  async #waitUntilRead(objects: readonly KubeObject[], onRetry: () => unknown): Promise<void> {
+    const flows: Flow[] = [["shop/web", "shop/marker"]];
+    const padding = "x".repeat(maxOf(objects.map((object) => JSON.stringify(object).length)));
+    const marker = kubernetesPolicy("marker", { podSelector: { matchLabels: { app: "marker" } } }, "shop");
+    await this.#monitor.waitUntil("open", flows);
+    await this.tenant.create({ ...marker, metadata: { ...marker.metadata, annotations: { padding } } });
+    await this.#monitor.waitUntil("closed", flows, onRetry);
+    await this.tenant.delete(marker);
   }
 
   /** Returns false if an admission policy refuses the object. */

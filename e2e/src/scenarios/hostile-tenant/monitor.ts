@@ -59,10 +59,15 @@ export class Monitor {
     return delayMs;
   }
 
-  async waitUntil(state: "open" | "closed", flows: readonly Flow[]): Promise<void> {
+  /** @param onRetry Runs between probes. It must throw if a process has exited. */
+  async waitUntil(
+    state: "open" | "closed",
+    flows: readonly Flow[],
+    onRetry: () => unknown = () => this.#assertIntact(),
+  ): Promise<void> {
     for (const flow of flows) {
       const check = async (): Promise<boolean> => (await this.#isOpen(flow, 5)) === (state === "open");
-      await waitFor(`${flow.join(" -> ")} is ${state}`, check, { onRetry: () => this.#assertIntact() });
+      await waitFor(`${flow.join(" -> ")} is ${state}`, check, { onRetry });
     }
   }
 

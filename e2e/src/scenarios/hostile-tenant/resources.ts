@@ -13,6 +13,7 @@ export const PODS = {
   "shop/web": { node: "oak", ip: "10.65.1.10" },
   "shop/client": { node: "oak", ip: "10.65.1.11" },
   "shop/canary-oak": { node: "oak", ip: "10.65.1.12" },
+  "shop/marker": { node: "elm", ip: "10.65.2.13" },
   "shop/db": { node: "elm", ip: "10.65.2.11" },
   "shop/canary-elm": { node: "elm", ip: "10.65.2.12" },
   // This name hashes to the same interface name as guest/g-5343422.
