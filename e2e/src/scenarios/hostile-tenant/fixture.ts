@@ -29,6 +29,8 @@ export interface Measurement extends Growth {
 }
 
 const TO_TENANT: readonly Flow[] = [["shop/web", "guest/app"]];
+/** The directory driver parses large files one at a time, and an attack can have more than 100 of them. */
+const READ_TIMEOUT_MS = 900_000;
 const WRITES = { concurrency: 4 };
 
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
@@ -147,7 +149,7 @@ export class Fixture {
     const marker = kubernetesPolicy("marker", { podSelector: { matchLabels: { app: "marker" } } }, "shop");
     await this.#monitor.waitUntil("open", flows);
     await this.tenant.create({ ...marker, metadata: { ...marker.metadata, annotations: { padding } } });
-    await this.#monitor.waitUntil("closed", flows, onRetry);
+    await this.#monitor.waitUntil("closed", flows, { onRetry, timeoutMs: READ_TIMEOUT_MS });
     await this.tenant.delete(marker);
   }
 

@@ -43,7 +43,7 @@ const STRING_MAP: Schema = { type: "object", additionalProperties: STRING };
 /** The API server accepts almost 10,000 levels, but `JSON.stringify` overflows the stack before that. */
 const MAX_DEPTH = 2000;
 /** The API server's field tracking takes quadratic time on maps and keyed lists. Larger ones risk its request timeout. */
-const MAX_KEYED_ENTRIES = 20_000;
+const MAX_KEYED_ENTRIES = 10_000;
 
 export const TENANT_KINDS: readonly KindInfo[] = KINDS.filter(
   ({ namespaced, apiVersion, crd, optional }) =>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { must } from "@bulrush/base";
-import { waitFor } from "@bulrush/testkit";
+import { waitFor, type WaitOptions } from "@bulrush/testkit";
 import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
 import type { LabCluster } from "../../harness/lab/cluster.ts";
 import type { Program } from "../../harness/program.ts";
@@ -59,15 +59,10 @@ export class Monitor {
     return delayMs;
   }
 
-  /** @param onRetry Runs between probes. It must throw if a process has exited. */
-  async waitUntil(
-    state: "open" | "closed",
-    flows: readonly Flow[],
-    onRetry: () => unknown = () => this.#assertIntact(),
-  ): Promise<void> {
+  async waitUntil(state: "open" | "closed", flows: readonly Flow[], options: WaitOptions = {}): Promise<void> {
     for (const flow of flows) {
       const check = async (): Promise<boolean> => (await this.#isOpen(flow, 5)) === (state === "open");
-      await waitFor(`${flow.join(" -> ")} is ${state}`, check, { onRetry });
+      await waitFor(`${flow.join(" -> ")} is ${state}`, check, { onRetry: () => this.#assertIntact(), ...options });
     }
   }
 
