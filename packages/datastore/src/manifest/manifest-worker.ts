@@ -1,7 +1,8 @@
-import { parentPort, workerData } from "node:worker_threads";
+/** The entry point of `ManifestThread`. Answers each request with the parsed file. */
+import { parentPort } from "node:worker_threads";
+import type { ReadRequest } from "./manifest-thread.ts";
 import { readManifestFile } from "./read-file.ts";
-import type { ReadRequest } from "./read-in-thread.ts";
 
-/** The worker entry point for {@link readInThread}. Parses one file, posts the result and exits. */
-const { absolute, file, maxBytes } = workerData as ReadRequest;
-parentPort?.postMessage(await readManifestFile(absolute, file, maxBytes));
+parentPort?.on("message", ({ absolute, file, maxBytes }: ReadRequest) => {
+  void readManifestFile(absolute, file, maxBytes).then((parsed) => parentPort?.postMessage(parsed));
+});

@@ -101,3 +101,30 @@ test("ManifestReader postpones small files once a scan has parsed enough", async
   reader.retain(new Set());
   assert.deepEqual(names(await reader.read(file("k.yaml", TIER), false)), ["t"]);
 });
+
+test("ManifestReader parses consecutive files in one worker thread, and stops it when it is idle", async () => {
+  const clock = new ManualClock();
+  const { reader } = createFixture({ clock });
+  const exits: Promise<unknown>[] = [];
+  process.on("worker", (worker) => exits.push(new Promise((resolve) => worker.once("exit", resolve))));
+  for (const name of ["l", "m", "o"]) {
+    const large = file(`${name}.yaml`, LARGE.replace("name: t", `name: ${name}`));
+    assert.deepEqual(names(await reader.read(large, true)), [name]);
+  }
+  assert.equal(exits.length, 1);
+  await clock.advance(2000);
+  await exits[0];
+});
+
+test("ManifestReader pauses the worker thread until the next scan, and then parses the smallest file", async () => {
+  const { reader, ready } = createFixture({ maxFileBytes: 1e6 });
+  const huge = ["p.yaml", "q.yaml"].map((name) => file(name, "#".repeat(600_000)));
+  for (const each of huge) await reader.read(each, false);
+  await ready();
+  const ordinary = file("r.yaml", LARGE);
+  reader.retain(new Set([...huge, ordinary].map(({ path }) => path)));
+  await reader.read(ordinary, false);
+  await ready();
+  assert.deepEqual(names(await reader.read(ordinary, false)), ["t"]);
+  reader.close();
+});

@@ -1,9 +1,9 @@
 import type { Clock } from "@bulrush/base";
 import { workerHeapMiB } from "@bulrush/base/heap";
 import type { ManifestFile } from "../../manifest/list-files.ts";
+import { ManifestThread } from "../../manifest/manifest-thread.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
 import { failedManifest, readManifestFile } from "../../manifest/read-file.ts";
-import { readInThread } from "../../manifest/read-in-thread.ts";
 
 export interface ManifestReaderOptions {
   readonly clock: Clock;
@@ -20,20 +20,16 @@ export interface ManifestReaderOptions {
 
 const INLINE_BYTES = 64 * 1024;
 /**
- * Maximum number of manifest bytes that one directory scan parses synchronously. The limit keeps scans short, so that
- * the next scan can pick up an urgent change soon.
+ * Maximum number of manifest bytes that one directory scan parses synchronously, and that the worker thread parses for
+ * the next scan to convert. The limit keeps scans short, so that the next scan can pick up an urgent change soon.
  */
 const SCAN_BYTES = 512 * 1024;
 const TIMEOUT_MS = 120_000;
 const MAX_HEAP_MIB = 1024;
 
 interface PendingRead {
-  readonly stamp: string;
-  readonly abort: AbortController;
-  readonly parsed: Promise<ParsedManifest>;
-  readonly bytes: number;
-  /** Starts the worker thread. Undefined once it has been called. */
-  begin: (() => void) | undefined;
+  readonly file: ManifestFile;
+  readonly result: PromiseWithResolvers<ParsedManifest>;
   isDone: boolean;
 }
 
@@ -45,11 +41,15 @@ interface PendingRead {
 export class ManifestReader {
   readonly #options: ManifestReaderOptions;
   readonly #pendingReads = new Map<string, PendingRead>();
-  #isParsing = false;
+  readonly #thread: ManifestThread;
+  #parsing: PendingRead | undefined;
+  #threadBytesLeft = SCAN_BYTES;
   #inlineBytesLeft = SCAN_BYTES;
 
   constructor(options: ManifestReaderOptions) {
     this.#options = options;
+    const { clock, timeoutMs = TIMEOUT_MS, maxHeapMiB = Math.min(MAX_HEAP_MIB, workerHeapMiB() ?? Infinity) } = options;
+    this.#thread = new ManifestThread({ clock, timeoutMs, maxHeapMiB });
   }
 
   /**
@@ -69,12 +69,15 @@ export class ManifestReader {
       return structuredClone(await readManifestFile(file.absolute, file.path, maxFileBytes));
     }
     let pending = this.#pendingReads.get(file.path);
-    if (pending?.stamp !== file.stamp) {
+    if (pending?.file.stamp !== file.stamp) {
       this.#cancel(file.path);
-      pending = this.#start(file);
+      pending = { file, result: Promise.withResolvers(), isDone: false };
+      this.#pendingReads.set(file.path, pending);
     }
+    if (wait) this.#threadBytesLeft = Infinity;
+    void this.#parseNext();
     if (!wait && !pending.isDone) return undefined;
-    const parsed = await pending.parsed;
+    const parsed = await pending.result.promise;
     this.#cancel(file.path);
     return parsed;
   }
@@ -82,45 +85,37 @@ export class ManifestReader {
   /** Starts a scan, and cancels the pending reads of all files that are not in `paths`. */
   retain(paths: ReadonlySet<string>): void {
     this.#inlineBytesLeft = SCAN_BYTES;
+    this.#threadBytesLeft = SCAN_BYTES;
     for (const path of this.#pendingReads.keys()) if (!paths.has(path)) this.#cancel(path);
   }
 
   close(): void {
     this.retain(new Set());
+    this.#thread.stop();
   }
 
-  #start(file: ManifestFile): PendingRead {
-    const { clock, maxFileBytes, onReady, timeoutMs = TIMEOUT_MS } = this.#options;
-    const { maxHeapMiB = Math.min(MAX_HEAP_MIB, workerHeapMiB() ?? Infinity) } = this.#options;
-    const abort = new AbortController();
-    const request = { absolute: file.absolute, file: file.path, maxBytes: maxFileBytes };
-    const limits = { clock, timeoutMs, maxHeapMiB, signal: abort.signal };
-    const { promise: parsed, resolve } = Promise.withResolvers<ParsedManifest>();
-    abort.signal.addEventListener("abort", () => resolve(failedManifest(file.path, "Reading the file was canceled")));
-    const parse = async (): Promise<void> => {
-      pending.begin = undefined;
-      this.#isParsing = true;
-      resolve(await readInThread(request, limits));
-      this.#isParsing = false;
-      pending.isDone = true;
-      if (!abort.signal.aborted) onReady();
-      this.#parseNext();
-    };
-    const { stamp, bytes } = file;
-    const pending: PendingRead = { stamp, bytes, abort, parsed, begin: () => void parse(), isDone: false };
-    this.#pendingReads.set(file.path, pending);
-    this.#parseNext();
-    return pending;
-  }
-
-  #parseNext(): void {
-    if (this.#isParsing) return;
-    const waiting = [...this.#pendingReads.values()].filter(({ begin }) => begin !== undefined);
-    waiting.sort((a, b) => a.bytes - b.bytes)[0]?.begin?.();
+  async #parseNext(): Promise<void> {
+    if (this.#parsing !== undefined || this.#threadBytesLeft <= 0) return;
+    const waiting = [...this.#pendingReads.values()].filter(({ isDone }) => !isDone);
+    const [pending] = waiting.sort((a, b) => a.file.bytes - b.file.bytes);
+    if (pending === undefined) return;
+    const { absolute, path, bytes } = pending.file;
+    this.#parsing = pending;
+    pending.result.resolve(await this.#thread.read({ absolute, file: path, maxBytes: this.#options.maxFileBytes }));
+    this.#parsing = undefined;
+    pending.isDone = true;
+    if (this.#pendingReads.get(path) === pending) {
+      this.#threadBytesLeft -= bytes;
+      this.#options.onReady();
+    }
+    void this.#parseNext();
   }
 
   #cancel(path: string): void {
-    this.#pendingReads.get(path)?.abort.abort();
+    const pending = this.#pendingReads.get(path);
+    if (pending === undefined) return;
     this.#pendingReads.delete(path);
+    pending.result.resolve(failedManifest(path, "Reading the file was canceled"));
+    if (pending === this.#parsing) this.#thread.stop();
   }
 }
