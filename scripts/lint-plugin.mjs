@@ -23,4 +23,5 @@ const noSpreadArguments = {
   }),
 };
 
+/** @public Loaded by oxlint through `jsPlugins` in .oxlintrc.json. */
 export default { meta: { name: "bulrush" }, rules: { "no-spread-arguments": noSpreadArguments } };

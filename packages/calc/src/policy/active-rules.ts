@@ -1,5 +1,12 @@
 import { assert, messageOf } from "@bulrush/base";
-import { type HostEndpoint, type Policy, type PolicyKey, type ProfileRules, sameValue, type WorkloadEndpoint } from "@bulrush/model";
+import {
+  type HostEndpoint,
+  type Policy,
+  type PolicyKey,
+  type ProfileRules,
+  sameValue,
+  type WorkloadEndpoint,
+} from "@bulrush/model";
 import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
 import { type CompiledRules, compileRules, DENY_ALL, type RuleLists } from "../rules/compile-rules.ts";
@@ -12,7 +19,16 @@ import type { ServiceIndex } from "../sets/service-index.ts";
 import { isStaged } from "../state/id-text.ts";
 import type { NamespaceBudget, Reviewer } from "./namespace-budget.ts";
 import { type PlacementListener, PolicyMatcher } from "./policy-matcher.ts";
-import { type EndpointKey, LocalEndpoint, type PolicyGroup, PolicyState, ProfileState, type Rejection, sameContent, samePlacement } from "./policy-state.ts";
+import {
+  type EndpointKey,
+  LocalEndpoint,
+  type PolicyGroup,
+  PolicyState,
+  ProfileState,
+  type Rejection,
+  sameContent,
+  samePlacement,
+} from "./policy-state.ts";
 
 /** The limits on each namespace. */
 interface Limits {

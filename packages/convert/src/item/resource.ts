@@ -5,6 +5,8 @@ import type { SourcePosition } from "./problem.ts";
 export interface ManifestResource {
   readonly resource: Resource;
   readonly source: SourcePosition;
+  /** Set if the document is malformed and `resource` is a copy that was repaired so that it can be enforced. */
+  readonly isSalvaged?: true;
 }
 
 /** A resource with its position in a manifest, if it was loaded from a file. */

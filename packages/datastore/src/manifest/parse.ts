@@ -92,7 +92,8 @@ function readObject(
   const issues = validateEnvelope(value);
   const sanitized = issues.length === 0 ? (value as JsonObject) : salvagePolicy(value);
   const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(withoutNulls(sanitized)));
-  if (resource !== undefined) resources.push({ resource, source: position });
+  if (resource !== undefined)
+    resources.push({ resource, source: position, ...(issues.length > 0 && { isSalvaged: true }) });
   for (const issue of issues)
     problems.push(problemOf(issue, resource ?? value, { ...position, line: lineOf([...path, ...issue.path]) }));
 }

@@ -80,7 +80,7 @@ export class DirectoryIndex {
     if (this.#cachedChars + text.length <= MAX_CACHED_CHARS) {
       this.#unparsed.set(path, text);
       this.#cachedChars += text.length;
-    } else this.#setParsed(path, parseManifest(text, path));
+    } else this.#setParsed(path, parseStored(text, path));
   }
 
   /** Records a file's new stat fingerprint after its contents have been flushed. */
@@ -170,7 +170,7 @@ export class DirectoryIndex {
   #parse(path: string, text: string): void {
     this.#unparsed.delete(path);
     this.#cachedChars -= text.length;
-    this.#setParsed(path, parseManifest(text, path));
+    this.#setParsed(path, parseStored(text, path));
   }
 
   #setParsed(path: string, parsed: ParsedManifest): void {
@@ -207,4 +207,10 @@ function keyOf({ apiVersion, kind, namespace, name }: ResourceId): string {
 function sortPaths(paths: Iterable<string>): readonly string[] {
   const list = [...paths];
   return list.length < 2 ? list : list.sort(compareBytes);
+}
+
+/** Parses a manifest without its salvaged resources, which differ from the file and must not be exported or edited. */
+function parseStored(text: string, path: string): ParsedManifest {
+  const { resources, problems } = parseManifest(text, path);
+  return { resources: resources.filter(({ isSalvaged }) => !isSalvaged), problems };
 }
