@@ -4,7 +4,7 @@ import { openRouteConnection } from "@bulrush/netlink";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { startTestTypha } from "@bulrush/typha/testing";
 import { fetchReadiness } from "../../harness/endpoints.ts";
-import { Program } from "../../harness/program.ts";
+import { AGENT_IMAGE_ENV, Program } from "../../harness/program.ts";
 import { customerStore, interfaceOf, LOCAL_HOST, LOCAL_PODS } from "./customer-store.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
@@ -13,7 +13,6 @@ import { REPOSITORY } from "../../harness/paths.ts";
  * as a child with the options from deploy/docker/Dockerfile. Prints steady and peak RSS in bytes as a JSON line.
  */
 const AGENT = join(REPOSITORY, "packages/agent/dist/bin/bulrush-agent.js");
-const NODE_OPTIONS = "--max-semi-space-size=2";
 const READY_TIMEOUT_MS = 600_000;
 const POLL_INTERVAL_MS = 1000;
 /** Number of consecutive memory samples that must agree within STEADY_TOLERANCE for usage to count as steady. */
@@ -36,7 +35,7 @@ const agent = new Program(process.execPath, {
   args: [AGENT],
   logFile: join(folder, "agent.log"),
   env: {
-    NODE_OPTIONS,
+    ...AGENT_IMAGE_ENV,
     FELIX_FELIXHOSTNAME: LOCAL_HOST,
     FELIX_TYPHAADDR: `127.0.0.1:${port}`,
     FELIX_HEALTHENABLED: "true",
