@@ -93,15 +93,24 @@ export function bulkAttacks(count: number): Attack[] {
       ingress: times(20, (j) => ({ action: "Allow", source: { selector: `!has(k${i}-${j})` } })),
     }),
   );
+  // Each policy selects all pods but one, so no two pods have the same policies.
+  const bindings = times(count, (i) =>
+    calicoPolicy(`bindings-${i}`, {
+      selector: `id != '${i}'`,
+      ingress: [{ action: "Allow", protocol: "TCP" }],
+      egress: [{ action: "Allow", protocol: "TCP" }],
+    }),
+  );
   const pods = times(count, (i) => ({
     ...ghostPod("", "elm", []),
-    metadata: { name: `pod-${i}`, namespace: TENANT },
+    metadata: { name: `pod-${i}`, namespace: TENANT, labels: { id: `${i}` } },
     status: { podIP: unusedAddress(i) },
   }));
   return Object.entries({
     policies: times(count, (i) => peersAndPorts(`policy-${i}`, 300, 300 + i)),
     slices: times(count, (i) => slice(`slice-${i}`, USED_SERVICE, 100, 100, i * 100)),
     "named ports": times(count, (i) => ghostPod(`ports-${i}`, "elm", addresses(i, 50), 50)),
+    "local pods x policies": [...pods, ...bindings],
     "selectors x local pods": [...selectors, ...pods],
     "selectors x NetworkSets": [...selectors, ...times(count, (i) => networkSet(`set-${i}`, addresses(i, 500)))],
   }).map(([name, objects]) => ({ name: `${name} (${objects.length} objects)`, objects }));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { maxOf, messageOf, must } from "@bulrush/base";
 import pMap from "p-map";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
@@ -33,6 +34,7 @@ const TO_TENANT: readonly Flow[] = [["shop/web", "guest/app"]];
 /** The directory driver parses large files one at a time, and an attack can have more than 100 of them. */
 const READ_TIMEOUT_MS = 900_000;
 const WRITES = { concurrency: 4 };
+const CANARY_INTERVAL_MS = 250;
 
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
 export class Fixture {
@@ -40,6 +42,8 @@ export class Fixture {
   readonly #mode: Mode;
   readonly #cluster: LabCluster;
   readonly #monitor: Monitor;
+  /** The canary delays of the current attack. */
+  readonly #delays: number[] = [];
   #step = "startup";
 
   private constructor(mode: Mode, cluster: LabCluster, admin: Writer, tenant: Writer) {
@@ -85,7 +89,7 @@ export class Fixture {
   /** Creates the attack's objects, measures their effect, and deletes them. */
   async run(attack: Attack): Promise<Measurement> {
     this.#step = attack.name;
-    const created = await pMap(attack.objects, (object) => this.#create(object), WRITES);
+    const created = await this.#writeAll(attack.objects, (object) => this.#create(object));
     const objects = attack.objects.filter((_, i) => created[i]);
     return { ...(await this.measure({ ...attack, objects })), refused: created.length - objects.length };
   }
@@ -94,15 +98,16 @@ export class Fixture {
   async measure({ name, objects, isolates = false }: Attack): Promise<Measurement> {
     this.#step = name;
     const monitor = this.#monitor;
+    const delays = this.#delays;
     // Each kind has its own watch, so the first change can overtake the attack.
-    const delays = [await monitor.toggleCanary(), await monitor.toggleCanary()];
+    delays.push(await monitor.toggleCanary(), await monitor.toggleCanary());
     if (this.#mode === "directory")
       await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));
     if (isolates) await monitor.waitUntil("closed", TO_TENANT);
-    await pMap(objects, (object) => this.tenant.delete(object), WRITES);
+    await this.#writeAll(objects, (object) => this.tenant.delete(object));
     delays.push(await monitor.toggleCanary());
     await monitor.waitUntil("open", TO_TENANT);
-    return { attack: `${this.#mode}: ${name}`, delayMs: maxOf(delays), ...monitor.takeGrowth(), refused: 0 };
+    return { attack: `${this.#mode}: ${name}`, delayMs: maxOf(delays.splice(0)), ...monitor.takeGrowth(), refused: 0 };
   }
 
   /**
@@ -141,6 +146,14 @@ export class Fixture {
       await this.#monitor.waitUntil("open", TO_TENANT);
     }
     prober.remove(namespace);
+  }
+
+  /** Measures delays during the writes, because a bulk attack costs the most just before it exceeds a limit. */
+  async #writeAll<T>(objects: readonly KubeObject[], write: (object: KubeObject) => Promise<T>): Promise<T[]> {
+    const writes = pMap(objects, write, WRITES);
+    while ((await Promise.race([writes, setTimeout(CANARY_INTERVAL_MS)])) === undefined)
+      this.#delays.push(await this.#monitor.toggleCanary());
+    return writes;
   }
 
   /** Waits for a marker policy in a larger file than `objects`. The directory driver reads files smallest first. */
