@@ -22,6 +22,9 @@ import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts
 import type { RuleState } from "../state.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
+/** Number of set elements to encode at a time. Each takes about 300 bytes of heap until it is written. */
+const ENCODE_BATCH = 1000;
+
 /** Writes a netlink message header. Called once per message, before its attributes are written. */
 export type BeginMessage = (type: number, flags: number) => void;
 
@@ -177,7 +180,14 @@ export class OperationWriter {
   #writeSetElements(type: number, flags: number, table: TableRef, set: SetShape, texts: readonly string[]): void {
     const words = ipv4Words(set, texts);
     if (words === undefined) {
-      this.#writeElements(type, flags, table, set.name, encodeSetElements(set, texts));
+      for (let next = 0; next < texts.length; next += ENCODE_BATCH)
+        this.#writeElements(
+          type,
+          flags,
+          table,
+          set.name,
+          encodeSetElements(set, texts.slice(next, next + ENCODE_BATCH)),
+        );
       return;
     }
     for (let next = 0; next < words.length; )

@@ -23,7 +23,8 @@ export function parseMember(type: IPSetType, member: string): ParsedMember | und
   if (comma < 0 || port === null || address === undefined || address.part === "net") return undefined;
   const [, protocol = "", number = ""] = port;
   if (protocolNumber(protocol) === undefined || Number(number) > 0xffff) return undefined;
-  return { ...address, element: `${address.element} . ${protocol} . ${number}` };
+  // `join` returns a flat string. A template would allocate a tree of fragments for each member.
+  return { family: address.family, part: "main", element: [address.element, protocol, number].join(" . ") };
 }
 
 /** Returns the set element if the member is a single IPv4 address. This is the fast path for the most common case. */
