@@ -97,7 +97,7 @@ export class RulesetProgrammer {
   #refreshDue = false;
   /** True if packets may be bypassing policy and the write that restores the rules has not succeeded yet. */
   #hasGap = false;
-  /** The maximum size of each part of a split transaction. Set when the first transaction is split. */
+  /** The maximum size of each part of a split transaction. Reset once the ruleset is written. */
   #budgetBytes: number | undefined;
   /** False once it is certain that no interrupted rebuild has left a temporary (standby) table in the kernel. */
   #mayHaveStandby = true;
@@ -147,6 +147,7 @@ export class RulesetProgrammer {
         this.#hasGap = false;
         this.#hasApplied = true;
         this.#mayHaveStandby = false;
+        this.#budgetBytes = undefined;
         return;
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
@@ -172,6 +173,8 @@ export class RulesetProgrammer {
               cause: error,
             },
           );
+        // A read-back cannot shrink the atomic part of a transaction, but a rebuild can be split anywhere.
+        if (isTooLarge(error)) attempt = Math.max(attempt, REBUILD_FROM_ATTEMPT - 1);
       }
       await sleep(this.#options.clock, backoffMs, this.#options.signal);
       backoffMs *= 2;
@@ -382,8 +385,7 @@ export class RulesetProgrammer {
     try {
       for (const part of parts) this.#runOne(part);
     } catch (error) {
-      // Earlier parts of the split transaction are already committed. The next attempt rereads the tables from the
-      // kernel and uses smaller parts.
+      // Earlier parts of the split transaction are already committed. The next attempt uses smaller parts.
       if (isTooLarge(error)) this.#budgetBytes /= 2;
       throw error;
     }

@@ -92,3 +92,20 @@ it("createDataplane() splits a transaction that exceeds the socket buffer", asyn
   assert.equal(host.rulesetDiff(messages), "");
   await dataplane.stop();
 });
+
+it("createDataplane() rebuilds after one failure if the atomic part exceeds the socket buffer", async () => {
+  const host = new FakeHost({ maxTransactionBytes: 60_000 });
+  const id = policyId("gnp/p");
+  const messages = [policy(id, []), workload("1", { tiers: [tier("default", [id])] }), IN_SYNC];
+  const dataplane = host.start();
+  await host.send(dataplane, ...messages);
+  const update = policy(
+    id,
+    addresses(1000).map((address) => rule("allow", { src_net: [`${address}/32`] })),
+  );
+  await host.send(dataplane, update);
+  for (let i = 0; i < 10; i++) await host.clock.advance(100);
+  assert.deepEqual(host.logs, ["warn Failed to apply nftables transaction"]);
+  assert.equal(host.rulesetDiff([...messages, update]), "");
+  await dataplane.stop();
+});
