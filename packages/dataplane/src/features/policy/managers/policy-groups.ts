@@ -15,7 +15,7 @@ import {
 import type { Manager } from "./manager.ts";
 
 /**
- * Groups consecutive policies that have the same selector, and maintains the shared chain of each group.
+ * Groups consecutive policies (see `groupPolicies`), and maintains the shared chain of each group.
  *
  * Unused group chains are removed only in `completeDeferredWork()`, so another endpoint can reuse them until then. A
  * group chain's name determines its content, so the chain never needs an update.

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { crc32 } from "node:zlib";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { PolicyID, TierInfo } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -12,14 +13,18 @@ import { jump, match, meta, RETURN, unmarked, verdict } from "./statements.ts";
  */
 export const RETURN_STRIDE = 5;
 
+/** A tier with more groups than this has its single policies merged into groups of about this length. */
+const MERGE_LENGTH = 16;
+
 /**
- * Consecutive policies of a tier that have the same selector and so apply to the same endpoints. A group of two or more
- * policies has its own chain, which those endpoints share.
+ * Consecutive policies of a tier. A group of two or more policies has its own chain, which all endpoints with that group
+ * share.
  */
 export type PolicyGroup = readonly PolicyID[];
 
 /**
- * Splits a tier's ordered policies into runs with equal selectors. A policy with an unknown selector is not grouped.
+ * Splits a tier's ordered policies into runs with equal selectors. An unknown selector equals no other. If that leaves
+ * many groups, policies with different selectors are grouped too.
  */
 export function groupPolicies(
   policies: readonly PolicyID[],
@@ -34,7 +39,28 @@ export function groupPolicies(
     else groups.push([id]);
     previousSelector = selector;
   }
-  return groups;
+  return groups.length > MERGE_LENGTH ? mergeSingles(groups) : groups;
+}
+
+/**
+ * Merges consecutive groups of one policy. A hash of the policy's name decides where a group ends, so endpoints with
+ * similar policies share most groups, and adding a policy rewrites few rules.
+ */
+function mergeSingles(groups: readonly PolicyGroup[]): PolicyGroup[] {
+  const merged: PolicyGroup[] = [];
+  let open: PolicyID[] | undefined;
+  for (const group of groups) {
+    const [id] = group;
+    if (id === undefined || group.length > 1) {
+      merged.push(group);
+      open = undefined;
+      continue;
+    }
+    if (open === undefined) merged.push((open = []));
+    open.push(id);
+    if (crc32(id.name) % MERGE_LENGTH === 0 || open.length === 2 * MERGE_LENGTH) open = undefined;
+  }
+  return merged;
 }
 
 /**
@@ -44,8 +70,7 @@ export function groupPolicies(
 export function groupChain(direction: Direction, group: PolicyGroup): string {
   const [only, second] = group;
   if (only !== undefined && second === undefined) return policyChain(direction, only);
-  const hash = createHash("sha3-224");
-  for (const id of group) hash.update(`${shortPolicyId(id)}\n`);
+  const hash = createHash("sha3-224").update(group.map((id) => `${shortPolicyId(id)}\n`).join(""));
   return `${direction === "ingress" ? "cali-gi-" : "cali-go-"}${hash.digest("base64url")}`;
 }
 
@@ -74,7 +99,7 @@ export function renderGroupChain(
   return chain(layer, groupChain(direction, group), rules);
 }
 
-/** A tier with its policies for one direction, grouped by selector. */
+/** A tier with its policies for one direction, in groups. */
 export interface GroupedTier {
   readonly name: string;
   readonly defaultAction: TierInfo["default_action"];
