@@ -33,7 +33,8 @@ export interface Measurement extends Growth {
 const TO_TENANT: readonly Flow[] = [["shop/web", "guest/app"]];
 /** The directory driver parses large files one at a time, and an attack can have more than 100 of them. */
 const READ_TIMEOUT_MS = 900_000;
-const WRITES = { concurrency: 4 };
+/** The API server can need several seconds of CPU time for a larger object, so fewer are written at a time. */
+const LARGE_BYTES = 500_000;
 const CANARY_INTERVAL_MS = 250;
 
 /** A Typha and two agents with default settings, and a tenant that attacks them. */
@@ -150,7 +151,8 @@ export class Fixture {
 
   /** Measures delays during the writes, because a bulk attack costs the most just before it exceeds a limit. */
   async #writeAll<T>(objects: readonly KubeObject[], write: (object: KubeObject) => Promise<T>): Promise<T[]> {
-    const writes = pMap(objects, write, WRITES);
+    const concurrency = objects.some((object) => JSON.stringify(object).length > LARGE_BYTES) ? 2 : 4;
+    const writes = pMap(objects, write, { concurrency });
     while ((await Promise.race([writes, setTimeout(CANARY_INTERVAL_MS)])) === undefined)
       this.#delays.push(await this.#monitor.toggleCanary());
     return writes;

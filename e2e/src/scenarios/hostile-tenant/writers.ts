@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
-import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { TENANT_KINDS } from "./generator.ts";
@@ -46,11 +46,23 @@ export async function tenantWriter(server: KubeServer): Promise<Writer> {
   await assert.rejects(client.dryRun(CANARY_POLICY), { status: 403 });
   return {
     async create({ status, ...object }, options) {
-      await client.create(object, options);
+      await createDespiteTimeout(() => client.create(object, options));
       // No kubelet runs, so the administrator reports the pod's address.
       if (status !== undefined && options?.dryRun !== true) await admin.patch(object, { status }, "status");
     },
     delete: (object) => client.delete(object),
     close: () => client.close(),
   };
+}
+
+/** A busy API server times out (504) on the largest objects, and may or may not store them. The second request settles that. */
+async function createDespiteTimeout(create: () => Promise<unknown>): Promise<void> {
+  for (const tolerated of [504, 409]) {
+    try {
+      await create();
+      return;
+    } catch (error) {
+      if (!(error instanceof KubeResponseError) || error.status !== tolerated) throw error;
+    }
+  }
 }
