@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
+import pMap from "p-map";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { maxOf, messageOf, must } from "@bulrush/base";
-import pMap from "p-map";
 import { installAdmissionPolicies } from "../../harness/kube/admission.ts";
 import { type KubeObject, KubeResponseError } from "../../harness/kube/kube-admin.ts";
 import { mismatches, probesFor } from "../../harness/lab/cells.ts";
@@ -100,7 +100,8 @@ export class Fixture {
     this.#step = name;
     const monitor = this.#monitor;
     const delays = this.#delays;
-    // Each kind has its own watch, so the first change can overtake the attack.
+    // Toggle the canary policy twice. Each resource kind has its own watch, so Typha may receive the first toggle
+    // before the attack's objects, and that toggle would not measure their effect.
     delays.push(await monitor.toggleCanary(), await monitor.toggleCanary());
     if (this.#mode === "directory")
       await this.#waitUntilRead(objects, async () => delays.push(await monitor.toggleCanary()));

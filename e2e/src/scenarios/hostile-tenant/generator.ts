@@ -21,7 +21,10 @@ interface Schema {
   readonly additionalProperties?: Schema;
 }
 
-/** Something that can grow. In `path`, `[]` is a list item, `{key}` and `{value}` a map entry, `{depth}` an unknown field. */
+/**
+ * A resource field that the generator can enlarge. In `path`, `[]` is a list item, `{key}` and `{value}` are the parts
+ * of a map entry, and `{depth}` is an unknown field.
+ */
 interface Field {
   readonly kind: KindInfo;
   readonly root: Schema;

@@ -99,7 +99,7 @@ export const POLICIES: readonly KubeObject[] = [
     ],
   }),
   // Ordinary rules that make both agents expand the tenant's named ports, EndpointSlices and NetworkSets. The allowed
-  // flows depend on this policy, so they break if it is made to pay for the tenant's objects.
+  // flows depend on this policy, so they break if the tenant's objects push `shop` over its namespace limits.
   calicoPolicy(
     "uses-tenant",
     {

@@ -207,7 +207,7 @@ export class ActiveRules {
     this.#dirtyProfiles.clear();
   }
 
-  /** Skips an inactive policy, which is marked when it first matches a local endpoint. */
+  /** Queues a policy for the next flush. An inactive policy is skipped until it matches an endpoint or is deleted. */
   #markDirty(policy: PolicyState): void {
     if (policy.value === undefined || policy.isNeeded || policy.sentValue !== undefined)
       this.#dirtyPolicies.add(policy);

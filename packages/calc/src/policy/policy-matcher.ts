@@ -41,9 +41,9 @@ export class PolicyMatcher {
   readonly #options: MatcherOptions;
   readonly #index: LabelIndex<LocalEndpoint, PolicyGroup>;
   readonly #scopes = new Map<string, PolicyScope>();
-  /** Open scopes to close once the index is no longer reporting matches. */
+  /** Scopes that just exceeded `maxCost`. They are closed after the label index finishes its match callbacks. */
   readonly #overflowing = new Set<PolicyScope>();
-  /** Closed scopes whose policies or endpoints have changed, so that they may fit again. */
+  /** Closed scopes whose matching cost may have dropped to `maxCost` or less. The next `flush` retries them. */
   readonly #toRetry = new Set<PolicyScope>();
   #lastGroupId = 0;
   /** The total number of policy and endpoint pairs that were ever added or removed. */
@@ -92,7 +92,10 @@ export class PolicyMatcher {
     this.#closeOverflowing();
   }
 
-  /** Reopens the scopes that fit again. */
+  /**
+   * Retries selector matching for changed namespaces that exceeded `maxCost`. A scope that still exceeds the limit is
+   * closed again, so its policies stay rejected.
+   */
   flush(): void {
     for (const scope of this.#toRetry) {
       const policies = policiesOf(scope);

@@ -29,7 +29,7 @@ export interface PolicyScope {
   readonly namespace: string;
   /** The groups, by selector text. */
   readonly groups: Map<string, PolicyGroup>;
-  /** The sum of the groups' matches and extra terms. */
+  /** The matching cost, summed over all groups: matched endpoints plus label conditions beyond {@link FREE_TERMS}. */
   cost: number;
   /** Whether the selectors are too costly to match. */
   isClosed: boolean;
@@ -75,7 +75,7 @@ export class PolicyState {
    * The name of the namespace limit that the policy exceeds, if any. A policy that exceeds a limit denies all traffic.
    */
   exceeded: string | undefined;
-  /** Another namespace whose addresses the policy's allow rules omit, because they do not fit. */
+  /** Another namespace whose addresses the policy's allow rules omit, to stay within the limit on IP set members. */
   omitted: string | undefined;
   selectorError: string | undefined;
 

@@ -116,7 +116,7 @@ export const endpointSliceFields = {
   endpoints: list(
     object({
       addresses: list(string()),
-      /** An endpoint with no `ready` condition is treated as ready. */
+      /** Validated but not used: policy rules match the endpoints of a Service whether or not they are ready. */
       conditions: object({ ready: boolean, serving: boolean, terminating: boolean }),
       nodeName: string(),
     }),

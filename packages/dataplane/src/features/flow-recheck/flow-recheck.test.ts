@@ -199,7 +199,7 @@ describe("flow recheck after an enforcement gap", () => {
       dataplane = host.start({ WireguardEnabled });
       await host.send(dataplane, ...guarded, ...INITIAL_MESSAGES);
       await host.advance(1000);
-      // Recreate the conntrack entries, even if the previous iteration blocked their packets.
+      // Reset the fake conntrack table, because the first iteration deletes both entries.
       host.flows.tracked = [flow(REMOTE, A, 80), flow(REMOTE, A, 81)];
       await host.editAndNotify((transaction) => transaction.deleteTable(CALICO));
       await host.advance(2000);
