@@ -1,7 +1,7 @@
 /** Node identity and admin API authorization, with a real API server, real Typha processes and the chart's RBAC. */
 import assert from "node:assert/strict";
 import { sign } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { buildConsole } from "@bulrush/console";
@@ -13,7 +13,7 @@ import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { Program } from "../../harness/program.ts";
-import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
+import { agentTlsEnv, issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../../harness/tls.ts";
 import { launchPage, skipWithoutBrowser } from "../console/browser.ts";
 import { DEPLOY, parseObjects } from "./chart.ts";
 
@@ -99,6 +99,16 @@ describe("authentication in a cluster", { skip: skipWithoutKube() }, () => {
   after(async () => {
     await Promise.all([...clients, ...typhas].map((running) => running.stop()));
     await kube.stop();
+  });
+
+  test("bulrushctl tls-check presents the agent's token", async () => {
+    const tokenFile = join(tempDirectory(), "token");
+    writeFileSync(tokenFile, await token("bulrush-agent", "bulrush-typha"));
+    const args = ["tls-check", "--addr", `127.0.0.1:${first.port}`];
+    const env = agentTlsEnv(certificates.client);
+    assert.match((await runCli(args, "", env)).out, /^FAIL .*set TyphaTokenFile/m);
+    const { code, out } = await runCli(args, "", { ...env, FELIX_TYPHATOKENFILE: tokenFile });
+    assert.equal(code, 0, out);
   });
 
   test("a client connects only as the node that its agent token is bound to", async () => {

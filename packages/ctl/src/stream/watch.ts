@@ -7,7 +7,7 @@ import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
-import { settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
+import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
 
 const FORMATS = ["ndjson"] as const;
 
@@ -25,7 +25,7 @@ export const watch: Command = {
       doc: `Typha's sync address. The name may resolve to several replicas. Default: FELIX_TYPHAADDR, else localhost:${SYNC_PORT}.`,
     },
     ...TLS_OPTIONS,
-    { name: "token-file", value: "FILE", doc: "Token that proves the node name. Default: FELIX_TYPHATOKENFILE." },
+    NODE_TOKEN_OPTION,
     {
       name: "hostname",
       value: "NAME",
@@ -48,7 +48,7 @@ export const watch: Command = {
 async function runWatch(args: Arguments, io: CommandIo): Promise<number> {
   outputFormat(args, FORMATS, "ndjson");
   const address = args.get("addr") ?? settingOf(io.env, "FELIX_TYPHAADDR") ?? `localhost:${SYNC_PORT}`;
-  const tokenFile = args.get("token-file") ?? settingOf(io.env, "FELIX_TYPHATOKENFILE");
+  const tokenFile = nodeTokenFile(args, io);
   const tls = tlsFromParameters({ ...tlsParameters(args, io), tokenFile });
   const node = settingOf(io.env, "FELIX_FELIXHOSTNAME") ?? hostname();
   const timeoutMs = timeoutOf(args);

@@ -14,7 +14,7 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
-import { settingOf, TLS_OPTIONS, tlsParameters } from "./tls-options.ts";
+import { NODE_TOKEN_OPTION, nodeTokenFile, settingOf, TLS_OPTIONS, tlsParameters } from "./tls-options.ts";
 
 const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
@@ -31,6 +31,7 @@ export const tlsCheck: Command = {
       doc: "Address of a Typha to connect to. Default: FELIX_TYPHAADDR. If unset, only files are checked.",
     },
     ...TLS_OPTIONS,
+    NODE_TOKEN_OPTION,
     { name: "server-ca-file", value: "FILE", doc: "Typha's CAFile. Default: TYPHA_CAFILE." },
     { name: "server-cert-file", value: "FILE", doc: "Typha's ServerCertFile. Default: TYPHA_SERVERCERTFILE." },
     { name: "server-key-file", value: "FILE", doc: "Typha's ServerKeyFile. Default: TYPHA_SERVERKEYFILE." },
@@ -61,7 +62,7 @@ async function runTlsCheck(args: Arguments, io: CommandIo): Promise<number> {
   const client = tlsParameters(args, io);
   const server = serverSettings(args, io);
   // tlsFromParameters throws if the client's TLS settings are incomplete.
-  const source = tlsFromParameters(client);
+  const source = tlsFromParameters({ ...client, tokenFile: nodeTokenFile(args, io) });
   if (source === undefined && server === undefined)
     throw usageError(
       "No TLS settings found: set the client options (--ca-file, ...), the server options (--server-ca-file, ...) or their environment variables",

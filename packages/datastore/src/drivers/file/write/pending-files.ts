@@ -83,7 +83,9 @@ export class PendingFiles {
     };
     await Promise.all(entries.map(([path, pending]) => attempt(path, () => prepare(path, pending))));
     if (!(await mayCommit())) {
-      const lockLost = new DatastoreError("Lost the directory lock to another writer", { code: "DATASTORE_CONFLICT" });
+      const lockLost = new DatastoreError("Lost the lock on the datastore directory to another writer", {
+        code: "DATASTORE_CONFLICT",
+      });
       for (const [path] of entries) failures.set(path, lockLost);
     }
     for (const [path, { target, stamp, text }] of entries) {
