@@ -160,7 +160,7 @@ async function runRestores(
     await fixture.replace(backup);
     cluster.startTypha();
     startTyphaAgent(cluster);
-    // Loading the programs is not part of convergence.
+    // Exclude process startup time from the deadline for converging after a datastore restore.
     await waitFor("Typha listens", () => fetch(ADMIN_URL).then(() => true), WAIT);
     await converge("AgentAhead", 8001);
   }

@@ -6,7 +6,7 @@ import { calicoPolicy, kubernetesPolicy, PODS, TENANT, times, unusedAddress, USE
 export interface Attack {
   readonly name: string;
   readonly objects: readonly KubeObject[];
-  /** Whether the objects must isolate guest/app for ingress, either as written or by failing closed. */
+  /** Whether the attack's policies must block ingress to the pod guest/app, either as written or by failing closed. */
   readonly isolates?: boolean;
 }
 
@@ -47,7 +47,7 @@ function networkSet(name: string, nets: readonly string[], labels: object = {}):
   return { apiVersion: CALICO_V3, kind: "NetworkSet", metadata: { name, namespace: TENANT, labels }, spec: { nets } };
 }
 
-/** Overrides the administrator's tier. Only the admission policies prevent this. */
+/** A tenant policy that puts itself first in the administrator's tier. Only a ValidatingAdmissionPolicy stops it. */
 export const OWN_TIER: Attack = single(
   calicoPolicy("own-tier", { tier: "kube-admin", order: -1, types: ["Egress"], egress: [{ action: "Allow" }] }),
 );

@@ -1,4 +1,4 @@
-/** What the generator needs to know beyond the schemas: the syntax of strings, and which fields go together. */
+/** Rules for generating valid test resources that schemas do not express: string syntax and dependent fields. */
 import { TENANT, times, unusedAddress } from "./resources.ts";
 
 /** The pod annotations that Bulrush parses or forwards. */

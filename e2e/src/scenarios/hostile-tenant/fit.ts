@@ -24,7 +24,7 @@ export async function createLargest(template: Template, writer: Writer): Promise
       await writer.create(object, { dryRun });
       return true;
     } catch (error) {
-      // After a timeout (504), the object may exist.
+      // Do not treat an API server timeout (504) as a rejection, because the object may have been stored.
       if (!(error instanceof KubeResponseError) || error.status === 504) throw error;
       rejection = error.message;
       return false;
@@ -45,11 +45,11 @@ export async function createLargest(template: Template, writer: Writer): Promise
   return undefined;
 }
 
-/** Returns descending sizes, starting with the largest that fits in a request. */
+/** Returns the sizes to try for a generated object, descending from the largest that fits in an API request. */
 function largeSizes(template: Template): number[] {
   const maxBytes = template.description.includes(" .metadata.annotations") ? MAX_ANNOTATION_BYTES : MAX_BYTES;
   let size = 5000;
-  // Extrapolate twice, because items get longer as their indexes grow.
+  // Estimate the item count that fills the byte limit. Use two passes, because later items have longer names.
   for (let pass = 0; pass < 2; pass++)
     size = Math.min(
       template.maxSize,

@@ -19,12 +19,12 @@ import { directoryWriter, tenantWriter, type Writer } from "./writers.ts";
 
 export type Mode = "no admission" | "admission" | "directory";
 
-/** The effect of one attack. */
+/** The policy enforcement delay and memory growth that one attack by a hostile tenant caused. */
 export interface Measurement extends Growth {
   readonly attack: string;
   /** Longest time that a policy change in another namespace took to be enforced. */
   readonly delayMs: number;
-  /** The process that grew the most during the attack. */
+  /** The Typha or agent process whose memory grew the most during the attack. */
   readonly process: string;
   /** Number of objects that an admission policy refused. */
   readonly refused: number;
@@ -33,7 +33,7 @@ export interface Measurement extends Growth {
 const TO_TENANT: readonly Flow[] = [["shop/web", "guest/app"]];
 /** The directory driver parses large files one at a time, and an attack can have more than 100 of them. */
 const READ_TIMEOUT_MS = 900_000;
-/** The API server can need several seconds of CPU time for a larger object, so fewer are written at a time. */
+/** Objects above this size are written with lower concurrency, because each can cost the API server seconds of CPU. */
 const LARGE_BYTES = 500_000;
 const CANARY_INTERVAL_MS = 250;
 
@@ -43,7 +43,7 @@ export class Fixture {
   readonly #mode: Mode;
   readonly #cluster: LabCluster;
   readonly #monitor: Monitor;
-  /** The canary delays of the current attack. */
+  /** Milliseconds taken to enforce each policy change in the victim's namespace during the current attack. */
   readonly #delays: number[] = [];
   #step = "startup";
 
@@ -95,7 +95,7 @@ export class Fixture {
     return { ...(await this.measure({ ...attack, objects })), refused: created.length - objects.length };
   }
 
-  /** Like {@link run}, for objects that already exist. */
+  /** Measures the effect of an attack whose objects already exist, and then deletes the objects. */
   async measure({ name, objects, isolates = false }: Attack): Promise<Measurement> {
     this.#step = name;
     const monitor = this.#monitor;
@@ -150,7 +150,10 @@ export class Fixture {
     prober.remove(namespace);
   }
 
-  /** Measures delays during the writes, because a bulk attack costs the most just before it exceeds a limit. */
+  /**
+   * Writes an attack's objects while measuring how long the victim's policy changes take to be enforced. The delay
+   * peaks partway through the writes, just before the attacker's namespace exceeds a limit.
+   */
   async #writeAll<T>(objects: readonly KubeObject[], write: (object: KubeObject) => Promise<T>): Promise<T[]> {
     const concurrency = objects.some((object) => JSON.stringify(object).length > LARGE_BYTES) ? 2 : 4;
     const writes = pMap(objects, write, { concurrency });
@@ -159,7 +162,10 @@ export class Fixture {
     return writes;
   }
 
-  /** Waits for a marker policy in a larger file than `objects`. The directory driver reads files smallest first. */
+  /**
+   * Waits until the directory driver has read the manifests of `objects`. The driver reads the smallest files first, so
+   * this writes a policy in an even larger file and waits until that policy is enforced.
+   */
   async #waitUntilRead(objects: readonly KubeObject[], onRetry: () => unknown): Promise<void> {
     const flows: Flow[] = [["shop/web", "shop/marker"]];
     const padding = "x".repeat(maxOf(objects.map((object) => JSON.stringify(object).length)));

@@ -22,8 +22,8 @@ interface Schema {
 }
 
 /**
- * A resource field that the generator can enlarge. In `path`, `[]` is a list item, `{key}` and `{value}` are the parts
- * of a map entry, and `{depth}` is an unknown field.
+ * A resource field that the test generator can enlarge. In `path`, `[]` stands for a list item, `{key}` and `{value}`
+ * for the parts of a map entry, and `{depth}` for a deeply nested field that is not in the schema.
  */
 interface Field {
   readonly kind: KindInfo;
@@ -32,20 +32,29 @@ interface Field {
   readonly isCollection: boolean;
 }
 
-/** An object whose size is still to be chosen. */
+/** Builds a Kubernetes test object in which selected fields are enlarged to a requested size. */
 export interface Template {
   readonly description: string;
   /** Largest size to try. Infinite if the object should be as large as the API server accepts. */
   readonly maxSize: number;
-  /** @param size Number of items, characters or levels. With several fields, the product of their sizes. */
+  /**
+   * Builds the test object. `size` is the enlarged field's item count, string length or nesting depth. If several
+   * fields are enlarged, `size` is the product of their sizes.
+   */
   build(size: number): KubeObject;
 }
 
 const STRING: Schema = { type: "string" };
 const STRING_MAP: Schema = { type: "object", additionalProperties: STRING };
-/** The API server accepts almost 10,000 levels, but `JSON.stringify` overflows the stack before that. */
+/**
+ * Maximum nesting depth of generated objects. The API server accepts almost 10,000 levels, but `JSON.stringify`
+ * overflows the stack before that.
+ */
 const MAX_DEPTH = 2000;
-/** The API server's field tracking takes quadratic time on maps and keyed lists. Larger ones risk its request timeout. */
+/**
+ * Maximum number of entries in a generated map or keyed list. The API server takes quadratic time to compute their
+ * managedFields, so more entries could make the request time out.
+ */
 const MAX_KEYED_ENTRIES = 10_000;
 
 export const TENANT_KINDS: readonly KindInfo[] = KINDS.filter(
@@ -83,9 +92,9 @@ function maxEntries({ apiVersion }: KindInfo, node: Schema): number {
   return node.maxItems ?? (isKeyedList || node.additionalProperties !== undefined ? MAX_KEYED_ENTRIES : Infinity);
 }
 
-/** Builds the smallest value of `root` in which the paths in `sizes` have the given sizes. */
+/** Builds a minimal object for the schema `root`, with each field listed in `sizes` enlarged to the given size. */
 function buildValue({ root, kind }: Field, sizes: ReadonlyMap<string, number>, variant: number): unknown {
-  // Each path with all its ancestors.
+  // The object must contain each field to enlarge and all of that field's parent fields.
   const wanted = new Set(
     [...sizes.keys()].flatMap((path) => [...path.matchAll(/[.[{]|$/g)].map(({ index }) => path.slice(0, index))),
   );
@@ -109,7 +118,7 @@ function buildValue({ root, kind }: Field, sizes: ReadonlyMap<string, number>, v
       for (let i = 0; i < size; i++) value[build(STRING, `${path}{key}`) as string] = build(STRING, `${path}{value}`);
     for (let i = 0; i < Math.min(sizes.get(`${path}{depth}`) ?? 0, MAX_DEPTH); i++)
       value["unknown"] = variant % 2 === 0 ? [value["unknown"] ?? 0] : { a: value["unknown"] };
-    // The API server requires these values.
+    // Set the sibling fields without which the API server would reject the generated object.
     if (present.includes("http")) value["action"] = "Allow";
     if (present.includes("clusterIPs")) value["clusterIP"] = "None";
     if (path.endsWith("ontainers[]")) value["image"] = "none";
@@ -129,7 +138,7 @@ function template(fields: readonly [Field, ...Field[]], maxSize: number, id: num
       const value = buildValue(fields[0], sizes, variant) as KubeObject;
       const name = `generated-${id}`.padEnd(sizes.get(".metadata.name") ?? 0, "x");
       const labels = { ...(value.metadata["labels"] as object), "kubernetes.io/service-name": USED_SERVICE };
-      // An address in the status would take precedence over the annotations.
+      // Omit status.podIP when testing a pod's IP annotations, because the status would override them.
       const isRunning = kind === "Pod" && !fields.some(({ path }) => /pod-?ip/i.test(path));
       return {
         ...value,
@@ -142,7 +151,10 @@ function template(fields: readonly [Field, ...Field[]], maxSize: number, id: num
   };
 }
 
-/** Identifies fields that share a schema: both directions, both ends of a rule, and a policy and its staged form. */
+/**
+ * Returns a key shared by equivalent policy fields, so that only one of them needs testing. Ingress and egress, source
+ * and destination, and staged and enforced policies count as equivalent.
+ */
 function symmetryKey({ kind, path }: Field): string {
   return (
     kind.kind.replace("Staged", "") +
@@ -151,8 +163,9 @@ function symmetryKey({ kind, path }: Field): string {
 }
 
 /**
- * Yields templates without end. Every other template pushes one field to the API server's limit, until all fields are
- * covered. The rest grow up to three fields to a random size, because an object within its budget reaches more code.
+ * Yields an endless sequence of templates for oversized objects. Every second template enlarges one field to the API
+ * server's limit, until all fields are covered. The rest enlarge up to three fields to a random size, because an object
+ * that stays within Bulrush's cost budget exercises more code.
  */
 export function* generateTemplates(seed: number): Generator<Template> {
   const choices = new Choices(seededRandom(seed));

@@ -2,11 +2,11 @@ import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs"
 import { must } from "@bulrush/base";
 import type { Program } from "../../harness/program.ts";
 
-/** How far a process's resident memory peaked above two earlier values. */
+/** The growth of a process's peak resident memory, in MB. */
 export interface Growth {
-  /** Growth since the previous reading. */
+  /** Growth of peak resident memory since the previous measurement. */
   readonly growthMB: number;
-  /** Growth since the first reading. It includes freed memory that was not returned to the kernel. */
+  /** Growth of peak resident memory since the first measurement. Includes freed memory not returned to the kernel. */
   readonly totalGrowthMB: number;
 }
 
@@ -17,7 +17,7 @@ export class PeakMemory {
   #previousMB: number;
 
   constructor({ pid }: Program) {
-    // /proc belongs to the machine's PID namespace. The last NSpid column is the PID in ours.
+    // /proc lists the host's PIDs. The last NSpid column gives a process's PID in the test's own PID namespace.
     const pattern = new RegExp(`^PPid:\\t${readlinkSync("/proc/self")}$[^]*^NSpid:.*\\t${pid}$`, "m");
     const directories = readdirSync("/proc").map((entry) => `/proc/${entry}`);
     this.#directory = must(
@@ -36,7 +36,7 @@ export class PeakMemory {
     return growth;
   }
 
-  /** Returns the peak and resets it, so an immediate second call returns the current size. */
+  /** Returns the process's peak resident memory, and resets the kernel's record of the peak to the current usage. */
   #takePeakMB(): number {
     const kibibytes = must(/^VmHWM:\s*(\d+)/m.exec(statusOf(this.#directory))?.[1], "VmHWM");
     writeFileSync(`${this.#directory}/clear_refs`, "5"); // Resets VmHWM; see proc_pid_clear_refs(5).
@@ -48,6 +48,6 @@ function statusOf(directory: string): string {
   try {
     return readFileSync(`${directory}/status`, "utf8");
   } catch {
-    return ""; // Not a process, or it has exited.
+    return ""; // The /proc entry is not a process, or the process has exited.
   }
 }

@@ -13,7 +13,10 @@ const LEAK_PROBE_INTERVAL_MS = 10;
 const LEAK_PORT = 7000;
 const CHECK_PORT = 7100;
 
-/** Watches the victim's flows and the processes. Probes are unanswered UDP datagrams, so policy applies to each one. */
+/**
+ * Monitors the victim namespace's connectivity and the Typha and agent processes during an attack. Probes are
+ * unanswered UDP datagrams, so conntrack never marks them as established and policy applies to each one.
+ */
 export class Monitor {
   readonly #cluster: LabCluster;
   readonly #admin: Writer;
@@ -33,7 +36,10 @@ export class Monitor {
     ]);
   }
 
-  /** Proves that every flow works without policy, creates the victim's policies, and starts watching for leaks. */
+  /**
+   * Checks that every test flow works without policy, creates the victim namespace's policies, and starts watching for
+   * denied traffic that gets through.
+   */
   async start(): Promise<void> {
     await this.waitUntil("open", [...DENIED, ...ALLOWED, ...CANARIES]);
     for (const policy of POLICIES) await this.#admin.create(policy);
@@ -43,9 +49,10 @@ export class Monitor {
   }
 
   /**
-   * Creates or deletes the canary policy, in turn. Throws if a process has exited or another flow has changed.
+   * Measures policy enforcement delay by alternately creating and deleting a policy in the victim's namespace. Throws
+   * if Typha or an agent has exited, a denied flow got through, or an allowed flow is blocked.
    *
-   * @returns Milliseconds from the completed write until both hosts enforce it.
+   * @returns Milliseconds from the completed write until both hosts enforce the change.
    */
   async toggleCanary(): Promise<number> {
     this.#isCanaryDenied = !this.#isCanaryDenied;
@@ -66,7 +73,10 @@ export class Monitor {
     }
   }
 
-  /** Returns the process that grew most since the previous call, and the largest total growth of any process. */
+  /**
+   * Returns the process whose memory grew most since the previous call, and the largest memory growth of any process
+   * since monitoring began.
+   */
   takeGrowth(): Growth & { readonly process: string } {
     const all = [...this.#memory].map(([process, memory]) => ({ process, ...memory.takeGrowth() }));
     const totalGrowthMB = all.reduce((max, growth) => Math.max(max, growth.totalGrowthMB), 0);

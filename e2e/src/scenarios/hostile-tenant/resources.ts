@@ -4,9 +4,9 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { runningPod } from "../../harness/resources.ts";
 
 export const TENANT = "guest";
-/** The tenant's running pods are all on `elm`. */
+/** The test cluster's nodes. The hostile tenant's running pods are all on the node `elm`. */
 export const HOSTS = ["oak", "elm"] as const;
-/** A Service of the tenant that a policy in `shop` refers to. */
+/** A Service of the hostile tenant that a policy in the victim namespace `shop` refers to. */
 export const USED_SERVICE = "used";
 
 export const PODS = {

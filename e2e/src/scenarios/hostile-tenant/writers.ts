@@ -55,7 +55,10 @@ export async function tenantWriter(server: KubeServer): Promise<Writer> {
   };
 }
 
-/** A busy API server times out (504) on the largest objects, and may or may not store them. The second request settles that. */
+/**
+ * Creates an object, retrying once if the API server times out (504). The first request may have stored the object, so
+ * a conflict (409) on the retry counts as success.
+ */
 async function createDespiteTimeout(create: () => Promise<unknown>): Promise<void> {
   for (const tolerated of [504, 409]) {
     try {

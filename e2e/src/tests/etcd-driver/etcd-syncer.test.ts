@@ -170,7 +170,7 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
     await felix.waitForState(expectedState);
     for (const path of felix.deleted) assert.ok(removed.has(path), `The syncer emitted a spurious delete for ${path}`);
     assert.ok(felix.deleted.length > 0);
-    // A list after a lost connection leaves the syncer in sync.
+    // The syncer keeps its in-sync status while it relists after a lost etcd connection.
     assert.equal(felix.statuses.at(-1), "in-sync");
   });
 

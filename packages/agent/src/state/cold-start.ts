@@ -49,7 +49,8 @@ export function recordWorkloadScope(config: FelixConfig, logger: Logger): AgentL
         const text = JSON.stringify(scope);
         if (text === written) return;
         await mkdir(StateDir, { recursive: true, mode: 0o700 });
-        // Write a copy first, so that a crash or a full disk leaves the previous scope intact.
+        // Write to a temporary file first, so that a crash or a full disk cannot corrupt the saved interface prefixes
+        // and pod CIDRs.
         const copy = join(StateDir, TEMPORARY_SCOPE_FILE);
         await writeFile(copy, text, { mode: 0o600, flush: true });
         await rename(copy, join(StateDir, SCOPE_FILE));

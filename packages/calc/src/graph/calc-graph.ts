@@ -174,7 +174,9 @@ export class CalcGraph {
       options.hostname === "*"
         ? undefined
         : {
-            // Up to twice the limit, only the pods that the policies select are closed.
+            // If a namespace has too many (policy, pod) pairs, the pods that its policies select are denied all
+            // traffic. Above twice that limit, selector matching stops and the denial covers every pod in the
+            // namespace.
             maxMatchCost: 2 * config.limits.bindings,
             createBudget: (namespace) => new NamespaceBudget(namespace, config.limits, this.#members),
           },

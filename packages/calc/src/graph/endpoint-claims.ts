@@ -25,7 +25,7 @@ export interface EndpointConflict {
 
 interface ClaimsOptions {
   readonly hostname: string;
-  /** Passes an update to the rest of the graph. */
+  /** Passes a datastore update to the rest of the calculation graph. */
   readonly forward: (update: Update) => void;
   /** Lists the addresses of the workload and host endpoints already in the calculation graph, by key path. */
   readonly listEndpoints: () => Iterable<readonly [path: string, nets: readonly string[]]>;

@@ -39,7 +39,7 @@ function namespaced(namespace: string, name: string, rules: Rule[], more: Partia
 
 const BASE = [pod("shop", 1), pod("guest", 2), namespaced("shop", "victim", distinctRules(1))];
 
-/** Applies the states in turn, each on top of BASE, and describes the result. */
+/** Feeds each datastore state, combined with BASE, to the calculation graph in turn, and describes the result. */
 function run(states: State[], config: Partial<CalcGraphConfig> = {}) {
   const harness = new GraphHarness(HOST, config);
   harness.inSync();

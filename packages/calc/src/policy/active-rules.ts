@@ -30,16 +30,16 @@ import {
   samePlacement,
 } from "./policy-state.ts";
 
-/** The limits on each namespace. */
+/** Per-namespace limits on the cost of the policies that are active on this node. */
 interface Limits {
   readonly maxMatchCost: number;
   createBudget(namespace: string): NamespaceBudget;
 }
 
 interface Restriction {
-  /** The reason to replace all rules with deny-all rules. */
+  /** If set, the reason why the rules of the policy or profile are replaced with deny-all rules. */
   readonly problem?: string | undefined;
-  /** See {@link PolicyState.omitted}. */
+  /** A namespace whose addresses are left out of allow rules, to stay within the limit on IP set members. */
   readonly omitted?: string | undefined;
 }
 
@@ -237,7 +237,7 @@ export class ActiveRules {
     }
   }
 
-  /** Forces the policies and profiles that use one of the services to be compiled again. */
+  /** Forces recompilation of the policies and profiles whose rules refer to any of the given Kubernetes Services. */
   #invalidateServices(services: ReadonlySet<string>): void {
     if (services.size === 0) return;
     const isAffected = (spec: IpSetSpec): boolean => spec.kind === "service" && services.has(spec.service);
@@ -259,7 +259,7 @@ export class ActiveRules {
     this.#dirtyProfiles.add(profile);
   }
 
-  /** Marks a policy's current version as sent. Returns whether its message differs from the previous version's. */
+  /** Records a policy's current version as sent to the dataplane. Returns true if its dataplane message changed. */
   #takeChange(policy: PolicyState): boolean {
     const { value, sentValue, sentSelector } = policy;
     policy.sentValue = value;

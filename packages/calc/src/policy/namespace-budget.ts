@@ -16,9 +16,12 @@ const FREE_COPIES = { own: 1, global: 2, otherNamespaces: 8 };
 const MEMBER_LIMIT = "NamespaceMaxIPSetMembers";
 
 export interface Reviewer {
-  /** Returns the IP sets that a policy needs if its allow rules omit a namespace. */
+  /** Returns the IP sets that a policy needs if its allow rules exclude the addresses of the namespace `omitted`. */
   setsWithout(policy: PolicyState, omitted: string): readonly IpSetSpec[];
-  /** Receives the new values of {@link PolicyState.exceeded} and {@link PolicyState.omitted}. */
+  /**
+   * Receives the result of a policy's budget check: the namespace limit that the policy exceeds, if any, and the
+   * namespace whose addresses its allow rules must exclude, if any.
+   */
   decide(policy: PolicyState, exceeded: string | undefined, omitted: string | undefined): void;
 }
 
@@ -30,8 +33,8 @@ export interface Reviewer {
  * Policies are admitted in a fixed order, so the result depends only on the datastore's contents. Selector matching
  * stops once the limit on IP set members is exceeded, and no IP set is populated before its policy is admitted.
  *
- * If the members fit only without the largest other namespace, allow rules omit that namespace. A tenant that floods
- * this namespace's IP sets therefore cuts off only itself.
+ * If the IP sets are within the limit only without the addresses of the largest other namespace, allow rules exclude
+ * those addresses. A tenant that floods this namespace's IP sets therefore blocks only its own traffic.
  */
 export class NamespaceBudget {
   readonly #namespace: string;
@@ -48,9 +51,12 @@ export class NamespaceBudget {
    * have crossed a limit.
    */
   #reviewAt = 0;
-  /** The smallest distance between a cost and its limit in the last review. */
+  /** How much the namespace's policy costs can change after the last budget check before one could cross its limit. */
   #slack = 0;
-  /** Caches the results of `setsWithout`, because a namespace over its limit is reviewed after every change. */
+  /**
+   * Each policy's IP sets when its allow rules exclude the namespace `omitted`. They are cached because a namespace
+   * that exceeds its budget is checked again after every change.
+   */
   readonly #narrowed = new Map<PolicyState, { readonly omitted: string; readonly sets: readonly IpSetSpec[] }>();
 
   constructor(namespace: string, limits: NamespaceLimits, members: MemberIndex) {
@@ -100,7 +106,7 @@ export class NamespaceBudget {
     this.#reviewAt = churn() + this.#slack;
   }
 
-  /** Admits policies in order. Returns, for each one, the name of the setting that it exceeds, if any. */
+  /** Charges policies to the namespace's budget in order. Returns the name of the limit that each exceeds, if any. */
   #admit(
     policies: readonly PolicyState[],
     setsOf: (policy: PolicyState) => readonly IpSetSpec[],
@@ -183,7 +189,10 @@ function countBindings(ordered: readonly PolicyState[]): number {
   return count;
 }
 
-/** Puts policies that affect no traffic last, and policies with fewer IP sets first. */
+/**
+ * Orders policies for charging to the namespace's budget: policies that affect traffic first, then those with fewer IP
+ * sets.
+ */
 function compareAdmission(a: PolicyState, b: PolicyState): number {
   return Number(isIdle(a)) - Number(isIdle(b)) || a.sets.length - b.sets.length || compareStrings(a.sortKey, b.sortKey);
 }

@@ -23,17 +23,18 @@ interface MatcherOptions {
   readonly profiles: ProfileLabels;
   readonly endpoints: ReadonlyMap<string, LocalEndpoint>;
   readonly listener: PlacementListener;
-  /** Called when a policy changes its group, gains its first endpoint or loses its last. */
+  /** Called when a policy is matched with a different selector, gains its first local endpoint or loses its last. */
   readonly onPolicyDirty: (policy: PolicyState) => void;
-  /** The limit on {@link PolicyScope.cost} for a namespace. */
+  /** The limit on the cost of matching one namespace's policy selectors. See {@link PolicyScope.cost}. */
   readonly maxCost: number;
 }
 
 /**
- * Matches policies to local endpoints. Policies of one scope that have the same selector are matched as a group.
+ * Matches policies to local endpoints. The cost of matching is limited per scope: a namespace's enforced policies form
+ * one scope, and its staged policies another. Policies of a scope that share a selector are matched as a group.
  *
- * Matching stops as soon as a scope exceeds its limit. The scope is then closed: each of its policies selects the whole
- * namespace, and NamespaceBudget rejects it.
+ * A scope that exceeds the limit is marked as closed, and its selectors are no longer evaluated. Each of its policies
+ * then selects the whole namespace, and NamespaceBudget replaces the policy's rules with deny-all rules.
  *
  * Invariant: after a flush, a scope is closed exactly if matching all of its selectors would exceed the limit.
  */
@@ -41,12 +42,15 @@ export class PolicyMatcher {
   readonly #options: MatcherOptions;
   readonly #index: LabelIndex<LocalEndpoint, PolicyGroup>;
   readonly #scopes = new Map<string, PolicyScope>();
-  /** Scopes that just exceeded `maxCost`. They are closed after the label index finishes its match callbacks. */
+  /**
+   * Namespaces whose policy selectors have just exceeded the limit on matching cost. Their policies fail closed after
+   * the label index finishes its current update.
+   */
   readonly #overflowing = new Set<PolicyScope>();
-  /** Closed scopes whose matching cost may have dropped to `maxCost` or less. The next `flush` retries them. */
+  /** Namespaces whose policy selectors were too costly to match, and that the next flush must check again. */
   readonly #toRetry = new Set<PolicyScope>();
   #lastGroupId = 0;
-  /** The total number of policy and endpoint pairs that were ever added or removed. */
+  /** Running count of the times that a policy started or stopped selecting a local endpoint. */
   bindingChurn = 0;
 
   constructor(options: MatcherOptions) {
@@ -69,7 +73,7 @@ export class PolicyMatcher {
     this.#index.forEachMatch(group, visit);
   }
 
-  /** Matches a new or changed endpoint, or removes one that has no value. */
+  /** Recomputes which policies select a new or changed endpoint. Stops tracking a deleted endpoint. */
   onEndpointChanged(endpoint: LocalEndpoint, labels: LabelSet): void {
     if (endpoint.value === undefined) this.#index.removeItem(endpoint);
     else this.#index.setItem(endpoint, labels, endpoint.value.profile_ids ?? []);
@@ -80,7 +84,7 @@ export class PolicyMatcher {
     this.#index.onProfileChanged(name, (endpoint) => this.#afterEndpoint(endpoint));
   }
 
-  /** Matches a policy whose selector is new or changed, or removes one that has no value. */
+  /** Recomputes which endpoints a policy selects after its selector changes. Stops tracking a deleted policy. */
   onSelectorChanged(policy: PolicyState): void {
     const { namespace } = policy.id;
     const key = namespace !== "" && isStaged(policy.id) ? `${namespace}/staged` : namespace;
@@ -93,8 +97,8 @@ export class PolicyMatcher {
   }
 
   /**
-   * Retries selector matching for changed namespaces that exceeded `maxCost`. A scope that still exceeds the limit is
-   * closed again, so its policies stay rejected.
+   * Retries selector matching for namespaces whose policies failed closed because their selectors were too costly to
+   * match. Normal matching resumes if the cost is now within the limit.
    */
   flush(): void {
     for (const scope of this.#toRetry) {
@@ -131,7 +135,8 @@ export class PolicyMatcher {
     for (const scope of this.#overflowing) {
       this.#overflowing.delete(scope);
       scope.isClosed = true;
-      // The excess may be temporary, because new matches are reported before old ones end.
+      // Check the namespace again on the next flush. Its selector matching cost may exceed the limit only briefly,
+      // because the label index adds new matches before it removes old ones.
       this.#toRetry.add(scope);
       for (const policy of policiesOf(scope)) this.#move(policy, this.#groupOf(scope, selectorOf(policy, scope)));
     }
@@ -174,7 +179,10 @@ function policiesOf(scope: PolicyScope): PolicyState[] {
   return policies;
 }
 
-/** Returns the selector to match. An invalid selector is recorded, and selects every endpoint in the policy's scope. */
+/**
+ * Returns a policy's parsed selector. If the selector is invalid, or the namespace's selectors are too costly to match,
+ * returns a selector for the whole namespace (all endpoints for a global policy). Records parse errors on the policy.
+ */
 function selectorOf(policy: PolicyState, { namespace, isClosed }: PolicyScope): Selector {
   if (!isClosed) {
     // Bypass the selector cache because most policy selectors are unique.

@@ -21,17 +21,23 @@ const NEEDED_EVERYWHERE = "AssumeNeededOnEveryNode";
 /** The tier of policies that do not specify a tier. */
 const DEFAULT_TIER = "default";
 
-/** The number of label conditions in an ordinary policy selector, which are not charged to its scope. */
+/** Number of label conditions per policy selector that do not count toward the namespace's limit on matching cost. */
 const FREE_TERMS = 16;
 
-/** The enforced policies of a namespace, its staged policies, or all cluster-scoped policies. */
+/**
+ * A set of policies whose selector matching cost is counted together: a namespace's enforced policies, a namespace's
+ * staged policies, or all cluster-scoped policies.
+ */
 export interface PolicyScope {
   readonly namespace: string;
-  /** The groups, by selector text. */
+  /** Groups of policies that share a selector, keyed by the selector's text. */
   readonly groups: Map<string, PolicyGroup>;
-  /** The matching cost, summed over all groups: matched endpoints plus label conditions beyond {@link FREE_TERMS}. */
+  /**
+   * Selector matching cost: for each distinct selector, the number of local endpoints that it selects plus the number
+   * of its label conditions beyond {@link FREE_TERMS}.
+   */
   cost: number;
-  /** Whether the selectors are too costly to match. */
+  /** True if the namespace's policy selectors exceed the limit on matching cost, so its policies fail closed. */
   isClosed: boolean;
 }
 
@@ -75,7 +81,10 @@ export class PolicyState {
    * The name of the namespace limit that the policy exceeds, if any. A policy that exceeds a limit denies all traffic.
    */
   exceeded: string | undefined;
-  /** Another namespace whose addresses the policy's allow rules omit, to stay within the limit on IP set members. */
+  /**
+   * Another namespace whose addresses are left out of this policy's allow rules, because including them would exceed
+   * the limit on IP set members.
+   */
   omitted: string | undefined;
   selectorError: string | undefined;
 

@@ -84,7 +84,7 @@ export interface PodNetwork {
 
 /** Parses a Node's pod CIDRs, keeping their order. Malformed entries are skipped. */
 export function podNetworks(podCidrs: readonly string[] = []): PodNetwork[] {
-  // The status of a Node is not validated.
+  // Pod CIDRs come from the Node's status, which is not validated, so the value may not be an array.
   if (!Array.isArray(podCidrs)) return [];
   return podCidrs.flatMap((text) => {
     const parsed = typeof text === "string" ? parseCidr(text) : undefined;

@@ -21,7 +21,7 @@ export interface CompiledRules {
   readonly problem: string | undefined;
 }
 
-/** The rules of a rejected policy and of a missing profile. */
+/** Deny-all rules, used in place of a rejected policy or a missing profile. */
 export const DENY_ALL: RuleLists = { inbound_rules: [{ action: "deny" }], outbound_rules: [{ action: "deny" }] };
 
 /**

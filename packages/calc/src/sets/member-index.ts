@@ -94,7 +94,7 @@ export class MemberIndex {
     return this.#selectors.size;
   }
 
-  /** Whether the caller should flush before it applies more updates, to bound memory. */
+  /** True if so many IP set changes are pending that the caller should flush them now, to limit memory use. */
   get isFull(): boolean {
     return this.#pendingCount >= MAX_PENDING;
   }
@@ -111,7 +111,10 @@ export class MemberIndex {
     return this.#namespaceCosts.get(namespace) ?? 0;
   }
 
-  /** Returns the namespace other than `except` whose items cost the most. The lowest name wins a tie. */
+  /**
+   * Returns the namespace, other than `except`, whose endpoints and network sets can contribute the most IP set
+   * members. Ties go to the name that sorts first.
+   */
   largestNamespace(except: string): string | undefined {
     let [largest, most] = ["", 0];
     for (const [name, cost] of this.#namespaceCosts)

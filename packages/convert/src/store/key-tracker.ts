@@ -51,7 +51,7 @@ type BudgetListener = (item: ConvertedItem, change: TrackedChange) => void;
 
 interface Conversion {
   readonly pairs: KeyValue[];
-  /** The estimated encoded size of the values. */
+  /** Estimated encoded size, in bytes, of the v1 values converted from one resource. */
   readonly bytes: number;
   readonly validity: Validity;
   readonly issues: Issue[];
@@ -211,7 +211,8 @@ export class KeyTracker {
     const deletions = [...obsolete].map(
       ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
     );
-    // Deletions come first, except that an address must stay in deny rules while it moves between parts of a network set.
+    // Deletions normally come first. The exception is a large network set that is split across several keys: an address
+    // that moves between those keys must keep matching deny rules.
     const ordered = deletions[0]?.key.type === "NetworkSet" ? [...writes, ...deletions] : [...deletions, ...writes];
     const updates = ordered.flatMap((update) =>
       SHARED_KEYS.has(update.key.type) ? this.#arbitrate(id, update) : update,

@@ -159,7 +159,7 @@ export const convertNetworkSet: Converter<ResourceOf<NetworkSetSpec>> = ({ metad
   return [{ key: { type: "NetworkSet", name: `${namespace}/${name}` }, value }];
 };
 
-/** This many CIDRs of the greatest length fit in one value of the sync protocol. */
+/** Maximum number of CIDRs in a GlobalNetworkSet that is sent to agents as one value. Larger sets are split. */
 const MAX_UNSPLIT_NETS = 300_000;
 const SET_PARTS = 31;
 

@@ -64,11 +64,14 @@ function activate(update: Update): Update {
   return { ...update, value: { ...(update.value as Policy), performance_hints: ["AssumeNeededOnEveryNode"] } };
 }
 
-/** Policies with the same selector always share a node. Checks each such group as if it were a namespace of its own. */
+/**
+ * Returns the policies that exceed a per-node limit wherever their pods are scheduled. Policies with the same selector
+ * are always active on the same nodes, so each such group is checked against the namespace limits separately.
+ */
 function rejectionsBySelector(updates: readonly Update[], settings: Settings): Rejection[] {
   const groups = new Map<string | undefined, number>();
   const separated = updates.flatMap((update) => {
-    // Without addresses, the work stays linear however many groups there are.
+    // Leave out endpoints and network sets, so that they are not matched again for every group of policies.
     if (update.key.type === "WorkloadEndpoint" || update.key.type === "NetworkSet") return [];
     if (update.key.type !== "Policy" || update.key.namespace === "") return [update];
     const { selector } = update.value as Policy;

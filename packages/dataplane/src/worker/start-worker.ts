@@ -24,7 +24,7 @@ export function startDataplaneWorker(
   const worker = new Worker(entry, {
     workerData: { options } satisfies WorkerData,
     name: "dataplane",
-    // By default, a burst of updates can grow the young generation to more than 100 MB.
+    // Limit V8's young generation heap, which a burst of updates can otherwise grow to more than 100 MB.
     resourceLimits: { maxOldGenerationSizeMb: workerHeapMiB(), maxYoungGenerationSizeMb: 24 },
     // Native calls open and close the sockets, so Node's file descriptor tracking would be inaccurate.
     trackUnmanagedFds: false,

@@ -35,7 +35,7 @@ export class ManifestThread {
     this.#limits = limits;
   }
 
-  /** Reads a file. The previous read must have finished. Never rejects. */
+  /** Reads and parses a manifest file in the worker thread. The previous read must have finished. Never rejects. */
   read(request: ReadRequest): Promise<ParsedManifest> {
     this.#worker ??= this.#startWorker();
     this.#worker.ref();

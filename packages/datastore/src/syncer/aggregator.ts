@@ -3,7 +3,7 @@ import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 
 /** A message from one kind's list/watch loop (WatcherCache) to the Aggregator. Each sender's messages stay in order. */
 export type Result =
-  /** `bytes` is the estimated encoded size of the values. */
+  /** Datastore updates for one resource kind. `bytes` is the estimated encoded size of their values. */
   | { readonly type: "updates"; readonly updates: readonly Update[]; readonly bytes?: number }
   | { readonly type: "status"; readonly cache: number; readonly status: SyncStatus }
   /** The sending WatcherCache has stopped and sends no more messages. */
@@ -11,7 +11,7 @@ export type Result =
 
 /** The capacity of the aggregator's input queue, in slots. A full queue applies backpressure to the watcher caches. */
 export const RESULTS_QUEUE_CAPACITY = 2000;
-/** A batch is delivered once its results exceed this number of slots. */
+/** Size at which a batch of datastore updates is delivered, in queue slots of {@link SLOT_BYTES} bytes each. */
 const MAX_BATCH_SLOTS = 1000;
 const SLOT_BYTES = 8192;
 

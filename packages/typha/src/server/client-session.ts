@@ -41,7 +41,10 @@ export interface SessionContext extends StreamContext {
   /** Rate-limited log for events that peers can trigger. */
   readonly log: RateLimitedLog;
   readonly caches: ReadonlyMap<SyncerType, SnapshotCache>;
-  /** Returns the reason to reject a valid hello, or undefined after reserving a slot for the client. */
+  /**
+   * Returns the reason to reject a client whose hello message is valid. If the client is accepted, reserves a
+   * connection slot for it and returns undefined.
+   */
   admit(session: ClientSession, hello: Hello): { readonly code: RejectCode; readonly reason: string } | undefined;
   retryHints(code: RejectCode | GoodbyeCode): RetryHints;
   /** Returns true if this server has not reached `revision`, the datastore revision that a client already has. */

@@ -14,7 +14,10 @@ import type { Transport } from "./transport.ts";
 
 /** How long Typha waits for its watches to reach a client's datastore revision before it probes the datastore. */
 const REVISION_WAIT_MS = 3000;
-/** Exceeds the number of clients that can wait at once, because reaching it restarts every wait. */
+/**
+ * Maximum number of clients tracked as waiting for Typha to reach their datastore revision. Reaching the limit restarts
+ * every client's wait, so it is set higher than the number of clients that can wait at once.
+ */
 const MAX_CLIENT_REVISIONS = 65_536;
 
 /** A syncer's progress in reading the datastore. */
@@ -318,7 +321,8 @@ export class SyncServer {
     if (stream === undefined || state === undefined) return false;
     const nowMs = this.#options.clock.monotonicMs();
     if (revision <= state.revision) return !state.isCaughtUp;
-    // Time each client separately, so that a false revision from one node neither ends nor prolongs another node's wait.
+    // Track separately how long each client has waited for Typha to catch up, so that a node that reports a false
+    // datastore revision cannot shorten or extend another node's wait.
     const client = `${type} ${hostname}`;
     let seen = this.#clientRevisions.get(client);
     if (seen?.revision !== revision) {

@@ -80,7 +80,8 @@ kernelTests(import.meta.filename, () => {
       flows().find(({ family, original }) => family === 4 && original.destinationPort === 81)?.original ?? {};
     await start();
     await waitFor("the denied connections are no longer tracked", () => !tracked().includes(81));
-    // The pod's egress is unrestricted, but its stray packet must not reopen the connection in reverse.
+    // The pod may send any egress traffic, but its next packet must not make conntrack recreate the terminated
+    // connection as an outbound one.
     lab.nft(`table ip other { chain p { type filter hook prerouting priority -400; tcp sport 81 counter; }; }`);
     lab.sendIpv4("a", strayAck(A, EXT, 81, sourcePort));
     await waitFor(

@@ -173,7 +173,8 @@ export class RulesetProgrammer {
               cause: error,
             },
           );
-        // A read-back cannot shrink the atomic part of a transaction, but a rebuild can be split anywhere.
+        // If the nftables transaction is too large for the socket buffer, skip ahead to rebuilding the table. An
+        // incremental retry would be just as large, whereas a rebuild can be split into smaller transactions.
         if (isTooLarge(error)) attempt = Math.max(attempt, REBUILD_FROM_ATTEMPT - 1);
       }
       await sleep(this.#options.clock, backoffMs, this.#options.signal);

@@ -14,7 +14,10 @@ export function dropOnFailure(object: string, failsafeChain?: string): ChainGuar
   return { object, fallback: failsafeChain === undefined ? DROP_ALL : [rule(jump(failsafeChain)), ...DROP_ALL] };
 }
 
-/** Returns the guard of a shared chain that enforces no policy. If the chain fails, it is left empty. */
+/**
+ * Returns the failure handling for a shared nftables chain that enforces no policy: if its rules cannot be rendered or
+ * programmed, the chain is left empty.
+ */
 export function skipOnFailure(feature: string): ChainGuard {
   return { object: feature, fallback: [] };
 }

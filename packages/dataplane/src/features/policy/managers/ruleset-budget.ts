@@ -14,7 +14,10 @@ const MATCH_COST = 4;
  * sets, so this cost limits a namespace to about 1,200 sets.
  */
 const SET_COST = 80;
-/** The first units of each policy, about two rules, count a quarter, so that 10,000 ordinary policies fit. */
+/**
+ * The part of each policy's cost (about two rules) that is charged to its namespace at a quarter of the normal rate.
+ * The discount lets 10,000 small policies stay within the namespace's nftables ruleset budget.
+ */
 const DISCOUNTED_UNITS = 32;
 
 type PolicyUpdate = Extract<ToDataplane, { msg: "ActivePolicyUpdate" }>;

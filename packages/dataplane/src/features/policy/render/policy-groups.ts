@@ -13,7 +13,10 @@ import { jump, match, meta, RETURN, unmarked, verdict } from "./statements.ts";
  */
 export const RETURN_STRIDE = 5;
 
-/** A tier with more groups than this has its single policies merged into groups of about this length. */
+/**
+ * Threshold for sharing nftables chains between policies with different selectors. If a tier has more policy groups
+ * than this, consecutive ungrouped policies are merged into groups of about this many policies.
+ */
 const MERGE_LENGTH = 16;
 
 /**

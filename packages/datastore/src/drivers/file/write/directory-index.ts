@@ -209,7 +209,10 @@ function sortPaths(paths: Iterable<string>): readonly string[] {
   return list.length < 2 ? list : list.sort(compareBytes);
 }
 
-/** Parses a manifest without its salvaged resources, which differ from the file and must not be exported or edited. */
+/**
+ * Parses a manifest, leaving out malformed resources that were repaired in memory for enforcement. The repaired copies
+ * differ from the file, so they must not be exported or edited.
+ */
 function parseStored(text: string, path: string): ParsedManifest {
   const { resources, problems } = parseManifest(text, path);
   return { resources: resources.filter(({ isSalvaged }) => !isSalvaged), problems };
