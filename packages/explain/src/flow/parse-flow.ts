@@ -16,7 +16,7 @@ export interface FlowText {
 
 export type ParsedFlow = { readonly flow: Flow } | { readonly problem: string };
 
-/** Protocols for which a flow must specify a port. Policy rules cannot match UDP-Lite ports. */
+/** Protocols for which a flow must specify a port. Includes UDP-Lite, although policy rules cannot match its ports. */
 const PROTOCOLS_WITH_PORTS: ReadonlySet<string> = new Set(["tcp", "udp", "sctp", "udplite"]);
 const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
   [...PROTOCOL_NUMBERS].map(([name, number]) => [number, name]),

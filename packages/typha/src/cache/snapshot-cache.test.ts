@@ -75,7 +75,8 @@ test("drops values that clients could not decode, and keeps the previous values"
   cycle.push(cycle, cycle);
   publish(cache, { date: "previous" });
   publish(cache, { cycle, valid: "1", date: new Date(0) });
-  // A value with many nested arrays must stay decodable after the large `padding` value next to it is deleted.
+  // The decoder limits the number of arrays in a message. That limit must not depend on the message's actual size, or
+  // the cache would accept `dense` together with `padding`, and clients would reject it once `padding` is deleted.
   publish(cache, { dense: Array.from({ length: 6000 }, () => []), padding: "x".repeat(50_000) });
   assert.deepEqual(dropped, ["cycle", "date"]);
   assert.equal(cache.head.snapshot.get("date")?.value, "previous");
