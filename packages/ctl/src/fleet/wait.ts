@@ -160,6 +160,6 @@ async function fetchTyphaState(
 function parseSeconds(text: string): number {
   const seconds = Number(text);
   if (text.trim() === "" || !(seconds >= 0) || seconds > 86_400)
-    throw usageError(`--timeout ${text} is not a number of seconds`);
+    throw usageError(`--timeout ${text} is not a number of seconds between 0 and 86400`);
   return seconds;
 }

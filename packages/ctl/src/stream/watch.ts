@@ -125,6 +125,6 @@ function timeoutOf(args: Arguments): number {
   const text = args.get("timeout") ?? "60";
   const seconds = Number(text);
   if (text.trim() === "" || !(seconds > 0) || seconds > 86_400)
-    throw usageError(`--timeout ${text} is not a number of seconds`);
+    throw usageError(`--timeout ${text} is not a number of seconds between 0 and 86400`);
   return seconds * 1000;
 }
