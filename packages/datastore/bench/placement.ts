@@ -28,7 +28,10 @@ export function namespaceName(n: number): string {
   return `team-${n % NAMESPACES}`;
 }
 
-/** Returns the placement of object `n`. Objects are grouped by namespace and app, like an API server's sorted list. */
+/**
+ * Assigns a namespace, app and node to synthetic object number `n`. Objects are grouped by namespace and app, as in an
+ * API server's sorted list.
+ */
 export function placementOf(n: number, total: number): Placement {
   const perNamespace = Math.max(1, Math.ceil(total / NAMESPACES));
   const [team, member] = [Math.floor(n / perNamespace), n % perNamespace];

@@ -18,7 +18,7 @@ interface ListResponse {
 }
 
 interface Step {
-  /** The watch delivers `bookmark`, `error` and `ends`, in that order, at the start of the step. */
+  /** Revision of a bookmark that the fake watch sends at the start of this test step, before it fails or ends. */
   readonly bookmark?: string;
   readonly error?: DatastoreErrorCode;
   readonly ends?: boolean;

@@ -38,7 +38,7 @@ export interface KindReport {
   readonly invalid?: InvalidItems;
   /** Time since the last list, watch or probe response from the server. Undefined before the first response. */
   readonly upstreamAgeMs: number | undefined;
-  /** The number of keys that have been sent and not deleted. */
+  /** The number of keys that the syncer has emitted for this resource kind and has not deleted since. */
   readonly keys: number;
 }
 

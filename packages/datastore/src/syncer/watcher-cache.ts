@@ -32,7 +32,7 @@ interface WatcherCacheOptions extends SyncerKind {
   readonly onProblems: () => void;
 }
 
-/** The next request is a full list that is not older than `revision`. */
+/** A state of the list/watch loop whose next request is a full list, at `revision` or a newer datastore revision. */
 interface ListState {
   readonly type: "list" | "verify" | "retry" | "poll" | "api-missing";
   readonly revision: string;

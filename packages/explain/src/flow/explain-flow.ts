@@ -15,7 +15,7 @@ export interface ExplainDetails {
   readonly describeIpSet?: (id: string) => IpSetDescription | undefined;
   /** Explains which selector terms exclude an address from an IP set. */
   readonly describeMember?: MatchContext["describeMember"];
-  /** Lists the policies for a direction that do not select the endpoint, with the reasons. */
+  /** Lists the ingress or egress policies whose selectors do not match the endpoint, and explains each mismatch. */
   readonly unselected?: (endpoint: StateWorkload, direction: Direction) => SideVerdict["unselected"];
   /**
    * Whether each verdict also reports what would happen without the deciding rule (`next`) and with staged policies

@@ -22,7 +22,10 @@ export function evaluateWhatIfs(
   return { ...(next && { next }), ...(staged && { staged }) };
 }
 
-/** Returns the IDs of the policies that staged policies replace, or undefined if staging does not affect the tiers. */
+/**
+ * Returns the IDs of the policies that staged policies would replace. Returns undefined if enforcing the staged
+ * policies would change nothing in `tiers`.
+ */
 function findReplacedPolicies({ tiers }: PolicyLists, known: ReadonlySet<string>): ReadonlySet<string> | undefined {
   const out = new Set(known);
   let isAffected = false;

@@ -16,7 +16,7 @@ interface Options {
   readonly fetch: KubeFetch;
   readonly verifier: TokenVerifier;
   readonly clock: Clock;
-  /** Namespace of the viewer ServiceAccount. */
+  /** Namespace of the ServiceAccount whose tokens users request to access Typha's admin API. */
   readonly namespace: string;
 }
 

@@ -33,7 +33,10 @@ export class TokenVerifier {
   #keys = createLocalJWKSet({ keys: [] });
   #keysProblem: string | undefined;
   #lastOutageMs = -Infinity;
-  /** Monotonic time at which the API server last responded, not counting the grace period after an outage. */
+  /**
+   * Monotonic time at which the API server was last known to be healthy. After an outage, this time is not updated
+   * until kubelets have had a grace period to renew their tokens.
+   */
   #lastHealthyMs = -Infinity;
   #nextRefreshMs = -Infinity;
   #refreshed: Promise<unknown> = Promise.resolve();

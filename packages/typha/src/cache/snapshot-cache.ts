@@ -196,8 +196,8 @@ export class SnapshotCache {
   }
 
   #append(crumb: Breadcrumb): void {
-    // Retain no old breadcrumbs until the cache is first in sync. They would fill the memory budget with snapshots of
-    // an incomplete state.
+    // Keep no update history until the cache has been in sync once. During the initial sync, the history would only
+    // fill its memory budget with incomplete snapshots.
     const budgetBytes = this.#wasInSync ? (this.#options.retainBytes ?? 64 * 1024 * 1024) : 0;
     this.#head.next = crumb;
     this.#head = crumb;

@@ -34,7 +34,9 @@ export interface SnapshotRequest {
 }
 
 export interface EncodedSnapshot {
-  /** The breadcrumb whose snapshot was encoded. The client continues with `crumb.next`. */
+  /**
+   * The cache version (breadcrumb) that was encoded. After the snapshot, the client's updates start at `crumb.next`.
+   */
   readonly crumb: Breadcrumb;
   /** The snapshot frames and the snapshot-end frame, without a status. Clients share them: do not modify. */
   readonly frames: readonly Buffer[];
@@ -103,8 +105,8 @@ export class SnapshotEncoder {
   }
 
   /**
-   * Releases the cached snapshot's breadcrumb once it is too old to reuse. Holding a breadcrumb keeps all later
-   * breadcrumbs in memory.
+   * Drops the cached snapshot once it is too old to reuse for new clients. Keeping it would also keep every later batch
+   * of updates in memory.
    */
   expire(): void {
     if (this.#queue !== undefined || this.#current === undefined) return;
@@ -179,8 +181,8 @@ export class SnapshotEncoder {
   }
 
   /**
-   * Yields to the event loop if processing another `bytes` bytes would take the work since the last yield past
-   * `chunkBytes`.
+   * Counts the bytes that the snapshot encoder is about to process. Yields to the event loop first if the total since
+   * the last yield would exceed `chunkBytes`.
    */
   async #throttle(bytes: number): Promise<void> {
     this.#bytesSinceYield += bytes;

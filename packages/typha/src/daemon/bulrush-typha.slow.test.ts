@@ -75,7 +75,8 @@ function startDaemon(
         TYPHA_HEALTHPORT: "0",
         TYPHA_PROMETHEUSMETRICSENABLED: "true",
         TYPHA_PROMETHEUSMETRICSPORT: "0",
-        // Pick a port below the ephemeral range and the range of freePorts() in e2e. Port 0 would mean 5473.
+        // Typha treats sync port 0 as the default, 5473, so pick a random port. Stay below the kernel's ephemeral ports
+        // and the ports that the e2e tests use.
         TYPHA_SERVERPORT: String(randomInt(11_000, 20_000)),
         TYPHA_ADMINPORT: "0",
         TYPHA_LOGFILEPATH: "none",

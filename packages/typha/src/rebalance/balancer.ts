@@ -75,8 +75,8 @@ const MIN_GAP_MS = 20;
 /** Minimum age of a client connection before Typha may close it to rebalance load. */
 const MIN_CONNECTION_AGE_MS = 45_000;
 /**
- * Thresholds for the warning about a rebalancing loop, in which disconnected clients return to this replica. The number
- * of returning clients must exceed both the count and the ratio of all connections.
+ * Typha warns about a rebalancing loop when too many of the clients that it disconnected reconnect to it. Their number
+ * must exceed both a fixed count and a fraction of this replica's connections.
  */
 const LOOP_WARNING_COUNT = 5;
 const LOOP_WARNING_RATIO = 0.02;

@@ -2,7 +2,7 @@ import type { EndpointSliceResource } from "@bulrush/model";
 
 /** One Typha replica behind the Service. */
 export interface TyphaEndpoint {
-  /** Identifies the pod across all of its addresses. */
+  /** ID of the Typha pod. A pod with several IP addresses has a single ID. */
   readonly id: string;
   /** One or more `host:port` addresses, sorted with IPv4 first. IPv6 hosts are in brackets. */
   readonly addresses: readonly string[];

@@ -28,7 +28,10 @@ export interface StreamContext {
   readonly defer: (callback: () => void) => void;
   /** Returns the current ping frame, which all clients of a syncer type share. */
   pingFrame(type: SyncerType): Buffer;
-  /** Returns the Unix time of the datastore's last response if the stream is stale. */
+  /**
+   * Returns the Unix time of the datastore's last response if the datastore has been silent for so long that Typha's
+   * cache counts as stale. Otherwise returns undefined.
+   */
   staleSinceMs(type: SyncerType): number | undefined;
   propagation(type: SyncerType): PropagationWindow;
 }
@@ -228,7 +231,7 @@ export class ClientStream {
     };
   }
 
-  /** Stops writing, and releases the snapshot frames and the breadcrumbs. */
+  /** Stops writing to the client, and drops the references to its unsent snapshot and updates. */
   stop(): void {
     this.#state = { type: "stopped" };
     this.#reportBytes();

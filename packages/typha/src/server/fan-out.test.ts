@@ -5,7 +5,7 @@ import { FanOut } from "./fan-out.ts";
 
 interface Fixture {
   readonly fanOut: FanOut;
-  /** Number of `pump()` calls per target. */
+  /** Number of times that each fake client was notified of new updates. */
   readonly pumped: number[];
   readonly rounds: number[];
   /** Runs the currently deferred callbacks. */

@@ -265,7 +265,8 @@ export class SyncServer {
     const { node } = session.transport;
     const owner = ownerOf(session.transport);
     if (node !== undefined) {
-      // Tools on a node connect as "NODE/tool", which is never the name of a Node.
+      // Also accept hostnames of the form "NODE/tool", which tools running on the node use. Such a hostname cannot
+      // impersonate another node, because Node names never contain a slash.
       if (hostname !== node && !hostname.startsWith(`${node}/`))
         return {
           code: "identity",

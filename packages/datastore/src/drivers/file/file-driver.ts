@@ -206,7 +206,10 @@ export class FileDriver implements DatastoreDriver {
     this.#setProblems([scanProblem, ...this.#files.problems()]);
   }
 
-  /** Converts a resource and returns only its identity, so that the fields that conversion drops are not retained. */
+  /**
+   * Converts a manifest resource to a datastore item and caches the item. Returns a stub with only the resource's type,
+   * name and namespace, so that the full parsed resource can be garbage collected.
+   */
   #convert({ resource, source }: ManifestResource): ManifestResource {
     const { apiVersion, kind } = resource;
     const { name, namespace } = resource.metadata;

@@ -28,7 +28,7 @@ interface PendingChange {
 
 /** How long a file must remain unchanged or missing before the change is accepted. */
 export interface SettleTimes {
-  /** The delay after a write, which avoids reading a partially written file. */
+  /** How long a modified manifest file must stay unchanged before it is read, to avoid reading a partial write. */
   readonly settleMs: number;
   /**
    * How long a manifest file must stay missing or empty before its resources are deleted. Editors briefly move or

@@ -20,8 +20,8 @@ export interface ManifestReaderOptions {
 
 const INLINE_BYTES = 64 * 1024;
 /**
- * Maximum number of manifest bytes that one directory scan parses synchronously, and that the worker thread parses for
- * the next scan to convert. The limit keeps scans short, so that the next scan can pick up an urgent change soon.
+ * Number of manifest bytes after which parsing pauses until the next directory scan. The main thread and the worker
+ * thread each have this budget. It keeps scans short, so that an urgent change is picked up soon.
  */
 const SCAN_BYTES = 512 * 1024;
 const TIMEOUT_MS = 120_000;
@@ -35,8 +35,8 @@ interface PendingRead {
 
 /**
  * Reads manifest files. Small files are parsed inline. Large files are parsed one at a time in a worker thread, so that
- * they block neither small files nor the event loop. A worker's result is retained until `read` returns it.
- * The smallest waiting file is parsed next, so a pile of huge files delays an ordinary one by at most one of them.
+ * they block neither small files nor the event loop. A worker's result is retained until `read` returns it. The worker
+ * takes the smallest waiting file first, so that a backlog of huge files does not hold up smaller files.
  */
 export class ManifestReader {
   readonly #options: ManifestReaderOptions;

@@ -14,7 +14,7 @@ export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly interfacePrefix?: string;
   /** Whether tunnel addresses and IPAM blocks derive from node pod CIDRs. Defaults to false. */
   readonly usePodCIDR?: boolean;
-  /** Overrides the default cost budgets. */
+  /** Overrides the default limits on the estimated processing cost of resources. */
   readonly budgets?: Budgets;
   /**
    * The list strategy. "auto", the default, uses streaming lists if the server supports them and falls back to
