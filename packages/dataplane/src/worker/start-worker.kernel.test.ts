@@ -45,13 +45,13 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send([ipSetDelta("s:x", [])]);
   });
 
-  it("startDataplaneWorker() reports a fatal loop error, after which send() still resolves", async () => {
+  it("startDataplaneWorker() reports a fatal loop error, after which send() still resolves", async (t) => {
     const dataplane = await start();
-    // An endpoint that refers to a policy that was never sent violates the sender's ordering contract.
-    await dataplane.send(INITIAL_MESSAGES.slice(1));
+    t.after(() => dataplane.stop());
+    // A null message simulates a bug in the sender, which the dataplane cannot attribute to one policy.
+    await dataplane.send([...INITIAL_MESSAGES, null as never]);
     await waitFor("the worker reports a fatal error", () => fatal.length > 0);
-    assert.match(fatal[0]?.message ?? "", /cali-pi-/);
+    assert.match(fatal[0]?.message ?? "", /null/);
     await dataplane.send(INITIAL_MESSAGES);
-    await dataplane.stop();
   });
 });
