@@ -135,7 +135,10 @@ export class Pipeline {
     };
   }
 
-  /** Compares the kernel with the desired state. Pass `isDirty` if an apply is already pending. */
+  /**
+   * Reports the differences between the kernel and the desired state, including changes that are not yet applied.
+   * `isDirty` means that an apply is pending. It only sets the report's `pending` flag.
+   */
   inspect(isDirty: boolean): DriftReport {
     const problems: string[] = [];
     const items = this.#steps.flatMap(({ name, reconciler }) => {

@@ -65,8 +65,9 @@ const MIN_PARTIAL_KVS = 64;
  * parts that changed since the previous snapshot are encoded again. Clients share the buffers even if they start at
  * different sequence numbers.
  *
- * Requests run one at a time. All waiting requests get the same version of the cache, so a burst of connections needs
- * only one encoding, even if the cache keeps changing.
+ * Requests run one at a time. A request reuses the previous request's cache version if that version has every update
+ * published before the request arrived, or, with `allowStale`, lacks at most `reuseBytes` of them. A burst of
+ * connections therefore needs few encodings, even if the cache keeps changing.
  */
 export class SnapshotEncoder {
   readonly counters: SnapshotCounters = { generated: 0, reused: 0, bytes: 0 };

@@ -116,7 +116,8 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
 
   const veths = links.all.filter((link) => links.isRoutedVeth(link));
   const routedToPodCidr = new Set([...routes.hostRoutes].flatMap(([ip, devices]) => (inPodCidr(ip) ? devices : [])));
-  // The ptp plugin puts the same gateway address on every pod's veth.
+  // The ptp CNI plugin puts the same gateway address on the host end of every pod's veth, so the addresses on known
+  // pod veths identify the veths of other pods.
   const ptpGateways = new Set(veths.filter(({ index }) => used.has(index)).flatMap(addressesOn));
   const looksLikePod = (link: Link): boolean =>
     routedToPodCidr.has(link.index) ||
