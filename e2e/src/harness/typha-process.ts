@@ -14,7 +14,8 @@ export interface TyphaProcessOptions {
 }
 
 /**
- * A real bulrush-typha on a Kubernetes API, on free ports of 127.0.0.1 without TLS, and one client of its `felix` stream.
+ * A real bulrush-typha on a Kubernetes API, on free ports of 127.0.0.1 without TLS, and one client of its `felix`
+ * stream.
  *
  *     KubeServer <── list, watch ── bulrush-typha ── felix stream ──> `state`, `deleted`, `statuses`
  *                                     └ readiness, metrics, admin API, log

@@ -1,4 +1,6 @@
-/** Checks the links, names, limits and messages in the documentation against the code, and runs its offline commands. */
+/**
+ * Checks the links, names, limits and messages in the documentation against the code, and runs its offline commands.
+ */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";

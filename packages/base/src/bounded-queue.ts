@@ -13,7 +13,9 @@ export class BoundedQueue<T> {
   #spaceWaiters: (() => void)[] = [];
   #itemWaiters: (() => void)[] = [];
 
-  /** @param weigh Returns how much of the capacity an item uses. The item that fills the queue may exceed the capacity. */
+  /**
+   * @param weigh Returns how much of the capacity an item uses. The item that fills the queue may exceed the capacity.
+   */
   constructor(capacity: number, weigh: (item: T) => number = () => 1) {
     assert(capacity > 0, "Queue capacity must be positive");
     this.capacity = capacity;

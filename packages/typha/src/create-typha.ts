@@ -129,7 +129,8 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  *       ^                                                                    |
  *       +----------------------------- /v1/load -----------------------------+
  * ```
- * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's load.
+ * TyphaHealth and the admin views only read component state. Pipelines adapt batching and compression to the server's
+ * load.
  */
 function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSignal) {
   const { clock, random, newEpoch, logger, metrics } = deps;

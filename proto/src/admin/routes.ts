@@ -15,7 +15,9 @@ import {
 const error = (description: string) => doc(v.object({ error: v.string() }), description);
 const probeResponses = { 200: doc(v.string(), "The check passes."), 503: doc(v.string(), "The check fails.") };
 
-/** Typha's HTTP routes. Each is tagged with the port that serves it. proto/openapi.json is generated from this table. */
+/**
+ * Typha's HTTP routes. Each is tagged with the port that serves it. proto/openapi.json is generated from this table.
+ */
 export const ROUTES = {
   status: {
     method: "GET",

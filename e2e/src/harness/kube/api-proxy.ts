@@ -88,7 +88,9 @@ export class ApiProxy {
     this.#beforeContinuation = hook;
   }
 
-  /** Ends the open watches cleanly and answers new ones with 429 until `during` resolves, so that clients resume them. */
+  /**
+   * Ends the open watches cleanly and answers new ones with 429 until `during` resolves, so that clients resume them.
+   */
   async throttleWatches(during: () => Promise<void>): Promise<void> {
     this.#isThrottling = true;
     for (const [response, upstreamResponse] of this.#watches) {

@@ -39,7 +39,9 @@ export class Daemon {
     await this.#process?.stop("SIGKILL");
   }
 
-  /** Kills the server if it is running, starts it and waits until it is ready. New `args` apply to later restarts too. */
+  /**
+   * Kills the server if it is running, starts it and waits until it is ready. New `args` apply to later restarts too.
+   */
   async restart(args: readonly string[] = this.#options.args): Promise<void> {
     await this.kill();
     this.#options = { ...this.#options, args };

@@ -1,4 +1,6 @@
-/** Control groups for the cluster, on cgroup v1 (including hybrid and co-mounted controllers) and v2. See cgroups(7). */
+/**
+ * Control groups for the cluster, on cgroup v1 (including hybrid and co-mounted controllers) and v2. See cgroups(7).
+ */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 

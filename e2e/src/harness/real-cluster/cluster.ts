@@ -101,7 +101,9 @@ export class Cluster {
     await node.boot(this.#cgroup, this.#routesFrom(node));
   }
 
-  /** Configures Debian's build of `plugin` on the nodes that lack it, with static routes between nodes, as kind does. */
+  /**
+   * Configures Debian's build of `plugin` on the nodes that lack it, with static routes between nodes, as kind does.
+   */
   async installCni(plugin: CniPlugin): Promise<void> {
     const binaries = quote(join(await runtimePackages(), "usr/lib/cni"));
     for (const node of this.nodes.filter((candidate) => !this.#routes.has(candidate))) {

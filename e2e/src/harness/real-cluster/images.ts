@@ -139,7 +139,9 @@ async function buildTarget(builder: string, context: string, target: string): Pr
   );
 }
 
-/** Exports the images, each with its list of names, and imports them into `cwd/containerd` with a temporary containerd. */
+/**
+ * Exports the images, each with its list of names, and imports them into `cwd/containerd` with a temporary containerd.
+ */
 async function unpack(builder: string, cwd: string, images: Record<string, string[]>): Promise<void> {
   progress("Unpacking the images");
   const imports: string[] = [];
@@ -170,7 +172,9 @@ async function pruneCaches(builder: string): Promise<void> {
   for (const store of newestFirst.slice(MAX_IMAGE_STORES)) rmSync(store, { recursive: true });
 }
 
-/** Returns a containerd data directory with BusyBox and both Bulrush images, cached by the hash of the build context. */
+/**
+ * Returns a containerd data directory with BusyBox and both Bulrush images, cached by the hash of the build context.
+ */
 export async function buildImageStore(): Promise<string> {
   const builder = await builderDirectory();
   const chart = readFileSync(join(REPOSITORY, "deploy/helm/bulrush/Chart.yaml"), "utf8");

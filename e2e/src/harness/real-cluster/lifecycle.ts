@@ -120,7 +120,9 @@ export async function rebootUnderTraffic(cluster: Cluster, count: number): Promi
   return attempts;
 }
 
-/** Lists a node's kernel objects and files. The kubelet creates the empty hostPath directories, so they do not count. */
+/**
+ * Lists a node's kernel objects and files. The kubelet creates the empty hostPath directories, so they do not count.
+ */
 const NODE_INVENTORY = `
   nft list tables; iptables-save; ip6tables-save; ip -brief link
   for family in -4 -6; do ip -N $family route show table all; ip -N $family rule; done

@@ -1,4 +1,6 @@
-/** The network paths to and from the `server` pod, what NetworkPolicy semantics require of each, and how to probe them. */
+/**
+ * The network paths to and from the `server` pod, what NetworkPolicy semantics require of each, and how to probe them.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { join } from "node:path";

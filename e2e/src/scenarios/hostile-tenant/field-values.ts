@@ -67,8 +67,8 @@ const FIXED: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns the optional fields that the object at `path` needs in order to be accepted and to have an effect. Fields that
- * its schema lacks are ignored.
+ * Returns the optional fields that the object at `path` needs in order to be accepted and to have an effect. Fields
+ * that its schema lacks are ignored.
  */
 export function companionsOf(kind: string, path: string, present: readonly string[], variant: number): string[] {
   if (path === ".spec") return ["nodeName", "containers", "ports", "nets"];

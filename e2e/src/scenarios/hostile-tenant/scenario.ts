@@ -7,8 +7,9 @@ import { Fixture, type Measurement } from "./fixture.ts";
 import { generateTemplates } from "./generator.ts";
 
 /**
- * Attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each gets
- * the hand-written attacks. The first gets the generated objects one at a time, and the others get them all at once.
+ * Attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each
+ * gets the hand-written attacks. The first gets the generated objects one at a time, and the others get them all at
+ * once.
  *
  * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
  * enforced. Delay (goal: 2 s) and memory growth (goal: 200 MB) depend on the machine, so they are only reported.

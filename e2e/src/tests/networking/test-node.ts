@@ -37,7 +37,10 @@ export interface TestPod {
   readonly addresses: readonly string[];
 }
 
-/** A network namespace with an agent, attached to the bridge `br<subnet>` as 192.168.<subnet>.<id> and fd00:<subnet>::<id>. */
+/**
+ * A network namespace with an agent, attached to the bridge `br<subnet>` as 192.168.<subnet>.<id> and
+ * fd00:<subnet>::<id>.
+ */
 export class TestNode {
   readonly name: string;
   readonly dir: string;

@@ -35,8 +35,8 @@ interface Context {
 /**
  * Runs `bulrush-agent cleanup`: removes the agent's kernel objects, files and datastore records for this node.
  *
- * @returns The exit code: 0 if the node is clean, 1 if an item could not be removed, 2 for invalid settings, 3 if an agent
- *   is running. Nothing is changed in the last two cases.
+ * @returns The exit code: 0 if the node is clean, 1 if an item could not be removed, 2 for invalid settings, 3 if an
+ *   agent is running. Nothing is changed in the last two cases.
  */
 export async function runCleanup(options: ProcessOptions, output: Pick<Console, "log" | "error">): Promise<number> {
   const settings = readLocalSettings(options);

@@ -18,8 +18,8 @@ export function markAgentRunning(logger: Logger): void {
 }
 
 /**
- * Returns the name of the policy agent running in this network namespace, or undefined. Calico's Felix counts because it
- * uses the same table and device names; it is recognized by its health endpoint.
+ * Returns the name of the policy agent running in this network namespace, or undefined. Calico's Felix counts because
+ * it uses the same table and device names; it is recognized by its health endpoint.
  */
 export async function findRunningAgent(healthPort: number): Promise<string | undefined> {
   if (readFileSync("/proc/net/unix", "latin1").includes(` @${SOCKET_PREFIX}`)) return "bulrush-agent";

@@ -5,13 +5,15 @@ import { compareAddresses, type Family, parseCidr } from "@bulrush/ip";
 import type { NodeResource } from "@bulrush/model";
 import type { RouteConnection } from "@bulrush/netlink";
 
-/** IFA_F_SECONDARY (IFA_F_TEMPORARY in IPv6), IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE of linux/if_addr.h. */
+/**
+ * IFA_F_SECONDARY (IFA_F_TEMPORARY in IPv6), IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE of linux/if_addr.h.
+ */
 const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20 | 0x40;
 const MAIN_TABLE = 254;
 
 /**
- * Returns the address, with its prefix length, at which other nodes reach this one: the Node's InternalIP or ExternalIP if
- * an interface has it, otherwise a stable global address of the interface with the default route.
+ * Returns the address, with its prefix length, at which other nodes reach this one: the Node's InternalIP or ExternalIP
+ * if an interface has it, otherwise a stable global address of the interface with the default route.
  */
 export function detectNodeAddress(kernel: RouteConnection, node: NodeResource, family: Family): string | undefined {
   const local = kernel.addresses().filter(({ address }) => parseCidr(address)?.family === family);
@@ -36,7 +38,9 @@ export function detectNodeAddress(kernel: RouteConnection, node: NodeResource, f
   return undefined;
 }
 
-/** Returns the lowest MTU of the VXLAN devices of `networks`, or `undefined` until the dataplane has set up all of them. */
+/**
+ * Returns the lowest MTU of the VXLAN devices of `networks`, or `undefined` until the dataplane has set up all of them.
+ */
 export function tunnelMtu(kernel: RouteConnection, networks: readonly PodNetwork[]): number | undefined {
   const addresses = kernel.addresses();
   const links = kernel.links();

@@ -28,7 +28,8 @@ export const DENY_ALL: RuleLists = { inbound_rules: [{ action: "deny" }], outbou
  * Converts rules to dataplane rules. It changes no graph state, so the caller can recover if it throws.
  *
  * A rule whose destination is one of the `oversized` Services fails closed for that Service only, because the Service
- * may belong to another tenant: an allow rule matches nothing, and a deny or pass rule denies all ports of its addresses.
+ * may belong to another tenant: an allow rule matches nothing, and a deny or pass rule denies all ports of its
+ * addresses.
  *
  * @param omitted A namespace whose endpoints and network sets are left out of allow rules.
  */

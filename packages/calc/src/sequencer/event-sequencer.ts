@@ -48,7 +48,8 @@ import { PendingTable } from "./pending-table.ts";
  * ```
  *
  * Dependencies are added first and removed last; for example, a VTEP is added before its routes. From step 12 on,
- * removals precede updates so that old and new objects cannot conflict. Configuration is first as it may cause a restart.
+ * removals precede updates so that old and new objects cannot conflict. Configuration is first as it may cause a
+ * restart.
  */
 export class EventSequencer {
   readonly ipSets: PendingIpSets = new PendingIpSets();

@@ -36,7 +36,9 @@ export function trimEndpointSlice(slice: EndpointSliceResource): EndpointSliceRe
   };
 }
 
-/** Omits the resourceVersion, so that a change to an unused field produces an equal value, which Typha does not send. */
+/**
+ * Omits the resourceVersion, so that a change to an unused field produces an equal value, which Typha does not send.
+ */
 function envelopeOf({ apiVersion, kind, metadata }: Resource): Resource {
   return { apiVersion, kind, metadata: pick(metadata, "name", "namespace", "creationTimestamp") };
 }

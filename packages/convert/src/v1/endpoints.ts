@@ -97,8 +97,8 @@ function workloadEndpointOf(
 const IDENTITY_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);
 
 /**
- * Replaces an object's reserved labels with the non-empty entries of `identity`, so that the object cannot pose as a pod
- * or claim another namespace or service account.
+ * Replaces an object's reserved labels with the non-empty entries of `identity`, so that the object cannot pose as a
+ * pod or claim another namespace or service account.
  */
 function labelsOf(labels: StringMap | undefined, identity: StringMap = NO_LABELS): ReadonlyMap<string, string> {
   const out = sortedMap(labels ?? NO_LABELS, Object.entries(identity));

@@ -2,7 +2,9 @@ import { type CalcGraphConfig, probeGraphConfig, probeSettings } from "@bulrush/
 import { type FelixConfig, type LoadedConfig, loadFelixConfig } from "@bulrush/config";
 import type { Update } from "@bulrush/model";
 
-/** Returns the settings and the graph configuration of a new agent on `hostname` with `overrides` in its environment. */
+/**
+ * Returns the settings and the graph configuration of a new agent on `hostname` with `overrides` in its environment.
+ */
 export function agentConfigFor(
   updates: readonly Update[],
   hostname: string,

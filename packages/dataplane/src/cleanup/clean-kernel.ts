@@ -38,11 +38,12 @@ const STEPS: Readonly<Record<string, FindRemovals>> = {
 };
 
 /**
- * Removes the dataplane's objects from the current network namespace. Idempotent. Never throws: a failure is reported and
- * the remaining objects are still removed.
+ * Removes the dataplane's objects from the current network namespace. Idempotent. Never throws: a failure is reported
+ * and the remaining objects are still removed.
  *
- * Routes and neighbor entries of local pods are kept. The dataplane takes them over from the CNI plugin, so the pods would
- * be unreachable without them; the kernel deletes them with the pod's interface. Sysctls are kept for the same reason.
+ * Routes and neighbor entries of local pods are kept. The dataplane takes them over from the CNI plugin, so the pods
+ * would be unreachable without them; the kernel deletes them with the pod's interface. Sysctls are kept for the same
+ * reason.
  */
 export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter): void {
   const remove = (item: string, write: () => void): void => {

@@ -168,7 +168,7 @@ export class Pipeline {
     for (const { reconciler } of this.#steps) if (reconciler.onRouteEvent?.(event) === true) this.#host.requestApply();
   }
 
-  /** An interval of 0 disables the refresh. */
+  /** Periodically resyncs a group of reconcilers with the kernel. Does nothing if `intervalMs` is 0. */
   #refreshEvery(group: RefreshGroup, intervalMs: number): void {
     if (intervalMs <= 0) return;
     const { clock, onFatal, random, signal } = this.#options;

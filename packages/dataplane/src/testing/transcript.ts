@@ -20,7 +20,7 @@ import { parseMessage } from "./transcript-message.ts";
  * Messages accumulate across blocks, and each `show` renders them from scratch.
  */
 export interface TranscriptBlock {
-  /** The block's comment and command lines, verbatim. */
+  /** The comment and command lines of one block in a golden test transcript, verbatim. */
   readonly head: readonly string[];
   readonly expected: string;
   readonly actual: string;

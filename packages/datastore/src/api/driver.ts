@@ -59,8 +59,8 @@ export interface WatchStream {
   /** Returns the next non-empty batch of events, or undefined once the stream has ended. Rejects only on abort. */
   next(): Promise<readonly WatchEvent[] | undefined>;
   /**
-   * Returns true if the stream ended because its connection was lost. The next connection may reach a restored or rebuilt
-   * datastore, in which the stream's revisions mean something else.
+   * Returns true if the stream ended because its connection was lost. The next connection may reach a restored or
+   * rebuilt datastore, in which the stream's revisions mean something else.
    */
   wasDisconnected?(): boolean;
   /** Releases the stream's resources, after which `next` returns undefined. Idempotent. */

@@ -22,8 +22,8 @@ const IDLE_MS = 2000;
 
 /**
  * Runs `readManifestFile` in a worker thread with time and memory limits. Parsing YAML takes about one second per
- * megabyte, and up to 100 times longer for pathological input, which would block the event loop. Consecutive reads share
- * a worker, because starting one takes longer than parsing most files.
+ * megabyte, and up to 100 times longer for pathological input, which would block the event loop. Consecutive reads
+ * share a worker, because starting one takes longer than parsing most files.
  */
 export class ManifestThread {
   readonly #limits: WorkerLimits;

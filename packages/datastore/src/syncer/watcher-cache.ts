@@ -93,8 +93,8 @@ function watchFrom(revision: string): WatchState {
  * | api-missing | The server does not have the kind | List once a probe finds it or after 30 min, staying in sync |
  * | watch | A list succeeded, or a watch ended and can resume | Watch |
  *
- * A watch never resumes across a lost connection. A restored datastore has the same identity and may already have passed
- * the watch's revision, so only a list can reveal the restore.
+ * A watch never resumes across a lost connection. A restored datastore has the same identity and may already have
+ * passed the watch's revision, so only a list can reveal the restore.
  *
  * Invariants: keys that a list did not include are deleted only after a complete list. No update is queued while the
  * status is wait-for-ready.

@@ -20,7 +20,8 @@ const MAX_EXPANDED_SIZE = 16 * 1024 * 1024;
  * Converts a document parsed with `YAML_OPTIONS` to the data that kubectl would send. Unlike `Document.toJS`, a merge
  * key overrides the keys before it. An alias shares its anchor's value.
  *
- * @param fileLength The length of the whole file, whose documents share the expansion limit in proportion to their length.
+ * @param fileLength The length of the whole file, whose documents share the expansion limit in proportion to their
+ *   length.
  * @throws YAMLParseError for a syntax error, an invalid or duplicate key, or an unknown or excessive alias.
  */
 export function documentValue(document: Document, fileLength?: number): unknown {

@@ -85,7 +85,9 @@ export interface ProfileLabelsKey {
 /** Identifies a NetworkSet or GlobalNetworkSet. */
 export interface NetworkSetKey {
   readonly type: "NetworkSet";
-  /** The name of a GlobalNetworkSet (`name#N` for a part of a very large one), or the `namespace/name` of a NetworkSet. */
+  /**
+   * The name of a GlobalNetworkSet (`name#N` for a part of a very large one), or the `namespace/name` of a NetworkSet.
+   */
   readonly name: string;
 }
 

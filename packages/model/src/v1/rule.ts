@@ -120,5 +120,7 @@ export const rule = strictObject(
   }),
 );
 
-/** A v1 rule. All conditions must match; a list matches if any entry does. An absent field or empty list matches all. */
+/**
+ * A v1 rule. All conditions must match; a list matches if any entry does. An absent field or empty list matches all.
+ */
 export type Rule = Infer<typeof rule>;

@@ -21,8 +21,8 @@ const INFO = { forwardStart: 44, forwardPolicy: 64, size: 80, bytes: 84 } as con
 const ENTRIES = { size: 32, start: 40 } as const;
 
 /**
- * Reads an iptables-legacy table of the calling thread's network namespace. Returns undefined if the table is not in use.
- * Needs CAP_NET_ADMIN. Throws a NetlinkError, with EAGAIN if the table was replaced during the read.
+ * Reads an iptables-legacy table of the calling thread's network namespace. Returns undefined if the table is not in
+ * use. Needs CAP_NET_ADMIN. Throws a NetlinkError, with EAGAIN if the table was replaced during the read.
  */
 export function readLegacyTable(family: 4 | 6, name: "filter" | "mangle"): LegacyTable | undefined {
   const { domain, level, names } = FAMILIES[family];

@@ -8,7 +8,9 @@ export interface ForwardChainRef {
   readonly name: string;
 }
 
-/** A forward chain written by any program. Rules and sets are read on demand, so the methods may throw a NetlinkError. */
+/**
+ * A forward chain written by any program. Rules and sets are read on demand, so the methods may throw a NetlinkError.
+ */
 export interface ForwardChain extends ForwardChainRef {
   /** The firewall backend. Chains written by iptables-nft are reported as "nftables". */
   readonly backend: "nftables" | "iptables-legacy";

@@ -61,8 +61,8 @@ const CONSOLE_HEADERS = {
 };
 
 /**
- * Serves the read-only admin API and the console: plain HTTP on loopback, mutual TLS on any other address. Logs an error
- * and returns undefined if the address requires TLS and none is configured.
+ * Serves the read-only admin API and the console: plain HTTP on loopback, mutual TLS on any other address. Logs an
+ * error and returns undefined if the address requires TLS and none is configured.
  */
 export function serveAdminApi(options: AdminApiOptions): HttpServerHandle | undefined {
   const { host, port, tls, clock, logger } = options;

@@ -2,9 +2,9 @@
  * A persistent binary trie of KVs, indexed by the bits of the path's hash. An update copies the nodes from the root to
  * one leaf and shares all others with the previous version.
  *
- * The hash is the sync protocol's, so the nodes at depth d are exactly the protocol's 2^d buckets. A bucket is unchanged
- * as long as it is the same object, which lets the encoder cache digests and frames per node. A B-tree or a library's
- * persistent map would need a second index for that.
+ * The hash is the sync protocol's, so the nodes at depth d are exactly the protocol's 2^d buckets. A bucket is
+ * unchanged as long as it is the same object, which lets the encoder cache digests and frames per node. A B-tree or a
+ * library's persistent map would need a second index for that.
  */
 import { bucketOf, type KV } from "@bulrush/proto";
 

@@ -18,8 +18,8 @@ interface ValibotTypes extends FastifyTypeProvider {
 export type HttpApp = FastifyInstance<Server, IncomingMessage, ServerResponse, FastifyBaseLogger, ValibotTypes>;
 
 /**
- * Creates a fastify app for entries of {@link ROUTES}. Their schemas check requests at run time and responses at compile
- * time. Errors have the body `{error: message}`.
+ * Creates a fastify app for entries of {@link ROUTES}. Their schemas check requests at run time and responses at
+ * compile time. Errors have the body `{error: message}`.
  */
 export function createHttpApp(logger: Logger): HttpApp {
   const app = fastify({ bodyLimit: 1024 }).withTypeProvider<ValibotTypes>();

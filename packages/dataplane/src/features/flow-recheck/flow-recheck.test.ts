@@ -63,7 +63,7 @@ describe("flow recheck after an enforcement gap", () => {
       flow(REMOTE, A, 81),
       flow(A, REMOTE, 82),
       flow(REMOTE, "10.99.0.1", 83),
-      // A RELATED flow and a flow in another conntrack zone.
+      // The policy recheck must keep RELATED flows (status 1) and flows in other conntrack zones.
       flow(REMOTE, A, 84, { status: 1 }),
       flow(REMOTE, A, 85, { zone: 7 }),
     ];

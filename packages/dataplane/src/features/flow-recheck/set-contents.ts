@@ -12,8 +12,8 @@ export class SetContents {
   }
 
   /**
-   * Returns whether the named set contains `key`, or `undefined` if the set does not exist. The key is an address, a port, or
-   * the fields of a concatenation joined by " . ".
+   * Returns whether the named set contains `key`, or `undefined` if the set does not exist. The key is an address, a
+   * port, or the fields of a concatenation joined by " . ".
    */
   has(name: string, key: string): boolean | undefined {
     const set = this.#sets.get(name);

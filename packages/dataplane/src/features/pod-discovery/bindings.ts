@@ -41,7 +41,8 @@ export interface BindRequest {
 }
 
 /**
- * Assigns veths to endpoints. An ambiguous address binds nothing, so its traffic stays blocked. Pure.
+ * Assigns veths to endpoints. If several endpoints or veths claim the same IP address, no veth is assigned and the
+ * address's traffic stays blocked. Has no side effects.
  *
  * @param taken Addresses of the endpoints that already have an interface.
  * @param nowMs Monotonic time.

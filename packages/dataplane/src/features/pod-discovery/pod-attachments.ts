@@ -161,7 +161,10 @@ export class PodAttachments implements Reconciler {
     if (this.#dirty) context.requeueAt(nowMs + (polls ? POLL_MS : DETACHED_GRACE_MS));
   }
 
-  /** Deletes the conntrack entries of released addresses and reports unprotected pods. Call it after the rules are written. */
+  /**
+   * Deletes the conntrack entries of released addresses and reports unprotected pods. Call it after the rules are
+   * written.
+   */
   release(context: ApplyContext): void {
     this.#flows.add(this.#released);
     this.#released.clear();

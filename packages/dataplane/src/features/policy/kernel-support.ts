@@ -68,7 +68,7 @@ export class KernelSupport {
       }
       case "IPSetUpdate":
       case "IPSetDeltaUpdate":
-        // The presence of this set enables the rule that marks ambient mesh connections.
+        // The Istio ambient mesh IP set enables a DSCP rule, so remove the set if the kernel cannot set a DSCP.
         return message.id === AMBIENT_SET && !this.#supports("dscp")
           ? { msg: "IPSetRemove", id: AMBIENT_SET }
           : message;

@@ -69,7 +69,10 @@ export class PolicyReconciler implements Reconciler {
       counters[kind] = { ip: ip?.[kind] ?? 0, ip6: ip6?.[kind] ?? 0 };
   }
 
-  /** Passes failed policies to the agent, which reports them, and logs other objects when they start to fail. */
+  /**
+   * Tells the agent which policies could not be programmed. For other objects, such as profiles and endpoints, logs an
+   * error when their rules first fail.
+   */
   #reportFailures({ log, rejectedPolicies }: ApplyContext): void {
     const failures = this.managers.failures();
     for (const { object, policy, reason, fallback } of failures.values())

@@ -27,8 +27,8 @@ export interface WorkloadScope {
 }
 
 /**
- * Drops new connections from and to local workloads until the dataplane has programmed policy. Connections that the host
- * opens are not affected. Idempotent.
+ * Drops new connections from and to local workloads until the dataplane has programmed policy. Connections that the
+ * host opens are not affected. Idempotent.
  *
  * @throws NftError if the scope is invalid or the kernel rejects the rules.
  */

@@ -36,7 +36,9 @@ const IPTABLES_CHAINS: readonly ForwardChainRef[] = [
   { family: "ip6", table: "filter", name: "FORWARD" },
 ];
 
-/** Finds forward chains of other programs that drop pod traffic. An accept in our tables cannot override such a drop. */
+/**
+ * Finds forward chains of other programs that drop pod traffic. An accept in our tables cannot override such a drop.
+ */
 export class ForwardingCheck implements Reconciler {
   readonly #host: Host;
   /** Pod CIDRs of other nodes, by node name or route destination. */

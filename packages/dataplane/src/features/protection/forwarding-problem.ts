@@ -2,7 +2,9 @@ import type { Drop, ForwardChain } from "@bulrush/nftables";
 import type { PodProbe } from "./pod-probes.ts";
 import type { ProtectionProblem } from "../../api/protection.ts";
 
-/** Describes a chain that drops pod traffic, with the commands that fix it. `prefixes` is the InterfacePrefix setting. */
+/**
+ * Describes a chain that drops pod traffic, with the commands that fix it. `prefixes` is the InterfacePrefix setting.
+ */
 export function forwardingProblem(
   chain: ForwardChain,
   drop: Drop<PodProbe>,

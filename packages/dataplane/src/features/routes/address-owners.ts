@@ -38,7 +38,7 @@ export class AddressOwners {
     return device === undefined ? { kind: "same" } : { kind: "claimed", device };
   }
 
-  /** Records `device` as the destination's owner, or clears the owner if `device` is undefined. */
+  /** Records the interface index of the workload that owns a route destination. `undefined` clears the owner. */
   setOwner(destination: string, device: number | undefined): void {
     if (device === undefined) this.#devices.delete(destination);
     else this.#devices.set(destination, device);

@@ -149,7 +149,7 @@ export class BgpPeerAddresses implements Reconciler {
       const isPeer = this.#endpoints.managedOwnerOf(name)?.endpoint.local_bgp_peer !== undefined;
       const desired = isPeer ? this.#peering : [];
       const operations = this.#operations(link.index, desired, byDevice.get(link.index) ?? []);
-      // Include the link state: a link that goes down loses its IPv6 addresses, which is not drift.
+      // `state` includes whether the link is up, so that IPv6 addresses lost when it goes down do not count as drift.
       return [{ name, operations, state: `${link.index} ${link.up} ${desired.join(" ")}` }];
     });
   }

@@ -19,7 +19,7 @@ type Migration =
    * routes immediately.
    */
   | { readonly kind: "unwatched" }
-  /** The VM has announced itself on this node. Other nodes may not know yet. */
+  /** The migrating VM has announced its address on this node. Other nodes may still route to the source node. */
   | { readonly kind: "live" }
   /** The migration has ended, but other nodes may still route to the source node. */
   | { readonly kind: "time-wait"; untilMs: number | undefined };

@@ -52,7 +52,10 @@ export interface ProgrammerOptions {
   readonly counters: DataplaneCounters;
   /** Aborts the backoff between nftables write attempts. `apply()` then throws the signal's reason. */
   readonly signal: AbortSignal;
-  /** The watch for external changes. It is paused during our own writes, because a subscriber slows them down. */
+  /**
+   * Watches for nftables changes by other processes. It is paused during Bulrush's own writes, because change
+   * notifications slow writes down.
+   */
   readonly watch?: DriftWatch;
   /** Called before drift is repaired. Returns true if the drift may have let packets bypass policy. */
   readonly causesGap?: (items: readonly DriftItem[]) => boolean;

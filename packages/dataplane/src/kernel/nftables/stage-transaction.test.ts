@@ -8,7 +8,10 @@ const HASH: SetShape = { name: "hash", key: ["ipv4_addr"], interval: false };
 const NETS: SetShape = { name: "nets", key: ["ipv4_addr"], interval: true };
 const OLD: SetShape = { ...NETS, name: "old" };
 
-/** Stages the transaction and summarizes each part, for example as "add-set nets, add-elements nets". */
+/**
+ * Splits an nftables transaction with `stageIntervalSets()` and summarizes each part, for example as "add-set nets,
+ * add-elements nets".
+ */
 const parts = (transaction: Transaction): string[] =>
   stageIntervalSets(transaction).map((part) =>
     part.operations

@@ -22,7 +22,9 @@ export class Discovery {
     this.#configuredGroup = configuredGroup;
   }
 
-  /** Returns `projectcalico.org/v3` if that is the only Calico group served, and `crd.projectcalico.org/v1` otherwise. */
+  /**
+   * Returns `projectcalico.org/v3` if that is the only Calico group served, and `crd.projectcalico.org/v1` otherwise.
+   */
   async calicoGroup(signal: AbortSignal): Promise<CalicoGroupVersion> {
     const known = this.#configuredGroup ?? this.#detectedGroup;
     if (known !== undefined) return known;

@@ -32,7 +32,9 @@ import {
 export const BRIDGE_TABLE = "calico-bridge";
 
 const NEIGHBOR_ADVERTISEMENT = 136;
-/** ICMPv6 types that cross a pod bridge regardless of policy: MLD (RFC 2710, 3810) and neighbor discovery (RFC 4861). */
+/**
+ * ICMPv6 types that cross a pod bridge regardless of policy: MLD (RFC 2710, 3810) and neighbor discovery (RFC 4861).
+ */
 export const BRIDGED_ICMPV6: readonly number[] = [130, 131, 132, 135, NEIGHBOR_ADVERTISEMENT, 143];
 /** ICMPv6 types that only routers may send: MLD query, router advertisement and redirect. */
 const ROUTER_ICMPV6 = [130, 134, 137];
@@ -56,7 +58,7 @@ const DENY = [COUNTER, verdict(DROP)];
 export interface BridgeRuleset {
   /** The bridge table's base chains and the chains of each pod's bridge port. */
   readonly chains: readonly ChainState[];
-  /** The pod that each chain other than the base chains belongs to. */
+  /** Maps each bridge port's chains to the pod on that port. Base chains have no entry. */
   readonly owners: ReadonlyMap<ChainState, BridgedWorkload>;
   readonly maps: readonly VerdictMapState[];
 }

@@ -60,7 +60,7 @@ export function workloadDispatch(
 export interface WildcardDispatch {
   /** The wildcard endpoint's chain name, without the layer prefix. */
   readonly chain: string;
-  /** Packets that meet one of these matches are exempt from the wildcard endpoint. */
+  /** Packets that meet one of these matches are exempt from the policy of the wildcard (`*`) host endpoint. */
   readonly except: readonly (readonly Statement[])[];
 }
 

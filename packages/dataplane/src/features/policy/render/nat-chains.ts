@@ -89,7 +89,7 @@ function natOutgoing(config: DataplaneConfig, family: Family, sets: SetLookup, h
   const natRule = (ports: DataplaneConfig["NATPortRange"], ...extraMatches: readonly Statement[]): RuleState =>
     commented("NAT outgoing", ...matches, ...extraMatches, COUNTER, translation(config, family, ports));
   const { NATPortRange } = config;
-  // The port range applies only to TCP and UDP.
+  // The NATPortRange setting applies only to TCP and UDP.
   if (NATPortRange !== undefined)
     return [
       ...before,
@@ -116,7 +116,10 @@ function translation(config: DataplaneConfig, family: Family, range: DataplaneCo
     : { kind: "nat", type: "snat", address, ...ports };
 }
 
-/** Matches the output interface filter. As in Calico, a trailing `+` (`eth+`) is a wildcard. */
+/**
+ * Matches packets that leave through the named interface, or all packets if `name` is empty. As in Calico, a trailing
+ * `+` (`eth+`) is a wildcard.
+ */
 function matchOutInterface(name: string): Statement[] {
   if (name === "") return [];
   return [name.endsWith("+") ? outInterfaces(name.slice(0, -1)) : outInterface(name)];

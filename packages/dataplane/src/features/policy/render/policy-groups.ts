@@ -20,8 +20,8 @@ export const RETURN_STRIDE = 5;
 const MERGE_LENGTH = 16;
 
 /**
- * Consecutive policies of a tier. A group of two or more policies has its own chain, which all endpoints with that group
- * share.
+ * Consecutive policies of a tier. A group of two or more policies has its own chain, which all endpoints with that
+ * group share.
  */
 export type PolicyGroup = readonly PolicyID[];
 
@@ -46,8 +46,8 @@ export function groupPolicies(
 }
 
 /**
- * Merges consecutive groups of one policy. A hash of the policy's name decides where a group ends, so endpoints with
- * similar policies share most groups, and adding a policy rewrites few rules.
+ * Merges consecutive policy groups that each contain a single policy. A hash of the policy's name decides where a group
+ * ends, so endpoints with similar policies share most groups, and adding a policy rewrites few rules.
  */
 function mergeSingles(groups: readonly PolicyGroup[]): PolicyGroup[] {
   const merged: PolicyGroup[] = [];

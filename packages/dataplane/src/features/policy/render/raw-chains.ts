@@ -39,8 +39,8 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
     ...(topology.vxlan[family] ? [vxlanUntracked(config)] : []),
     ...workloadMatches("in", config, topology, family).map((match) => rule(...match, setMark(scratch0))),
   ];
-  // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs before
-  // DNAT, so traffic that the host itself redirects to a loopback address is unaffected.
+  // Workload interfaces have route_localnet set, which would expose the host's loopback services. This chain runs
+  // before DNAT, so traffic that the host itself redirects to a loopback address is unaffected.
   if (family === 4)
     rules.push(
       commented(

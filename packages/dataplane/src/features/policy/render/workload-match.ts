@@ -8,7 +8,7 @@ import type { Topology } from "./topology.ts";
 /** The side of a packet to look at: input interface and source, or output interface and destination. */
 export type PacketSide = "in" | "out";
 
-/** Names of the sets that hold the fields of `PodNetwork`. */
+/** Names of the nftables sets of CIDRs and interfaces by which rules recognize local pod traffic. */
 export const POD_SETS = {
   cidrs: "cali-pod-cidrs",
   interfaces: "cali-pod-interfaces",

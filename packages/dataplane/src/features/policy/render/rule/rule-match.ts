@@ -9,7 +9,10 @@ import { hasPorts, matchNoPorts, matchPorts } from "./port-match.ts";
 import { protocolLiteral } from "./protocol.ts";
 import { matchNoSets, matchSet } from "./set-match.ts";
 
-/** A policy rule's conditions for one IP family. Every statement, and one alternative of each group, must match. */
+/**
+ * A policy rule's conditions for one IP family. A packet must match all nftables `statements`, and at least one
+ * alternative from each list in `groups`.
+ */
 export interface RuleMatch {
   readonly statements: readonly Statement[];
   readonly groups: readonly (readonly (readonly Statement[])[])[];
