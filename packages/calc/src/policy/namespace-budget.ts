@@ -54,8 +54,9 @@ export class NamespaceBudget {
   /** How much the namespace's policy costs can change after the last budget check before one could cross its limit. */
   #slack = 0;
   /**
-   * Each policy's IP sets when its allow rules exclude the namespace `omitted`. They are cached because a namespace
-   * that exceeds its budget is checked again after every change.
+   * Caches {@link Reviewer.setsWithout} for each policy. If this namespace exceeds its limit on IP set members, the
+   * budget check retries with smaller IP sets, in which allow rules exclude the addresses of the largest other
+   * namespace (`omitted`). The retry repeats after every change for as long as the full IP sets exceed the limit.
    */
   readonly #narrowed = new Map<PolicyState, { readonly omitted: string; readonly sets: readonly IpSetSpec[] }>();
 

@@ -1,6 +1,9 @@
 import { cidrOf, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
 
-/** The two /1 CIDRs that replace a /0 member, because a kernel set cannot represent the entire address space. */
+/**
+ * The two /1 CIDRs that replace a /0 member of an IP set, as in Calico. Calico splits a /0 because a `hash:net` ipset
+ * cannot store it; nftables sets have no such restriction.
+ */
 const HALVES: Readonly<Record<4 | 6, readonly [string, string]>> = {
   4: ["0.0.0.0/1", "128.0.0.0/1"],
   6: ["::/1", "8000::/1"],

@@ -34,11 +34,14 @@ const COST = {
   rule: 50,
   set: 100,
   /**
-   * Processing cost of each pod address after the first in its IP family. Each such address needs a route and joins
-   * every IP set that selects the pod.
+   * Processing cost of each pod address after the first two, regardless of IP family. Each such address needs a route
+   * and joins every IP set that selects the pod.
    */
   extraAddress: 1000,
-  /** An address and named port of a pod. The pair becomes a set element on every node whose rules use the name. */
+  /**
+   * The cost of each (address, named port) pair of a pod. Each pair becomes an IP set member on every node whose rules
+   * use the port name.
+   */
   portMember: 10,
 } as const;
 

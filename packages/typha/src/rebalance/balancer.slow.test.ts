@@ -101,7 +101,8 @@ for (const testCase of fleets) {
 }
 
 test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 replicas)", async () => {
-  // Replicas average 8,240 / 20 = 412 connections, above the limit of (1 + floor(1.2 * 2000 / 19)) * 3 = 381.
+  // Replicas average 8,240 / 20 = 412 connections, above the limit of
+  // 3 syncer types * (1 + floor(1.2 * 2000 nodes / 19 other replicas)) = 381.
   const settings = { syncerTypes: 3, lower: 1 };
   const fleet = makeFleet({ servers: 20, nodes: 2000, connections: 8240, settings });
   await fleet.run(10);
@@ -113,7 +114,7 @@ test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 re
 
 test("Balancer sheds only down to the limit if rebalanceBelowLimit is off", async () => {
   const settings = { rebalanceBelowLimit: false, lower: 60, syncerTypes: 1 };
-  // The connection limit is 1 + floor(1.2 * 100 / 1) = 121.
+  // With two replicas, the connection limit is 1 + floor(1.2 * 100 nodes / 1 other replica) = 121.
   const fleet = makeFleet({ servers: 1, nodes: 100, connections: 200, settings });
   await fleet.run(2);
   fleet.addServer();

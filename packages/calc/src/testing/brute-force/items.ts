@@ -75,7 +75,7 @@ function mustHost(text: string): Cidr {
   return cidrOf(address);
 }
 
-/** Splits a /0 into two /1 CIDRs, as the kernel requires. Returns other CIDRs unchanged. */
+/** Splits a /0 into two /1 CIDRs, as Calico does. Returns other CIDRs unchanged. */
 function splitZeroPrefix(cidr: Cidr): Cidr[] {
   if (cidr.prefixLength > 0) return [cidr];
   const high = cidr.words.map((_, i) => (i === 0 ? 0x8000_0000 : 0));
