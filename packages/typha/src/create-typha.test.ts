@@ -246,7 +246,8 @@ test("createTypha() computes the connection limit from replicas and nodes, and r
   let { balance } = await status();
   while (balance?.peers[0]?.streams !== 1 || !balance.peers[0].acceptsClients || balance.nodes !== 3)
     ({ balance } = await status());
-  // The connection limit is 1 + floor(1.2 * 3 nodes / 1 other replica) = 4 per syncer type.
+  // If one of the two replicas fails, the other serves all 3 nodes. Adding 20% headroom (rounded down) and one spare
+  // connection gives a limit of 4 connections per syncer type.
   const { caches } = await fetchJson<CachesView>(first.adminPort, "/api/v1/caches");
   assert.equal(balance.limit, 4 * caches.length);
   assert.deepEqual([balance.typhas, balance.reason, balance.problem], [2, "fraction+20%", null]);

@@ -16,8 +16,8 @@ export interface NamespaceLimits {
    */
   readonly selectorTerms: number;
   /**
-   * Maximum number of local endpoints that a namespace's policies select, summed over the policies. A policy with the
-   * same selector and tier as the previous policy counts one eighth.
+   * Maximum number of (policy, selected local endpoint) pairs per namespace. If a policy has the same selector and tier
+   * as the policy evaluated before it, they share kernel rules, so each of its pairs counts as 1/8 of a pair.
    */
   readonly bindings: number;
   /** Maximum number of (address, port) pairs in a namespace's EndpointSlices. */

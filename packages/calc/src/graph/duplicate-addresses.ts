@@ -31,7 +31,10 @@ export class DuplicateAddresses {
     else if (this.#duplicates.get(path)?.net !== net) this.#duplicates.set(path, { workload, net, isReported: false });
   }
 
-  /** Reports each new duplicate once. An address that moved between workloads since the last flush is not reported. */
+  /**
+   * Reports each newly duplicated workload IP address once. An address that only moved between workloads since the last
+   * flush is not reported.
+   */
   flush(report: (workload: string, net: string, holder: string, isLocal: boolean) => void): void {
     for (const [path, duplicate] of this.#duplicates) {
       const holder = this.#localByNet.get(duplicate.net);

@@ -84,7 +84,8 @@ export class SelectorIndex<S extends IndexedSelector> {
   /** Estimates how many selectors would be evaluated for an endpoint whose labels satisfy `term`. */
   #cost(term: RequiredTerm): number {
     const bucket = this.#keys.get(term.key);
-    // Add 0.5 if the selector term only requires the label to exist, so that ties favor terms with specific values.
+    // Add 0.5 to the estimated cost of a selector term that only requires a label to exist, so that ties favor terms
+    // with specific values.
     if (bucket === undefined) return term.values === undefined ? 0.5 : 0;
     if (term.values === undefined) return bucket.present.length + bucket.byValue.size + 0.5;
     let longest = 0;

@@ -7,9 +7,9 @@ import type { PolicyState } from "./policy-state.ts";
 import { comparePolicies } from "./tier-lists.ts";
 
 /**
- * Multipliers for the number of IP set members that are exempt from a namespace's limit. They apply to the address
- * counts of the namespace itself, of global objects and of other namespaces. The exemption grows with the cluster, so
- * that other tenants' objects cannot use up a namespace's limit.
+ * Each tenant (Kubernetes namespace) gets an allowance of IP set members on top of its limit. These are the members
+ * allowed per address of the tenant itself, of cluster-scoped objects and of other tenants. The allowance grows with
+ * the cluster, so that one tenant's objects cannot use up another tenant's limit.
  */
 const FREE_COPIES = { own: 1, global: 2, otherNamespaces: 8 };
 
@@ -19,8 +19,8 @@ export interface Reviewer {
   /** Returns the IP sets that a policy needs if its allow rules exclude the addresses of the namespace `omitted`. */
   setsWithout(policy: PolicyState, omitted: string): readonly IpSetSpec[];
   /**
-   * Receives the result of a policy's budget check: the namespace limit that the policy exceeds, if any, and the
-   * namespace whose addresses its allow rules must exclude, if any.
+   * Receives the result of a policy's budget check: the name of the exceeded limit, if any, and the peer namespace
+   * whose addresses the policy's allow rules must exclude, if any.
    */
   decide(policy: PolicyState, exceeded: string | undefined, omitted: string | undefined): void;
 }
@@ -54,9 +54,9 @@ export class NamespaceBudget {
   /** How much the namespace's policy costs can change after the last budget check before one could cross its limit. */
   #slack = 0;
   /**
-   * Caches {@link Reviewer.setsWithout} for each policy. If this namespace exceeds its limit on IP set members, the
-   * budget check retries with smaller IP sets, in which allow rules exclude the addresses of the largest other
-   * namespace (`omitted`). The retry repeats after every change for as long as the full IP sets exceed the limit.
+   * Caches {@link Reviewer.setsWithout} for each policy. If a tenant's policies exceed their limit on IP set members,
+   * the budget check retries with allow rules that exclude the addresses of the largest other tenant. `omitted` is the
+   * excluded tenant's namespace. The retry repeats after every change while the full IP sets exceed the limit.
    */
   readonly #narrowed = new Map<PolicyState, { readonly omitted: string; readonly sets: readonly IpSetSpec[] }>();
 

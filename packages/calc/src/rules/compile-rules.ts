@@ -75,8 +75,8 @@ const POSITIVE_SETS = [
 ] as const;
 
 /**
- * Removes a namespace from a rule's IP sets. Negated sets stay complete, so the rule can only match less. Returns
- * undefined if no set can contain the namespace.
+ * Excludes the addresses in a Kubernetes namespace from a rule's IP sets. Negated sets stay complete, so the rule can
+ * only match less traffic. Returns undefined if no set can contain those addresses.
  */
 function omitNamespace(scanned: ScannedRule, namespace: string, cache: SpecCache): ScannedRule | undefined {
   const sets = new Map(scanned.sets.map((spec) => [spec.id, spec]));

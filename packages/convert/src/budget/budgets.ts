@@ -16,10 +16,13 @@ export interface Budgets {
 
 export const DEFAULT_BUDGETS: Budgets = { object: 250_000, namespace: 1_000_000 };
 
-/** The environment variable that sets each budget. */
+/** The environment variables that set the per-object and per-namespace budgets for processing cost. */
 export const BUDGET_VARIABLES = { object: "BULRUSH_OBJECT_BUDGET", namespace: "BULRUSH_NAMESPACE_BUDGET" } as const;
 
-/** The part of each object's cost that is not charged to its namespace. Ordinary objects cost less. */
+/**
+ * Processing cost per object that is exempt from the namespace's cost budget. An ordinary object costs less than this
+ * allowance, so it uses none of the budget.
+ */
 export const FREE_COST = 1000;
 
 const CODE = "over-budget";

@@ -21,8 +21,8 @@ const COST = {
   character: 1 / 32,
   selectorCharacter: 1 / 2,
   /**
-   * The cost of each value in a policy. Policy values cost more than others because they take longer to validate and
-   * are programmed into the kernel.
+   * Processing cost of each JSON value in a policy. Values cost more in policies than in other resources, because they
+   * take longer to validate and are programmed into the kernel.
    */
   policyValue: 4,
   label: 10,
@@ -63,7 +63,10 @@ export function enforcementCost(kind: DatastoreKind, resource: Resource): number
   return Math.ceil(policyCost(spec ?? {}));
 }
 
-/** Counts one unit for each JSON value, plus the characters of strings and keys. */
+/**
+ * Returns the processing cost of a value's size: one cost unit per JSON value, plus `COST.character` units per
+ * character of its strings and keys.
+ */
 function sizeOf(value: unknown, depth = 0): number {
   if (typeof value === "string") return 1 + value.length * COST.character;
   if (typeof value !== "object" || value === null || depth > MAX_RESOURCE_NESTING) return 1;
@@ -105,10 +108,11 @@ function expansionCost(kind: DatastoreKind, resource: Resource): number {
 
 function policyCost(spec: GlobalNetworkPolicySpec): number {
   let cost = sizeOf(spec) + [spec.selector, spec.serviceAccountSelector].join("").length * COST.selectorCharacter;
-  // Rules that have the same selectors share an IP set.
+  // Rules that have the same selectors share an IP set, so the cost of that IP set is charged only once.
   const selectors = new Set<string>();
   for (const { source, destination } of [...(spec.ingress ?? []), ...(spec.egress ?? [])]) {
-    // Each combination of named source and destination ports can need its own kernel rule.
+    // Charge the cost of a rule for each combination of named source and destination ports, because each combination
+    // can need its own kernel rule.
     cost += COST.rule * (1 + countNames(source?.ports)) * (1 + countNames(destination?.ports));
     for (const side of [source, destination]) {
       if (!side) continue;

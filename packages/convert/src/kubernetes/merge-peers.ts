@@ -26,8 +26,8 @@ function mergeSelectors(peers: readonly EntityRule[], namespace: string): readon
   const selector = [...terms].join(" || ");
   if (selector.length > MAX_UNION_LENGTH) return peers;
   if (sameScope) return [{ ...first, selector }];
-  // Each term of the merged selector already selects its namespaces. `all()` keeps the rule from also being restricted
-  // to the policy's namespace.
+  // Each term of the merged selector already says which namespaces the peer pods are in. Without a namespaceSelector of
+  // `all()`, the rule would match only peers in the policy's own namespace.
   return [namespace === "" ? { selector } : { selector, namespaceSelector: "all()" }];
 }
 

@@ -269,7 +269,8 @@ test("serveAdminApi() aborts stalled snapshot downloads and frees their slots", 
 test("serveAdminApi() forecasts the connection limit and validates the query", async () => {
   const api = await serve(OPTIONS);
   const forecast = (query: string): Promise<JsonResponse> => fetchJson(api.address.port, `/api/v1/forecast?${query}`);
-  // The connection limit is 4 syncer types * (1 + floor(1.2 * 1000 nodes / 6 other replicas)) = 804.
+  // If one of the 7 replicas fails, the other 6 share 1,000 nodes. With 20% headroom and one spare connection, each
+  // needs 201 connections per syncer type. The limit for 4 syncer types is therefore 804 connections.
   const { code, body } = await forecast("typhas=7&nodes=1000");
   const { limit, reason, connections, mean } = body as Record<string, unknown>;
   assert.deepEqual([code, limit, reason, connections], [200, 804, "fraction+20%", 4000]);

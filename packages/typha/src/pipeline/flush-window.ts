@@ -1,6 +1,6 @@
 /**
- * Under load, Typha pauses after each fan-out of updates to clients. The pause lasts this fraction of the fan-out's
- * duration, which leaves 3/8 of the time for other work.
+ * Under load, Typha pauses after sending each batch of updates to its clients, to leave time for other work. This is
+ * the ratio of the pause to the time spent sending.
  */
 const PAUSE_RATIO = 3 / 5;
 /**

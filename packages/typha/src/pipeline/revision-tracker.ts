@@ -74,7 +74,7 @@ export class RevisionTracker {
           this.#markRecovered(request.kind);
           return this.#wrapWatch(request.kind, stream);
         } catch (error) {
-          // Kinds that cannot be watched are polled instead, so they do not count as interrupted.
+          // A resource kind that cannot be watched is polled instead, so its updates do not count as interrupted.
           const code = datastoreCodeOf(error);
           if (code !== "DATASTORE_NOT_SUPPORTED" && code !== "DATASTORE_NOT_FOUND") this.#interrupted.add(request.kind);
           throw error;

@@ -101,8 +101,8 @@ for (const testCase of fleets) {
 }
 
 test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 replicas)", async () => {
-  // Replicas average 8,240 / 20 = 412 connections, above the limit of
-  // 3 syncer types * (1 + floor(1.2 * 2000 nodes / 19 other replicas)) = 381.
+  // The 20 replicas average 412 connections each, above the limit of 381 (127 for each of 3 syncer types). The limit
+  // per type is 2,000 nodes shared by the 19 replicas left after a failure, plus 20% headroom and one spare connection.
   const settings = { syncerTypes: 3, lower: 1 };
   const fleet = makeFleet({ servers: 20, nodes: 2000, connections: 8240, settings });
   await fleet.run(10);
@@ -114,7 +114,8 @@ test("Balancer stops shedding if the limit is below the mean (2,000 nodes, 20 re
 
 test("Balancer sheds only down to the limit if rebalanceBelowLimit is off", async () => {
   const settings = { rebalanceBelowLimit: false, lower: 60, syncerTypes: 1 };
-  // With two replicas, the connection limit is 1 + floor(1.2 * 100 nodes / 1 other replica) = 121.
+  // With two replicas, each has a limit of 121 connections: one for each of the 100 nodes, plus 20% headroom and one
+  // spare connection.
   const fleet = makeFleet({ servers: 1, nodes: 100, connections: 200, settings });
   await fleet.run(2);
   fleet.addServer();

@@ -79,7 +79,7 @@ test("a drain disconnects one client per second and finishes within the timeout"
   await fixture.advance(CLIENTS + 5);
   assert.equal(fixture.goodbyesMs.length, CLIENTS);
   assert.deepEqual([...fixture.codes], ["draining"]);
-  // With random() = 0.5 there is no jitter, so the interval is exactly the maximum of one second.
+  // With random() = 0.5 there is no jitter, so the draining server disconnects exactly one client per second.
   assert.equal(fixture.maxGoodbyesWithin(DEFAULT_SERVER_SETTINGS.shutdownMaxGapMs), 1);
   assert.ok(isOver);
   fixture.server.close();
