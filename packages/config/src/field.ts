@@ -117,7 +117,10 @@ export const mapField: FieldCodec = {
       .join(""),
 };
 
-/** Adds a CEL validation rule, so that the API server rejects the same values as the setting's parser. */
+/**
+ * Returns a copy of `codec` with a CEL validation rule, so that the API server rejects the same values as the setting's
+ * parser. The rule replaces any existing rule at the top level of the codec's schema.
+ */
 export function withRule(codec: FieldCodec, rule: string, message: string): FieldCodec {
   return { ...codec, schema: { ...codec.schema, "x-kubernetes-validations": [{ rule, message }] } };
 }

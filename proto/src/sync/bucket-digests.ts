@@ -26,7 +26,7 @@ export function bucketOf(path: string, bucketCount: number): number {
 
 /**
  * Returns the number of hash buckets into which a client divides its keys to compare them with the server's. The result
- * is a power of two that aims for 8 keys per bucket.
+ * is the smallest power of two that averages at most 8 keys per bucket, capped at {@link MAX_BUCKETS}.
  */
 export function bucketCountFor(keys: number): number {
   let count = 1;

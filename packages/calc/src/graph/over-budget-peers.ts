@@ -28,7 +28,7 @@ type ByNamespace<T> = Map<string, Map<string, T>>;
  */
 export class OverBudgetPeers {
   readonly #next: (update: Update) => void;
-  /** The unmodified updates of the policies that have deny or pass rules. */
+  /** The unmodified updates of the namespaced policies that have deny or pass rules. */
   readonly #policies: ByNamespace<Update> = new Map();
   readonly #setLabels: ByNamespace<LabelMap> = new Map();
   readonly #serviceNames: ByNamespace<string> = new Map();

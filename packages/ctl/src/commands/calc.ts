@@ -58,7 +58,8 @@ interface Source {
 
 /**
  * Yields the calculation graph's messages lazily, so that long streams use bounded memory. Invalid input is reported on
- * standard error and counted, and processing continues.
+ * standard error, and processing continues. `counts.invalid` counts only invalid `--stream` lines and values, not
+ * unknown keys or problems in the `-f` manifests.
  */
 async function* calculateMessages(
   source: Source,

@@ -93,7 +93,8 @@ function getCommonRules(layer: Layer, config: DataplaneConfig): CommonRules {
 }
 
 /**
- * Renders the chain that applies an endpoint's policy in one direction. Allowed packets return with the accept mark.
+ * Renders the chain that applies an endpoint's policy in one direction. Packets that policy allows return with the
+ * accept mark. Except in untracked chains, established flows skip policy and get the verdict of {@link allow}.
  */
 export function renderEndpointChain(input: EndpointChainInput, config: DataplaneConfig): ChainState {
   if (!input.adminUp)
