@@ -196,9 +196,14 @@ function send(state: FlowState, nowMs: number): void {
     state.sender = flow.from.run(() =>
       openSocket(flow.address.family, flow.kind === "datagrams" ? "datagram" : "stream"),
     );
-    if (flow.kind === "established") startConnect(state.sender, flow.address, flow.port);
+    if (flow.kind === "established" && startConnect(state.sender, flow.address, flow.port) !== 0) {
+      closeSocket(state.sender);
+      state.sender = undefined;
+    }
   }
   state.sent++;
+  // Writing to a socket whose connect has failed would consume the error that triggers the retry above.
+  if (state.sender === undefined || (flow.kind === "established" && state.accepted.length === 0)) return;
   if (flow.kind === "datagrams") sendTo(state.sender, BYTE, flow.address, flow.port);
   else if (((pollSockets([{ fd: state.sender, events: POLLOUT }], 0)[0] ?? 0) & POLLOUT) !== 0) tryWrite(state.sender);
 }
