@@ -17,7 +17,7 @@ interface KnownValue {
   readonly hash: string;
 }
 
-/** What one syncer has emitted so far, tracked for comparison with the write history. */
+/** The output of one syncer so far, tracked for comparison with the write history. */
 interface Syncer {
   readonly name: string;
   readonly known: Map<string, KnownValue>;
