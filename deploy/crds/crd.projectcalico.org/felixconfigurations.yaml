@@ -131,6 +131,8 @@ spec:
                   type: string
                 defaultEndpointToHostAction:
                   type: string
+                chainInsertMode:
+                  type: string
                 disableConntrackInvalidCheck:
                   type: boolean
                 workloadSourceSpoofing:
@@ -623,8 +625,6 @@ spec:
                 xdpRefreshInterval:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
-                chainInsertMode:
-                  type: string
                 iptablesBackend:
                   type: string
                 iptablesFilterAllowAction:

@@ -1,11 +1,11 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
 import "../src/thread-pool.ts";
 import { parseArgs } from "node:util";
-import { runCleanup } from "../src/cleanup/cleanup.ts";
+import { runCleanup, runHandOver } from "../src/cleanup/cleanup.ts";
 import { DEFAULT_CONFIG_FILE } from "../src/config/local-settings.ts";
 import { runDaemon } from "../src/daemon.ts";
 
-const HELP = `Usage: bulrush-agent [cleanup] [--config-file PATH]
+const HELP = `Usage: bulrush-agent [cleanup | hand-over] [--config-file PATH]
 
 Enforces network policy on this host. Reads policy from Typha (FELIX_TYPHAADDR), or from a datastore
 (DATASTORE_TYPE=file|kubernetes|etcdv3), and programs the kernel. The rules remain in place when the agent stops.
@@ -13,8 +13,10 @@ Enforces network policy on this host. Reads policy from Typha (FELIX_TYPHAADDR),
 Settings come from FELIX_<NAME> variables and from a file of "Name = value" lines.
 
 Commands:
-  cleanup  Remove the agent's rules, routes, devices, files and datastore records for this node.
-           Stop the agent first and use the same settings. Policy is no longer enforced afterward.
+  cleanup    Remove the agent's rules, routes, devices, files and datastore records for this node.
+             Stop the agent first and use the same settings. Policy is no longer enforced afterward.
+  hand-over  Wait until Calico's Felix is ready, then remove the rules and saved state of a stopped agent.
+             Use it to roll a node back to Felix after the agent ran with FELIX_HANDOVERONSTOP=true.
 
 Options:
   -c, --config-file PATH  Read settings from this file, if it exists. Default: ${DEFAULT_CONFIG_FILE}.
@@ -22,15 +24,15 @@ Options:
 
 Exit codes:
   0    stopped by a signal
-  1    the dataplane failed, or the datastore is no longer ready
+  1    the dataplane failed, the datastore is no longer ready, or Calico's Felix is running
   2    the command line is invalid
   129  a configuration change requires a restart
 
-Exit codes of cleanup:
+Exit codes of cleanup and hand-over:
   0    the node is clean
   1    some items could not be removed
   2    the command line or a setting is invalid
-  3    an agent is running on this node; nothing was changed
+  3    an agent is running on this node; nothing was changed (cleanup only)
 `;
 
 let values: { readonly help?: boolean; readonly "config-file"?: string };
@@ -40,7 +42,7 @@ try {
     allowPositionals: true,
     options: { help: { type: "boolean", short: "h" }, "config-file": { type: "string", short: "c" } },
   }));
-  if (positionals.length > 0 && positionals.join(" ") !== "cleanup")
+  if (positionals.length > 0 && !["cleanup", "hand-over"].includes(positionals.join(" ")))
     throw new Error(`Unknown command "${positionals.join(" ")}"`);
 } catch (error) {
   console.error(`${(error as Error).message}\nTry bulrush-agent --help`);
@@ -51,6 +53,7 @@ if (values.help === true) {
   process.exit(0);
 }
 const options = { env: process.env, configFile: values["config-file"] };
-// Cleanup does not call exit(), which could truncate its output on a pipe.
-if (positionals.length > 0) process.exitCode = await runCleanup(options, console);
+// The commands do not call exit(), which could truncate their output on a pipe.
+if (positionals.length > 0)
+  process.exitCode = await (positionals[0] === "cleanup" ? runCleanup : runHandOver)(options, console);
 else process.exit(await runDaemon(options));

@@ -2,6 +2,7 @@ import { systemClock } from "@bulrush/base";
 import { collectGarbage, growHeapBy } from "@bulrush/base/heap";
 import type { FelixConfig } from "@bulrush/config";
 import {
+  hasPolicyRules,
   type InspectableDataplane,
   readTrackedFlows,
   readWireguardDevices,
@@ -26,7 +27,7 @@ import {
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { FlowRing } from "./admin/flow-ring.ts";
 import { Agent, type AgentListener } from "./agent.ts";
-import { markAgentRunning } from "./cleanup/running-agent.ts";
+import { markAgentRunning, waitForFelixToStop } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";
 import { type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
 import { createControllers } from "./controllers.ts";
@@ -67,6 +68,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   const logger = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
   // Without a SIGUSR1 handler, Node.js would open its debugger port to every process on the host.
   process.on("SIGUSR1", () => logger.warn("Ignoring SIGUSR1: the agent does not support heap profiles"));
+  if (!(await waitForFelixToStop(readLocalSettings(options).loaded.values.HealthPort, clock, logger))) return 1;
   markAgentRunning(logger);
   const shutdown = createShutdown({ logger, clock, timeoutMs: STOP_TIMEOUT_MS });
   const health = new HealthAggregator(clock);
@@ -182,17 +184,12 @@ function healthSettings({ HealthEnabled, HealthHost, HealthPort }: FelixConfig):
 }
 
 /**
- * Returns whether the agent's nftables table exists. Assumes true on error, so that the agent waits for Typha or the
- * datastore before it uses the state saved on disk.
+ * Returns whether a previous agent or Felix left policy rules in the kernel. Assumes true on error, so that the agent
+ * waits for Typha or the datastore before it uses the state saved on disk.
  */
 function kernelHasRules(logger: Logger): boolean {
   try {
-    const nft = openNftConnection();
-    try {
-      return nft.readTable("ip", "calico") !== undefined;
-    } finally {
-      nft.close();
-    }
+    return hasPolicyRules();
   } catch (error) {
     logger.warn("Failed to check for existing nftables rules", { error });
     return true;

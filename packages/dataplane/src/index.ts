@@ -9,6 +9,9 @@ export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierR
 export type { DataplaneEvents, DataplaneHandle, InspectableDataplane } from "./api/handle.ts";
 export { PROTECTION_PROBLEM_KINDS, type Protection, type ProtectionProblem } from "./api/protection.ts";
 export { blockWorkloads, type WorkloadScope } from "./features/policy/startup-block.ts";
+export { findHandOverTables, hasPolicyRules } from "./cleanup/hand-over.ts";
+export { type HostFirewallReport, inspectHostFirewall } from "./features/iptables/inspect-host-firewall.ts";
+export { takeoverRecord } from "./features/iptables/iptables-takeover.ts";
 export { overBudgetPolicies } from "./features/policy/managers/ruleset-budget.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type { DataplaneCounters, DataplaneStatus, EndpointStatus, FromDataplane } from "./api/status.ts";

@@ -61,8 +61,14 @@ export type NftOperation =
   | { readonly kind: "delete-chain"; readonly table: TableRef; readonly chain: string }
   /** Deletes all rules in a chain. Jumps to the chain remain valid. */
   | { readonly kind: "flush-chain"; readonly table: TableRef; readonly chain: string }
-  /** Appends a rule to a chain. */
-  | { readonly kind: "add-rule"; readonly table: TableRef; readonly chain: string; readonly rule: RuleState }
+  /** Appends a rule to a chain, or inserts it ahead of the rule `before`. */
+  | {
+      readonly kind: "add-rule";
+      readonly table: TableRef;
+      readonly chain: string;
+      readonly rule: RuleState;
+      readonly before?: RuleHandle;
+    }
   | { readonly kind: "delete-rule"; readonly table: TableRef; readonly chain: string; readonly handle: RuleHandle }
   | { readonly kind: "add-set"; readonly table: TableRef; readonly set: SetShape; readonly exclusive?: boolean }
   | { readonly kind: "delete-set"; readonly table: TableRef; readonly set: string }

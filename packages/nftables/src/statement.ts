@@ -86,6 +86,11 @@ export type Verdict =
 export type Statement =
   /** Compares an operand. For a bit field such as `ip dscp`, the neighboring bits are masked out. */
   | { readonly kind: "match"; readonly left: Operand; readonly op: "==" | "!="; readonly right: Right }
+  /**
+   * Matches UDP packets to a port with the iptables `udp` extension. Use it only in tables that iptables-nft also
+   * manages: before version 1.8.8, iptables ignores a native port match when it lists or saves a rule.
+   */
+  | { readonly kind: "xt-udp"; readonly port: number }
   /** Counts packets and bytes. The counter resets when the rule is recreated. */
   | { readonly kind: "counter" }
   | { readonly kind: "verdict"; readonly verdict: Verdict }

@@ -64,8 +64,9 @@ export class Transaction {
     return this.#add({ kind: "flush-chain", table, chain });
   }
 
-  addRule(table: TableRef, chain: string, rule: RuleState): this {
-    return this.#add({ kind: "add-rule", table, chain, rule });
+  /** Appends a rule to a chain, or inserts it ahead of the rule `before`. */
+  addRule(table: TableRef, chain: string, rule: RuleState, before?: RuleHandle): this {
+    return this.#add({ kind: "add-rule", table, chain, rule, ...(before === undefined ? {} : { before }) });
   }
 
   deleteRule(table: TableRef, chain: string, handle: RuleHandle): this {

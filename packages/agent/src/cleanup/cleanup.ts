@@ -1,16 +1,24 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { type Clock, hasCode, messageOf, systemClock } from "@bulrush/base";
-import { type CleanupReporter, cleanKernel, dataplaneConfig, statusDirectory } from "@bulrush/dataplane";
+import { type Clock, hasCode, messageOf, sleep, systemClock } from "@bulrush/base";
+import {
+  type CleanupReporter,
+  cleanKernel,
+  dataplaneConfig,
+  findHandOverTables,
+  statusDirectory,
+  takeoverRecord,
+} from "@bulrush/dataplane";
 import { datastoreCodeOf, type DatastoreErrorCode, openStatusStore, withdrawNodeNetwork } from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
+import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
 import { lastGoodPaths, type LocalSettings, type ProcessOptions, readLocalSettings } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
 import { listStateFiles } from "../state/state-files.ts";
 import { StatusKeys } from "../status/status-keys.ts";
-import { findRunningAgent } from "./running-agent.ts";
+import { findRunningAgent, isAgentRunning, POLL_MS, probeFelix } from "./running-agent.ts";
 
 const EXIT = { clean: 0, failed: 1, badSettings: 2, agentRunning: 3 } as const;
 const DATASTORE_TIMEOUT_MS = 30_000;
@@ -84,10 +92,8 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   await step("WireGuard keys in the datastore", withdrawWireguardKeys);
   await step("status reports in the datastore", deleteStatusReports);
   // If cleanup failed, keep the agent's state directory, so that the next cleanup uses the same saved settings.
-  if (failures.length === 0 && existsSync(config.StateDir))
-    await step(`saved state in ${config.StateDir}`, async () =>
-      removePaths([...(await listStateFiles(config.StateDir)), ...lastGoodPaths(config.StateDir)]),
-    );
+  if (failures.length === 0)
+    await step(`saved state in ${config.StateDir}`, async () => removePaths(await savedFiles(config.StateDir)));
 
   if (failures.length > 0) {
     output.error(`Cleanup of node ${config.FelixHostname} is incomplete. Not removed: ${failures.join(", ")}`);
@@ -95,6 +101,56 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   }
   output.log(`Node ${config.FelixHostname} is clean`);
   return EXIT.clean;
+}
+
+/**
+ * Runs `bulrush-agent hand-over`: waits until Felix is ready, then removes the tables and the saved state that a stopped
+ * agent left behind. Returns at once on a node that has neither. Routes and devices stay, because Felix adopts them.
+ *
+ * @returns The exit code: 0 if Felix alone enforces policy, 1 if an item could not be removed, 2 for invalid settings.
+ */
+export async function runHandOver(options: ProcessOptions, output: Pick<Console, "log" | "error">): Promise<number> {
+  const { loaded, problems } = readLocalSettings(options);
+  if (problems.length > 0) {
+    output.error(`Cannot hand over with invalid settings: ${problems.join("; ")}`);
+    return EXIT.badSettings;
+  }
+  const { HealthPort, StateDir } = loaded.values;
+  const clock = systemClock({ keepAlive: true });
+  let nft: NftConnection | undefined;
+  try {
+    nft = openNftConnection();
+    for (let announced = ""; ; await sleep(clock, POLL_MS)) {
+      const isRunning = isAgentRunning();
+      if (!isRunning && findHandOverTables(nft).length + (await savedFiles(StateDir)).length === 0) break;
+      if (!isRunning && (await probeFelix(HealthPort)) === "ready" && !isAgentRunning()) break;
+      const status = isRunning
+        ? "Waiting for bulrush-agent to stop"
+        : `Waiting for Felix to be ready on port ${HealthPort}`;
+      if (status !== announced) output.log((announced = status));
+    }
+    const tables = findHandOverTables(nft);
+    const removal = new Transaction();
+    for (const table of tables) removal.deleteTable(table);
+    nft.run(removal);
+    for (const { family, name } of tables) output.log(`Removed nftables table ${family} ${name}`);
+    // A later migration must not start from the policy that was current before this rollback.
+    for (const path of await removePaths(await savedFiles(StateDir))) output.log(`Removed ${path}`);
+    output.log("No rules of bulrush-agent remain in the way of Felix");
+    return EXIT.clean;
+  } catch (error) {
+    output.error(`Failed to hand over to Felix: ${messageOf(error)}`);
+    return EXIT.failed;
+  } finally {
+    nft?.close();
+  }
+}
+
+/** Lists the agent's existing files in its state directory. */
+async function savedFiles(directory: string): Promise<string[]> {
+  if (!existsSync(directory)) return [];
+  const paths = [...(await listStateFiles(directory)), ...lastGoodPaths(directory), takeoverRecord(directory)];
+  return paths.filter((path) => existsSync(path));
 }
 
 /**

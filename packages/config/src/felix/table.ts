@@ -81,6 +81,10 @@ const STARTUP = settings(
       critical: false,
       doc: "Maximum number of pairs of an address and a port in one namespace's EndpointSlices.",
     },
+    HandOverOnStop: {
+      type: bool(),
+      doc: "When the agent stops, move its rules to standby tables, so that they stay in effect while Calico's Felix starts. This resets rule counters. Run `bulrush-agent hand-over` to remove the tables.",
+    },
     TunnelAddresses: {
       type: felix.toggle,
       default: "Disabled",
@@ -183,6 +187,17 @@ const ENFORCEMENT = settings(
       type: oneOf(["DROP", "RETURN", "ACCEPT"]),
       default: "DROP",
       doc: "Verdict for packets from a workload to its host that egress policy allows.",
+    },
+    IptablesAcceptRules: {
+      type: oneOf(["Auto", "Enabled", "Disabled"]),
+      default: "Auto",
+      field: false,
+      doc: "Accept workload and tunnel traffic in iptables-nft filter chains that could drop it, as Felix does in iptables mode. `Auto` does so on hosts where the agent took over from such a Felix.",
+    },
+    ChainInsertMode: {
+      type: oneOf(["Insert", "Append"]),
+      default: "Insert",
+      doc: "Where the rules of `IptablesAcceptRules` go in the INPUT and OUTPUT chains. In FORWARD, they are always appended.",
     },
     DisableConntrackInvalidCheck: { type: bool(), doc: "Do not drop packets that conntrack considers invalid." },
     WorkloadSourceSpoofing: {

@@ -92,7 +92,6 @@ export const UNSUPPORTED: SettingsTable = {
     XDPRefreshInterval: seconds(),
   }),
   ...unsupported("the dataplane always uses nftables", {
-    ChainInsertMode: text(),
     IptablesBackend: text(),
     IptablesFilterAllowAction: text(),
     IptablesFilterDenyAction: text(),

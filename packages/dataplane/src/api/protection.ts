@@ -3,6 +3,7 @@ export const PROTECTION_PROBLEM_KINDS = [
   "UnprotectedPod",
   "TunnelUnavailable",
   "ForwardingBlocked",
+  "LeftoverRules",
   "UnsupportedProxyMode",
 ] as const;
 

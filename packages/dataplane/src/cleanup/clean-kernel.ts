@@ -8,6 +8,7 @@ import {
 } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
+import { NO_ACCEPT_RULES, planAcceptRules } from "../features/iptables/accept-rules.ts";
 import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
 import { planBandwidth, IFB_DEVICE_PREFIX, ifbDeviceName } from "../features/qos/bandwidth-plan.ts";
 import { hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
@@ -79,6 +80,13 @@ export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter):
       const nat = nft.readTable(family, "nat");
       const removal = nat && planHostPortRemoval(nat);
       if (removal?.isEmpty === false) remove(`hostPort rules in table ${family} nat`, () => nft.run(removal));
+    }
+  });
+  step("iptables accept rules", openNftConnection, (nft) => {
+    for (const family of ["ip", "ip6"] as const) {
+      const filter = nft.readTable(family, "filter");
+      const removal = filter && planAcceptRules(filter, NO_ACCEPT_RULES);
+      if (removal?.isEmpty === false) remove(`accept rules in table ${family} filter`, () => nft.run(removal));
     }
   });
   // Delete the nftables tables last, because they filter traffic to the tunnel ports. Use one transaction, because the

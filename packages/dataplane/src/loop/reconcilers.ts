@@ -4,7 +4,8 @@ import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.
 import { FlowLog } from "../features/flow-log/flow-log.ts";
 import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts";
 import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
-import { IptablesCleanup } from "../features/iptables-cleanup/iptables-cleanup.ts";
+import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
+import { IptablesTakeover } from "../features/iptables/iptables-takeover.ts";
 import { ClusterRoutes } from "../features/overlay/cluster-routes.ts";
 import { IpipDevice } from "../features/overlay/ipip-device.ts";
 import { MtuFile } from "../features/overlay/mtu-file.ts";
@@ -55,7 +56,10 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   const { config, endpoints, interfaces } = host;
   const families = enabledFamilies(config);
 
-  const policy: PolicyReconciler = new PolicyReconciler(host, () => recheck.noteEnforcementGap());
+  const policy: PolicyReconciler = new PolicyReconciler(host, {
+    onGap: () => recheck.noteEnforcementGap(),
+    hasOtherEnforcer: () => hasFelixIptablesRules(host.kernel),
+  });
   const recheck = new FlowRecheck(host, policy.managers);
   const pods = new PodAttachments(host, discovery, policy);
   const migrations = new LiveMigrations(config, endpoints, interfaces);
@@ -97,7 +101,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "reachability", reconciler: new LocalReachability(host, migrations) },
     { name: "mtu-file", reconciler: new MtuFile(config, interfaces) },
     { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
-    { name: "iptables-cleanup", reconciler: new IptablesCleanup() },
+    { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },
 
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "proxy-mode-check", reconciler: proxyModeCheck(interfaces) },

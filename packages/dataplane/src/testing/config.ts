@@ -4,7 +4,7 @@ import { type DataplaneConfig, dataplaneConfig } from "../config/dataplane-confi
 
 /** Parses valid settings as the agent does. By default, the dataplane writes no files. */
 export function testConfig(settings: Readonly<Record<string, string>> = {}): DataplaneConfig {
-  const texts = Object.entries({ MTUFile: "none", EndpointStatusPathPrefix: "none", ...settings });
+  const texts = Object.entries({ StateDir: "none", MTUFile: "none", EndpointStatusPathPrefix: "none", ...settings });
   const env = Object.fromEntries(texts.map(([name, text]) => [`FELIX_${name.toUpperCase()}`, text]));
   const { values, rejected } = loadFelixConfig({ env });
   assert.deepEqual([...rejected], []);

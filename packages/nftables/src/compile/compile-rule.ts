@@ -3,10 +3,12 @@ import { addressBytes, parseAddress } from "@bulrush/ip";
 import type { Expression } from "../expression/expression.ts";
 import { NAT_FULLY_RANDOM } from "../expression/masq.ts";
 import { META_KEY } from "../expression/meta.ts";
+import { xtUdpExpression } from "../expression/xt-udp.ts";
 import { invalid } from "../invalid.ts";
 import type { RuleState, TableFamily } from "../state.ts";
 import type { Statement } from "../statement.ts";
 import { bigEndian, littleEndian } from "../wire/bytes.ts";
+import { protocolNumber } from "../wire/protocol.ts";
 import { REG_1, REG_VERDICT } from "../wire/register.ts";
 import type { AnonymousSet } from "./anonymous-set.ts";
 import { compileMatch } from "./compile-match.ts";
@@ -17,8 +19,16 @@ import { loadOperand, type RuleBuilder } from "./rule-builder.ts";
 export interface CompiledRule {
   readonly expressions: readonly Expression[];
   readonly sets: readonly AnonymousSet[];
+  /** The IP protocol that the rule's iptables extension requires, if it has one. */
+  readonly xtProtocol?: number | undefined;
 }
 
+const IS_UDP = {
+  kind: "match",
+  left: { kind: "meta", key: "l4proto" },
+  op: "==",
+  right: { kind: "value", value: "udp" },
+} as const;
 const UNIT_SECONDS = { second: 1, minute: 60, hour: 3600, day: 86400 } as const;
 const LOG_LEVEL = { warn: 4, info: 6 } as const;
 /** Maximum log prefix length: NF_LOG_PREFIXLEN minus the terminating NUL. */
@@ -46,6 +56,11 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
   switch (statement.kind) {
     case "match":
       return compileMatch(builder, statement);
+    case "xt-udp":
+      compileMatch(builder, IS_UDP);
+      out.push(xtUdpExpression(statement.port));
+      builder.xtProtocol = protocolNumber("udp");
+      return;
     case "counter":
       out.push({ name: "counter", packets: 0n, bytes: 0n });
       return;

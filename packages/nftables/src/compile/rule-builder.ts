@@ -10,6 +10,8 @@ import { type OperandShape, operandParts, operandShape } from "./operand-shape.t
 
 /** The compiler state for one rule: the output so far and the protocols that the rule has already matched. */
 export interface RuleBuilder {
+  /** The IP protocol that the rule's iptables extension requires, if it has one. */
+  xtProtocol?: number | undefined;
   readonly family: TableFamily;
   readonly expressions: Expression[];
   readonly sets: AnonymousSet[];

@@ -47,7 +47,7 @@ export function areIndependent(statements: readonly Statement[], family: TableFa
 }
 
 function isIndependent(statement: Statement): boolean {
-  if (statement.kind === "reject") return false;
+  if (statement.kind === "reject" || statement.kind === "xt-udp") return false;
   if (statement.kind !== "match") return true;
   const { left, right } = statement;
   if (right.kind === "anonymous") return false;

@@ -19,6 +19,8 @@ function formatStatement(statement: Statement, family: TableFamily): string {
   switch (statement.kind) {
     case "match":
       return formatMatch(statement);
+    case "xt-udp":
+      return `udp dport ${statement.port}`;
     case "counter":
       return "counter";
     case "verdict":

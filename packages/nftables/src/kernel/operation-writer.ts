@@ -12,6 +12,7 @@ import {
   type RuleRef,
   writeRuleBody,
   writeRuleComment,
+  writeRulePosition,
   writeRuleRef,
   writeRuleStatements,
 } from "../object/rule-codec.ts";
@@ -19,7 +20,6 @@ import { type KernelSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-c
 import { SetIds } from "../object/set-id.ts";
 import { writeTable } from "../object/table-codec.ts";
 import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
-import type { RuleState } from "../state.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
 /** Number of set elements to encode at a time. Each takes about 300 bytes of heap until it is written. */
@@ -132,9 +132,8 @@ export class OperationWriter {
     this.#writeMessage(NFT_MSG.DELRULE, 0, table, () => writeRuleRef(this.#writer, ref));
   }
 
-  #writeRule(operation: { readonly table: TableRef; readonly chain: string; readonly rule: RuleState }): void {
-    const { table, chain, rule } = operation;
-    if (areIndependent(rule.statements, table.family)) {
+  #writeRule({ table, chain, rule, before }: Extract<NftOperation, { kind: "add-rule" }>): void {
+    if (before === undefined && areIndependent(rule.statements, table.family)) {
       this.#begin(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND);
       writeNfgen(this.#writer, FAMILY_NUMBER[table.family]);
       this.#writeRuleRef(table.name, chain);
@@ -160,8 +159,9 @@ export class OperationWriter {
       this.#writeElements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, ANONYMOUS_SET_NAME, set.elements, id);
       return id;
     });
-    this.#writeMessage(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND, table, () => {
+    this.#writeMessage(NFT_MSG.NEWRULE, NLM_F.CREATE | (before === undefined ? NLM_F.APPEND : 0), table, () => {
       writeRuleRef(this.#writer, { table: table.name, chain });
+      if (before !== undefined) writeRulePosition(this.#writer, before);
       writeRuleBody(this.#writer, compiled, rule.comment, setIds);
     });
   }

@@ -8,7 +8,9 @@ import type { Statement } from "../statement.ts";
 import { readComment, ruleUserData } from "./user-data.ts";
 
 /** Constants from linux/netfilter/nf_tables.h: enum nft_rule_attributes. */
-const NFTA_RULE = { TABLE: 1, CHAIN: 2, HANDLE: 3, EXPRESSIONS: 4, USERDATA: 7 } as const;
+const NFTA_RULE = { TABLE: 1, CHAIN: 2, HANDLE: 3, EXPRESSIONS: 4, COMPAT: 5, POSITION: 6, USERDATA: 7 } as const;
+/** Constants from linux/netfilter/nf_tables.h: enum nft_rule_compat_attributes. */
+const NFTA_RULE_COMPAT = { PROTO: 1, FLAGS: 2 } as const;
 
 /** Identifies one rule or, without `handle`, all rules of a chain. */
 export interface RuleRef {
@@ -24,6 +26,11 @@ export function writeRuleRef(writer: MessageWriter, ref: RuleRef): void {
   if (ref.handle !== undefined) writer.attrU64be(NFTA_RULE.HANDLE, ref.handle);
 }
 
+/** Writes the handle of the rule ahead of which a new rule is inserted. */
+export function writeRulePosition(writer: MessageWriter, before: number): void {
+  writer.attrU64be(NFTA_RULE.POSITION, before);
+}
+
 /** Writes a rule's expressions and comment. `setIds` identifies its anonymous sets, created earlier in the batch. */
 export function writeRuleBody(
   writer: MessageWriter,
@@ -34,6 +41,12 @@ export function writeRuleBody(
   const list = writer.nest(NFTA_RULE.EXPRESSIONS);
   for (const expression of rule.expressions) writeExpression(writer, withSetId(expression, setIds));
   writer.endNest(list);
+  if (rule.xtProtocol !== undefined) {
+    const compat = writer.nest(NFTA_RULE.COMPAT);
+    writer.attrU32be(NFTA_RULE_COMPAT.PROTO, rule.xtProtocol);
+    writer.attrU32be(NFTA_RULE_COMPAT.FLAGS, 0);
+    writer.endNest(compat);
+  }
   writeRuleComment(writer, comment);
 }
 

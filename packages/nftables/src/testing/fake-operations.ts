@@ -125,7 +125,7 @@ export class FakeOperations {
       case "flush-chain":
         return setRules(table, operation.chain, () => []);
       case "add-rule":
-        return this.#addRule(table, operation.chain, operation.rule);
+        return this.#addRule(table, operation.chain, operation.rule, operation.before);
       case "delete-rule":
         return setRules(table, operation.chain, (rules) => rules.toSpliced(indexOfHandle(rules, operation.handle), 1));
       case "add-set":
@@ -170,7 +170,7 @@ export class FakeOperations {
     return copy;
   }
 
-  #addRule(table: FakeTable, chain: string, rule: RuleState): boolean {
+  #addRule(table: FakeTable, chain: string, rule: RuleState, before: number | undefined): boolean {
     if (!table.chains.has(chain)) reject("ENOENT");
     if (rule.statements.some(({ kind }) => this.#missingStatements.has(kind))) reject("ENOENT");
     for (const { name, use } of ruleSets(rule)) {
@@ -181,7 +181,9 @@ export class FakeOperations {
     const flowtable = ruleFlowtable(rule);
     if (flowtable !== undefined && !table.flowtables.has(flowtable)) reject("ENOENT");
     const added: FakeRule = { handle: this.#nextHandle(), rule };
-    return setRules(table, chain, (rules) => [...rules, added]);
+    return setRules(table, chain, (rules) =>
+      rules.toSpliced(before === undefined ? rules.length : indexOfHandle(rules, before), 0, added),
+    );
   }
 }
 

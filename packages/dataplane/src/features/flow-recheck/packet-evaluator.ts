@@ -121,7 +121,8 @@ export class PacketEvaluator {
           break;
         case "nat":
         case "masquerade":
-          // The packet evaluator does not simulate NAT, so it cannot determine the verdict.
+        case "xt-udp":
+          // The packet evaluator does not simulate NAT or iptables extensions, so it cannot determine the verdict.
           return "unknown";
         default:
           return unreachable(statement);

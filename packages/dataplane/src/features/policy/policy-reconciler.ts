@@ -1,9 +1,9 @@
-import type { NftOperation } from "@bulrush/nftables";
+import { messageOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { DriftWatch } from "../../kernel/nftables/drift-watch.ts";
-import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
+import { type ProgrammerOptions, RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
 import { layered } from "./render/layer.ts";
 
@@ -11,14 +11,12 @@ import { layered } from "./render/layer.ts";
 export class PolicyReconciler implements Reconciler {
   readonly managers: RulesetManagers;
   readonly programmer: RulesetProgrammer;
+  readonly #host: Host;
   readonly #watch: DriftWatch;
   #failedObjects: ReadonlySet<string> = new Set();
 
-  /**
-   * `onGap` is called before an nftables transaction that restores missing rules. The operations that it returns are
-   * added to that transaction.
-   */
-  constructor(host: Host, onGap: () => readonly NftOperation[]) {
+  constructor(host: Host, gaps: Required<Pick<ProgrammerOptions, "onGap" | "hasOtherEnforcer">>) {
+    this.#host = host;
     this.managers = new RulesetManagers(host);
     const tables = this.managers.allTables;
     this.#watch = new DriftWatch({
@@ -36,7 +34,7 @@ export class PolicyReconciler implements Reconciler {
       watch: this.#watch,
       enforcesPolicy: ({ family }) => enforcesPolicy(family),
       causesGap: (items) => items.some(isEnforcementGap),
-      onGap,
+      ...gaps,
     });
   }
 
@@ -89,7 +87,22 @@ export class PolicyReconciler implements Reconciler {
   }
 
   stop(): Promise<void> {
+    if (this.#host.config.HandOverOnStop) this.#handOver();
     return this.#watch.stop();
+  }
+
+  /**
+   * Moves the ruleset out of Felix's way. A starting Felix deletes or rewrites the table `calico` without waiting for
+   * its own rules to be in place, but it does not touch the standby tables.
+   */
+  #handOver(): void {
+    const { log } = this.#host;
+    try {
+      this.managers.completeDeferredWork();
+      if (this.programmer.moveToStandby()) log("info", "Moved the ruleset to the standby tables", {});
+    } catch (error) {
+      log("warn", "Failed to move the ruleset to the standby tables", { error: messageOf(error) });
+    }
   }
 }
 

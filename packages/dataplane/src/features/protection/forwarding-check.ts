@@ -28,8 +28,12 @@ const LISTING_PAUSE = { factor: 50, maxMs: 60_000 } as const;
 const FAILURES_BEFORE_WARNING = 5;
 
 /** Tables that are not checked: Bulrush's own, and kube-proxy's, which is large and drops only Service traffic. */
-const SKIPPED_TABLES = /^(kube-proxy|calico|calico-.*)$/;
-const SKIPPED_CHAINS: ReadonlySet<string> = new Set(["KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-PROXY-FIREWALL"]);
+export const SKIPPED_TABLES = /^(kube-proxy|calico|calico-.*)$/;
+export const SKIPPED_CHAINS: ReadonlySet<string> = new Set([
+  "KUBE-SERVICES",
+  "KUBE-EXTERNAL-SERVICES",
+  "KUBE-PROXY-FIREWALL",
+]);
 /** The iptables FORWARD chains. They are read by name, so checking them never waits for a full chain listing. */
 const IPTABLES_CHAINS: readonly ForwardChainRef[] = [
   { family: "ip", table: "filter", name: "FORWARD" },

@@ -193,17 +193,6 @@ kernelTests(import.meta.filename, () => {
     assert.deepEqual(await problemsWith([]), []);
   });
 
-  test("reports the drop policy that removing Calico's iptables rules exposes", options, async () => {
-    for (const line of [
-      "-P FORWARD DROP",
-      "-N cali-FORWARD",
-      "-A FORWARD -j cali-FORWARD",
-      "-A cali-FORWARD -j ACCEPT",
-    ])
-      lab.run(`iptables-nft ${line}`);
-    await verify(4, "blocks");
-  });
-
   test("follows changes to the firewall and the pods while running", options, async (t) => {
     const dataplane = startKernelDataplane();
     t.after(() => dataplane.stop());

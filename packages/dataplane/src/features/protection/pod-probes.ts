@@ -1,7 +1,6 @@
 import { addressBytes, type Cidr, CidrTrie, type Family, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { Route } from "@bulrush/netlink";
 import type { Probe, ProbeEnd } from "@bulrush/nftables";
-import type { Interfaces } from "../../kernel/interfaces.ts";
 
 /** A connection between two pods that the host must forward. */
 export interface PodProbe extends Probe {
@@ -17,7 +16,7 @@ export interface PodNetwork {
   readonly remote: Cidr | undefined;
   /** The main routing table. */
   readonly routes: readonly Route[];
-  readonly interfaces: Interfaces;
+  readonly interfaces: { byIndex(index: number): ProbeEnd["device"] | undefined };
 }
 
 /**

@@ -66,6 +66,7 @@ function addReference(statement: Statement, keys: Set<ObjectKey>): void {
     case "reject":
     case "set-dscp":
     case "set-mark":
+    case "xt-udp":
       return;
     default:
       unreachable(statement);

@@ -69,6 +69,8 @@ export interface ProgrammerOptions {
    * or checked at startup.
    */
   readonly enforcesPolicy?: (table: DesiredTable) => boolean;
+  /** Returns true if another program's rules enforce the same policy. Then a table missing at startup is not a gap. */
+  readonly hasOtherEnforcer?: () => boolean;
   readonly log: Log;
 }
 
@@ -318,12 +320,30 @@ export class RulesetProgrammer {
     const actual = standby.map(({ family, name }) => nft.readTable(family, name));
     if (!actual.some((table) => table !== undefined && isLive(table))) {
       this.#remove(standby.filter((_, i) => actual[i] !== undefined));
-      this.#mayHaveStandby = true;
-      this.#runOrSplit(planWithoutHooks(standby));
-      this.#runOne(planTakeover(standby, desired));
+      this.#switchToStandby(desired);
     } else this.#remove(desired);
     this.#runOrSplit(planWithoutHooks(desired));
     this.#runOne(planTakeover(desired, [...standby, ...obsolete.map((table) => table.state())]));
+  }
+
+  /**
+   * Replaces the primary tables with standby copies, which keep enforcing policy. The next {@link apply}, by this or
+   * another process, moves the rules back. Returns false, and does nothing, unless the last write succeeded.
+   *
+   * @throws NftError if a write fails. One complete ruleset remains in effect.
+   */
+  moveToStandby(): boolean {
+    if (!this.#inSync) return false;
+    this.#inSync = false;
+    this.#switchToStandby(this.#tables.filter((table) => table.shouldExist).map((table) => table.state()));
+    return true;
+  }
+
+  #switchToStandby(desired: readonly TableState[]): void {
+    const standby = desired.map(standbyOf);
+    this.#mayHaveStandby = true;
+    this.#runOrSplit(planWithoutHooks(standby));
+    this.#runOne(planTakeover(standby, desired));
   }
 
   #remove(tables: readonly TableState[]): void {
@@ -334,7 +354,8 @@ export class RulesetProgrammer {
 
   #detectStartupGap(table: DesiredTable): void {
     const standby = this.#options.nft.readTable(table.family, standbyName(table.name));
-    if (standby === undefined || !isLive(standby)) this.#hasGap = true;
+    const isEnforced = (standby !== undefined && isLive(standby)) || this.#options.hasOtherEnforcer?.() === true;
+    if (!isEnforced) this.#hasGap = true;
   }
 
   /**

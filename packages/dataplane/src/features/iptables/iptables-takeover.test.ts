@@ -4,7 +4,7 @@ import { NFT_ERROR_CODES, NftError, type RuleState, type TableReadback } from "@
 import { FakeNft } from "@bulrush/nftables/testing";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC } from "../../testing/messages.ts";
-import { planRemoval } from "./plan-removal.ts";
+import { planRemoval } from "./felix-rules.ts";
 
 const FILTER = { family: "ip", name: "filter" } as const;
 const jump = (chain: string, comment?: string): RuleState => ({
@@ -93,7 +93,7 @@ describe("cleanup of leftover Felix iptables rules", () => {
     ]);
   });
 
-  it("retries a failed removal without stopping the agent", async () => {
+  it("reports a failed removal and retries it without stopping the agent", async () => {
     const dataplane = host.start();
     const run = host.nft.run.bind(host.nft);
     let refused = 0;
@@ -106,25 +106,12 @@ describe("cleanup of leftover Felix iptables rules", () => {
     };
     await host.send(dataplane, IN_SYNC);
     assert.notDeepEqual(remainingChains(host), FOREIGN);
+    const problems = () => host.status?.protection.problems.map(({ kind, subject }) => `${kind} ${subject}`);
+    assert.deepEqual(problems(), ["LeftoverRules ip filter"]);
     await host.advance(25_000);
     assert.deepEqual([refused, remainingChains(host)], [2, FOREIGN]);
-    assert.deepEqual(host.fatal, []);
-    assert.ok(host.logs.some((line) => line.startsWith("info Removed the iptables rules of an earlier Felix")));
-  });
-
-  it("gives up after six attempts", async () => {
-    const run = host.nft.run.bind(host.nft);
-    let refused = 0;
-    host.nft.run = (transaction, options) => {
-      if (transaction.operations[0]?.table.name === "filter") {
-        refused++;
-        throw refusal();
-      }
-      run(transaction, options);
-    };
-    await host.send(host.start(), IN_SYNC);
-    await host.advance(120_000);
-    assert.deepEqual([refused, host.fatal], [6, []]);
+    assert.deepEqual([host.fatal, problems()], [[], []]);
+    assert.ok(host.logs.some((line) => line.startsWith("info Removed Felix's iptables rules")));
   });
 });
 

@@ -1,0 +1,30 @@
+/** Kernel operations for the moments in which a node changes between Felix and Bulrush. */
+import type { NftConnection, TableRef } from "@bulrush/nftables";
+import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
+import { ARP_TABLE } from "../features/policy/render/arp-chains.ts";
+import { openHostKernel } from "../kernel/host-kernel.ts";
+import { standbyName } from "../kernel/nftables/table-swap.ts";
+import { isOwnTable, TABLE_NAME } from "../kernel/nftables/tables.ts";
+
+/**
+ * Returns true if this network namespace has the policy rules of a previous agent or of Felix.
+ *
+ * @throws CodedError if the kernel cannot be read.
+ */
+export function hasPolicyRules(): boolean {
+  const kernel = openHostKernel();
+  try {
+    const names = [TABLE_NAME, standbyName(TABLE_NAME)];
+    return (
+      kernel.nft.tables().some(({ family, name }) => family === "ip" && names.includes(name)) ||
+      hasFelixIptablesRules(kernel)
+    );
+  } finally {
+    kernel.close();
+  }
+}
+
+/** Lists the dataplane's tables that a Felix neither uses nor removes. Throws a NetlinkError if the listing fails. */
+export function findHandOverTables(nft: NftConnection): TableRef[] {
+  return nft.tables().filter(({ name }) => isOwnTable(name) && name !== TABLE_NAME && name !== ARP_TABLE);
+}
