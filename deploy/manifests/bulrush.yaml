@@ -323,6 +323,8 @@ spec:
               value: "true"
             - name: TYPHA_HEALTHPORT
               value: "9098"
+            - name: TYPHA_SERVERPORT
+              value: "5473"
             - name: TYPHA_CONNECTIONREBALANCINGMODE
               value: kubernetes
             - name: TYPHA_K8SNAMESPACE

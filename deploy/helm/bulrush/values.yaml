@@ -22,6 +22,11 @@ networking:
 cniGate:
   enabled: false
 
+# Run beside Calico: the agent on nodes labeled bulrush.io/agent=enabled, and in shadow mode on the others.
+# Set it with deploy/migration/values.yaml. See docs/how-to/migrate-from-calico.md.
+migration:
+  enabled: false
+
 # The container runtime's CNI directories on the nodes.
 cni:
   confDir: /etc/cni/net.d
@@ -67,6 +72,9 @@ nodeIdentity:
 typha:
   # Number of Typha replicas, or "auto" to derive it from the node count at each install and upgrade.
   replicas: auto
+  # Host ports of the sync server and the health server.
+  port: 5473
+  healthPort: 9098
   # Scale Typha continuously with the node count, using the cluster-proportional-autoscaler.
   autoscaler:
     enabled: false

@@ -11,6 +11,7 @@ import { direct } from "./direct.ts";
 import { hostileTenant } from "./hostile-tenant/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
+import { migration } from "./migration/scenario.ts";
 import { operations } from "./operations.ts";
 import { oracleKernel } from "./oracle-kernel.ts";
 import { oracleVxlan } from "./oracle-vxlan.ts";
@@ -58,4 +59,5 @@ export const SCENARIOS: readonly Scenario[] = [
   soak,
   realCluster,
   conformance,
+  migration,
 ];

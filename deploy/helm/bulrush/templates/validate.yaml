@@ -30,11 +30,25 @@
 {{- if and .Values.monitoring.operator (not .Values.monitoring.enabled) }}
   {{- fail "monitoring.operator requires monitoring.enabled=true" }}
 {{- end }}
-{{- $hostPorts := dict "5473" "Typha's sync server" "9097" "Typha's admin API" "9098" "Typha's health server" "9099" "the agent's health server" }}
-{{- range $field := list "typhaPort" "agentPort" }}
-  {{- $port := get $.Values.monitoring $field | toString }}
-  {{- with get $hostPorts $port }}
-    {{- fail (printf "monitoring.%s: host port %s is already used by %s" $field $port .) }}
+
+{{- $hostPorts := dict "9097" "Typha's admin API" "9099" "the agent's health server" }}
+{{- if .Values.migration.enabled }}
+  {{- $hint := "; pass -f deploy/migration/values.yaml" }}
+  {{- $_ := merge $hostPorts (dict "9096" "the shadow agent's health server" "5473" (print "Calico's Typha" $hint) "9098" (print "Calico's Typha" $hint)) }}
+  {{- if has .Release.Namespace (list "kube-system" "calico-system") }}
+    {{- fail (printf "migration.enabled needs a namespace of its own, because Calico's Typha has the same object names; do not use %s" .Release.Namespace) }}
   {{- end }}
-  {{- $_ := set $hostPorts $port (print "monitoring." $field) }}
+  {{- range $field, $isSet := dict "networking.enabled" .Values.networking.enabled "agent.tunnelAddresses" .Values.agent.tunnelAddresses }}
+    {{- if $isSet }}
+      {{- fail (printf "%s cannot be combined with migration.enabled, because calico-node keeps providing the pod network" $field) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- range $field := list "typha.port" "typha.healthPort" "monitoring.typhaPort" "monitoring.agentPort" }}
+  {{- $path := splitList "." $field }}
+  {{- $port := index $.Values (first $path) (last $path) | toString }}
+  {{- with get $hostPorts $port }}
+    {{- fail (printf "%s: host port %s is already used by %s" $field $port .) }}
+  {{- end }}
+  {{- $_ := set $hostPorts $port $field }}
 {{- end }}

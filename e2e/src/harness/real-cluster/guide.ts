@@ -1,4 +1,4 @@
-/** Runs the commands of the install, upgrade and uninstall guides, to verify that they work as documented. */
+/** Runs the commands of the install, upgrade, uninstall and migration guides, to verify that they work as documented. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,8 +8,29 @@ import { REGISTRY, UPGRADE_TAG } from "./images.ts";
 import { quote } from "./sandbox.ts";
 import { REPOSITORY } from "../paths.ts";
 
-const GUIDES = ["docs/tutorials/getting-started.md", "docs/how-to/upgrade.md", "docs/how-to/uninstall.md"];
-const STEPS = ["install", "install-networking", "verify", "policy", "upgrade", "uninstall"] as const;
+const GUIDES = [
+  "docs/tutorials/getting-started.md",
+  "docs/how-to/upgrade.md",
+  "docs/how-to/uninstall.md",
+  "docs/how-to/migrate-from-calico.md",
+];
+const STEPS = [
+  "install",
+  "install-networking",
+  "verify",
+  "policy",
+  "upgrade",
+  "uninstall",
+  "preflight",
+  "install-beside-calico",
+  "split-calico-node",
+  "check-node",
+  "migrate-node",
+  "verify-migration",
+  "roll-back-node",
+  "finish-migration",
+  "remove-calico-typha",
+] as const;
 
 interface Block {
   readonly step: string;
@@ -37,11 +58,15 @@ function readBlocks(): Block[] {
 
 /**
  * Runs the code blocks of one step of a user guide from the repository root, with `flags` appended, and checks that
- * they print the documented output.
+ * they print the documented output. `node` is the value of $NODE.
  */
-export async function followGuide(cluster: Cluster, step: (typeof STEPS)[number], flags = ""): Promise<void> {
-  progress(`Guide: ${step} ${flags}`);
-  const prelude = `cd ${quote(REPOSITORY)}; export REGISTRY=${REGISTRY} TAG=${UPGRADE_TAG}`;
+export async function followGuide(
+  cluster: Cluster,
+  step: (typeof STEPS)[number],
+  { flags = "", node = "" } = {},
+): Promise<void> {
+  progress(`Guide: ${step} ${flags}${node}`);
+  const prelude = `cd ${quote(REPOSITORY)}; export REGISTRY=${REGISTRY} TAG=${UPGRADE_TAG} NODE=${node} PATH="$PWD/node_modules/.bin:$PATH"`;
   for (const { script, output } of readBlocks().filter((block) => block.step === step)) {
     const actual = await cluster.controlPlane.shell(`${prelude}\n${script} ${flags}`);
     for (const line of output) assert(actual.includes(line), `Expected "${line}" from:\n${script}\nGot:\n${actual}`);

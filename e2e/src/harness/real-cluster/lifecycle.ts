@@ -37,7 +37,7 @@ export async function upgradeUnderTraffic(cluster: Cluster, flags: string): Prom
   const before = await certificates();
   await enforce(cluster, "allow");
   const results = await probePaths(await listPaths(cluster), async () => {
-    await followGuide(cluster, "upgrade", flags);
+    await followGuide(cluster, "upgrade", { flags });
     await waitForRollout(cluster);
     await waitFor(
       "the old pods to terminate",

@@ -57,6 +57,11 @@ function podSource(cluster: Cluster, { metadata, spec, status }: Pod): Source {
   };
 }
 
+/** Returns the command prefix that enters the network namespace of a running pod in the default namespace. */
+export async function enterPod(cluster: Cluster, name: string): Promise<readonly string[]> {
+  return podSource(cluster, await cluster.get<Pod>("pod", name)).enter;
+}
+
 function between(source: Source, destinations: readonly Destination[], expected: Expectation): Path[] {
   return destinations.flatMap(([name, addresses, port]) =>
     ([0, 1] as const).map((family) => {

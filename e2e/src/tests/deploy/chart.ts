@@ -11,6 +11,12 @@ import { REPOSITORY } from "../../harness/paths.ts";
 export const DEPLOY: string = join(REPOSITORY, "deploy");
 export const CHART: string = join(DEPLOY, "helm", "bulrush");
 
+/** The Helm arguments of the migration guide. */
+export const MIGRATION: readonly string[] = [
+  "--namespace=bulrush",
+  `--values=${join(DEPLOY, "migration", "values.yaml")}`,
+];
+
 export const HELM_VERSIONS: ReadonlyMap<string, () => Promise<string>> = new Map([
   ["Helm 3", helm3Binary],
   ["Helm 4", helmBinary],

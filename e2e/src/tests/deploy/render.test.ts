@@ -19,6 +19,7 @@ import {
   envOf,
   find,
   HELM_VERSIONS,
+  MIGRATION,
   parseObjects,
   podsOf,
   render,
@@ -47,6 +48,8 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["cni.confDir=net.d", /cni.confDir/],
   ["monitoring.operator=true", /monitoring.enabled/],
   ["monitoring.agentPort=9093", /monitoring.agentPort/],
+  ["typha.port=9098", /typha.healthPort/],
+  ["migration.enabled=true", /namespace of its own/],
 ];
 
 function assertUsableCertificates(objects: readonly KubeObject[]): void {
@@ -200,6 +203,34 @@ test("passes the agent's node selector and affinity to Typha", async () => {
   assert.equal(
     envOf(containerOf(objects, "calico-typha"))["TYPHA_AGENTNODESELECTOR"],
     "kubernetes.io/os == 'linux' && (pool not in {'a', 'b'} && has(new) || !has(old))",
+  );
+});
+
+test("a migration uses none of Calico's host ports, and gives each node either the agent or the shadow agent", async () => {
+  await assert.rejects(render(["--namespace=bulrush", "--set=migration.enabled=true"]), { stderr: /Calico's Typha/ });
+  const pool = { key: "pool", operator: "Exists" };
+  const required = (...matchExpressions: object[]) => ({
+    requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions }] },
+  });
+  const affinity = `--set-json=agent.affinity=${JSON.stringify({ nodeAffinity: required(pool) })}`;
+  const objects = await render([...MIGRATION, "--set=monitoring.enabled=true", affinity]);
+  const pods = podsOf(objects);
+  // Calico's Typha listens on 5473, 9098 and 9091 or 9093. Felix listens on 9099 and 9091.
+  for (const name of ["calico-typha", "bulrush-shadow"]) {
+    const env = envOf(pods.get(name)?.containers[0] ?? assert.fail(name));
+    const ports = Object.entries(env).filter(([key]) => key.endsWith("PORT") && !key.startsWith("FELIX_PROMETHEUS"));
+    assert.ok(ports.length > 0);
+    for (const [key, port] of ports) assert.ok(!["5473", "9091", "9093", "9098", "9099"].includes(port), key);
+    assert.notEqual(env["FELIX_PROMETHEUSMETRICSENABLED"], "true");
+  }
+  for (const name of ["bulrush-agent", "bulrush-node-cleanup"])
+    assert.equal(pods.get(name)?.nodeSelector?.["bulrush.io/agent"], "enabled", name);
+  assert.deepEqual(pods.get("bulrush-shadow")?.affinity, {
+    nodeAffinity: required(pool, { key: "bulrush.io/agent", operator: "NotIn", values: ["enabled"] }),
+  });
+  assert.match(
+    envOf(containerOf(objects, "calico-typha"))["TYPHA_AGENTNODESELECTOR"] ?? "",
+    /bulrush.io\/agent == 'enabled'/,
   );
 });
 

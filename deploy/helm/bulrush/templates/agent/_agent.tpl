@@ -5,9 +5,20 @@
 {{ if or .Values.networking.enabled .Values.cniGate.enabled }}true{{ end }}
 {{- end }}
 
+{{/* The labels of the nodes that run the agent, as YAML. */}}
+{{- define "bulrush.agent.nodeLabels" -}}
+{{ merge (ternary (dict "bulrush.io/agent" "enabled") dict .Values.migration.enabled) (.Values.agent.nodeSelector | default dict) | toYaml }}
+{{- end }}
+
 {{- define "bulrush.agent.pod" -}}
-{{ include "bulrush.podDefaults" (list . .Values.agent) }}
-{{- with .Values.agent.tolerations }}
+{{ include "bulrush.agent.podOn" (list . (include "bulrush.agent.nodeLabels" . | fromYaml)) }}
+{{- end }}
+
+{{/* Pod fields of the agent's image. Arguments: root, node selector. */}}
+{{- define "bulrush.agent.podOn" -}}
+{{- $agent := (first .).Values.agent -}}
+{{ include "bulrush.podDefaults" (list (first .) (dict "priorityClassName" $agent.priorityClassName "nodeSelector" (last .))) }}
+{{- with $agent.tolerations }}
 tolerations:
   {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -16,6 +27,19 @@ securityContext:
   runAsUser: 0
   seccompProfile:
     type: RuntimeDefault
+{{- end }}
+
+{{/* The agent's affinity. During a migration, the scheduler holds the agent back until Felix's pod is gone. */}}
+{{- define "bulrush.agent.affinity" -}}
+{{- $affinity := deepCopy (.Values.agent.affinity | default dict) }}
+{{- if .Values.migration.enabled }}
+  {{- $felix := dict "key" "k8s-app" "operator" "In" "values" (list "calico-node" "canal") }}
+  {{- $term := dict "topologyKey" "kubernetes.io/hostname" "namespaceSelector" dict "labelSelector" (dict "matchExpressions" (list $felix)) }}
+  {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+  {{- $anti := $affinity.podAntiAffinity | default dict }}
+  {{- $_ := set $anti $required (append (get $anti $required | default list) $term) | set $affinity "podAntiAffinity" }}
+{{- end }}
+{{- toYaml $affinity }}
 {{- end }}
 
 {{- define "bulrush.agent.container" -}}
@@ -88,6 +112,9 @@ resources:
 {{- end }}
 - {name: FELIX_HEALTHENABLED, value: "true"}
 - {name: FELIX_HEALTHPORT, value: "9099"}
+{{- if .Values.migration.enabled }}
+- {name: FELIX_HANDOVERONSTOP, value: "true"}
+{{- end }}
 {{- if .Values.monitoring.enabled }}
 - {name: FELIX_PROMETHEUSMETRICSENABLED, value: "true"}
 - {name: FELIX_PROMETHEUSMETRICSPORT, value: {{ .Values.monitoring.agentPort | quote }}}
@@ -159,7 +186,7 @@ equivalent and are ignored, so the result can include too many nodes but never t
 */}}
 {{- define "bulrush.agent.nodeSelector" -}}
 {{- $all := list }}
-{{- range $key, $value := .Values.agent.nodeSelector }}
+{{- range $key, $value := include "bulrush.agent.nodeLabels" . | fromYaml }}
   {{- $all = append $all (printf "%s == '%s'" $key $value) }}
 {{- end }}
 {{- $terms := list }}

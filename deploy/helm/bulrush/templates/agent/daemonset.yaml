@@ -24,7 +24,7 @@ spec:
       serviceAccountName: bulrush-agent
       terminationGracePeriodSeconds: 15
       {{- include "bulrush.agent.pod" . | nindent 6 }}
-      {{- with $agent.affinity }}
+      {{- with include "bulrush.agent.affinity" . | fromYaml }}
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -68,7 +68,8 @@ would put an evicted replica back on the node that is being drained, and leave a
 - {name: TYPHA_LOGFILEPATH, value: none}
 - {name: TYPHA_LOGSEVERITYSCREEN, value: {{ .Values.typha.logLevel }}}
 - {name: TYPHA_HEALTHENABLED, value: "true"}
-- {name: TYPHA_HEALTHPORT, value: "9098"}
+- {name: TYPHA_HEALTHPORT, value: {{ .Values.typha.healthPort | quote }}}
+- {name: TYPHA_SERVERPORT, value: {{ .Values.typha.port | quote }}}
 - {name: TYPHA_CONNECTIONREBALANCINGMODE, value: kubernetes}
 - {name: TYPHA_K8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
 - {name: TYPHA_K8SSERVICENAME, value: calico-typha}

@@ -50,14 +50,14 @@ spec:
             {{- include "bulrush.mergeEnv" (list (include "bulrush.typha.env" .) $typha.extraEnv) | nindent 12 }}
           ports:
             - name: calico-typha
-              containerPort: 5473
+              containerPort: {{ $typha.port }}
               protocol: TCP
             {{- if .Values.monitoring.enabled }}
             - name: metrics
               containerPort: {{ .Values.monitoring.typhaPort }}
               protocol: TCP
             {{- end }}
-          {{- include "bulrush.probes" 9098 | nindent 10 }}
+          {{- include "bulrush.probes" $typha.healthPort | nindent 10 }}
           resources:
             {{- toYaml $typha.resources | nindent 12 }}
           volumeMounts:

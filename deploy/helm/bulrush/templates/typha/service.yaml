@@ -8,6 +8,6 @@ spec:
     k8s-app: calico-typha
   ports:
     - name: calico-typha
-      port: 5473
+      port: {{ .Values.typha.port }}
       protocol: TCP
       targetPort: calico-typha

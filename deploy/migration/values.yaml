@@ -1,0 +1,15 @@
+# Helm values for running Bulrush beside Calico. See docs/how-to/migrate-from-calico.md.
+
+migration:
+  enabled: true
+
+# Calico's Typha keeps the default host ports.
+typha:
+  port: 5474
+  healthPort: 9095
+monitoring:
+  typhaPort: 9094
+
+# The admission policies reject some objects that Calico admits. Enable them after the migration.
+admissionPolicies:
+  enabled: false

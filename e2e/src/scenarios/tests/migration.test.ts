@@ -1,0 +1,4 @@
+import { migration } from "../migration/scenario.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(migration);
