@@ -63,6 +63,7 @@ export async function prometheusBinaries(): Promise<{ prometheus: string; promto
 const SYSTEM_PROGRAMS = {
   buildah: "buildah",
   ip: "iproute2",
+  ipset: "ipset",
   iptables: "iptables",
   mmdebstrap: "mmdebstrap",
   nft: "nftables",

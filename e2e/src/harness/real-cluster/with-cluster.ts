@@ -13,7 +13,7 @@ const CLUSTER_SUMMARY = `
   k describe nodes,pods,networkpolicies -A >describe.log
   k get nodes,pods -A -o wide
   k get events -A --field-selector type=Warning --sort-by lastTimestamp | tail -n 15
-  tail -n 8 ../node-*/disk/var/log/pods/{kube-system,bulrush}_*/*/*.log | cut -c -400
+  tail -n 8 ../node-*/disk/var/log/pods/{kube-system,bulrush}_*/*/*.log 2>/dev/null | cut -c -400
   exit 0`;
 
 const NODE_STATE = `

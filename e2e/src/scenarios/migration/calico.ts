@@ -163,9 +163,6 @@ export const CNI_KUBECONFIG = "/etc/cni/net.d/calico-kubeconfig";
 /** Installs Calico with dual-stack VXLAN pools on a cluster of two nodes, and waits until the nodes are ready. */
 export async function installCalico(cluster: Cluster): Promise<void> {
   progress(`Installing Calico from ${DIRECTORY}`);
-  await cluster.controlPlane.shell(
-    "command -v ipset || { echo 'Felix needs ipset. Run: apt-get install ipset' >&2; exit 1; }",
-  );
   await cluster.kubectl("create", "--filename", join(REPOSITORY, "deploy/crds/crd.projectcalico.org"));
   await cluster.kubectl("create", "--filename", join(REPOSITORY, "deploy/crds/policy.networking.k8s.io"));
   await cluster.wait("condition=Established", "crds", "--all");
@@ -184,6 +181,7 @@ export async function installCalico(cluster: Cluster): Promise<void> {
   for (const { sandbox } of cluster.nodes) {
     sandbox.write("10-calico.conflist", { cniVersion: "0.4.0", name: "k8s-pod-network", plugins });
     await sandbox.shell(`
+      mkdir -p /opt/cni/bin
       ln -s ${quote(DIRECTORY)}/{calico,calico-ipam} ${quote(await runtimePackages())}/usr/lib/cni/{portmap,loopback} /opt/cni/bin
       cp 10-calico.conflist /etc/cni/net.d`);
   }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,6 +11,7 @@ import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { formatAddress } from "@bulrush/ip";
 import { CALICO_V3, type Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { planLab } from "../../harness/lab/plan.ts";
@@ -199,5 +201,42 @@ labTests(import.meta.filename, () => {
     shell("nft add table ip calico");
     assert.match(await cleanup(3), /Felix \(health port 9099\) is running/);
     assert.match(nodeState(), /table ip calico/);
+  });
+
+  test("a node changes between Felix and the agent without losing its rules", TIMEOUT, async (t) => {
+    let status = 200;
+    const felix = createServer((_, response) => response.writeHead(status).end("| FelixStartup |"));
+    const listen = (): Promise<unknown> =>
+      once(
+        namespace.run(() => felix.listen(9199)),
+        "listening",
+      );
+    t.after(() => felix.close());
+    const env = { FELIX_HEALTHPORT: "9199", FELIX_HANDOVERONSTOP: "true" };
+    const logs = (program: Program, text: string): Promise<unknown> =>
+      waitFor(text, () => program.logTail(100).includes(text), program.whileRunning);
+    await cleanup(0, env);
+    assert.equal(await start(["hand-over"], env).exited, 0, "a node without an agent's rules needs no Felix");
+
+    await listen();
+    const agent = start([], env);
+    await logs(agent, "Waiting for Calico's Felix to stop");
+    assert.doesNotMatch(shell("nft list tables"), /calico\b/);
+    felix.close();
+    await waitFor("the agent's rules", () => nodeState().includes("endpoint-status/"), agent.whileRunning);
+
+    const handOver = start(["hand-over"], env);
+    await logs(handOver, "Waiting for bulrush-agent to stop");
+    await agent.stop();
+    status = 503;
+    await listen();
+    await Promise.all([logs(handOver, "Waiting for Felix to be ready"), once(felix, "request")]);
+    assert.deepEqual(await serverReachesClient(false), [false, false]);
+    assert.doesNotMatch(shell("nft list tables"), /ip6? calico$/m);
+
+    status = 200;
+    assert.equal(await handOver.exited, 0);
+    assert.doesNotMatch(nodeState(), /standby|workloads\.json/);
+    assert.match(nodeState(), /vxlan\.calico/);
   });
 });
