@@ -83,14 +83,13 @@ const appPeer = (app: string): object => ({ podSelector: { matchLabels: { app } 
 const hostPeers = ([ipv4, ipv6]: DualStack): object[] =>
   [`${ipv4}/32`, `${ipv6}/128`].map((cidr) => ({ ipBlock: { cidr } }));
 
-const ALLOW_RULES = {
-  ingress: [
-    { from: [appPeer("friend"), appPeer("server"), ...hostPeers(ALLOWED_EXTERNAL_HOST)], ports: [{ port: "echo" }] },
-  ],
+const allowRules = (port: string | number): object => ({
+  ingress: [{ from: [appPeer("friend"), appPeer("server"), ...hostPeers(ALLOWED_EXTERNAL_HOST)], ports: [{ port }] }],
   egress: [{ to: [appPeer("server"), ...hostPeers(ALLOWED_EXTERNAL_HOST)] }],
-};
+});
 
-export async function setPolicy(cluster: Cluster, policy: Policy): Promise<void> {
+/** Applies the server's policy. The "allow" policy refers to the server's port by name, unless `port` is its number. */
+export async function setPolicy(cluster: Cluster, policy: Policy, port: string | number = "echo"): Promise<void> {
   if (policy === "none") await cluster.kubectl("delete", "networkpolicy/server", "--ignore-not-found");
-  else await cluster.apply(isolate("server", policy === "allow" ? ALLOW_RULES : {}));
+  else await cluster.apply(isolate("server", policy === "allow" ? allowRules(port) : {}));
 }

@@ -7,10 +7,9 @@ import type { Cluster } from "../../harness/real-cluster/cluster.ts";
 import { CLUSTER_WAIT } from "../../harness/real-cluster/deadline.ts";
 import { followGuide } from "../../harness/real-cluster/guide.ts";
 import { skipWithoutRoot } from "../../harness/real-cluster/install.ts";
-import { enforce } from "../../harness/real-cluster/lifecycle.ts";
 import { assertOutcomes, enterPod, expectTraffic, listPaths, probePaths } from "../../harness/real-cluster/traffic.ts";
 import { withCluster } from "../../harness/real-cluster/with-cluster.ts";
-import { deployWorkloads, pod, SERVER_PORT } from "../../harness/real-cluster/workloads.ts";
+import { deployWorkloads, pod, type Policy, SERVER_PORT, setPolicy } from "../../harness/real-cluster/workloads.ts";
 import type { Scenario } from "../scenario.ts";
 import { CNI_KUBECONFIG, type FelixDataplane, installCalico, setFelixDataplane, skipWithoutCalico } from "./calico.ts";
 
@@ -40,6 +39,12 @@ interface Counts {
   deniedPackets: number;
 }
 
+async function enforce(cluster: Cluster, policy: Policy): Promise<void> {
+  // In iptables mode, Felix needs an ipset type for named ports that minimal kernels lack.
+  await setPolicy(cluster, policy, SERVER_PORT);
+  await expectTraffic(cluster, policy);
+}
+
 /**
  * Runs `action` while every path to and from the server is probed, each with one long-lived connection. No allowed
  * connection may fail and no denied one may succeed. A flood of denied datagrams, which the server's kernel counts,
@@ -66,7 +71,7 @@ async function expectNewPod(cluster: Cluster, node: string): Promise<void> {
   const name = `friend-${Date.now()}`;
   const server = await cluster.kubectl("get", "pod/server", "--output=jsonpath={.status.podIP}");
   const readinessProbe = {
-    exec: { command: ["nc", "-z", "-w1", server, String(SERVER_PORT)] },
+    exec: { command: ["sh", "-c", `nc -w 1 ${server} ${SERVER_PORT} </dev/null`] },
     periodSeconds: 1,
     timeoutSeconds: 5,
   };
