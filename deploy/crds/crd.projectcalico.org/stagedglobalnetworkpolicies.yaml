@@ -59,7 +59,7 @@ spec:
                       - Ingress
                       - Egress
                   x-kubernetes-list-type: set
-                  description: "Directions that the policy applies to. Default: those that have rules, or Ingress."
+                  description: "Directions that the policy applies to. Default: both in crd.projectcalico.org; in projectcalico.org, those that have rules, or Ingress."
                 performanceHints:
                   type: array
                   items:

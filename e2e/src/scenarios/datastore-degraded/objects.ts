@@ -56,6 +56,7 @@ export function calicoCases(apiVersion: string): readonly KindCase[] {
     (name: string) =>
       `/calico/v1/policy/${kind}/${ns}/${name}`;
   const ordered = (n: number): Fields => ({
+    types: ["Ingress"],
     tier: "default",
     order: n,
     selector: "all()",

@@ -94,8 +94,21 @@ test("applyResource() does not retry a conflict when resourceVersion is set", as
   const { writer, calls } = scriptedWriter([stored(2, "5")], ["DATASTORE_CONFLICT"]);
   const versioned = { ...desired, metadata: { name: "t", resourceVersion: "4" } };
   await assert.rejects(applyResource(writer, versioned, signal), { code: "DATASTORE_CONFLICT" });
-  assert.deepEqual(calls, ["update 4"]);
+  assert.deepEqual(calls, ["get", "update 4"]);
 });
+
+const versionedCases: readonly [title: string, existing: StoredResource | undefined, edit: object, action: string][] = [
+  ["creates a missing resource", undefined, {}, "created"],
+  ["skips an unedited copy", stored(1, "4"), {}, "unchanged"],
+  ["skips an older copy that differs only in status", stored(1, "5"), { status: { x: 1 } }, "unchanged"],
+  ["writes the edited status of a current copy", stored(1, "4"), { status: { x: 1 } }, "configured"],
+];
+for (const [title, existing, edit, action] of versionedCases) {
+  test(`applyResource() with a resourceVersion ${title}`, async () => {
+    const copy = { ...stored(1, "4").resource, ...edit };
+    assert.equal((await applyResource(scriptedWriter([existing], []).writer, copy, signal)).action, action);
+  });
+}
 
 const equivalenceCases: readonly [title: string, a: object, b: object, expected: boolean][] = [
   ["applies defaults before comparing", { spec: {} }, { spec: { order: 1_000_000, defaultAction: "Deny" } }, true],

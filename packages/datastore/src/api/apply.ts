@@ -15,7 +15,8 @@ const MAX_ATTEMPTS = 10;
 
 /**
  * Creates or replaces `resource`, skipping the write if the stored resource is equivalent. Conflicts are retried
- * against the latest revision unless `metadata.resourceVersion` is set.
+ * against the latest revision unless `metadata.resourceVersion` is set. As in kubectl, a missing resource is created
+ * even if it has a resourceVersion.
  *
  * @throws DatastoreError with a code listed in {@link DatastoreWriter}. DATASTORE_CONFLICT means that
  * `metadata.resourceVersion` is stale or that ten attempts conflicted.
@@ -26,19 +27,28 @@ export async function applyResource(
   signal: AbortSignal,
 ): Promise<ApplyResult> {
   const { resourceVersion = "" } = resource.metadata;
-  if (resourceVersion !== "")
-    return { action: "configured", stored: await writer.update(resource, resourceVersion, signal) };
   const id = resourceIdOf(resource);
   for (let attempt = 1; ; attempt++) {
     try {
       const existing = await writer.get(id, signal);
       if (existing === undefined) return { action: "created", stored: await writer.create(resource, signal) };
-      if (isEquivalent(existing.resource, resource)) return { action: "unchanged", stored: existing };
-      return { action: "configured", stored: await writer.update(resource, existing.revision, signal) };
+      if (!needsUpdate(existing, resource)) return { action: "unchanged", stored: existing };
+      const revision = resourceVersion || existing.revision;
+      return { action: "configured", stored: await writer.update(resource, revision, signal) };
     } catch (error) {
-      if (attempt >= MAX_ATTEMPTS || !isWriteConflict(error)) throw error;
+      if (resourceVersion !== "" || attempt >= MAX_ATTEMPTS || !isWriteConflict(error)) throw error;
     }
   }
+}
+
+/** Returns whether {@link applyResource} would replace the stored resource. */
+export function needsUpdate({ resource: stored, revision }: StoredResource, desired: Resource): boolean {
+  if (!isEquivalent(stored, desired)) return true;
+  // In a copy of the current revision, a different status or finalizer is the user's edit. In an older copy, it may be
+  // a controller's update.
+  return (
+    desired.metadata.resourceVersion === revision && !sameValue(withWriteDefaults(stored), withWriteDefaults(desired))
+  );
 }
 
 function isWriteConflict(error: unknown): boolean {

@@ -25,7 +25,7 @@ const POLICY: Resource = {
     ],
     finalizers: ["x/y"],
   } as Resource["metadata"],
-  spec: { tier: "default", selector: "all()" },
+  spec: { tier: "default", selector: "all()", types: ["Ingress"] },
 };
 
 /** The stored CRD form of the test policy, without annotations. */
@@ -43,7 +43,7 @@ const STORED = {
       { apiVersion: "v1", kind: "Pod", name: "p", uid: OWNER_UID },
     ],
   },
-  spec: { tier: "default", selector: "all()" },
+  spec: { tier: "default", selector: "all()", types: ["Ingress"] },
 };
 
 test("writeCrd() moves user metadata to an annotation and keeps Calico's labels on the object", () => {
@@ -78,7 +78,7 @@ test("readCrd() reads a policy as Calico's client writes it", () => {
         "projectcalico.org/metadata": '{"name":"allow-dns","labels":{"team":"a"},"creationTimestamp":null}',
       },
     },
-    spec: { order: 10 },
+    spec: { order: 10, types: ["Egress"] },
   });
   assert.deepEqual(read, {
     apiVersion: "projectcalico.org/v3",
@@ -90,7 +90,7 @@ test("readCrd() reads a policy as Calico's client writes it", () => {
       creationTimestamp: "2026-02-02T00:00:00Z",
       labels: { team: "a" },
     },
-    spec: { order: 10 },
+    spec: { order: 10, types: ["Egress"] },
   });
 });
 

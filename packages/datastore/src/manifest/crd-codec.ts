@@ -8,6 +8,7 @@ import {
 } from "@bulrush/model";
 import { withDeletedAsBoolean, withDeletedAsString } from "../api/deleted-field.ts";
 import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../api/original-name.ts";
+import { withStoredTypes } from "../api/stored-types.ts";
 import { translateUid } from "./uid.ts";
 
 /**
@@ -18,7 +19,8 @@ const EXPOSED_KEY = /projectcalico\.org\/|operator\.tigera\.io\//;
 
 /**
  * Converts a `crd.projectcalico.org/v1` object to its v3 resource. Restores the user's metadata from the annotation,
- * translates UIDs and restores a policy's original name. Resources of other API versions are returned unchanged.
+ * translates UIDs, and restores a policy's original name and implied types. Resources of other API versions are returned
+ * unchanged.
  */
 export function readCrd(resource: Resource): Resource {
   if (resource.apiVersion !== CALICO_CRD_V1) return resource;
@@ -41,7 +43,7 @@ export function readCrd(resource: Resource): Resource {
     ...(Object.keys(annotations).length > 0 && { annotations }),
   };
   const read = { ...resource, apiVersion: CALICO_V3, metadata: metadata as unknown as ResourceMetadata };
-  return withDeletedAsBoolean(read);
+  return withStoredTypes(withDeletedAsBoolean(read));
 }
 
 /** Converts a v3 resource to its `crd.projectcalico.org/v1` storage form. The inverse of {@link readCrd}. */

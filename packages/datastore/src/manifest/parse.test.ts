@@ -82,7 +82,7 @@ spec: null
     apiVersion: "projectcalico.org/v3",
     kind: "GlobalNetworkPolicy",
     metadata: { name: "g", labels: { x: "y", a: "b" }, annotations: { k: "v" } },
-    spec: { tier: "default", types: ["Ingress"] },
+    spec: { tier: "default", types: ["Ingress", "Egress"] },
   });
 });
 

@@ -69,7 +69,7 @@ const sharedFields = {
   selector: describe("The endpoints that the policy applies to. Default: all in its scope.", selector),
   serviceAccountSelector: describe("Selects endpoints by the labels of their service account.", selector),
   types: describe(
-    "Directions that the policy applies to. Default: those that have rules, or Ingress.",
+    "Directions that the policy applies to. Default: both in crd.projectcalico.org; in projectcalico.org, those that have rules, or Ingress.",
     list(policyType, enforceable(unique)),
   ),
   performanceHints: list(string(matching('"AssumeNeededOnEveryNode"', /^AssumeNeededOnEveryNode$/)), unique),

@@ -70,7 +70,7 @@ test("readItem() returns the modification revision and applies defaults", () => 
       apiVersion: "projectcalico.org/v3",
       kind: "NetworkPolicy",
       metadata: { name: "p", namespace: "ns", resourceVersion: "7" },
-      spec: { egress: [{ action: "Allow" }], tier: "default", types: ["Egress"] },
+      spec: { egress: [{ action: "Allow" }], tier: "default", types: ["Ingress", "Egress"] },
     },
   });
 });
@@ -208,7 +208,12 @@ test("writeValue() and readStored() round-trip every non-IPAM kind", () => {
       assert.ok(id !== undefined);
       const { namespace } = id;
       const metadata = { name, ...(namespace !== "" && { namespace }), labels };
-      const resource: Resource = { apiVersion: "projectcalico.org/v3", kind, metadata, spec };
+      const resource: Resource = {
+        apiVersion: "projectcalico.org/v3",
+        kind,
+        metadata,
+        spec: { ...spec, types: ["Egress"] },
+      };
       const stored = entry(keyOf(kind, id, {}) ?? "", writeValue(kind, resource).toString());
       const read = readStored(kind, stored);
       assert.deepEqual(read, { ...resource, metadata: { ...metadata, resourceVersion: "7" } });

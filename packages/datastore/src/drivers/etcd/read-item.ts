@@ -16,6 +16,7 @@ import {
 } from "@bulrush/model";
 import type { Item } from "../../api/driver.ts";
 import { hasOriginalName, METADATA_ANNOTATION, originalName } from "../../api/original-name.ts";
+import { withStoredTypes } from "../../api/stored-types.ts";
 import { salvagePolicy } from "../../manifest/salvage.ts";
 import type { KeyValue } from "./client/messages.ts";
 import { isIpamKind, readIpamSpec } from "./ipam-spec.ts";
@@ -100,7 +101,7 @@ function readResource(object: JsonObject, kind: string, id: NamespacedName, revi
   const sanitized = issues.length === 0 ? named : salvagePolicy(named);
   if (sanitized === undefined) return malformed(issues);
   const warnings = issues.map((issue) => ({ ...issue, severity: "warning" as const }));
-  return { value: withOriginalName(sanitized as unknown as Resource), issues: warnings };
+  return { value: withStoredTypes(withOriginalName(sanitized as unknown as Resource)), issues: warnings };
 }
 
 function metadataOf(object: JsonObject, { namespace, name }: NamespacedName, resourceVersion: string): JsonObject {

@@ -318,7 +318,7 @@ export function driverCompliance(
       const { metadata, spec, apiVersion } = items[0]?.value ?? { metadata: { name: "" } };
       assert.equal(apiVersion, "projectcalico.org/v3");
       assert.deepEqual([metadata.name, metadata.labels], ["web", { own: "yes" }]);
-      assert.deepEqual((spec as { readonly types: unknown }).types, ["Ingress"]);
+      assert.deepEqual((spec as { readonly types: unknown }).types, ["Ingress", "Egress"]);
       await server.remove(stored);
     });
   });

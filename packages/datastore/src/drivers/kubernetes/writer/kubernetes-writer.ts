@@ -241,7 +241,9 @@ export class KubernetesWriter implements DatastoreWriter {
       return { resource: convertKubernetesNode(node, { usePodCIDR: this.#usePodCIDR }).resource, revision };
     }
     const isCrd = object["apiVersion"] === "crd.projectcalico.org/v1";
-    const stored = { ...object, apiVersion: object["apiVersion"] ?? apiVersion, metadata } as unknown as Resource;
+    // The API server sends null for some empty lists, such as an EndpointSlice's ports. Manifests drop such fields.
+    const fields = Object.fromEntries(Object.entries(object).filter(([, value]) => value !== null));
+    const stored = { ...fields, apiVersion: object["apiVersion"] ?? apiVersion, metadata } as unknown as Resource;
     const resource = isCrd ? readCrd(stored) : stored;
     return { resource: { ...resource, apiVersion, kind }, revision };
   }
