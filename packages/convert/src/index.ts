@@ -13,6 +13,7 @@ export {
   truncateProblem,
 } from "./item/problem.ts";
 export { type ManifestResource, type ResourceId, resourceIdOf, type ResourceType } from "./item/resource.ts";
+export { namespaceSelectorText } from "./kubernetes/label-selector.ts";
 export { convertMigration } from "./kubernetes/live-migration.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
@@ -24,3 +25,4 @@ export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";
 export { identityOf, mergeManifests } from "./store/merge.ts";
 export { type Converter, passThrough } from "./v1/converter.ts";
 export { converterOf, type ConverterOptions } from "./v1/converters.ts";
+export { isReservedLabel } from "./v1/endpoints.ts";

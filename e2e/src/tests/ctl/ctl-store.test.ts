@@ -1,10 +1,11 @@
 /** Tests `bulrushctl get|apply|delete|initialize|migrate` against a directory, etcd and kube-apiserver. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { runCli } from "@bulrush/ctl/testing";
-import { CALICO_V3, type Resource } from "@bulrush/model";
+import { CALICO_CRD_V1, CALICO_V3, type Resource } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
@@ -15,6 +16,8 @@ interface Store {
   /** Datastore name to pass to `bulrushctl migrate --from` or `--to`. */
   readonly name: string;
   readonly env: Readonly<Record<string, string>>;
+  /** Stores a cluster-scoped Calico policy without any defaulting, as kubectl or etcdctl would. */
+  putRaw(policy: { kind: "GlobalNetworkPolicy"; metadata: { name: string }; spec: object }): Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -24,6 +27,7 @@ function directory(): Promise<Store> {
   return Promise.resolve({
     name: `file:${path}`,
     env,
+    putRaw: (policy) => writeFile(join(path, "raw.json"), JSON.stringify({ apiVersion: CALICO_CRD_V1, ...policy })),
     stop: () => Promise.resolve(rmSync(path, { recursive: true })),
   });
 }
@@ -33,6 +37,12 @@ async function etcd(): Promise<Store> {
   return {
     name: "etcdv3",
     env: { DATASTORE_TYPE: "etcdv3", ETCD_ENDPOINTS: server.endpoint },
+    putRaw: (policy) =>
+      server.ctl(
+        "put",
+        `/calico/resources/v3/projectcalico.org/globalnetworkpolicies/${policy.metadata.name}`,
+        JSON.stringify({ apiVersion: CALICO_V3, ...policy }),
+      ),
     stop: () => server.stop(),
   };
 }
@@ -44,6 +54,7 @@ async function kubernetes(): Promise<Store> {
   return {
     name: "kubernetes",
     env: { DATASTORE_TYPE: "kubernetes", KUBECONFIG: server.kubeconfig },
+    putRaw: (policy) => server.admin.create({ apiVersion: CALICO_CRD_V1, ...policy }),
     stop: () => server.stop(),
   };
 }
@@ -183,6 +194,106 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
       assert.match(err, /^error: globalnetworksets\/s: .*get the latest version and retry/);
       assert.deepEqual((JSON.parse((await run(["get", "gns", "s", "-o", "json"])).out) as Resource).spec, changed.spec);
       assert.equal((await run(["delete", "gns", "s"])).code, 0);
+    });
+
+    test("apply refuses a pool that overlaps a stored pool or another pool in the input", async () => {
+      const pool = (name: string, cidr: string) => ({ ...POOL, metadata: { name }, spec: { cidr } });
+      const stored = [POOL, pool("six", "fd00:1::/48")];
+      assert.equal((await run(["apply", "-f", "-"], manifest(...stored))).code, 0);
+      const before = await contents(store.env);
+      for (const [pools, other] of [
+        [[pool("new", "10.1.1.0/24")], "p"],
+        [[pool("new", "10.0.0.0/8")], "p"],
+        [[pool("new", "10.1.0.0/16")], "p"],
+        [[pool("new", "fd00:1:0:1::/64")], "six"],
+        [[pool("a", "10.2.0.0/16"), pool("new", "10.2.3.0/24")], "a"],
+      ] as const) {
+        for (const flags of [[], ["--dry-run"]]) {
+          const { code, out, err } = await run(["apply", "-f", "-", ...flags], manifest(SET, ...pools));
+          assert.deepEqual([code, out], [1, ""]);
+          assert.ok(err.includes(`IPPool new: spec.cidr: This pool overlaps IPPool "${other}"`), err);
+        }
+      }
+      assert.deepEqual(await contents(store.env), before);
+      const accepted = manifest({ ...POOL, spec: { ...POOL.spec, disabled: true } }, pool("next", "10.2.0.0/16"));
+      assert.equal((await run(["apply", "-f", "-"], accepted)).out, "ippools/p configured\nippools/next created\n");
+      assert.equal((await run(["delete", "ippool", "p", "six", "next"])).code, 0);
+    });
+
+    test("apply refuses a new policy in a missing tier, but updates one that is already stored", async () => {
+      const { code, out, err } = await run(["apply", "-f", "-"], manifest(SET, POLICY));
+      assert.deepEqual([code, out], [1, ""]);
+      assert.match(err, /NetworkPolicy shop\/t\.web: spec\.tier: Tier "t" does not exist/);
+      assert.deepEqual(await contents(store.env), []);
+      assert.equal((await run(["apply", "-f", "-"], manifest(tier(1)))).code, 0);
+      assert.equal((await run(["apply", "-f", "-"], manifest(POLICY))).code, 0);
+      assert.equal((await run(["delete", "tier", "t", "--force"])).code, 0);
+      const edited = (spec: object): string => manifest({ ...POLICY, spec: { ...POLICY.spec, ...spec } });
+      assert.equal((await run(["apply", "-f", "-"], edited({ order: 2 }))).code, 0);
+      assert.equal((await run(["apply", "-f", "-"], edited({ tier: "other" }))).code, 1);
+      assert.equal((await run(["delete", "-f", "-"], manifest(POLICY))).code, 0);
+    });
+
+    test("a policy stored without types applies in both directions, also after get, apply and migrate", async () => {
+      const spec = { ingress: [{ action: "Allow" }] };
+      await store.putRaw({ kind: "GlobalNetworkPolicy", metadata: { name: "raw" }, spec });
+      const endpoint = { node: "n", interfaceName: "eth0", expectedIPs: ["192.0.2.1"] };
+      const host = manifest({ apiVersion: CALICO_V3, kind: "HostEndpoint", metadata: { name: "h" }, spec: endpoint });
+      assert.equal((await run(["apply", "-f", "-"], host)).code, 0);
+      const flow = ["--from", "hostendpoint:n/h", "--to", "198.51.100.1", "-p", "80", "-o", "json"];
+      // The end of the tier denies only if the policy selects the endpoint for egress.
+      assert.match((await run(["explain", "--live", ...flow])).out, /"tier": "default"/);
+      const { out } = await run(["get", "gnp", "raw", "-o", "yaml"]);
+      assert.match(out, /types:\s+- Ingress\s+- Egress/);
+      const copy = await directory();
+      assert.equal((await runCli(["apply", "-f", "-"], out, copy.env)).code, 0);
+      const migrated = await directory();
+      const migration = await run(["migrate", "--from", store.name, "--to", migrated.name, "--unlock-source"]);
+      assert.equal(migration.code, 0, migration.err);
+      for (const { env } of [copy, migrated])
+        assert.match((await runCli(["get", "gnp", "raw"], "", env)).out, /Ingress,Egress/);
+      assert.equal((await run(["delete", "gnp", "raw"])).code, 0);
+      assert.equal((await run(["delete", "-f", "-"], host)).code, 0);
+    });
+
+    test("the output of get all is valid input, and applying it changes nothing", async () => {
+      const labels = { a: "y", b: "on", c: "1e3", d: "007", e: "null" };
+      const metadata = { name: "n1", namespace: "shop", labels };
+      const affinity = { node: "n1", cidr: "10.1.0.0/30", state: "confirmed" };
+      const calico = [
+        ...ALL,
+        ...IPAM_RESOURCES,
+        ipam("BlockAffinity", "n1-10-1-0-0-30", affinity),
+        ipam("FelixConfiguration", "default", { logSeverityScreen: "Info" }),
+        { ...SET, kind: "NetworkSet", metadata },
+      ];
+      const native = [
+        { apiVersion: "v1", kind: "Node", metadata: { name: "n1", labels } },
+        { apiVersion: "v1", kind: "ServiceAccount", metadata },
+        { apiVersion: "v1", kind: "Service", metadata, spec: { ports: [{ port: 80 }] } },
+        { apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice", metadata, addressType: "IPv4", endpoints: [] },
+        { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { podSelector: {} } },
+        {
+          apiVersion: "v1",
+          kind: "Pod",
+          metadata,
+          spec: { nodeName: "n1", serviceAccountName: "n1", containers: [{ name: "c", image: "i" }] },
+        },
+      ];
+      const others = title === "etcd" ? [ipam("Node", "n1", {})] : native;
+      const written = await run(["apply", "-f", "-"], manifest(...calico, ...others));
+      assert.equal(written.code, 0, written.err);
+      for (const flags of [["yaml"], ["json"], ["yaml", "--export"]]) {
+        const { out } = await run(["get", "all", "-A", "-o", ...flags]);
+        const validated = await run(["validate", "-f", "-"], out);
+        assert.equal(validated.code, 0, validated.err);
+        const applied = await run(["apply", "-f", "-"], out);
+        assert.equal(applied.code, 0, applied.err);
+        assert.deepEqual(applied.out.match(/.* (created|configured)$/gm), null);
+        assert.equal(applied.out.match(/^nodes.*\/n1 /gm)?.length, 1);
+      }
+      const deleted = await run(["delete", "-f", "-"], manifest(...calico, ...others));
+      assert.equal(deleted.code, 0, deleted.err);
     });
 
     test("apply writes nothing if any resource is invalid", async () => {

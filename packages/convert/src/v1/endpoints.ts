@@ -96,16 +96,22 @@ function workloadEndpointOf(
 
 const IDENTITY_LABELS: ReadonlySet<string> = new Set([NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL]);
 
+/** Returns whether Bulrush derives a label itself, and therefore ignores it in an object's metadata. */
+export function isReservedLabel(name: string): boolean {
+  return (
+    IDENTITY_LABELS.has(name) ||
+    name.startsWith(NAMESPACE_LABEL_PREFIX) ||
+    name.startsWith(SERVICE_ACCOUNT_LABEL_PREFIX)
+  );
+}
+
 /**
  * Replaces an object's reserved labels with the non-empty entries of `identity`, so that the object cannot pose as a
  * pod or claim another namespace or service account.
  */
 function labelsOf(labels: StringMap | undefined, identity: StringMap = NO_LABELS): ReadonlyMap<string, string> {
   const out = sortedMap(labels ?? NO_LABELS, Object.entries(identity));
-  for (const name of out.keys()) {
-    const isInherited = name.startsWith(NAMESPACE_LABEL_PREFIX) || name.startsWith(SERVICE_ACCOUNT_LABEL_PREFIX);
-    if (isInherited || (IDENTITY_LABELS.has(name) && !identity[name])) out.delete(name);
-  }
+  for (const name of out.keys()) if (isReservedLabel(name) && !identity[name]) out.delete(name);
   return out;
 }
 

@@ -1,5 +1,5 @@
 import { pushAll } from "@bulrush/base";
-import { applyResource, type DatastoreWriter, isEquivalent } from "@bulrush/datastore";
+import { applyResource, type DatastoreWriter, needsUpdate } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import pMap from "p-map";
@@ -7,8 +7,9 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { validateManifests } from "../input/validation.ts";
-import { FILE_OPTION, readManifests, reportProblems } from "../input/manifests.ts";
+import { FILE_OPTION, readManifests, reportProblems, requiredPaths } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
+import { findConflicts } from "../store/conflicts.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { printWriteResults, type WriteResult, attemptWrite } from "../store/write-result.ts";
@@ -19,8 +20,8 @@ const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 export const apply: Command = {
   usage: ["apply -f PATH [--dry-run] [-o FORMAT]"],
   description: [
-    "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid. Unchanged resources are skipped. Tiers are written before policies.",
-    "If metadata.resourceVersion is set, the update fails with a conflict unless the stored resource has that version. Otherwise the latest version is replaced.",
+    "Validate the manifests, then create or replace each resource in the datastore. Nothing is written if any resource is invalid, if a new pool overlaps another pool, or if a new policy names a tier that is neither stored nor in the manifests. Unchanged resources are skipped. Tiers are written before policies.",
+    "If metadata.resourceVersion is set, a change fails with a conflict unless the stored resource has that version. Otherwise the latest version is replaced.",
     "If a write fails, the remaining resources are still written and the exit code is 1. With the file datastore, an existing resource is updated in its current file and a new resource gets its own file.",
     DATASTORE_HELP,
   ],
@@ -42,14 +43,21 @@ export const apply: Command = {
 
 async function runApply(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(args.required("file"), io);
+  const input = await readManifests(requiredPaths(args), io);
   const { validations, problems } = validateManifests(input);
-  await reportProblems(problems, io);
+  // The datastore decides whether a tier is missing or a pool overlaps, so findConflicts() reports those.
+  await reportProblems(
+    problems.filter(({ code }) => code !== "missing-tier" && code !== "overlapping-pools"),
+    io,
+  );
   const invalidCount = validations.filter(({ valid }) => !valid).length;
   if (invalidCount > 0)
     throw inputError(`${invalidCount} of ${validations.length} resources are invalid: nothing was written`);
   const isDryRun = args.has("dry-run");
   const results = await withWriter(io, async (writer, signal) => {
+    const conflicts = await findConflicts(writer, input.resources, signal);
+    await reportProblems(conflicts, io);
+    if (conflicts.length > 0) throw inputError("The manifests conflict with other resources: nothing was written");
     const completed: WriteResult[] = [];
     for (const group of groupByDependencyOrder(input.resources.map(({ resource }) => resource))) {
       const write = (resource: Resource): Promise<WriteResult> =>
@@ -70,5 +78,5 @@ async function planAction(
 ): Promise<WriteResult["action"]> {
   const stored = await writer.get(resourceIdOf(resource), signal);
   if (stored === undefined) return "created";
-  return isEquivalent(stored.resource, resource) ? "unchanged" : "configured";
+  return needsUpdate(stored, resource) ? "configured" : "unchanged";
 }

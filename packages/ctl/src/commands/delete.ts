@@ -62,7 +62,7 @@ async function readDeletionGroups(args: Arguments, io: CommandIo): Promise<reado
   const [text, ...names] = args.positionals;
   if (path !== undefined) {
     if (text !== undefined) throw usageError("-f cannot be used with a kind and names");
-    const { resources } = await readManifests(path, io);
+    const { resources } = await readManifests([path], io);
     if (resources.length === 0) throw inputError(`"${path}" contains no resources`);
     const groups = groupByDependencyOrder(resources.map(({ resource }) => resource));
     return groups.toReversed().map((group) => group.map(resourceIdOf));

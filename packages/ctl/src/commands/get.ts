@@ -1,5 +1,5 @@
 import type { DatastoreWriter } from "@bulrush/datastore";
-import { type ResourceId, resourceIdOf } from "@bulrush/convert";
+import type { ResourceId } from "@bulrush/convert";
 import { type KindInfo, KINDS, type Resource } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -7,7 +7,7 @@ import { inputError, usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { toExportable } from "../store/exportable.ts";
 import { parseLabelFilter } from "../store/label-filter.ts";
-import { isMissingKind } from "../store/missing-kind.ts";
+import { listResources } from "../store/list-resources.ts";
 import { printResourceTable } from "../store/print-table.ts";
 import { parseTypes, typeName } from "../store/resource-types.ts";
 import { DATASTORE_HELP } from "../store/datastore-help.ts";
@@ -56,7 +56,7 @@ async function runGet(args: Arguments, io: CommandIo): Promise<number> {
     const namespace = args.has("all-namespaces") ? undefined : (args.get("namespace") ?? "default");
     return names.length > 0 && types[0] !== undefined
       ? getNamed(writer, types[0], names, namespace ?? "", signal)
-      : getAll(writer, types, namespace, signal, types === KINDS, readErrors);
+      : listResources(writer, types, namespace, signal, types === KINDS, readErrors);
   });
   const resources = all
     .filter(({ metadata }) => filter(metadata.labels ?? {}))
@@ -90,37 +90,6 @@ async function getNamed(
     found.push(stored.resource);
   }
   return found;
-}
-
-/**
- * Lists all resources of the given kinds and adds a message to `readErrors` for each malformed object. With
- * `ignoreMissingKinds`, a kind that the datastore does not support is treated as empty.
- */
-async function getAll(
-  writer: DatastoreWriter,
-  types: readonly KindInfo[],
-  namespace: string | undefined,
-  signal: AbortSignal,
-  ignoreMissingKinds: boolean,
-  readErrors: Set<string>,
-): Promise<readonly Resource[]> {
-  // Deduplicate by ID, because a datastore may list a resource under two names of its kind.
-  const found = new Map<string, Resource>();
-  for (const { apiVersion, kind, namespaced } of types) {
-    const request = {
-      apiVersion,
-      kind,
-      ...(namespaced && namespace !== undefined && { namespace }),
-      onMalformed: (message: string) => void readErrors.add(message),
-    };
-    try {
-      for await (const page of writer.list(request, signal))
-        for (const { resource } of page) found.set(JSON.stringify(resourceIdOf(resource)), resource);
-    } catch (error) {
-      if (!ignoreMissingKinds || !isMissingKind(error)) throw error;
-    }
-  }
-  return [...found.values()];
 }
 
 async function print(

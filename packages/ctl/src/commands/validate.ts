@@ -2,7 +2,7 @@ import type { Problem } from "@bulrush/convert";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { validateManifests } from "../input/validation.ts";
-import { FILE_OPTION, readManifests, reportProblems } from "../input/manifests.ts";
+import { FILE_OPTION, readManifests, reportProblems, requiredPaths } from "../input/manifests.ts";
 import { nodeLimitProblems } from "../input/node-limits.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 
@@ -29,7 +29,7 @@ export const validate: Command = {
 
 async function runValidate(args: Arguments, io: CommandIo): Promise<number> {
   const format = outputFormat(args, FORMATS, "text");
-  const input = await readManifests(args.required("file"), io);
+  const input = await readManifests(requiredPaths(args), io);
   const found = [...input.problems, ...nodeLimitProblems(input, io.env)];
   const { validations, problems } = validateManifests({ ...input, problems: found });
   const invalidCount = validations.filter((result) => !result.valid).length;

@@ -8,7 +8,7 @@ import {
   type Problem,
 } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
-import type { OptionSpec } from "../cli/command.ts";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 
 export const FILE_OPTION: OptionSpec = {
@@ -32,20 +32,32 @@ function conversionOptions({ env }: CommandIo): ConversionOptions {
   return { budgets: budgetsFromEnvironment(env), ...(interfacePrefix !== "" && { interfacePrefix }) };
 }
 
-/** Loads and converts manifests. Throws a datastore error such as DATASTORE_NOT_FOUND if the path cannot be read. */
-export async function readManifests(path: string, io: CommandIo): Promise<ManifestInput> {
-  const loaded = await loadManifests(path, { stdin: io.stdin });
-  const { updates, problems } = convertResources(loaded.resources, conversionOptions(io));
-  return { resources: loaded.resources, updates, problems: [...loaded.problems, ...problems] };
+/** Returns every -f path. Throws CTL_USAGE if there is none. */
+export function requiredPaths(args: Arguments): readonly string[] {
+  args.required("file");
+  return args.all("file");
 }
 
-/** Loads and converts several manifest paths together, printing problems that affect enforcement to standard error. */
-export async function readManifestPaths(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
+/** Converts resources as Typha would with the same environment variables. `problems` arose while loading them. */
+export function convertManifests(
+  { resources, problems }: Omit<ManifestInput, "updates">,
+  io: CommandIo,
+): ManifestInput {
+  const converted = convertResources(resources, conversionOptions(io));
+  return { resources, updates: converted.updates, problems: [...problems, ...converted.problems] };
+}
+
+/** Loads and converts manifests. Throws a datastore error such as DATASTORE_NOT_FOUND if a path cannot be read. */
+export async function readManifests(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
   const loaded = [];
   for (const path of paths) loaded.push(await loadManifests(path, { stdin: io.stdin }));
   const resources = loaded.flatMap((result) => result.resources);
-  const { updates, problems } = convertResources(resources, conversionOptions(io));
-  const input = { resources, updates, problems: [...loaded.flatMap((result) => result.problems), ...problems] };
+  return convertManifests({ resources, problems: loaded.flatMap((result) => result.problems) }, io);
+}
+
+/** Calls {@link readManifests} and prints problems that affect enforcement to standard error. */
+export async function readManifestPaths(paths: readonly string[], io: CommandIo): Promise<ManifestInput> {
+  const input = await readManifests(paths, io);
   await reportProblems(input.problems.filter(affectsEnforcement), io);
   return input;
 }
@@ -63,11 +75,9 @@ export function summarizeInvalid(problems: readonly Problem[]): string | undefin
   return `${invalid.size} resource${invalid.size === 1 ? "" : "s"} failed validation`;
 }
 
-/** Calls {@link readManifests} and prints problems that affect enforcement to standard error. */
-export async function readManifestsAndReport(path: string, io: CommandIo): Promise<ManifestInput> {
-  const input = await readManifests(path, io);
-  await reportProblems(input.problems.filter(affectsEnforcement), io);
-  return input;
+/** Calls {@link readManifestPaths} for one path. */
+export function readManifestsAndReport(path: string, io: CommandIo): Promise<ManifestInput> {
+  return readManifestPaths([path], io);
 }
 
 /** Prints one line per problem to standard error, including the warning code if there is one. */

@@ -8,6 +8,7 @@ import { lint } from "./lint.ts";
 import { allow, gnp, knp, np, pod, PODS, WEB } from "./testing/manifests.ts";
 import { NETWORK_CASES } from "./testing/network-cases.ts";
 import { CLUSTER_CASES } from "./testing/cluster-cases.ts";
+import { COMPATIBILITY_CASES } from "./testing/compatibility-cases.ts";
 import { RULE_CASES } from "./testing/rule-cases.ts";
 import { SELECTOR_CASES } from "./testing/selector-cases.ts";
 import { type Warning, WARNING_CODES } from "./warning.ts";
@@ -35,7 +36,7 @@ async function lintOf(objects: readonly object[]): Promise<readonly Warning[]> {
   return warnings;
 }
 
-const rows = [...RULE_CASES, ...SELECTOR_CASES, ...NETWORK_CASES, ...CLUSTER_CASES];
+const rows = [...RULE_CASES, ...SELECTOR_CASES, ...NETWORK_CASES, ...CLUSTER_CASES, ...COMPATIBILITY_CASES];
 
 for (const [title, code, objects, field] of rows) {
   test(`lint() ${field === undefined ? "does not report" : "reports"} ${code} when ${title}`, async () => {

@@ -1,5 +1,6 @@
 import type { ManifestResource } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
+import { compatibilityWarnings } from "./checks/compatibility.ts";
 import { hostWarnings } from "./checks/hosts.ts";
 import { namespaceWarnings } from "./checks/namespaces.ts";
 import { networkWarnings } from "./checks/networks.ts";
@@ -28,6 +29,7 @@ const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
   servicePortWarnings,
   hostWarnings,
   settingWarnings,
+  compatibilityWarnings,
 ];
 
 /**

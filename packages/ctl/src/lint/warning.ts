@@ -29,7 +29,7 @@ export const WARNING_CODES = [
   "type-without-rules",
   /** A policy has rules for a direction that is not in its types, so the rules have no effect. */
   "rules-without-type",
-  /** A policy's tier is not defined, so the policy has no effect. */
+  /** A policy's tier is not defined, so the policy is evaluated after all other tiers. */
   "missing-tier",
   /** Two IP pools overlap. */
   "overlapping-pools",
@@ -45,6 +45,14 @@ export const WARNING_CODES = [
   "unknown-setting",
   /** A FelixConfiguration setting enables an unsupported feature. */
   "setting-without-effect",
+  /** A rule's `http` conditions are ignored, so the rule allows more than it states. */
+  "ignored-http-match",
+  /** A ClusterNetworkPolicy `namespaces` peer does not match a network set that it matches in Felix. */
+  "peer-omits-network-set",
+  /** An object has a reserved label, which Felix matches and Bulrush ignores. */
+  "reserved-label",
+  /** A pod requests addresses, which the chart's admission policy allows only in labeled namespaces. */
+  "address-request-denied",
 ] as const;
 
 export type WarningCode = (typeof WARNING_CODES)[number];

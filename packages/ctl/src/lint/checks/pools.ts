@@ -1,36 +1,45 @@
 import { type Cidr, compareCidrs, containsCidr, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
-import type { ManifestResource } from "@bulrush/convert";
-import { isObject } from "@bulrush/model";
+import { isObject, type Resource } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import type { Warning } from "../warning.ts";
 
-interface Pool {
-  readonly entry: ManifestResource;
+/** An IPPool and its masked CIDR. */
+interface Pool<Entry> {
+  readonly entry: Entry;
   readonly cidr: Cidr;
 }
 
-/** Warns about overlapping IP pools, which Calico's API rejects. */
+/** Warns about overlapping IP pools, which `apply` and Calico's API reject. */
 export function* poolWarnings({ resources }: LintContext): Iterable<Warning> {
-  const pools = resources.flatMap((entry): Pool[] => {
-    const { kind, spec } = entry.resource;
-    const text = kind === "IPPool" && isObject(spec) ? spec["cidr"] : undefined;
-    const cidr = typeof text === "string" ? parseCidr(text) : undefined;
-    return cidr === undefined ? [] : [{ entry, cidr: maskCidr(cidr) }];
-  });
-  // Overlapping CIDRs are always nested, so sorting puts each pool after all pools that contain it.
-  const enclosing: Pool[] = [];
-  for (const pool of pools.sort((a, b) => compareCidrs(a.cidr, b.cidr))) {
-    while (enclosing.length > 0 && !containsPool(enclosing.at(-1), pool)) enclosing.pop();
-    const outer = enclosing.at(-1);
-    if (outer !== undefined) {
-      const { name } = outer.entry.resource.metadata;
-      const message = `This pool overlaps IPPool "${name}" (${formatCidr(outer.cidr)}), so addresses may be allocated twice`;
-      yield { code: "overlapping-pools", entry: pool.entry, path: ["spec", "cidr"], message };
-    }
-    enclosing.push(pool);
-  }
+  for (const [inner, outer] of overlappingPools(resources))
+    yield { code: "overlapping-pools", entry: inner.entry, path: ["spec", "cidr"], message: overlapMessage(outer) };
 }
 
-function containsPool(outer: Pool | undefined, inner: Pool): boolean {
-  return outer !== undefined && containsCidr(outer.cidr, inner.cidr);
+export function overlapMessage({ entry, cidr }: Pool<{ readonly resource: Resource }>): string {
+  return `This pool overlaps IPPool "${entry.resource.metadata.name}" (${formatCidr(cidr)}), so addresses may be allocated twice`;
+}
+
+/** Returns the masked CIDR of an IPPool, or undefined for other kinds and invalid CIDRs. */
+export function poolCidr({ kind, spec }: Resource): Cidr | undefined {
+  const text = kind === "IPPool" && isObject(spec) ? spec["cidr"] : undefined;
+  const cidr = typeof text === "string" ? parseCidr(text) : undefined;
+  return cidr && maskCidr(cidr);
+}
+
+/** Pairs each pool with the smallest pool that contains it. Every pool that overlaps another is in some pair. */
+export function* overlappingPools<Entry extends { readonly resource: Resource }>(
+  entries: readonly Entry[],
+): Iterable<readonly [inner: Pool<Entry>, outer: Pool<Entry>]> {
+  const pools = entries.flatMap((entry) => {
+    const cidr = poolCidr(entry.resource);
+    return cidr === undefined ? [] : [{ entry, cidr }];
+  });
+  // Overlapping CIDRs are always nested, so sorting puts each pool after all pools that contain it.
+  const enclosing: Pool<Entry>[] = [];
+  for (const pool of pools.sort((a, b) => compareCidrs(a.cidr, b.cidr))) {
+    enclosing.length = enclosing.findLastIndex(({ cidr }) => containsCidr(cidr, pool.cidr)) + 1;
+    const outer = enclosing.at(-1);
+    if (outer !== undefined) yield [pool, outer];
+    enclosing.push(pool);
+  }
 }

@@ -11,7 +11,7 @@ export function* tierWarnings(context: LintContext): Iterable<Warning> {
     if (tier === undefined) {
       // Manifests without endpoints or tiers are probably partial, so the tier may be defined elsewhere.
       if (!inventory.hasEndpoints && !inventory.definesTiers) continue;
-      const message = `Tier "${v1.tier}" is not in the manifests; the policy has no effect without it`;
+      const message = `Tier "${v1.tier}" is not in the manifests; without it, the policy is still enforced, after all other tiers, and denies the traffic that it does not allow or pass`;
       yield { code: "missing-tier", entry, path: ["spec", "tier"], message };
       continue;
     }

@@ -1,0 +1,73 @@
+import { type ManifestResource, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import type { DatastoreWriter } from "@bulrush/datastore";
+import { BUILT_IN_TIERS, CALICO_V3, errorAt, isObject, KIND_BY_KEY, type Resource, sameValue } from "@bulrush/model";
+import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
+import { overlapMessage, overlappingPools, poolCidr } from "../lint/checks/pools.ts";
+import { listResources } from "./list-resources.ts";
+
+/**
+ * Returns an error for each pool that would overlap another, and each policy whose tier would not exist, once the valid
+ * `manifests` are written. As in calicoctl, a conflict that is already stored does not block an update. The check is
+ * not atomic with the writes.
+ */
+export async function findConflicts(
+  writer: DatastoreWriter,
+  manifests: readonly ManifestResource[],
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  return [...(await poolConflicts(writer, manifests, signal)), ...(await tierConflicts(writer, manifests, signal))];
+}
+
+function conflict({ resource, source }: ManifestResource, field: string, message: string): Problem {
+  return problemOf(resourceIdOf(resource), errorAt(["spec", field], message), source);
+}
+
+async function poolConflicts(
+  writer: DatastoreWriter,
+  manifests: readonly ManifestResource[],
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  const written = manifests.filter(({ resource }) => resource.kind === "IPPool");
+  if (written.length === 0) return [];
+  const stored = await listResources(writer, [KIND_BY_KEY.IPPool], undefined, signal, false, new Set());
+  const pools = new Map<string, { readonly resource: Resource; readonly changed?: ManifestResource }>(
+    stored.map((resource) => [resource.metadata.name, { resource }]),
+  );
+  for (const entry of written) {
+    const { resource } = entry;
+    const before = pools.get(resource.metadata.name);
+    if (before === undefined || !sameValue(poolCidr(before.resource), poolCidr(resource)))
+      pools.set(resource.metadata.name, { resource, changed: entry });
+  }
+  return [...overlappingPools([...pools.values()])].flatMap(([inner, outer]) => {
+    if (inner.entry.changed) return [conflict(inner.entry.changed, "cidr", overlapMessage(outer))];
+    return outer.entry.changed ? [conflict(outer.entry.changed, "cidr", overlapMessage(inner))] : [];
+  });
+}
+
+/** Returns the tier of a Calico policy. Other resources count as members of the default tier, which always exists. */
+function tierOf(resource: Resource): string {
+  const key = policyKeyOf(resource);
+  const tier = key && isCalicoKind(key.kind) && isObject(resource.spec) ? resource.spec["tier"] : undefined;
+  return typeof tier === "string" && tier !== "" ? tier : "default";
+}
+
+async function tierConflicts(
+  writer: DatastoreWriter,
+  manifests: readonly ManifestResource[],
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  const written = manifests.flatMap(({ resource }) => (resource.kind === "Tier" ? [resource.metadata.name] : []));
+  const known = new Set([...Object.keys(BUILT_IN_TIERS), ...written]);
+  const problems: Problem[] = [];
+  for (const [name, policies] of Map.groupBy(manifests, ({ resource }) => tierOf(resource))) {
+    const id = { apiVersion: CALICO_V3, kind: "Tier", namespace: "", name };
+    if (known.has(name) || (await writer.get(id, signal)) !== undefined) continue;
+    for (const policy of policies) {
+      const stored = await writer.get(resourceIdOf(policy.resource), signal);
+      if (stored === undefined || tierOf(stored.resource) !== name)
+        problems.push(conflict(policy, "tier", `Tier "${name}" does not exist; create it or add it to the manifests`));
+    }
+  }
+  return problems;
+}
