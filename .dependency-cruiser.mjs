@@ -24,7 +24,7 @@ const FOLDER_LAYERS = {
     ["features/flow-log", "features/flow-offload", "features/flow-recheck", "features/qos", "features/routes"],
     ["features/endpoint-status", "features/overlay", "features/pod-discovery", "features/reachability"],
     ["features/iptables", "features/wireguard"],
-    ["cleanup", "loop"],
+    ["cleanup", "loop", "preflight"],
     ["worker"],
   ],
   datastore: [["api"], ["manifest", "syncer"], ["drivers"]],

@@ -32,3 +32,8 @@ export function usageError(message: string): CtlError {
 export function inputError(message: string, cause?: unknown): CtlError {
   return new CtlError(message, { code: "CTL_INPUT", cause });
 }
+
+/** Expected errors carry a code. Node's `ERR_*` codes indicate programming errors. */
+export function isOperational(error: unknown): boolean {
+  return error instanceof Error && "code" in error && typeof error.code === "string" && !error.code.startsWith("ERR_");
+}

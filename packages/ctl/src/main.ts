@@ -2,6 +2,7 @@ import { hasCode, messageOf } from "@bulrush/base";
 import type { CommandIo } from "./cli/io.ts";
 import { parseCommandLine, PROGRAM } from "./cli/program.ts";
 import { COMMANDS } from "./commands/table.ts";
+import { isOperational } from "./errors.ts";
 
 /**
  * Runs a command line (without the program name) and returns the exit code. Usage and input errors are printed to
@@ -34,9 +35,4 @@ export async function main(argv: readonly string[], io: CommandIo): Promise<numb
 
 function helpHint(name: string | undefined): string {
   return COMMANDS.some((command) => command.name === name) ? `${PROGRAM} ${name} --help` : `${PROGRAM} --help`;
-}
-
-/** Expected errors carry a code. Node's `ERR_*` codes indicate programming errors. */
-function isOperational(error: unknown): boolean {
-  return error instanceof Error && "code" in error && typeof error.code === "string" && !error.code.startsWith("ERR_");
 }

@@ -16,6 +16,7 @@ export { overBudgetPolicies } from "./features/policy/managers/ruleset-budget.ts
 export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type { DataplaneCounters, DataplaneStatus, EndpointStatus, FromDataplane } from "./api/status.ts";
 export { VXLAN_DEVICE } from "./kernel/interface-names.ts";
+export { inspectKernel, type KernelInspection } from "./preflight/inspect-kernel.ts";
 export { readWireguardDevices } from "./features/wireguard/read-wireguard.ts";
 export { startDataplaneWorker } from "./worker/start-worker.ts";
 export { readTrackedFlows, type TrackedFlow } from "./features/flow-recheck/tracked-flows.ts";

@@ -68,6 +68,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./initialize.ts")).initialize,
   },
   {
+    name: "preflight",
+    summary: "Check whether a cluster or node is ready to migrate from Calico",
+    load: async () => (await import("../preflight/preflight.ts")).preflight,
+  },
+  {
     name: "check-install",
     summary: "Check that Typha and the agent on every node are ready",
     load: async () => (await import("../install/check-install.ts")).checkInstall,

@@ -107,15 +107,25 @@ export class KernelSupport {
   #supports(feature: Feature): boolean {
     const cached = this.#probeResults.get(feature);
     if (cached !== undefined) return cached;
-    const isSupported = probe(this.#nft, "ip", (transaction, table) => {
-      transaction.addChain(table, "c");
-      for (const statements of PROBE_RULES[feature]) transaction.addRule(table, "c", { statements });
-    });
+    const isSupported = probeFeature(this.#nft, feature);
     if (isSupported === undefined) return true;
     this.#probeResults.set(feature, isSupported);
     if (!isSupported) this.#log("warn", UNSUPPORTED_WARNINGS[feature]);
     return isSupported;
   }
+}
+
+function probeFeature(nft: NftConnection, feature: Feature): boolean | undefined {
+  return probe(nft, "ip", (transaction, table) => {
+    transaction.addChain(table, "c");
+    for (const statements of PROBE_RULES[feature]) transaction.addRule(table, "c", { statements });
+  });
+}
+
+/** Returns the warning of each optional feature that the kernel does not demonstrably support. */
+export function unsupportedFeatures(nft: NftConnection): string[] {
+  const features = Object.keys(PROBE_RULES) as Feature[];
+  return features.filter((feature) => !probeFeature(nft, feature)).map((feature) => UNSUPPORTED_WARNINGS[feature]);
 }
 
 /** Replaces Log rules with rules that match nothing. They are not deleted because counters are keyed by rule index. */

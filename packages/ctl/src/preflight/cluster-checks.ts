@@ -1,0 +1,43 @@
+import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
+import type { CommandIo } from "../cli/io.ts";
+import { readManifests } from "../input/manifests.ts";
+import { checkCalicoNode, checkCni, checkEnforcers, checkKubeProxy } from "./daemon-sets.ts";
+import { type Checks, type Finding, notChecked, once } from "./finding.ts";
+import { checkBgp, checkHttpRules, checkVerdicts } from "./policies.ts";
+import { type NodeContainer, type PolicyInput, readDatastore, readEnvs, readNodeContainers } from "./read-cluster.ts";
+import { checkEbpf, checkEnvironment, checkSettings } from "./settings.ts";
+
+const onEachNode = (): readonly Finding[] =>
+  notChecked("this depends on the node", "Run `bulrushctl preflight --host` on each node, or in its agent pod");
+
+/** Returns the checks of the manifests at `paths`, or of the configured datastore if there are none. */
+export function clusterChecks(paths: readonly string[], io: CommandIo): Checks {
+  const config = paths.length > 0 ? undefined : datastoreConfigFromEnvironment(io.env);
+  const input = once<PolicyInput>(() => (config ? readDatastore(config, io) : readManifests(paths, io)));
+  const containers = once(() => (config?.type === "kubernetes" ? readNodeContainers(config) : []));
+  const calicoEnvs = once(async () => readEnvs(await containers(), "calico-node"));
+  const onKubernetes = (
+    check: (found: readonly NodeContainer[]) => Promise<readonly Finding[]> | readonly Finding[],
+  ) =>
+    config?.type === "kubernetes"
+      ? async () => check(await containers())
+      : () =>
+          notChecked("this needs a Kubernetes API", "Run the command without -f and with DATASTORE_TYPE=kubernetes");
+  return {
+    "calico-node": onKubernetes(checkCalicoNode),
+    cni: onKubernetes(checkCni),
+    "kube-proxy": onKubernetes(checkKubeProxy),
+    "other-enforcers": onKubernetes(checkEnforcers),
+    "felix-environment": onKubernetes(async (found) =>
+      checkEnvironment(await input(), await calicoEnvs(), await readEnvs(found, "bulrush-agent")),
+    ),
+    ebpf: async () => checkEbpf(await input(), await calicoEnvs()),
+    bgp: async () => checkBgp(await input(), await calicoEnvs()),
+    settings: async () => checkSettings(await input(), await calicoEnvs()),
+    "http-rules": async () => checkHttpRules(await input(), await calicoEnvs()),
+    verdicts: async () => checkVerdicts(await input(), io.env),
+    kernel: onEachNode,
+    "iptables-legacy": onEachNode,
+    "forward-chain": onEachNode,
+  };
+}

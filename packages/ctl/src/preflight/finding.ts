@@ -1,0 +1,53 @@
+import { messageOf } from "@bulrush/base";
+import { isOperational } from "../errors.ts";
+
+/** One result of a check. Every result other than a pass has a remedy. */
+export interface Finding {
+  readonly status: "pass" | "warn" | "fail";
+  /** What was found, naming the object. */
+  readonly message: string;
+  /** What to do: an imperative sentence without a final period. Empty for a pass. */
+  readonly remedy: string;
+}
+
+/** A finding as printed in JSON, with the name of its check. */
+export interface CheckResult extends Finding {
+  readonly check: string;
+}
+
+/** Checks by name, in output order. A check returns at least one finding, or throws if it cannot read its input. */
+export type Checks = Readonly<Record<string, () => readonly Finding[] | Promise<readonly Finding[]>>>;
+
+export const pass = (message: string): Finding => ({ status: "pass", message, remedy: "" });
+export const warn = (message: string, remedy: string): Finding => ({ status: "warn", message, remedy });
+export const fail = (message: string, remedy: string): Finding => ({ status: "fail", message, remedy });
+
+/** Returns the findings, or a pass with `message` if there are none. */
+export function orPass(findings: readonly Finding[], message: string): readonly Finding[] {
+  return findings.length > 0 ? findings : [pass(message)];
+}
+
+/** Returns the finding of a check that this invocation cannot make. */
+export function notChecked(reason: string, remedy: string): readonly Finding[] {
+  return [warn(`Not checked: ${reason}`, remedy)];
+}
+
+/** Runs the checks in order. A check that cannot read its input fails with `remedy`, and the others still run. */
+export async function runChecks(checks: Checks, remedy: string): Promise<CheckResult[]> {
+  const results: CheckResult[] = [];
+  for (const [check, run] of Object.entries(checks)) {
+    try {
+      for (const finding of await run()) results.push({ check, ...finding });
+    } catch (error) {
+      if (!isOperational(error)) throw error;
+      results.push({ check, ...fail(`Could not check: ${messageOf(error)}`, remedy) });
+    }
+  }
+  return results;
+}
+
+/** Returns a function that calls `read` on first use and then repeats its result or error. */
+export function once<T>(read: () => T | Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined;
+  return () => (result ??= Promise.resolve().then(read));
+}

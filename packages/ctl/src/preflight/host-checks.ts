@@ -1,0 +1,162 @@
+/** Checks of the network namespace in which the command runs. */
+import { readdirSync, readFileSync } from "node:fs";
+import { release } from "node:os";
+import { join } from "node:path";
+import { hasCode } from "@bulrush/base";
+import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
+import {
+  dataplaneConfig,
+  type HostFirewallReport,
+  inspectHostFirewall,
+  inspectKernel,
+  type KernelInspection,
+} from "@bulrush/dataplane";
+import { readYamlDocument } from "@bulrush/kube/yaml";
+import { isObject } from "@bulrush/model";
+import { inputError } from "../errors.ts";
+import { type Checks, fail, type Finding, notChecked, once, orPass, pass, warn } from "./finding.ts";
+import { cniFinding, ebpfFinding, enforcerFinding, PRODUCTS } from "./products.ts";
+
+const MIN_KERNEL = "5.10";
+/** A filter chain that kube-proxy fills in iptables mode, and also in IPVS mode. */
+const KUBE_PROXY_CHAIN = "KUBE-FORWARD";
+
+/** Returns the checks of this node. `env` supplies the agent's settings, as it does in an agent pod. */
+export function hostChecks(env: Readonly<Record<string, string | undefined>>): Checks {
+  const settings = loadFelixConfig({ env }).values;
+  const config = dataplaneConfig(settings);
+  const chainNames = [KUBE_PROXY_CHAIN, ...PRODUCTS.flatMap(({ chains = [] }) => chains)];
+  const kernel = asRoot(() => inspectKernel(config, chainNames));
+  const firewall = asRoot(() => inspectHostFirewall(settings.InterfacePrefix));
+  return {
+    kernel: async () => checkKernel(await kernel()),
+    cni: () => checkCni(settings.CNIConfDir || "/etc/cni/net.d"),
+    "kube-proxy": async () => checkKubeProxy(await kernel()),
+    "other-enforcers": async () => checkEnforcers(await kernel()),
+    ebpf: async () => checkEbpf(await kernel()),
+    "iptables-legacy": async () => checkLegacy(await firewall()),
+    "forward-chain": async () => checkForwarding(await firewall(), await kernel(), settings),
+  };
+}
+
+/** Only root may list the tables of iptables-legacy. To another user, even with CAP_NET_ADMIN, there seem to be none. */
+function asRoot<T>(inspect: () => T): () => Promise<T> {
+  return once(() => {
+    if (process.platform !== "linux" || process.geteuid?.() !== 0) throw inputError("this needs root on Linux");
+    return inspect();
+  });
+}
+
+const isLegacy = ({ subject }: { readonly subject: string }): boolean => subject.endsWith("-legacy");
+
+function checkLegacy({ leftovers }: HostFirewallReport): readonly Finding[] {
+  const findings = leftovers.filter(isLegacy).map(({ message, remedy }) => fail(message, remedy));
+  return orPass(findings, "iptables-legacy has no rules of Felix");
+}
+
+function checkForwarding(
+  { leftovers, blocked, handled }: HostFirewallReport,
+  { dropPolicies }: KernelInspection,
+  { IptablesAcceptRules }: FelixConfig,
+): readonly Finding[] {
+  const dependencies = IptablesAcceptRules === "Enabled" ? [] : leftovers.filter((problem) => !isLegacy(problem));
+  const findings = [...dependencies, ...(blocked ?? [])].map(({ message, remedy }) => fail(message, remedy));
+  for (const chain of handled) {
+    const message = `Host firewall chain "${chain}" drops pod traffic without the accept rules of Felix or the agent`;
+    findings.push(
+      IptablesAcceptRules === "Disabled"
+        ? fail(message, "Accept pod traffic in the host firewall, or stop setting IptablesAcceptRules to Disabled")
+        : warn(message, "Do not flush Felix's rules: the agent replaces them with its own accept rules"),
+    );
+  }
+  if (blocked !== undefined) return orPass(findings, "No forward chain drops pod traffic");
+  const policies = dropPolicies.map(
+    ({ family, table, name }) => `; chain "${family} ${table} ${name}" has a drop policy`,
+  );
+  return [
+    ...findings,
+    ...notChecked(
+      `no pod has a route through an interface with the prefix in FELIX_INTERFACEPREFIX${policies.join("")}`,
+      "Run the command again while a pod is on this node, and make sure that the host firewall accepts pod traffic",
+    ),
+  ];
+}
+
+function checkKernel({ rejectedTables, warnings }: KernelInspection): readonly Finding[] {
+  const isOld = release().localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0;
+  const findings = [
+    ...rejectedTables.map(({ family, name }) =>
+      fail(
+        `Linux ${release()} rejects the agent's table ${family} ${name}`,
+        "Install the kernel's nftables modules, including nft_ct, nft_fib and nft_chain_nat, or upgrade the kernel",
+      ),
+    ),
+    ...(isOld ? [warn(`Linux ${release()} is not supported`, `Upgrade to Linux ${MIN_KERNEL} or later`)] : []),
+    ...warnings.map((message) => warn(`The agent would log: ${message}`, "Enable the kernel feature if you use it")),
+  ];
+  const accepted = pass(`Linux ${release()} accepts the agent's base ruleset`);
+  return rejectedTables.length > 0 ? findings : [accepted, ...findings];
+}
+
+/** Container runtimes use the first configuration file in lexical order, and its first plugin attaches the pod. */
+function checkCni(directory: string): readonly Finding[] {
+  const name = filesIn(directory)
+    .filter((file) => /\.(conf|conflist|json)$/.test(file))
+    .sort()[0];
+  if (name === undefined)
+    return notChecked(
+      `${directory} has no CNI configuration`,
+      "Set FELIX_CNICONFDIR to the container runtime's directory",
+    );
+  const path = join(directory, name);
+  const document = readYamlDocument(readFileSync(path, "utf8"));
+  const config = "value" in document && isObject(document.value) ? document.value : {};
+  const plugins: unknown[] = Array.isArray(config["plugins"]) ? config["plugins"] : [config];
+  const types = plugins.map((plugin) => (isObject(plugin) ? String(plugin["type"]) : ""));
+  // A chained plugin, such as Cilium, can also take the traffic away from nftables.
+  const findings = types.flatMap((type, i) =>
+    PRODUCTS.filter(({ cni, cniTypes }) => cniTypes?.includes(type) && (i === 0 || cni !== "supported")),
+  );
+  if (findings.length > 0) return findings.map((product) => cniFinding(product, path));
+  return notChecked(`${path} does not start with a known plugin`, "Compare the plugin with docs/reference/cni.md");
+}
+
+function filesIn(directory: string): string[] {
+  try {
+    return readdirSync(directory);
+  } catch (error) {
+    if (hasCode(error, "ENOENT")) return [];
+    throw error;
+  }
+}
+
+function checkKubeProxy({ devices, tables, filterChains }: KernelInspection): readonly Finding[] {
+  if (devices.has("kube-ipvs0")) return [pass("kube-proxy uses ipvs mode")];
+  if (tables.some(({ name }) => name === "kube-proxy")) return [pass("kube-proxy uses nftables mode")];
+  if (filterChains.has(KUBE_PROXY_CHAIN)) return [pass("kube-proxy uses iptables mode")];
+  return [
+    warn(
+      "This node has no rules of kube-proxy",
+      "On a Kubernetes node, run kube-proxy: Bulrush does not implement Services",
+    ),
+  ];
+}
+
+function checkEnforcers(kernel: KernelInspection): readonly Finding[] {
+  const findings = PRODUCTS.flatMap((product) => {
+    const { devices = [], tables = [], chains = [] } = product;
+    const [evidence] = [
+      ...devices.filter((name) => kernel.devices.has(name)).map((name) => `device ${name}`),
+      ...kernel.tables.filter(({ name }) => tables.includes(name)).map(({ family, name }) => `table ${family} ${name}`),
+      ...chains.filter((name) => kernel.filterChains.has(name)).map((name) => `iptables chain ${name}`),
+    ];
+    return evidence === undefined ? [] : [enforcerFinding(product, evidence)];
+  });
+  return orPass(findings, "This node has no rules or devices of a known policy enforcer other than Calico");
+}
+
+/** Felix's eBPF dataplane creates the veth pair bpfin.cali and bpfout.cali for the host's Service traffic. */
+function checkEbpf({ devices }: KernelInspection): readonly Finding[] {
+  const findings = devices.has("bpfin.cali") ? [ebpfFinding("device bpfin.cali")] : [];
+  return orPass(findings, "This node has no devices of Felix's eBPF dataplane");
+}

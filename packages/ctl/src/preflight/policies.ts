@@ -1,0 +1,103 @@
+/** Checks of the stored resources. They report the problems and warnings of `validate` that concern a migration. */
+import { formatProblem, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import { withStoredTypes } from "@bulrush/datastore";
+import { applyDefaults, CALICO_V3, errorAt, isObject, type Resource, sameValue } from "@bulrush/model";
+import { nodeLimitProblems } from "../input/node-limits.ts";
+import { compatibilityWarnings } from "../lint/checks/compatibility.ts";
+import { fail, type Finding, orPass, warn } from "./finding.ts";
+import type { ContainerEnv, PolicyInput } from "./read-cluster.ts";
+import { sourcesWhere } from "./settings.ts";
+
+const HTTP = "ignored-http-match";
+const BUDGET_REMEDY = "Make the object smaller, or raise the limit; see docs/reference/budgets.md";
+
+/** Remedies by problem code. A validation error without a code means that the object is invalid. */
+const REMEDIES: Readonly<Record<string, string>> = {
+  [HTTP]: "Enforce the conditions in a proxy or service mesh, and restrict the rule by source and port",
+  "peer-omits-network-set":
+    "Add the set's CIDRs as a networks peer (egress), or match the set in a Calico policy (ingress)",
+  "reserved-label": "Remove the label, and select the object by another label",
+  "address-request-denied": "Label the Namespace if its users may choose pod addresses",
+  "over-budget": BUDGET_REMEDY,
+  "node-limit": BUDGET_REMEDY,
+  "stored-without-types": "Set spec.types explicitly",
+};
+
+function describe({ source, ...problem }: Problem): string {
+  return formatProblem(source?.file ? { ...problem, source } : problem);
+}
+
+function warningsOf(input: PolicyInput): Problem[] {
+  return [...compatibilityWarnings(input)].map(({ entry, ...warning }) =>
+    problemOf(resourceIdOf(entry.resource), { ...warning, severity: "warning" }, entry.source),
+  );
+}
+
+/** Felix enforces `http` only through its policy-sync socket, so the rules fail the check only if that is enabled. */
+export function checkHttpRules(input: PolicyInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+  const isEnforced = sourcesWhere(input, envs, (settings) => Boolean(settings["PolicySyncPathPrefix"])).length > 0;
+  const findings = warningsOf(input)
+    .filter(({ code }) => code === HTTP)
+    .map((problem) => (isEnforced ? fail : warn)(describe(problem), REMEDIES[HTTP] ?? ""));
+  return orPass(findings, "No rule has HTTP conditions");
+}
+
+/** Reports every object that Bulrush would enforce differently from Felix. */
+export function checkVerdicts(
+  input: PolicyInput,
+  env: Readonly<Record<string, string | undefined>>,
+): readonly Finding[] {
+  const problems = [
+    ...input.problems.filter(({ severity, kind }) => severity === "error" && kind !== "FelixConfiguration"),
+    ...nodeLimitProblems(input, env),
+    ...(input.stored ?? []).flatMap(typesProblems),
+    ...warningsOf(input).filter(({ code }) => code !== HTTP),
+  ];
+  const findings = problems.map((problem) => {
+    const { severity, enforceable, kind = "", code = "" } = problem;
+    const isBlocking = severity === "error" && !enforceable && !/^(Staged|BGP)/.test(kind);
+    return (isBlocking ? fail : warn)(describe(problem), REMEDIES[code] ?? invalidRemedy(problem));
+  });
+  return orPass(findings, `No known difference from Felix affects the ${input.resources.length} resources`);
+}
+
+function invalidRemedy({ kind = "", enforceable }: Problem): string {
+  if (kind.endsWith("AdminNetworkPolicy"))
+    return "Create the ClusterNetworkPolicy in the tier Admin or Baseline, then delete this object";
+  return enforceable
+    ? "Correct the object: Bulrush enforces it as written, whereas Felix may ignore it"
+    : "Correct or delete the object: Bulrush fails closed, whereas Felix ignores it or its invalid parts";
+}
+
+/** Only an object of the projectcalico.org/v3 CRDs can still lack `types` after it has been read. */
+function typesProblems(resource: Resource): Problem[] {
+  const typesOf = ({ spec }: Resource): unknown => (isObject(spec) ? spec["types"] : undefined);
+  if (resource.apiVersion !== CALICO_V3) return [];
+  if (sameValue(typesOf(applyDefaults(withStoredTypes(resource))), typesOf(applyDefaults(resource)))) return [];
+  const message = "Felix applies this policy in both directions, but Bulrush infers the directions from its rules";
+  return [problemOf(resourceIdOf(resource), { ...errorAt(["spec", "types"], message), code: "stored-without-types" })];
+}
+
+/** Uses calico-node's backend if it is known, and otherwise the resources that imply BGP. */
+export function checkBgp({ resources }: PolicyInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+  const usesBgp = ({ kind, spec }: Resource): boolean =>
+    kind === "BGPPeer" ||
+    kind === "BGPConfiguration" ||
+    (kind === "IPPool" && isObject(spec) && (spec["vxlanMode"] ?? "Never") === "Never");
+  const runsBird = ({ values }: ContainerEnv): boolean =>
+    !/^(none|vxlan)$/i.test(values["CALICO_NETWORKING_BACKEND"] ?? "");
+  const resource = resources.find((entry) => usesBgp(entry.resource))?.resource;
+  const evidence =
+    envs.length > 0
+      ? envs.filter(runsBird).map(({ owner }) => `${owner} runs BIRD`)
+      : resource
+        ? [`${resource.kind} ${resource.metadata.name} implies BGP`]
+        : [];
+  const findings = evidence.map((text) =>
+    warn(
+      `${text}. Bulrush has no BGP daemon, and confd cannot connect to Bulrush's Typha`,
+      "Keep calico-node, and either keep Calico's Typha for confd or remove the Typha settings so that confd watches the API server",
+    ),
+  );
+  return orPass(findings, envs.length > 0 ? "calico-node does not run BIRD" : "No resource implies BGP");
+}

@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { allow, cnp, gnp, np, pool, set, V3 } from "../lint/testing/manifests.ts";
+import { runCli, TESTDATA } from "../testing/run-cli.ts";
+import type { CheckResult } from "./finding.ts";
+
+function felix(spec: object, metadata: object = {}): object {
+  return { apiVersion: V3, kind: "FelixConfiguration", metadata: { name: "default", ...metadata }, spec };
+}
+
+async function run(items: readonly object[], env: Record<string, string> = {}) {
+  const input = JSON.stringify({ apiVersion: "v1", kind: "List", items });
+  const { code, out } = await runCli(["preflight", "-f", "-", "-o", "json"], input, env);
+  return { code, results: JSON.parse(out) as CheckResult[] };
+}
+
+const GET = { ...allow, http: { methods: ["GET"] } };
+const NODES = cnp({
+  tier: "Admin",
+  priority: 1,
+  subject: { namespaces: {} },
+  egress: [{ action: "Deny", to: [{ nodes: {} }] }],
+});
+const ADMIN = { apiVersion: "policy.networking.k8s.io/v1alpha1", kind: "AdminNetworkPolicy", metadata: { name: "a" } };
+const manyRules = Array.from({ length: 500 }, (_, i) => ({ ...allow, source: { selector: `a == '${i}'` } }));
+
+const cases: readonly [
+  title: string,
+  items: object[],
+  check: string,
+  expected: RegExp,
+  env?: Record<string, string>,
+][] = [
+  [
+    "eBPF mode on one node",
+    [felix({ bpfEnabled: true }, { name: "node.a" })],
+    "ebpf",
+    /^fail .*FelixConfiguration node\.a/,
+  ],
+  ["eBPF mode turned off", [felix({ bpfEnabled: false })], "ebpf", /^pass /],
+  ["a pool without VXLAN", [pool("p", "10.0.0.0/16")], "bgp", /^warn IPPool p implies BGP/],
+  ["a setting without effect", [felix({ awsSrcDstCheck: "Disable" })], "settings", /^warn AWSSrcDstCheck .* no effect/],
+  [
+    "a setting in an annotation",
+    [felix({}, { annotations: { "config.projectcalico.org/XDPEnabled": "true" } })],
+    "settings",
+    /^warn XDPEnabled .* no effect/,
+  ],
+  ["a supported setting", [felix({ vxlanPort: 8472 })], "settings", /^pass /],
+  ["an invalid critical setting", [felix({ vxlanPort: 70_000 })], "settings", /^fail VXLANPort/],
+  ["an http rule", [np("p", { ingress: [GET] })], "http-rules", /^warn .*shop\/p: spec\.ingress\[0\]\.http/],
+  [
+    "an http rule that Felix enforces",
+    [np("p", { ingress: [GET] }), felix({ policySyncPathPrefix: "/run/sync" })],
+    "http-rules",
+    /^fail /,
+  ],
+  [
+    "an invalid selector",
+    [gnp("p", { selector: "has(" })],
+    "verdicts",
+    /^fail .*GlobalNetworkPolicy p: spec\.selector/,
+  ],
+  [
+    "an error that Bulrush enforces as written",
+    [gnp("p", { ingress: [{ ...allow, source: { nets: ["10.0.0.1/8"] } }] })],
+    "verdicts",
+    /^warn .*nets\[0\]/,
+  ],
+  ["malformed rules", [gnp("p", { ingress: [null, 5, { http: 1 }] }), cnp({ ingress: 1 })], "verdicts", /^fail /],
+  ["an unsupported peer", [NODES], "verdicts", /^fail .*"nodes" are not supported/],
+  ["an AdminNetworkPolicy", [ADMIN], "verdicts", /^fail .*AdminNetworkPolicy is not enforced/],
+  ["a reserved label", [set([], { "pcns.a": "b" })], "verdicts", /^warn .*reserved label/],
+  [
+    "an object over its budget",
+    [np("p", { ingress: manyRules })],
+    "verdicts",
+    /^fail .*budget/,
+    { BULRUSH_OBJECT_BUDGET: "1000" },
+  ],
+  [
+    "a policy over a node's limit",
+    [np("p", { ingress: manyRules })],
+    "verdicts",
+    /^fail .*Fails closed/,
+    { FELIX_NAMESPACEMAXRULESETCOST: "100" },
+  ],
+  ["an ordinary policy", [np("p", { ingress: [allow] })], "verdicts", /^pass /],
+];
+for (const [title, items, name, expected, env] of cases) {
+  test(`preflight -f reports ${title}`, async () => {
+    const { code, results } = await run(items, env);
+    const { status, message } = results.find(({ check }) => check === name) ?? assert.fail();
+    assert.match(`${status} ${message}`, expected);
+    assert.equal(code, status === "fail" ? 1 : 0);
+    for (const result of results) assert.equal(result.remedy === "", result.status === "pass");
+  });
+}
+
+test("preflight -f does not pass the checks that need a cluster or a node", async () => {
+  const { results } = await run([]);
+  assert.deepEqual(
+    results.filter(({ status }) => status === "pass").map(({ check }) => check),
+    ["ebpf", "bgp", "settings", "http-rules", "verdicts"],
+  );
+  for (const { status, message } of results) assert.ok(status === "pass" || message.startsWith("Not checked: "));
+});
+
+test("preflight fails and passes nothing if it cannot read its input", async () => {
+  const { code, out } = await runCli(["preflight", "-f", `${TESTDATA}/absent`]);
+  assert.equal(code, 1);
+  assert.match(out, /^verdicts +fail +Could not check: .*absent/m);
+  assert.match(out, /^0 pass, /m);
+});
+
+test("preflight checks a file datastore and prints each remedy below its finding", async () => {
+  const { code, out } = await runCli(["preflight"], "", { BULRUSH_DATASTORE_DIR: `${TESTDATA}/compatibility` });
+  assert.equal(code, 0);
+  assert.match(out, /^http-rules +warn +http-rule\.yaml:2: NetworkPolicy t\/get-only: .*\n +Remedy: Enforce /m);
+  assert.match(out, /^verdicts +warn +cnp-network-set\.yaml:7 .*NetworkSet y\/outside\n +Remedy: Add /m);
+});

@@ -1,0 +1,128 @@
+/** Checks of Felix's settings. They use the agent's settings loader, and so follow its table. */
+import {
+  type ConfigLayer,
+  FELIX_TABLE,
+  type FelixConfig,
+  felixParametersOf,
+  type LoadedConfig,
+  loadFelixConfig,
+  type Setting,
+} from "@bulrush/config";
+import { sameValue } from "@bulrush/model";
+import type { ManifestInput } from "../input/manifests.ts";
+import { fail, type Finding, orPass, warn } from "./finding.ts";
+import { ebpfFinding } from "./products.ts";
+import type { ContainerEnv } from "./read-cluster.ts";
+
+/** Settings that describe Felix's own process and connections. The chart sets the agent's. */
+const OWN_SETTINGS = /^(Typha|Health|Etcd|DatastoreType$|FelixHostname$|LogFilePath$)/i;
+
+/** The chart's default variables that affect traffic (templates/agent/_agent.tpl). */
+const CHART_ENV = { FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
+
+function configurations({ resources }: ManifestInput): ConfigLayer[] {
+  return resources
+    .filter(({ resource }) => resource.kind === "FelixConfiguration")
+    .map(({ resource }) => ({
+      name: `FelixConfiguration ${resource.metadata.name}`,
+      values: felixParametersOf(resource),
+    }));
+}
+
+/** Loads each FelixConfiguration and each calico-node environment alone. `prefix` completes the loader's messages. */
+function loadEach(input: ManifestInput, envs: readonly ContainerEnv[]) {
+  return [
+    ...configurations(input).map((layer) => ({
+      source: layer.name,
+      prefix: "",
+      ...loadFelixConfig({ layers: [layer] }),
+    })),
+    ...envs.map(({ owner, values }) => ({ source: owner, prefix: `${owner}: `, ...loadFelixConfig({ env: values }) })),
+  ];
+}
+
+/** Returns the names of the FelixConfigurations and DaemonSets whose settings satisfy `test`. */
+export function sourcesWhere(
+  input: ManifestInput,
+  envs: readonly ContainerEnv[],
+  test: (settings: Readonly<Record<string, unknown>>) => boolean,
+): string[] {
+  return loadEach(input, envs).flatMap(({ source, values }) => (test(values) ? [source] : []));
+}
+
+export function checkEbpf(input: ManifestInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+  const sources = sourcesWhere(input, envs, (settings) => settings["BPFEnabled"] === true);
+  return orPass(sources.map(ebpfFinding), `No ${scopeOf(envs)} enables the eBPF dataplane`);
+}
+
+function scopeOf(envs: readonly ContainerEnv[]): string {
+  return envs.length > 0 ? "FelixConfiguration or calico-node variable" : "FelixConfiguration";
+}
+
+/** Reports settings that are without effect, unknown or invalid. */
+export function checkSettings(input: ManifestInput, envs: readonly ContainerEnv[]): readonly Finding[] {
+  // Rules between settings do not hold for one source alone.
+  const single = (problems: LoadedConfig<FelixConfig>["errors"]) => problems.filter(({ source }) => source !== "rules");
+  const findings = loadEach(input, envs).flatMap(({ prefix, errors, warnings }) => [
+    ...single(errors).map(({ message }) =>
+      fail(prefix + message, "Correct the value: an agent does not start with an invalid critical setting"),
+    ),
+    ...single(warnings).map(({ message }) =>
+      warn(prefix + message, "Confirm that nothing depends on the setting; see docs/reference/configuration.md"),
+    ),
+  ]);
+  return orPass(findings, `No ${scopeOf(envs)} has a setting that Bulrush ignores`);
+}
+
+/**
+ * Reports settings whose value would change, because the agent does not see calico-node's environment and has its own.
+ * Without an installed agent, compares with the chart's defaults.
+ */
+export function checkEnvironment(
+  input: ManifestInput,
+  calicoEnvs: readonly ContainerEnv[],
+  agentEnvs: readonly ContainerEnv[],
+): readonly Finding[] {
+  const layers = configurations(input);
+  const global = layers.filter(({ name }) => name === "FelixConfiguration default");
+  // A node uses the default FelixConfiguration, possibly below one of the others.
+  const stacks = [global, ...layers.map((layer) => [layer, ...global])];
+  const findings = new Map<string, Finding>();
+  const report = (message: string, remedy: string): void => void findings.set(message, warn(message, remedy));
+  for (const { owner, values: env, unresolved, secrets } of calicoEnvs) {
+    for (const agentEnv of agentEnvs.length > 0 ? agentEnvs.map(({ values }) => values) : [CHART_ENV]) {
+      for (const stack of stacks) {
+        const felix = loadFelixConfig({ env, layers: stack });
+        const agent = loadFelixConfig({ env: agentEnv, layers: stack });
+        for (const [name, setting] of Object.entries(FELIX_TABLE) as [keyof FelixConfig, Setting][]) {
+          const variable = `FELIX_${name.toUpperCase()}`;
+          if (setting.noEffect !== undefined || OWN_SETTINGS.test(name)) continue;
+          if (
+            unresolved.some((other) => other.toUpperCase() === variable) &&
+            !agentEnvs.some((a) => a.unresolved.includes(variable))
+          )
+            report(
+              `${owner} takes ${variable} from a Secret or pod field`,
+              "Copy the variable to the chart value agent.extraEnv",
+            );
+          const origin = felix.origins.get(name);
+          const isFromEnv = origin?.source === "environment";
+          if ((!isFromEnv && !(variable in CHART_ENV)) || sameValue(felix.values[name], agent.values[name])) continue;
+          const text = origin?.text ?? String(setting.default);
+          report(
+            isFromEnv
+              ? `${owner} sets ${variable}=${text}, which the agent does not see`
+              : `Felix uses ${name}=${text}, but the chart sets ${variable}=${agent.origins.get(name)?.text}`,
+            `Add {name: ${variable}, value: ${JSON.stringify(text)}} to the chart value agent.extraEnv`,
+          );
+        }
+      }
+    }
+    for (const secret of secrets)
+      report(
+        `Not checked: ${owner} takes variables from Secret ${secret}`,
+        "Copy its FELIX_* variables to the chart value agent.extraEnv",
+      );
+  }
+  return orPass([...findings.values()], "No calico-node variable needs to be copied to the agent");
+}
