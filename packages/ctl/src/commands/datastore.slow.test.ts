@@ -128,7 +128,7 @@ test("get prints a single resource as an object and several as a List that apply
   const yaml = (await store.run(["get", "np", "a", "b", "-n", "s", "-o", "yaml"])).out;
   assert.match(yaml, /^apiVersion: v1\nkind: List\n/);
   const { code, out } = await store.run(["apply", "-f", "-"], yaml);
-  assert.deepEqual([code, out], [0, "networkpolicies/s/a configured\nnetworkpolicies/s/b configured\n"]);
+  assert.deepEqual([code, out], [0, "networkpolicies/s/a unchanged\nnetworkpolicies/s/b unchanged\n"]);
 });
 
 test("get --export omits server-managed metadata", async () => {
