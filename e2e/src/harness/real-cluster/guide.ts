@@ -63,7 +63,7 @@ function readBlocks(): Block[] {
 export async function followGuide(
   cluster: Cluster,
   step: (typeof STEPS)[number],
-  { flags = "", node = "" } = {},
+  { flags = "", node = "" }: { readonly flags?: string; readonly node?: string } = {},
 ): Promise<void> {
   progress(`Guide: ${step} ${flags}${node}`);
   const prelude = `cd ${quote(REPOSITORY)}; export REGISTRY=${REGISTRY} TAG=${UPGRADE_TAG} NODE=${node} PATH="$PWD/node_modules/.bin:$PATH"`;

@@ -57,11 +57,15 @@ spec:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
             - {name: admin-socket, mountPath: /var/run/calico}
+            # For "bulrushctl preflight --host".
+            - {name: cni-conf, mountPath: /host/etc/cni/net.d, readOnly: true}
       volumes:
         {{- include "bulrush.tlsVolume" (list . "node-certs") | nindent 8 }}
         {{- include "bulrush.tokenVolume" "bulrush-typha" | nindent 8 }}
         - name: state
           hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
+        - name: cni-conf
+          hostPath: {path: {{ .Values.cni.confDir | quote }}, type: DirectoryOrCreate}
         - name: admin-socket
           emptyDir: {}
 {{- end }}
