@@ -1,5 +1,5 @@
 # Strategic merge patch for Calico's DaemonSet calico-node. It keeps Felix off the nodes that are labeled for Bulrush.
-# It replaces any required node affinity that the DaemonSet already has.
+# It replaces any required affinity terms that the DaemonSet already has.
 spec:
   template:
     spec:
@@ -9,3 +9,12 @@ spec:
             nodeSelectorTerms:
               - matchExpressions:
                   - {key: bulrush.io/agent, operator: NotIn, values: [enabled]}
+        # The other pods' anti-affinity already keeps Felix away from them. Without this term of its own, however, the
+        # scheduler takes up to five minutes to notice that they are gone.
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              namespaceSelector: {}
+              labelSelector:
+                matchExpressions:
+                  - {key: k8s-app, operator: In, values: [bulrush-agent, calico-node-no-felix]}
