@@ -23,7 +23,7 @@ const FOLDER_LAYERS = {
     ["features/policy", "features/protection", "features/sysctls"],
     ["features/flow-log", "features/flow-offload", "features/flow-recheck", "features/qos", "features/routes"],
     ["features/endpoint-status", "features/overlay", "features/pod-discovery", "features/reachability"],
-    ["features/iptables", "features/wireguard"],
+    ["features/iptables", "features/shadow", "features/wireguard"],
     ["cleanup", "loop", "preflight"],
     ["worker"],
   ],

@@ -93,3 +93,4 @@ export {
 } from "./sync/message.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
+export { SHADOW_AGENT_INFO } from "./sync/message.ts";

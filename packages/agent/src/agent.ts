@@ -170,6 +170,12 @@ export class Agent {
     return this.#state.phase === "running" ? this.#state.dataplane : undefined;
   }
 
+  /** Returns the reason why the desired state may differ from the datastore, or undefined if it is current. */
+  syncProblem(): string | undefined {
+    const { ready, detail } = this.#readiness();
+    return ready && this.#source.report().connected ? undefined : detail;
+  }
+
   /** Evaluates a flow against this host's policy. Returns undefined until the dataplane has started. */
   explain(flow: FlowText): HostExplanation | undefined {
     return this.dataplane?.explain(flow, (id) => this.#driver.describeIpSet(id));

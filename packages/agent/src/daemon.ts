@@ -1,14 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import { collectGarbage, growHeapBy } from "@bulrush/base/heap";
 import type { FelixConfig } from "@bulrush/config";
-import {
-  hasPolicyRules,
-  type InspectableDataplane,
-  readTrackedFlows,
-  readWireguardDevices,
-  startDataplaneWorker,
-} from "@bulrush/dataplane";
-import { openNftConnection } from "@bulrush/nftables";
+import { readTrackedFlows } from "@bulrush/dataplane";
 import {
   createLogger,
   createMetrics,
@@ -16,7 +9,6 @@ import {
   HealthAggregator,
   liveLog,
   liveServer,
-  type Logger,
   openLog,
   serveHealth,
   waitForValidSettings,
@@ -25,18 +17,14 @@ import {
   extendConnectTimeout,
 } from "@bulrush/service";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
-import { FlowRing } from "./admin/flow-ring.ts";
-import { Agent, type AgentListener } from "./agent.ts";
-import { markAgentRunning, waitForFelixToStop } from "./cleanup/running-agent.ts";
+import { Agent, type AgentListener, EXIT_RESTART } from "./agent.ts";
+import { waitForFelixToStop } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";
-import { type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
-import { createControllers } from "./controllers.ts";
+import { isShadowMode, type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
-import { registerRuleMetrics } from "./report/rule-metrics.ts";
-import { registerWireguardMetrics } from "./report/wireguard-metrics.ts";
+import { enterEnforcingMode } from "./mode/enforcing-mode.ts";
+import { shadowMode } from "./mode/shadow-mode.ts";
 import { chooseSource } from "./source/choose-source.ts";
-import { closeWorkloads, recordWorkloadScope } from "./state/cold-start.ts";
-import { StateStore } from "./state/state-store.ts";
 
 const PROGRAM = "bulrush-agent";
 const STOP_TIMEOUT_MS = 10_000;
@@ -57,7 +45,8 @@ const HEAP_GROWTH_PERCENT = 40;
  *                                     bulrushctl ─> admin socket ─┘
  * ```
  *
- * On a host without rules, workload traffic is blocked before anything else can fail.
+ * The mode supplies the dataplane, the controllers and the StateStore; shadow mode has none that write. In enforcing
+ * mode, on a host without rules, workload traffic is blocked before anything else can fail.
  * The health server starts next, so that probes can report invalid settings. These are reread every second until they
  * are corrected. Components stop in reverse order.
  */
@@ -68,8 +57,8 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   const logger = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
   // Without a SIGUSR1 handler, Node.js would open its debugger port to every process on the host.
   process.on("SIGUSR1", () => logger.warn("Ignoring SIGUSR1: the agent does not support heap profiles"));
-  if (!(await waitForFelixToStop(readLocalSettings(options).loaded.values.HealthPort, clock, logger))) return 1;
-  markAgentRunning(logger);
+  const local = readLocalSettings(options).loaded;
+  if (!isShadowMode(local) && !(await waitForFelixToStop(local.values.HealthPort, clock, logger))) return 1;
   const shutdown = createShutdown({ logger, clock, timeoutMs: STOP_TIMEOUT_MS });
   const health = new HealthAggregator(clock);
   const startup = health.register("FelixStartup");
@@ -79,8 +68,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     HealthEnabled ? serveHealth({ health, host, port, clock, logger }) : undefined,
   );
   shutdown.onStop("health server", () => healthServer.close());
-  const hadRules = kernelHasRules(logger);
-  if (!hadRules) closeWorkloads(readLocalSettings(options).loaded.values, logger);
+  const mode = isShadowMode(local) ? shadowMode : enterEnforcingMode(local.values, logger);
   const initial = await waitForValidSettings({
     clock,
     logger,
@@ -100,6 +88,10 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   if (initial === undefined) return shutdown.done;
 
   const { loaded } = initial.settings;
+  if (isShadowMode(loaded) !== isShadowMode(local)) {
+    shutdown.request({ reason: "ShadowMode changed", exitCode: EXIT_RESTART });
+    return shutdown.done;
+  }
   const { source } = initial.resources;
   const config = loaded.values;
   const log = liveLog(PROGRAM, logger, { log: initial.resources.logger, loaded });
@@ -115,20 +107,9 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   const metrics = createMetrics();
   const metricsServer = startMetrics(config, { metrics, clock, logger });
   shutdown.onStop("metrics server", () => metricsServer.close());
-  shutdown.onStop(
-    "rule counters",
-    registerRuleMetrics(metrics, logger, () => openNftConnection(netlink())),
-  );
-  registerWireguardMetrics({
-    metrics,
-    logger,
-    settings: () => settings.current.values,
-    readDevices: (names) => readWireguardDevices(names, netlink()),
-  });
 
-  const context = { clock, random: Math.random, logger, health, metrics, hasRules: () => hadRules };
-  const controllers = createControllers({ ...context, config, env: options.env });
-  for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
+  const context = { clock, random: Math.random, logger, health, metrics, settings, shutdown };
+  const { attach, listeners = [], ...components } = mode({ ...context, env: options.env });
   const servers: AgentListener = {
     onSettings(values) {
       log.update(settings.current);
@@ -137,37 +118,23 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     },
   };
 
-  const { AdminSocketPath, FelixHostname: hostname, StateDir: directory } = config;
-  const flows = new FlowRing();
-  let worker: InspectableDataplane | undefined;
   const agent = new Agent({
     ...context,
-    settings,
+    ...components,
     source,
     log,
-    shutdown,
-    state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
-    listeners: [
-      servers,
-      recordWorkloadScope(config, logger),
-      collectAfterStart(clock, collectGarbage),
-      ...Object.values(controllers),
-    ],
-    async startDataplane(values, events) {
-      worker = await startDataplaneWorker({ config: values }, { ...events, onFlows: (batch) => flows.add(batch) });
-      return worker;
-    },
+    listeners: [servers, collectAfterStart(clock, collectGarbage), ...listeners],
   });
-  if (AdminSocketPath !== "") {
+  const handlers = attach(agent);
+  if (config.AdminSocketPath !== "") {
     const closeSocket = serveAdminSocket({
       ...context,
-      path: AdminSocketPath,
-      inspect: () => worker?.inspect(),
+      ...handlers,
+      path: config.AdminSocketPath,
       report: () => agent.dataplane?.report(),
       rejected: () => agent.rejected.list(),
       explain: (flow) => agent.explain(flow),
       staged: () => agent.dataplane?.staged(readTrackedFlows(netlink())),
-      flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
     });
     shutdown.onStop("admin socket", closeSocket);
   }
@@ -181,17 +148,4 @@ type HealthSettings = Pick<FelixConfig, "HealthEnabled" | "HealthHost" | "Health
 
 function healthSettings({ HealthEnabled, HealthHost, HealthPort }: FelixConfig): HealthSettings {
   return { HealthEnabled, HealthHost, HealthPort };
-}
-
-/**
- * Returns whether a previous agent or Felix left policy rules in the kernel. Assumes true on error, so that the agent
- * waits for Typha or the datastore before it uses the state saved on disk.
- */
-function kernelHasRules(logger: Logger): boolean {
-  try {
-    return hasPolicyRules();
-  } catch (error) {
-    logger.warn("Failed to check for existing nftables rules", { error });
-    return true;
-  }
 }

@@ -20,3 +20,6 @@ export { inspectKernel, type KernelInspection } from "./preflight/inspect-kernel
 export { readWireguardDevices } from "./features/wireguard/read-wireguard.ts";
 export { startDataplaneWorker } from "./worker/start-worker.ts";
 export { readTrackedFlows, type TrackedFlow } from "./features/flow-recheck/tracked-flows.ts";
+export type { DeniedConnection, ShadowReport } from "./api/shadow-report.ts";
+export { shadowConnections } from "./features/shadow/shadow-connections.ts";
+export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";

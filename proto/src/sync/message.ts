@@ -32,6 +32,12 @@ export type ClientMessage = Hello | Pong | Ack;
 /** A message from a server. The first message is a welcome or a reject. */
 export type ServerMessage = Welcome | SnapshotChunk | SnapshotEnd | Delta | Status | Ping | Reject | Goodbye;
 
+/**
+ * The `info` of an agent in shadow mode. Such an agent enforces nothing, never sends an ack, and may share its hostname
+ * with an enforcing agent.
+ */
+export const SHADOW_AGENT_INFO = "bulrush-agent (shadow)";
+
 /** The first message that a client sends on a connection. */
 export interface Hello {
   readonly type: "hello";

@@ -4,6 +4,7 @@ import type { Rejection } from "@bulrush/calc";
 import type { FlowText } from "@bulrush/explain";
 import type { DriftReport, HostReport, StagedConnections } from "@bulrush/dataplane";
 import { type Logger, type Reply, type Routes, serveUnixSocket, simpleRouter, textReply } from "@bulrush/service";
+import type { ShadowResult } from "../mode/shadow-mode.ts";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import type { FlowLine, FlowRing } from "./flow-ring.ts";
 
@@ -25,6 +26,8 @@ export interface AdminSocketOptions {
   readonly staged: () => Promise<StagedConnections> | undefined;
   /** Returns the buffer of recent flows, or undefined if flow logging is disabled. */
   readonly flows: () => FlowRing | undefined;
+  /** Evaluates the agent's rules against current connections. Present only in shadow mode. */
+  readonly shadow?: () => Promise<ShadowResult>;
 }
 
 /**
@@ -34,13 +37,15 @@ export interface AdminSocketOptions {
  *     GET /api/v1/endpoints         local endpoints and their status
  *     GET /api/v1/explain?from=...  the verdict for a flow, given as `from`, `to`, `protocol`, `port` and so on
  *     GET /api/v1/rejected          policies that failed closed on this node, with the reasons
+ *     GET /api/v1/shadow            connections that the agent would deny, in shadow mode
  *     GET /api/v1/staged            connections whose verdict staged policies would change
  *     GET /api/v1/flows[?follow=1]  denied and logged flows as JSON lines; `follow` keeps streaming
  */
 export function serveAdminSocket(options: AdminSocketOptions): () => Promise<void> {
-  const { clock, logger, path } = options;
+  const { clock, logger, path, shadow } = options;
+  const notEnforcing = shadow && textReply(409, "The agent is in shadow mode and programs no rules\n");
   const routes: Routes = {
-    "/api/v1/drift": async () => jsonReply(await options.inspect()),
+    "/api/v1/drift": async () => notEnforcing ?? jsonReply(await options.inspect()),
     "/api/v1/endpoints": () => jsonReply(options.report()),
     "/api/v1/explain": (query) => {
       const result = options.explain({ from: "", to: "", protocol: "tcp", ...Object.fromEntries(query) });
@@ -48,8 +53,14 @@ export function serveAdminSocket(options: AdminSocketOptions): () => Promise<voi
       return jsonReply(result?.verdict);
     },
     "/api/v1/rejected": () => jsonReply({ rejected: options.rejected() }),
+    "/api/v1/shadow": async () => {
+      if (shadow === undefined) return textReply(409, "The agent is not in shadow mode (FELIX_SHADOWMODE=true)\n");
+      const result = await shadow();
+      return "problem" in result ? textReply(503, `${result.problem}\n`) : jsonReply(result);
+    },
     "/api/v1/staged": async () => jsonReply(await options.staged()),
     "/api/v1/flows": (query) => {
+      if (notEnforcing !== undefined) return notEnforcing;
       const flows = options.flows();
       if (flows === undefined) return textReply(404, "Flow logging is disabled. Set FlowLogsLocalReporter=Enabled\n");
       const body = query.has("follow") ? followFlows(flows) : toJsonLines(flows.recent());

@@ -13,7 +13,7 @@ import { datastoreCodeOf, type DatastoreErrorCode, openStatusStore, withdrawNode
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
-import { lastGoodPaths, type LocalSettings, type ProcessOptions, readLocalSettings } from "../config/local-settings.ts";
+import { isShadowMode, lastGoodPaths, type LocalSettings, type ProcessOptions, readLocalSettings } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
 import { listStateFiles } from "../state/state-files.ts";
@@ -50,6 +50,10 @@ export async function runCleanup(options: ProcessOptions, output: Pick<Console, 
   const settings = readLocalSettings(options);
   if (settings.problems.length > 0) {
     output.error(`Cannot clean up with invalid settings: ${settings.problems.join("; ")}`);
+    return EXIT.badSettings;
+  }
+  if (isShadowMode(settings.loaded)) {
+    output.error("Cannot clean up with ShadowMode=true: the rules and routes on this node belong to another agent.");
     return EXIT.badSettings;
   }
   const running = await findRunningAgent(settings.loaded.values.HealthPort);

@@ -26,6 +26,14 @@ export interface LocalSettings extends SettingsReadResult {
   readonly loaded: LoadedConfig<FelixConfig>;
 }
 
+/** Settings that shadow mode always overrides, because they make the agent write files. */
+const SHADOW_OVERRIDES = { FELIX_STATEDIR: "none", FELIX_LOGFILEPATH: "none" };
+/**
+ * The ports of shadow mode. Only an environment variable overrides them, because the configuration file and the
+ * FelixConfiguration are shared with Felix and name Felix's ports.
+ */
+const SHADOW_PORTS = { HealthPort: "9096", PrometheusMetricsPort: "9095" };
+
 interface SavedSettings {
   readonly hostname: string;
   readonly origins: Readonly<Record<string, ConfigOrigin>>;
@@ -33,10 +41,26 @@ interface SavedSettings {
 
 /** Reads the environment, the configuration file and the last good settings of the previous run. Never throws. */
 export function readLocalSettings({ env, configFile = DEFAULT_CONFIG_FILE }: ProcessOptions): LocalSettings {
-  const local = { ...readLocalSources(env, configFile), defaults: { FelixHostname: hostname().toLowerCase() } };
+  const read = { ...readLocalSources(env, configFile), defaults: { FelixHostname: hostname().toLowerCase() } };
+  const local = withShadowSettings(read);
   const sources = { ...local, lastGood: readLastGood(loadFelixConfig(local).values) };
   const loaded = loadFelixConfig(sources);
   return { sources, loaded, problems: loaded.errors.map(({ message }) => message) };
+}
+
+/** Returns true if ShadowMode is on or has an invalid value. A typo must not make the agent write beside Felix. */
+export function isShadowMode({ rejected, values }: LoadedConfig<FelixConfig>): boolean {
+  return values.ShadowMode || rejected.has("ShadowMode");
+}
+
+/** In shadow mode, adds its settings to the environment, which takes precedence over every other source. */
+function withShadowSettings(sources: ConfigSources): ConfigSources {
+  if (!isShadowMode(loadFelixConfig(sources))) return sources;
+  const { origins } = loadFelixConfig({ env: sources.env ?? {} });
+  const ports = Object.entries(SHADOW_PORTS).flatMap(([name, port]) =>
+    origins.has(name) ? [] : [[`FELIX_${name.toUpperCase()}`, port] as const],
+  );
+  return { ...sources, env: { ...sources.env, ...Object.fromEntries(ports), ...SHADOW_OVERRIDES } };
 }
 
 /** Returns the paths of the file that stores the last valid settings and of the temporary file used to write it. */

@@ -151,6 +151,11 @@ export class LiveDataplane implements DataplaneHandle {
     return stagedConnections(this.#state, tracked, () => new Promise((resolve) => setImmediate(resolve)));
   }
 
+  /** Returns the messages that recreate the desired state. Consume them before yielding to the event loop. */
+  desiredState(): Iterable<ToDataplane> {
+    return replay(this.#state);
+  }
+
   send(messages: readonly ToDataplane[]): Promise<void> {
     return this.#enqueue(async () => {
       // An empty batch of messages is a liveness probe of the active dataplane. It must not trigger the switch to a

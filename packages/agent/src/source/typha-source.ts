@@ -1,6 +1,7 @@
 import { assert, type Clock } from "@bulrush/base";
 import type { FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
+import { SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import {
   addressServers,
@@ -52,7 +53,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       ...(tls !== undefined && { tls }),
       hostname: config.FelixHostname,
       nodeName: config.FelixHostname,
-      info: "bulrush-agent",
+      info: config.ShadowMode ? SHADOW_AGENT_INFO : "bulrush-agent",
       syncer: "felix",
       callbacks,
       clock,

@@ -13,6 +13,10 @@ const STARTUP = settings(
   { critical: true },
   {
     FelixHostname: { type: text(), nonZero: true, doc: "Name of this Node. Defaults to the lowercase host name." },
+    ShadowMode: {
+      type: bool(),
+      doc: "Run beside another policy agent, write nothing, and report the connections that would be denied. See [Shadow mode](../../docs/how-to/shadow-mode.md).",
+    },
     TyphaAddr: {
       type: authority({ ipv6: true }),
       doc: "Address of Typha; a name may resolve to several. Without this or `TyphaK8sServiceName`, the agent reads the datastore directly.",

@@ -8,7 +8,7 @@ import { queryAgent, SOCKET_OPTION } from "./agent-client.ts";
 
 const FORMATS = ["text", "json", "yaml"] as const;
 
-const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
+export const PROTOCOL_NAMES: ReadonlyMap<number, string> = new Map(
   [...PROTOCOL_NUMBERS].map(([name, number]) => [number, name]),
 );
 

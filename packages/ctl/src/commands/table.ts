@@ -118,6 +118,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("../agent/staged.ts")).staged,
   },
   {
+    name: "shadow",
+    summary: "Show connections on this node that an agent in shadow mode would deny",
+    load: async () => (await import("../agent/shadow.ts")).shadow,
+  },
+  {
     name: "limits",
     summary: "Calculate Typha's connection limit for a cluster size",
     load: async () => (await import("../limits/limits.ts")).limits,

@@ -1,5 +1,5 @@
 import { printable } from "@bulrush/base";
-import { problemText } from "@bulrush/proto";
+import { problemText, SHADOW_AGENT_INFO } from "@bulrush/proto";
 import type { ClientView, NodesView } from "@bulrush/proto/admin";
 
 /** Maximum number of names printed in a list, and of nodes whose problems are printed. */
@@ -27,7 +27,8 @@ export interface RolloutStatus {
 
 /** Combines the rollout state of all Typhas. A non-empty `nodeFilter` restricts the result to those nodes. */
 export function rolloutStatus(typhas: readonly TyphaState[], nodeFilter: readonly string[]): RolloutStatus {
-  const isIncluded = ({ hostname }: ClientView): boolean => nodeFilter.length === 0 || nodeFilter.includes(hostname);
+  const isIncluded = ({ hostname, info }: ClientView): boolean =>
+    info !== SHADOW_AGENT_INFO && (nodeFilter.length === 0 || nodeFilter.includes(hostname));
   const agents = typhas.flatMap((typha) => typha.agents.filter(isIncluded));
   const podsByNode = new Map(agents.map(({ hostname, protection }) => [hostname, protection?.workloads ?? 0]));
   const blockers = [
@@ -35,12 +36,18 @@ export function rolloutStatus(typhas: readonly TyphaState[], nodeFilter: readonl
     ...typhas.flatMap((typha) => lagLines({ ...typha, agents: typha.agents.filter(isIncluded) })),
   ];
   const expected = new Set(nodeFilter.length > 0 ? nodeFilter : typhas.flatMap(({ nodes }) => nodes ?? []));
-  const absent = [...expected].filter((name) => !podsByNode.has(name));
+  const shadows = new Set(typhas.flatMap((typha) => typha.agents.filter(({ info }) => info === SHADOW_AGENT_INFO).map(({ hostname }) => hostname)));
+  const unenforced = [...expected].filter((name) => !podsByNode.has(name));
+  const shadowed = unenforced.filter((name) => shadows.has(name));
+  const absent = unenforced.filter((name) => !shadows.has(name));
+  if (shadowed.length > 0)
+    blockers.push(`The agent on ${formatNames(shadowed)} is in shadow mode and enforces nothing`);
   if (absent.length > 0)
     blockers.push(
       `No agent is connected from ${formatNames(absent)}. Check that the agent is running there, and pass --admin for every Typha replica.`,
     );
-  else if (agents.length === 0) blockers.push("No agent is connected");
+  else if (agents.length === 0 && shadowed.length === 0)
+    blockers.push(shadows.size > 0 ? "Only agents in shadow mode are connected" : "No agent is connected");
   const pods = [...podsByNode.values()].reduce((sum, count) => sum + count, 0);
   return { blockers, summary: `${pluralize(podsByNode.size, "node")}; ${pluralize(pods, "pod")} protected` };
 }

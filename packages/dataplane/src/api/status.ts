@@ -6,8 +6,11 @@ import type { Protection } from "./protection.ts";
  * structured cloning.
  */
 export interface DataplaneStatus {
-  /** Lifecycle phase. `retrying` replaces `in-sync` while the latest apply had a failure. */
-  readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "stopped";
+  /**
+   * Lifecycle phase. `retrying` replaces `in-sync` while the latest apply had a failure. `shadow` replaces it in shadow
+   * mode, where nothing is programmed.
+   */
+  readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "shadow" | "stopped";
   /** Human-readable explanation of the dataplane's lifecycle phase, such as the latest failure. */
   readonly reason: string;
   /** True from the time that the initial rules and IP sets are in the kernel until the dataplane stops. */

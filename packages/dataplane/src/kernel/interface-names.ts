@@ -21,6 +21,11 @@ export function isWorkloadInterface(name: string, prefixes: readonly string[]): 
   return prefixes.some((prefix) => name.startsWith(prefix));
 }
 
+/** Returns true if the interface's addresses are ignored, given the setting `InterfaceExclude`. */
+export function isExcludedInterface(name: string, excluded: DataplaneConfig["InterfaceExclude"]): boolean {
+  return excluded.some((entry) => (typeof entry === "string" ? entry === name : entry.test(name)));
+}
+
 /** Returns the names of the IPIP and VXLAN devices and of the enabled WireGuard devices. */
 export function tunnelDevices({ wireguard, wireguardDevice }: DataplaneConfig): ReadonlySet<string> {
   const encrypted = ([4, 6] as const).filter((family) => wireguard[family]).map((family) => wireguardDevice[family]);

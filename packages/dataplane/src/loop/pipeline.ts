@@ -11,6 +11,7 @@ import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
 import { withSupportedOffload } from "../features/flow-offload/flow-offload-support.ts";
 import { KernelSupport } from "../features/policy/kernel-support.ts";
 import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
+import { isExcludedInterface } from "../kernel/interface-names.ts";
 import { Interfaces } from "../kernel/interfaces.ts";
 import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
 import { createReconcilers, type RefreshGroup, type Step } from "./reconcilers.ts";
@@ -58,8 +59,7 @@ export class Pipeline {
       kernel,
       clock,
       interfaces,
-      isExcluded: (name) =>
-        config.InterfaceExclude.some((entry) => (typeof entry === "string" ? entry === name : entry.test(name))),
+      isExcluded: (name) => isExcludedInterface(name, config.InterfaceExclude),
       onTouched: (name) => this.#onInterfaceEvent(name),
       onEventsLost: () => this.resync("routes"),
       onAddressRemoved: (address) => this.#onRouteEvent({ kind: "address-removed", address }),

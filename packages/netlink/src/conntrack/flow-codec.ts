@@ -12,7 +12,7 @@ import { addressText } from "../route/text-codec.ts";
 export const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, MARK: 8, ZONE: 18, FILTER: 25 } as const;
 const CTA_TUPLE = { IP: 1, PROTO: 2 } as const;
 const CTA_IP = { V4_SRC: 1, V4_DST: 2, V6_SRC: 3, V6_DST: 4 } as const;
-const CTA_PROTO = { NUM: 1, SRC_PORT: 2, DST_PORT: 3 } as const;
+const CTA_PROTO = { NUM: 1, SRC_PORT: 2, DST_PORT: 3, ICMP_TYPE: 5, ICMP_CODE: 6, ICMPV6_TYPE: 8, ICMPV6_CODE: 9 } as const;
 const CTA_FILTER = { ORIG_FLAGS: 1, REPLY_FLAGS: 2 } as const;
 const FILTER_SOURCE = 1;
 const FILTER_DESTINATION = 2;
@@ -145,6 +145,10 @@ function decodeTuple(attributes: AttributeReader): DecodedTuple {
         if (nested.type === CTA_PROTO.NUM) protocol = nested.u8();
         else if (nested.type === CTA_PROTO.SRC_PORT) tuple.sourcePort = nested.u16be();
         else if (nested.type === CTA_PROTO.DST_PORT) tuple.destinationPort = nested.u16be();
+        else if (nested.type === CTA_PROTO.ICMP_TYPE || nested.type === CTA_PROTO.ICMPV6_TYPE)
+          tuple.icmp = { type: nested.u8(), code: tuple.icmp?.code ?? 0 };
+        else if (nested.type === CTA_PROTO.ICMP_CODE || nested.type === CTA_PROTO.ICMPV6_CODE)
+          tuple.icmp = { type: tuple.icmp?.type ?? 0, code: nested.u8() };
       }
   }
   return { protocol, tuple };

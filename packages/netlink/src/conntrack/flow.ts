@@ -5,6 +5,8 @@ export interface FlowTuple {
   /** Transport ports. Absent for protocols without ports. */
   readonly sourcePort?: number;
   readonly destinationPort?: number;
+  /** The ICMP or ICMPv6 type and code. Absent for other protocols. */
+  readonly icmp?: { readonly type: number; readonly code: number };
 }
 
 /** A conntrack entry. */
@@ -34,6 +36,8 @@ export interface FlowFilter {
 export interface ConntrackConnection {
   /** Returns the flows that match the filter, or all IPv4 and IPv6 flows if there is no filter. */
   flows(filter?: FlowFilter): Flow[];
+  /** Calls `visit` for each IPv4 and IPv6 flow, without holding the table in memory. */
+  forEachFlow(visit: (flow: Flow) => void): void;
   /**
    * Deletes the flows that match the filter.
    *

@@ -60,6 +60,13 @@ export function createConntrack(
     });
   }
 
+  function forEachFlow(visit: (flow: Flow) => void): void {
+    dump(AF_UNSPEC, undefined, (message) => {
+      const flow = decodeFlow(message);
+      if (flow !== undefined) visit(flow);
+    });
+  }
+
   function deleteFlows(filter: FlowFilter): void {
     const parsed = parseFilter(filter);
     if (filteredDelete && kernelCanFilter(parsed)) {
@@ -133,7 +140,7 @@ export function createConntrack(
     runAll(steps);
   }
 
-  return { flows, deleteFlows, deleteFlowsOf, deleteFlowsWhere, close: () => socket.close() };
+  return { flows, forEachFlow, deleteFlows, deleteFlowsOf, deleteFlowsWhere, close: () => socket.close() };
 }
 
 /** Runs every step even if some fail, then throws the first error. */

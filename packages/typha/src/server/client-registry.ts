@@ -1,4 +1,4 @@
-import type { Hello } from "@bulrush/proto";
+import { type Hello, SHADOW_AGENT_INFO } from "@bulrush/proto";
 
 /** A session, identified by the fields of its hello message. */
 interface RegisteredSession {
@@ -14,7 +14,7 @@ interface Conflicts<Session> {
 }
 
 /**
- * The streaming sessions, by syncer type and node name.
+ * The streaming sessions, by syncer type and node name. An agent in shadow mode does not conflict with an enforcing one.
  *
  * Invariant: a session is in exactly one set of `#byName` and in `#byType`, from `add` to `remove`.
  */
@@ -81,7 +81,7 @@ export class ClientRegistry<Session extends RegisteredSession> {
 }
 
 function nameOf({ hello }: RegisteredSession): string {
-  return `${hello?.syncer ?? ""} ${hello?.hostname ?? ""}`;
+  return `${hello?.syncer ?? ""}${hello?.info === SHADOW_AGENT_INFO ? "/shadow" : ""} ${hello?.hostname ?? ""}`;
 }
 
 function getOrCreateSet<K, V>(map: Map<K, Set<V>>, key: K): Set<V> {

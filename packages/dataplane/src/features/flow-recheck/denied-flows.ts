@@ -4,7 +4,7 @@ import type { TableState } from "@bulrush/nftables";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { FlowAccess, RouteAccess } from "../../kernel/kernel.ts";
 import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
-import { type FirstPacket, PacketEvaluator } from "./packet-evaluator.ts";
+import { type FirstPacket, PacketEvaluator, type Trace } from "./packet-evaluator.ts";
 
 /** IPS_EXPECTED (enum ip_conntrack_status): the flow is RELATED to another connection. */
 const EXPECTED = 1;
@@ -87,8 +87,8 @@ function flowKey({ original, protocol, zone }: Flow): string {
 }
 
 /** The routes, rules and interfaces used to evaluate flows of one IP family. */
-interface EvaluationContext {
-  readonly routeLookup: RouteLookup;
+export interface EvaluationContext {
+  readonly routeLookup: Pick<RouteLookup, "interfaceFor">;
   readonly evaluator: PacketEvaluator;
   readonly uplinks: readonly string[];
   readonly isWorkload: RecheckInputs["isWorkload"];
@@ -114,7 +114,7 @@ function decideAction(flow: Flow, context: EvaluationContext): FlowAction {
  * arrive on any uplink, and each uplink can have a different host endpoint.
  */
 function isDenied(flow: Flow, context: EvaluationContext): boolean {
-  if (flow.zone !== 0 || (flow.status & EXPECTED) !== 0) return false;
+  if (isExempt(flow)) return false;
   const { routeLookup, uplinks } = context;
   const { original, reply } = flow;
   // Policy sees the destination after DNAT and the source before SNAT.
@@ -122,17 +122,27 @@ function isDenied(flow: Flow, context: EvaluationContext): boolean {
   const to = routeLookup.interfaceFor(reply.source);
   if (from === undefined || to === undefined || (from === LOCAL && to === LOCAL)) return false;
   const [inInterfaces = [], outInterfaces = []] = [from, to].map((name) => (uplinks.includes(name) ? uplinks : [name]));
-  return inInterfaces.every((start) => outInterfaces.every((end) => isDeniedBetween(flow, start, end, context)));
+  return inInterfaces.every((start) =>
+    outInterfaces.every((end) => traceBetween(flow, start, end, context).outcome === "drop"),
+  );
 }
 
-function isDeniedBetween(
+/** Returns true for a flow whose first packet policy does not see: a RELATED flow, or one in another conntrack zone. */
+export function isExempt({ status, zone }: Flow): boolean {
+  return zone !== 0 || (status & EXPECTED) !== 0;
+}
+
+/** Evaluates a flow's first packet on its way between two interfaces, either of which may be {@link LOCAL}. */
+export function traceBetween(
   flow: Flow,
   from: string,
   to: string,
   { isWorkload, evaluator, routeLookup }: EvaluationContext,
-): boolean {
+  details: Pick<FirstPacket, "icmp" | "isLocal"> = {},
+): Trace {
   const { original, reply } = flow;
   const packet: FirstPacket = {
+    ...details,
     family: flow.family,
     inInterface: from,
     outInterface: to,
@@ -153,26 +163,28 @@ function isDeniedBetween(
   if (from === LOCAL) {
     // Do-not-track policy sees the packet before DNAT, when the output interface may be different.
     const outInterface = original.destination === reply.source ? to : routeLookup.interfaceFor(original.destination);
-    if (outInterface === undefined) return false;
+    if (outInterface === undefined) return { outcome: "unknown" };
     const output = [layered("raw", HOOK_CHAIN.output), { ...preDnat, outInterface }] as const;
     const postrouting = [layered("mangle", HOOK_CHAIN.postrouting), { ...packet, inInterface: LOCAL }] as const;
-    return evaluator.evaluate(packet, [output, filter("output"), postrouting]) === "drop";
+    return evaluator.trace(packet, [output, filter("output"), postrouting]);
   }
   const prerouting = [layered("mangle", HOOK_CHAIN.prerouting), preDnat] as const;
   const rest = [prerouting, filter(to === LOCAL ? "input" : "forward")];
   // Skip the raw chain for workloads: do-not-track policy applies only to host endpoints, and the evaluator cannot
   // model the chain's reverse path check.
   const chains = isWorkload(from) ? rest : [[layered("raw", HOOK_CHAIN.prerouting), preDnat] as const, ...rest];
-  return evaluator.evaluate(packet, chains) === "drop";
+  return evaluator.trace(packet, chains);
 }
 
 /** Placeholder interface name for packets from or to the host itself. */
-const LOCAL = "";
+export const LOCAL = "";
 /** RT_TABLE_LOCAL (linux/rtnetlink.h): routes for the host's own addresses, consulted before the main table. */
 const LOCAL_TABLE = 255;
+/** Multicast (224.0.0.0/4) and limited broadcast addresses. Unlike IPv6 multicast, they have no local route. */
+const IPV4_GROUP = /^(22[4-9]|23\d|255)\./;
 
 /** Finds the output interface for an address from the local and main routing tables. Ignores routing rules. */
-class RouteLookup {
+export class RouteLookup {
   readonly #local = new CidrTrie<boolean>();
   readonly #main = new CidrTrie<{ readonly metric: number; readonly name: string | undefined }>();
 
@@ -190,6 +202,12 @@ class RouteLookup {
       const isPlain = device !== undefined && (type === undefined || type === "unicast");
       this.#main.set(cidr, { metric, name: isPlain ? interfaces.byIndex(device)?.name : undefined });
     }
+  }
+
+  /** Returns true if the kernel delivers packets for an address to this host, including broadcasts and multicasts. */
+  isDeliveredLocally(text: string): boolean {
+    const address = parseAddress(text);
+    return address !== undefined && (this.#local.lookup(address) !== undefined || IPV4_GROUP.test(text));
   }
 
   /** Returns the name of the interface that routes to an address, "" for a local address, or `undefined` if unknown. */

@@ -22,10 +22,25 @@ export interface FirstPacket {
   readonly destinationPort: number | undefined;
   /** The flow's conntrack status bits (IPS_*). */
   readonly status: number;
+  /** The ICMP or ICMPv6 type and code. If absent, rules that match on them have an unknown outcome. */
+  readonly icmp?: { readonly type: number; readonly code: number } | undefined;
+  /** Returns true for an address of this host. If absent, rules that match on address types have an unknown outcome. */
+  readonly isLocal?: (address: string) => boolean;
 }
 
 /** The verdict for a packet. `unknown` means that a rule depends on information that the evaluator lacks. */
 export type Outcome = "accept" | "drop" | "unknown";
+
+/** The verdict for a packet. The other fields describe the rule that dropped it. */
+export interface Trace {
+  readonly outcome: Outcome;
+  /** The comment of the rule, or of the nearest rule that jumped to it. */
+  readonly comment?: string | undefined;
+  /** The prefix of the last matching NFLOG rule. */
+  readonly logPrefix?: string | undefined;
+  /** The verdict map lookup in the innermost chain that has one, among the chains that led to the rule. */
+  readonly dispatch?: { readonly map: string; readonly key: string } | undefined;
+}
 
 type Match = boolean | "unknown";
 /** The value of a rule operand, or `undefined` if unknown. */
@@ -36,10 +51,13 @@ type ChainResult = Outcome | "end";
 /** Maximum chain jump depth. The kernel rejects loops, so this limit only guards against a bug in the renderer. */
 const MAX_DEPTH = 32;
 
-/** A packet under evaluation and its current packet mark. */
+/** A packet under evaluation, its current packet mark, and the fields of its {@link Trace} so far. */
 interface Walk {
   readonly packet: FirstPacket;
   mark: number;
+  comment?: Trace["comment"];
+  logPrefix?: Trace["logPrefix"];
+  dispatch?: Trace["dispatch"];
 }
 
 /**
@@ -62,25 +80,35 @@ export class PacketEvaluator {
    * sees. A missing base chain accepts all packets. The packet mark carries over between chains.
    */
   evaluate(packet: FirstPacket, baseChains: readonly (readonly [name: string, packet?: FirstPacket])[]): Outcome {
+    return this.trace(packet, baseChains).outcome;
+  }
+
+  /** Like {@link evaluate}, but also describes the rule that dropped the packet. */
+  trace(packet: FirstPacket, baseChains: readonly (readonly [name: string, packet?: FirstPacket])[]): Trace {
     let mark = 0;
     for (const [name, override] of baseChains) {
       if (!this.#table.chains.has(name)) continue;
       const walk: Walk = { packet: override ?? packet, mark };
       const result = this.#walkChain(name, walk, 0);
-      if (result === "drop" || result === "unknown") return result;
+      if (result === "drop" || result === "unknown")
+        return { outcome: result, comment: walk.comment, logPrefix: walk.logPrefix, dispatch: walk.dispatch };
       ({ mark } = walk);
     }
-    return "accept";
+    return { outcome: "accept" };
   }
 
   #walkChain(name: string, walk: Walk, depth: number): ChainResult {
     const chain = this.#table.chains.get(name);
     if (chain === undefined || depth > MAX_DEPTH) return "unknown";
-    for (const { statements } of chain.rules) {
+    const { dispatch } = walk;
+    for (const { comment, statements } of chain.rules) {
       const result = this.#walkRule(statements, walk, depth);
-      if (result === "return") return "end";
-      if (result !== "next") return result;
+      if (result === "return") break;
+      if (result === "next") continue;
+      walk.comment ??= comment;
+      return result;
     }
+    walk.dispatch = dispatch;
     return "end";
   }
 
@@ -105,15 +133,18 @@ export class PacketEvaluator {
         case "vmap": {
           const key = this.#value(statement.key, walk);
           if (key === undefined) return "unknown";
+          walk.dispatch = { map: statement.map, key: String(key) };
           const verdict = this.#table.maps.get(statement.map)?.elements.get(String(key));
           if (verdict !== undefined) return this.#follow(verdict, walk, depth);
           break;
         }
         case "verdict":
           return this.#follow(statement.verdict, walk, depth);
+        case "nflog":
+          walk.logPrefix = statement.prefix;
+          break;
         case "counter":
         case "log":
-        case "nflog":
         case "notrack":
         case "set-dscp":
         case "flow-offload":
@@ -181,8 +212,12 @@ export class PacketEvaluator {
         const parts = operand.parts.map((part) => this.#value(part, { mark, packet }));
         return parts.includes(undefined) ? undefined : parts.join(" . ");
       }
-      case "fib":
-        return undefined;
+      case "fib": {
+        if (operand.result !== "type" || operand.flags.length !== 1) return undefined;
+        const isLocal = packet.isLocal?.(operand.flags[0] === "saddr" ? packet.source : packet.destination);
+        if (isLocal === undefined) return undefined;
+        return isLocal ? "local" : "unicast";
+      }
       default:
         return unreachable(operand);
     }
@@ -227,11 +262,13 @@ function payloadOf(field: Extract<Operand, { kind: "payload" }>["field"], packet
       return packet.sourcePort;
     case "th dport":
       return packet.destinationPort;
-    case "ether saddr":
-    case "ether type":
     case "icmp type":
     case "icmpv6 type":
+      return packet.icmp?.type;
     case "icmp type-code":
+      return packet.icmp && packet.icmp.type * 256 + packet.icmp.code;
+    case "ether saddr":
+    case "ether type":
     case "icmpv6 taddr":
     case "ip dscp":
     case "ip6 dscp":

@@ -1,0 +1,73 @@
+import type { FelixConfig } from "@bulrush/config";
+import { hasPolicyRules, type InspectableDataplane, readWireguardDevices, startDataplaneWorker } from "@bulrush/dataplane";
+import { openNftConnection } from "@bulrush/nftables";
+import type { Logger } from "@bulrush/service";
+import { FlowRing } from "../admin/flow-ring.ts";
+import { markAgentRunning } from "../cleanup/running-agent.ts";
+import { createControllers } from "../controllers.ts";
+import { registerRuleMetrics } from "../report/rule-metrics.ts";
+import { registerWireguardMetrics } from "../report/wireguard-metrics.ts";
+import { closeWorkloads, recordWorkloadScope } from "../state/cold-start.ts";
+import { StateStore } from "../state/state-store.ts";
+import type { Mode } from "./mode.ts";
+
+/**
+ * Enters the mode in which the agent enforces policy. Every component that writes to the kernel, the datastore or the
+ * state directory is created here. On a host without rules, this call blocks workload traffic.
+ *
+ * @param local The local settings, which may still be invalid.
+ */
+export function enterEnforcingMode(local: FelixConfig, logger: Logger): Mode {
+  markAgentRunning(logger);
+  const hadRules = kernelHasRules(logger);
+  if (!hadRules) closeWorkloads(local, logger);
+  const hasRules = (): boolean => hadRules;
+
+  return (context) => {
+    const { clock, metrics, settings, shutdown } = context;
+    const config = settings.current.values;
+    const netlink = () => ({ timeoutMs: Math.max(0, settings.current.values.NetlinkTimeoutSecs * 1000) });
+    shutdown.onStop(
+      "rule counters",
+      registerRuleMetrics(metrics, logger, () => openNftConnection(netlink())),
+    );
+    registerWireguardMetrics({
+      metrics,
+      logger,
+      settings: () => settings.current.values,
+      readDevices: (names) => readWireguardDevices(names, netlink()),
+    });
+    const controllers = createControllers({ ...context, config, hasRules });
+    for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
+
+    const { FelixHostname: hostname, StateDir: directory } = config;
+    const flows = new FlowRing();
+    let worker: InspectableDataplane | undefined;
+    return {
+      hasRules,
+      state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
+      listeners: [recordWorkloadScope(config, logger), ...Object.values(controllers)],
+      async startDataplane(values, events) {
+        worker = await startDataplaneWorker({ config: values }, { ...events, onFlows: (batch) => flows.add(batch) });
+        return worker;
+      },
+      attach: () => ({
+        inspect: () => worker?.inspect(),
+        flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
+      }),
+    };
+  };
+}
+
+/**
+ * Returns whether a previous agent or Felix left policy rules in the kernel. Assumes true on error, so that the agent
+ * waits for Typha or the datastore before it uses the state saved on disk.
+ */
+function kernelHasRules(logger: Logger): boolean {
+  try {
+    return hasPolicyRules();
+  } catch (error) {
+    logger.warn("Failed to check for existing nftables rules", { error });
+    return true;
+  }
+}

@@ -1,0 +1,26 @@
+import type { Clock } from "@bulrush/base";
+import type { HealthAggregator, Logger, Metrics, Shutdown } from "@bulrush/service";
+import type { AdminSocketOptions } from "../admin/admin-socket.ts";
+import type { Agent, AgentOptions } from "../agent.ts";
+import type { EffectiveSettings } from "../config/effective-settings.ts";
+import type { ProcessOptions } from "../config/local-settings.ts";
+
+/** The services of the agent's process that a mode can use. */
+export interface ModeContext extends Pick<ProcessOptions, "env"> {
+  readonly settings: EffectiveSettings;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly logger: Logger;
+  readonly health: HealthAggregator;
+  readonly metrics: Metrics;
+  readonly shutdown: Shutdown;
+}
+
+/** The components that differ between enforcing mode and shadow mode. */
+export interface ModeComponents extends Pick<AgentOptions, "startDataplane" | "state" | "hasRules" | "listeners"> {
+  /** Called once, before the agent starts. Returns the mode's handlers for the admin socket. */
+  attach(agent: Agent): Pick<AdminSocketOptions, "inspect" | "flows" | "shadow">;
+}
+
+/** Creates the components of a mode, once the settings are valid. They register their own shutdown steps. */
+export type Mode = (context: ModeContext) => ModeComponents;

@@ -1,0 +1,93 @@
+import type { CancelTimer } from "@bulrush/base";
+import { createShadowDataplane, dataplaneConfig, type ShadowReport, shadowConnections } from "@bulrush/dataplane";
+import type { Agent } from "../agent.ts";
+import { SerialQueue } from "../serial-queue.ts";
+import type { Mode, ModeContext } from "./mode.ts";
+
+/** Pause between the evaluations that update the metric and the log. */
+const INTERVAL_MS = 60_000;
+/** Maximum number of denied connections in one log entry. */
+const MAX_LOGGED = 10;
+
+/** A report, or the reason why the agent cannot produce one yet. */
+export type ShadowResult = ShadowReport | { readonly problem: string };
+
+/**
+ * The mode in which the agent runs beside another policy agent. It has no controllers, no saved state and no dataplane
+ * worker, so no component can write to the host or the datastore.
+ */
+export const shadowMode: Mode = (context) => ({
+  startDataplane: (_, events) => Promise.resolve(createShadowDataplane(events)),
+  attach(agent) {
+    context.logger.info("Running in shadow mode; this agent enforces nothing");
+    const reporter = new ShadowReporter(agent, context);
+    context.shutdown.onStop("shadow reports", () => reporter.stop());
+    return { inspect: () => undefined, flows: () => undefined, shadow: () => reporter.report() };
+  },
+});
+
+/** Evaluates the host's connections on request and periodically, one evaluation at a time. */
+class ShadowReporter {
+  readonly #agent: Agent;
+  readonly #context: ModeContext;
+  readonly #queue = new SerialQueue();
+  /** Number of denied connections in the latest evaluation. NaN if that evaluation had no result. */
+  #denied = Number.NaN;
+  #cancel: CancelTimer = () => {};
+
+  constructor(agent: Agent, context: ModeContext) {
+    this.#agent = agent;
+    this.#context = context;
+    context.metrics.gaugeFrom(
+      {
+        name: "bulrush_agent_shadow_denied_connections",
+        help: "Number of tracked connections that the agent would deny, in shadow mode; NaN while unknown",
+      },
+      () => this.#denied,
+    );
+    this.#schedule();
+  }
+
+  /** Evaluates the current connections. Rejects if the kernel cannot be read. */
+  report(): Promise<ShadowResult> {
+    return this.#queue.run(async () => {
+      const result = await this.#evaluate().catch((error: unknown) => {
+        this.#denied = Number.NaN;
+        throw error;
+      });
+      this.#denied = "problem" in result ? Number.NaN : result.denied.length + result.omitted;
+      return result;
+    });
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  async #evaluate(): Promise<ShadowResult> {
+    const { dataplane } = this.#agent;
+    const problem = this.#agent.syncProblem();
+    if (problem !== undefined || dataplane?.report().phase !== "shadow")
+      return { problem: `The agent is not in sync: ${problem ?? "calculating policy"}` };
+    return shadowConnections(dataplane.desiredState(), dataplaneConfig(this.#context.settings.current.values));
+  }
+
+  #schedule(): void {
+    const { clock, shutdown } = this.#context;
+    if (shutdown.signal.aborted) return;
+    this.#cancel = clock.after(INTERVAL_MS, () => void this.#log().finally(() => this.#schedule()));
+  }
+
+  async #log(): Promise<void> {
+    const { logger } = this.#context;
+    try {
+      const result = await this.report();
+      if ("problem" in result || result.denied.length === 0) return;
+      const { denied, omitted } = result;
+      const fields = { count: denied.length + omitted, connections: denied.slice(0, MAX_LOGGED) };
+      logger.warn("Shadow mode found connections that would be denied", fields);
+    } catch (error) {
+      logger.warn("Failed to evaluate tracked connections", { error });
+    }
+  }
+}
