@@ -234,6 +234,8 @@ spec:
                   format: int64
                   minimum: 0
                   maximum: 65535
+                featureDetectOverride:
+                  type: string
                 ipipMTU:
                   type: integer
                   format: int64
@@ -419,6 +421,20 @@ spec:
                   type: boolean
                 istioAmbientMode:
                   type: string
+                iptablesMarkMask:
+                  type: integer
+                  format: int64
+                  minimum: 0
+                  maximum: 4294967295
+                iptablesFilterAllowAction:
+                  type: string
+                iptablesMangleAllowAction:
+                  type: string
+                iptablesFilterDenyAction:
+                  type: string
+                iptablesRefreshInterval:
+                  type: string
+                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 awsSrcDstCheck:
                   type: string
                   enum:
@@ -627,10 +643,6 @@ spec:
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 iptablesBackend:
                   type: string
-                iptablesFilterAllowAction:
-                  type: string
-                iptablesFilterDenyAction:
-                  type: string
                 iptablesLockFilePath:
                   type: string
                 iptablesLockProbeInterval:
@@ -639,17 +651,7 @@ spec:
                 iptablesLockTimeout:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
-                iptablesMangleAllowAction:
-                  type: string
-                iptablesMarkMask:
-                  type: integer
-                  format: int64
-                  minimum: 0
-                  maximum: 4294967295
                 iptablesPostWriteCheckInterval:
-                  type: string
-                  pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
-                iptablesRefreshInterval:
                   type: string
                   pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
                 maxIpsetSize:
@@ -696,8 +698,6 @@ spec:
                   format: int64
                   minimum: -1
                   maximum: 2147483647
-                featureDetectOverride:
-                  type: string
                 featureGates:
                   type: string
                 flowLogsCollectorDebugTrace:

@@ -26,6 +26,7 @@ const VALUES: Readonly<Record<string, unknown>> = {
   FailsafeInboundHostPorts: [{ protocol: "TCP", port: 22 }],
   FailsafeOutboundHostPorts: [{ protocol: "UDP", port: 53 }],
   HealthTimeoutOverrides: [{ name: "CalculationGraph", timeout: "45s" }],
+  FeatureDetectOverride: "ChecksumOffloadBroken=true",
   LogActionRateLimit: "100/second",
   MetadataAddr: "127.0.0.2",
   LogPrefix: "other",

@@ -36,6 +36,8 @@ export interface LoadedConfig<Values> {
  *
  * A setting with an invalid value keeps its last valid value. If there is none, a critical setting is reported as an
  * error and any other setting uses its default. Lower-priority sources are never used as a fallback.
+ *
+ * A setting that no source sets takes the value of its stand-in, under the same rules.
  */
 export function loadConfig<Table extends SettingsTable>(
   table: Table,
@@ -47,14 +49,29 @@ export function loadConfig<Table extends SettingsTable>(
   const origins = new Map<string, ConfigOrigin>();
   const rejected = new Set<string>();
 
+  const assigned = new Map<string, Assignment | undefined>();
   for (const [name, setting] of Object.entries(table)) {
     const candidates = byName.get(name.toLowerCase()) ?? [];
     byName.delete(name.toLowerCase());
+    assigned.set(
+      name,
+      candidates.find(({ text, fromDatastore }) => text !== "" && (!fromDatastore || readsDatastore(setting))),
+    );
+  }
+  for (const [name, { standsInFor }] of Object.entries(table)) {
+    const standIn = assigned.get(name);
+    if (standsInFor === undefined || standIn === undefined) continue;
+    const own = assigned.get(standsInFor);
+    if (own === undefined) assigned.set(standsInFor, standIn);
+    else if (own.text.toLowerCase() !== standIn.text.toLowerCase())
+      warnings.push({ name, source: standIn.source, message: `${standIn.location}: overridden by ${own.location}` });
+  }
+
+  for (const [name, setting] of Object.entries(table)) {
+    if (setting.standsInFor !== undefined) continue;
     const fallback = options.defaults?.[name] ?? setting.default;
     parsed[name] = fallback === undefined ? setting.type.zero : setting.type.parse(String(fallback), {});
-    const chosen = candidates.find(
-      (candidate) => candidate.text !== "" && (!candidate.fromDatastore || readsDatastore(setting)),
-    );
+    const chosen = assigned.get(name);
     if (chosen === undefined) continue;
 
     const use = ({ source, text }: ConfigOrigin): InvalidValue | undefined => {
@@ -110,7 +127,8 @@ export function readsDatastore({ reload, noEffect }: Setting): boolean {
 }
 
 /** Returns true if the setting value `text` turns on a feature that is not implemented. */
-export function requestsUnsupported({ noEffect, resourceDefault }: Setting, text: string): boolean {
+export function requestsUnsupported({ noEffect, resourceDefault, supported }: Setting, text: string): boolean {
+  if (supported?.test(text)) return false;
   return noEffect !== undefined && text !== resourceDefault && !/^(|0|none|false|off|disabled)$/i.test(text);
 }
 

@@ -46,6 +46,13 @@ export interface Setting<T = unknown> {
   readonly field?: string | false;
   /** The reason why a Calico setting is accepted but ignored. Completes the sentence "no effect, because ...". */
   readonly noEffect?: string;
+  /** Exempts the values that match from `noEffect`, for a setting that is partly supported. */
+  readonly supported?: RegExp;
+  /**
+   * The name of the setting that this one stands in for when no source sets it. A stand-in has no parsed value of its
+   * own.
+   */
+  readonly standsInFor?: string;
   /** The value that Calico's client writes to the FelixConfiguration named `default`. */
   readonly resourceDefault?: string;
 }

@@ -37,4 +37,5 @@ export type {
   WireguardPeerChange,
 } from "./wireguard/wireguard.ts";
 export { errnoName } from "./system/errno.ts";
+export { type Ethtool, openEthtool } from "./system/ethtool.ts";
 export { type LegacyTable, readLegacyTable } from "./system/legacy-iptables.ts";

@@ -9,6 +9,7 @@ import type { Logger } from "@bulrush/service";
 const GRACE_MS: Partial<Record<ProtectionProblem["kind"], number>> = {
   UnprotectedPod: 15_000,
   TunnelUnavailable: 15_000,
+  StaleNodeAddress: 15_000,
 };
 
 interface Entry {

@@ -5,9 +5,11 @@ import type { ProtectionProblem } from "@bulrush/dataplane";
 /** A flow's policy verdict, with any enforcement problems that can make real traffic behave differently. */
 export type AgentVerdict = FlowVerdict & { readonly problems?: readonly ProtectionProblem[] };
 
+const BETWEEN_NODES: ReadonlySet<ProtectionProblem["kind"]> = new Set(["TunnelUnavailable", "StaleNodeAddress"]);
+
 /**
- * Annotates a flow's verdict with the enforcement problems that affect its pods or the node. Tunnel problems are
- * omitted for a flow between local pods.
+ * Annotates a flow's verdict with the enforcement problems that affect its pods or the node. Problems between nodes
+ * are omitted for a flow between local pods.
  */
 export function withProblems(
   verdict: FlowVerdict,
@@ -18,7 +20,7 @@ export function withProblems(
   const { source, destination } = resolveFlow(state, flow);
   const pods = [source, destination].flatMap(({ workload }) => workload?.id.workload ?? []);
   const problems = all.filter(({ kind, subject }) =>
-    kind === "UnprotectedPod" ? pods.includes(subject) : kind !== "TunnelUnavailable" || pods.length < 2,
+    kind === "UnprotectedPod" ? pods.includes(subject) : !BETWEEN_NODES.has(kind) || pods.length < 2,
   );
   return problems.length === 0 ? verdict : { ...verdict, problems };
 }

@@ -183,12 +183,14 @@ const SAMPLES: readonly unknown[] = [
 
 test("for every field, validation rejects exactly what an agent rejects, and the agent keeps its last good value", () => {
   const defaults = loadFelixConfig({}).values;
-  for (const [field, { name, type, critical, reload }] of FELIX_FIELDS) {
+  for (const [field, { name: ownName, standsInFor, type, critical, reload }] of FELIX_FIELDS) {
     if (reload === undefined) continue;
+    const name = standsInFor ?? ownName;
     const key = name as keyof FelixConfig;
     const load = (value: unknown, lastGood?: ConfigSources["lastGood"]) => {
       const layers = [{ name: "resource", values: felixParametersOf({ spec: { [field]: value } }) }];
-      return loadConfig({ [name]: FELIX_TABLE[key] }, { prefix: "FELIX_", layers, lastGood });
+      const table = Object.fromEntries(Object.entries(FELIX_TABLE).filter(([row]) => row === name || row === ownName));
+      return loadConfig(table as SettingsTable, { prefix: "FELIX_", layers, lastGood });
     };
     const samples = [...SAMPLES, ...type.label.split(/,? /)];
     const good = samples
@@ -223,4 +225,40 @@ test("annotations override fields and are validated", () => {
     ReportingIntervalSecs: "60",
   });
   assert.deepEqual(felixResourceProblems(resource)[0]?.path, ["metadata", "annotations", annotation]);
+});
+
+for (const [suffix, text, value, other] of [
+  ["MarkMask", "0xff000000", 0xff000000, "0xff00"],
+  ["FilterAllowAction", "Return", "RETURN", "Accept"],
+  ["MangleAllowAction", "Return", "RETURN", "Accept"],
+  ["FilterDenyAction", "Reject", "REJECT", "Drop"],
+  ["RefreshInterval", "30", 30, "60"],
+] as const)
+  test(`Iptables${suffix} applies only if no source sets Nftables${suffix}`, () => {
+    const [standIn, name] = [`Iptables${suffix}`, `Nftables${suffix}`] as const;
+    const alone = loadFelixConfig({ env: { [`FELIX_${name}`]: "" }, layers: [layer({ [standIn]: text })] });
+    assert.deepEqual([alone.values[name], alone.warnings], [value, []]);
+    const both = loadFelixConfig({ env: { [`FELIX_${standIn}`]: other }, layers: [layer({ [name]: text })] });
+    assert.equal(both.values[name], value);
+    assert.match(both.warnings[0]?.message ?? "", new RegExp(`^FELIX_${standIn}: overridden by ${name}`));
+  });
+
+test("an invalid IptablesMarkMask blocks startup or keeps the last good value, unless it is overridden", () => {
+  const layers = [layer({ IptablesMarkMask: "0x3" })];
+  assert.match(loadFelixConfig({ layers }).errors[0]?.message ?? "", /^IptablesMarkMask of .* fewer than five bits/);
+  const lastGood = loadFelixConfig({ layers: [layer({ IptablesMarkMask: "0xff00" })] }).origins;
+  const kept = loadFelixConfig({ layers, lastGood });
+  assert.deepEqual([kept.values.NftablesMarkMask, kept.errors], [0xff00, []]);
+  assert.equal(loadFelixConfig({ layers: [], lastGood }).values.NftablesMarkMask, 0xffff0000);
+  assert.deepEqual(loadFelixConfig({ layers, env: { FELIX_NFTABLESMARKMASK: "0xff00" } }).errors, []);
+  assert.equal(felixResourceProblems({ spec: { iptablesMarkMask: 3, iptablesFilterDenyAction: "Deny" } }).length, 2);
+});
+
+test("a FelixConfiguration cannot turn on shadow mode", () => {
+  const resource = {
+    spec: { shadowMode: true },
+    metadata: { annotations: { "config.projectcalico.org/ShadowMode": "true" } },
+  };
+  const layers = [{ name: "FelixConfiguration", values: felixParametersOf(resource) }];
+  assert.equal(loadFelixConfig({ layers }).values.ShadowMode, false);
 });

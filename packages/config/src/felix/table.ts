@@ -1,6 +1,6 @@
 import * as felix from "./types.ts";
 import { commonSettings } from "../common-settings.ts";
-import { settings, type SettingsTable, type ValuesOf } from "../setting.ts";
+import { type Setting, settings, type SettingsTable, type ValuesOf } from "../setting.ts";
 import { authority, bool, existingFile, int, listOf, oneOf, optional, orNone, seconds, text } from "../types.ts";
 import { UNSUPPORTED } from "./unsupported.ts";
 
@@ -259,6 +259,12 @@ const NETWORKING = settings(
     },
     VXLANMTU: { type: felix.mtu, doc: "MTU of the IPv4 VXLAN device; 0 for the host MTU minus 50." },
     VXLANMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 VXLAN device; 0 for the host MTU minus 70." },
+    FeatureDetectOverride: {
+      type: felix.featureOverrides,
+      noEffect: "only its ChecksumOffloadBroken entry is honored, and other kernel features are always probed",
+      supported: /^(?!.*\b(?!ChecksumOffloadBroken=)\w+=\w)/,
+      doc: "`ChecksumOffloadBroken=true` turns off transmit checksum offload on the VXLAN and IPIP devices. Other entries have no effect.",
+    },
     IpInIpMtu: { type: felix.mtu, field: "ipipMTU", doc: "MTU of the IPIP device; 0 for the host MTU minus 20." },
     WireguardMTU: { type: felix.mtu, doc: "MTU of the IPv4 WireGuard device; 0 for the host MTU minus 60." },
     WireguardMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 WireGuard device; 0 for the host MTU minus 80." },
@@ -401,11 +407,21 @@ const SUPPORTED = {
   ...GRAPH,
 };
 
+/** Each `Nftables*` setting has an `Iptables*` twin, so that a host keeps the values that Felix used in iptables mode. */
+const IPTABLES_TWINS: SettingsTable = Object.fromEntries(
+  Object.entries<Setting>(SUPPORTED)
+    .filter(([name]) => name.startsWith("Nftables"))
+    .map(([name, setting]) => [
+      name.replace("Nftables", "Iptables"),
+      { ...setting, standsInFor: name, doc: `Used as \`${name}\` if no source sets that.` },
+    ]),
+);
+
 /**
  * Defines every setting of the agent. The TypeScript types, CRD schema, validation, reload behavior and reference
  * documentation derive from this table.
  */
-export const FELIX_TABLE: typeof SUPPORTED & SettingsTable = { ...SUPPORTED, ...UNSUPPORTED };
+export const FELIX_TABLE: typeof SUPPORTED & SettingsTable = { ...SUPPORTED, ...IPTABLES_TWINS, ...UNSUPPORTED };
 
 /** The parsed settings of the agent. Times are in seconds. All values survive a structured clone. */
 export type FelixConfig = ValuesOf<typeof SUPPORTED>;

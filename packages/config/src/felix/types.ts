@@ -57,6 +57,14 @@ export function countBits(mask: number): number {
 
 export const markMask = refine(uint32, (mask) => countBits(mask) >= 5, "has fewer than five bits set");
 
+const featureOverride = stringType("Feature=true or Feature=false", (input) => {
+  const [, name, value = ""] = /^([\w-]+)=(|true|false|t|f|1|0)$/i.exec(input) ?? [];
+  return name === undefined ? invalid("is not Feature=true or Feature=false") : { name, isOn: /^[t1]/i.test(value) };
+});
+
+/** Overrides of Felix's feature detection. An empty value, which asks for detection, counts as false. */
+export const featureOverrides = listOf(featureOverride);
+
 /** Together with the prefix `openstack-region-`, a region must be a DNS label. */
 const REGION = /^([a-z0-9]([-a-z0-9]{0,44}[a-z0-9])?)?$/;
 export const region = { ...matching("region name", REGION), field: stringField({ pattern: REGION.source }) };

@@ -15,8 +15,8 @@ export function renderReference(program: string, prefix: "FELIX_" | "TYPHA_", ta
   const header = ["Setting", "Type", "Default", "Description"];
   if (prefix === "FELIX_") header.push("FelixConfiguration field", "Reload");
   const rows = Object.entries(table).map(([name, setting]) => {
-    const { type, doc, critical, noEffect, reload } = setting;
-    const notes = [doc, noEffect && `No effect, because ${noEffect}.`, critical && "**Critical.**"];
+    const { type, doc, critical, noEffect, reload, supported } = setting;
+    const notes = [doc, !supported && noEffect && `No effect, because ${noEffect}.`, critical && "**Critical.**"];
     return [
       `\`${name}\`<br>\`${prefix}${name.toUpperCase()}\``,
       type.label,

@@ -2,6 +2,7 @@
 export const PROTECTION_PROBLEM_KINDS = [
   "UnprotectedPod",
   "TunnelUnavailable",
+  "StaleNodeAddress",
   "ForwardingBlocked",
   "LeftoverRules",
   "UnsupportedProxyMode",
@@ -10,7 +11,7 @@ export const PROTECTION_PROBLEM_KINDS = [
 /** A condition on this node that leaves pod traffic unprotected or cut off. `kind` and `subject` identify it. */
 export interface ProtectionProblem {
   readonly kind: (typeof PROTECTION_PROBLEM_KINDS)[number];
-  /** The affected object: a pod, as `namespace/name`, or the name of a network device or firewall chain. */
+  /** The affected object: a pod, as `namespace/name`, an address, or the name of a device or firewall chain. */
   readonly subject: string;
   /** Description of the problem: a sentence that names the subject, without a final period. */
   readonly message: string;

@@ -46,6 +46,9 @@ export function dataplaneConfig(settings: FelixConfig) {
     ipForwarding: settings.IPForwarding === "Enabled",
     allowSpoofedSources: settings.WorkloadSourceSpoofing === "Any",
     flowLog: settings.FlowLogsLocalReporter === "Enabled",
+    /** Felix assumes this by default only up to Linux 5.7, which the agent does not support. */
+    checksumOffloadBroken:
+      settings.FeatureDetectOverride.findLast(({ name }) => name === "ChecksumOffloadBroken")?.isOn === true,
     floatingIps: settings.FloatingIPs === "Enabled",
     localReachability: settings.LocalSubnetL2Reachability === "PodsAndLoadBalancers",
     /** With the Kubernetes datastore, a pod's address is published only after its interface exists. */

@@ -1,6 +1,7 @@
 import type {
   AnnouncementWatch,
   ConntrackConnection,
+  Ethtool,
   LogMonitor,
   LogMonitorOptions,
   NeighborResponder,
@@ -62,6 +63,8 @@ export interface Kernel {
   readonly sysctls: Sysctls;
   /** The sysfs attributes of virtual network devices, such as "wg0/threaded". Absent if unavailable. */
   readonly virtualDevices?: Sysctls;
+  /** The offload settings of devices. If absent, they are left unchanged. */
+  readonly ethtool?: Ethtool;
   readonly files: HostFiles;
   /** Access to WireGuard. If absent, the kernel is treated as lacking WireGuard support. */
   readonly wireguard?: WireguardAccess;

@@ -6,6 +6,7 @@ import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts"
 import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
 import { hasFelixIptablesRules } from "../features/iptables/felix-rules.ts";
 import { IptablesTakeover } from "../features/iptables/iptables-takeover.ts";
+import { ChecksumOffload } from "../features/overlay/checksum-offload.ts";
 import { ClusterRoutes } from "../features/overlay/cluster-routes.ts";
 import { IpipDevice } from "../features/overlay/ipip-device.ts";
 import { MtuFile } from "../features/overlay/mtu-file.ts";
@@ -50,6 +51,7 @@ export interface Step {
  *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
  *     live-migration ──route priority──┬─┘
  *                                      └──> reachability
+ *     vxlan, ipip ──devices──> checksum-offload
  *     vxlan, ipip, wireguard ──device faults──> tunnel-check
  */
 export function createReconcilers(host: Host, discovery: DiscoveryInputs, events: DataplaneEvents): Step[] {
@@ -95,6 +97,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "flow-recheck", reconciler: recheck },
     { name: "live-migration", reconciler: migrations },
     { name: "ipip", reconciler: ipip },
+    { name: "checksum-offload", reconciler: new ChecksumOffload(config, [...vxlan.values(), ipip]) },
     { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.InterfacePrefix) },
     ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),
     { name: "flow-offload", reconciler: new FlowtableDevices(host, policy) },
@@ -106,7 +109,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     // Health checks and status reports run last, so that they see the result of this apply.
     { name: "proxy-mode-check", reconciler: proxyModeCheck(interfaces) },
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
-    { name: "tunnel-check", reconciler: new TunnelCheck(config, endpoints, [...vxlan.values(), ipip, ...wireguard]) },
+    { name: "tunnel-check", reconciler: new TunnelCheck(host, [...vxlan.values(), ipip, ...wireguard]) },
     { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },
     { name: "flow-log", reconciler: new FlowLog(host, (batch) => events.onFlows?.(batch)) },
   ];

@@ -15,6 +15,8 @@ export interface KernelDataplane {
   readonly kernel: Kernel;
   /** Flow log records received so far. */
   readonly flows: FlowRecord[];
+  /** Messages of the warnings logged so far. */
+  readonly warnings: string[];
   /** Returns the latest dataplane status. */
   readonly status: () => DataplaneStatus | undefined;
   /** Sends messages and waits until their rules and sets are in the kernel. Rejects after a fatal dataplane error. */
@@ -25,6 +27,7 @@ export interface KernelDataplane {
 export function startKernelDataplane(settings: Readonly<Record<string, string>> = {}): KernelDataplane {
   const kernel = openHostKernel();
   const flows: FlowRecord[] = [];
+  const warnings: string[] = [];
   let status: DataplaneStatus | undefined;
   let sequence = 0;
   const waiters = new Map<number, () => void>();
@@ -42,6 +45,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
         status = next;
       },
       onFlows: (batch) => flows.push(...batch.flows),
+      onLog: (level, message) => void (level === "warn" && warnings.push(message)),
       onFatal: (error) => {
         fatal.reject(error);
         // Throw the fatal dataplane error, so that the test file fails even if no send() is pending.
@@ -52,6 +56,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
   return {
     kernel,
     flows,
+    warnings,
     status: () => status,
     async send(...messages) {
       const target = ++sequence;

@@ -11,6 +11,8 @@ export interface Native {
   getsockopt(fd: number, level: number, option: number, value: Uint8Array, length: Uint8Array): number;
   recv(fd: number, buffer: Uint8Array, length: number, flags: number): number;
   setns(fd: number, type: number): number;
+  /** Calls ioctl() with a `struct ifreq` whose `ifr_data` points to `data`, which the kernel may overwrite. */
+  deviceIoctl(fd: number, request: number, device: { name: string; data: Uint8Array; padding: Uint8Array }): number;
   /** Returns the errno of this thread's most recent native call. */
   errno(): number;
 }
@@ -29,6 +31,7 @@ export function native(): Native {
   const koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;
   const libc = koffi.load(null);
   koffi.struct("sock_fprog", { len: "uint16_t", filter: "void *" });
+  koffi.struct("ifreq", { name: koffi.array("char", 16), data: "void *", padding: koffi.array("uint8_t", 16) });
   loaded = {
     socket: libc.func("int socket(int, int, int)") as Native["socket"],
     bind: libc.func("int bind(int, const void *, uint32_t)") as Native["bind"],
@@ -37,6 +40,7 @@ export function native(): Native {
     getsockopt: libc.func("int getsockopt(int, int, int, void *, void *)") as Native["getsockopt"],
     recv: libc.func("int64_t recv(int, void *, uint64_t, int)") as unknown as Native["recv"],
     setns: libc.func("int setns(int, int)") as Native["setns"],
+    deviceIoctl: libc.func("int ioctl(int, unsigned long, const ifreq *)") as Native["deviceIoctl"],
     errno: () => koffi.errno(),
   };
   return loaded;

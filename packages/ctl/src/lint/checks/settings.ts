@@ -23,6 +23,11 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
       yield { code: "unknown-setting", entry, path, message };
       continue;
     }
+    const [own, twin] = [texts.get(setting.name), texts.get(setting.standsInFor ?? "")];
+    if (own !== undefined && twin !== undefined && own.toLowerCase() !== twin.toLowerCase()) {
+      const message = `This setting has no effect in Bulrush: ${setting.standsInFor} is also set and takes precedence`;
+      yield { code: "setting-without-effect", entry, path, message };
+    }
     if (!requestsUnsupported(setting, texts.get(setting.name) ?? "")) continue;
     yield {
       code: "setting-without-effect",

@@ -142,6 +142,24 @@ export const CLUSTER_CASES: readonly LintCase[] = [
     undefined,
   ],
   [
+    "an iptables setting stands in for its twin, and a feature override is honored",
+    "setting-without-effect",
+    [felix({ iptablesMarkMask: 0xff000000, featureDetectOverride: "SNATFullyRandom=,ChecksumOffloadBroken=true" })],
+    undefined,
+  ],
+  [
+    "an iptables setting is overridden by its twin",
+    "setting-without-effect",
+    [felix({ iptablesFilterDenyAction: "Reject", nftablesFilterDenyAction: "Drop" })],
+    "spec.iptablesFilterDenyAction",
+  ],
+  [
+    "a feature override is ignored",
+    "setting-without-effect",
+    [felix({ featureDetectOverride: "ChecksumOffloadBroken=true,MASQFullyRandom=false" })],
+    "spec.featureDetectOverride",
+  ],
+  [
     "a setting has an effect",
     "setting-without-effect",
     [felix({ flowLogsLocalReporter: "Enabled", iptablesNATOutgoingInterfaceFilter: "eth0" })],

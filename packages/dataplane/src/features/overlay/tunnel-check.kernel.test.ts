@@ -17,16 +17,21 @@ const node = (hostname: string, ipv4_addr: string): ToDataplane => ({
   labels: new Map(),
 });
 const NODE = node("oak", "192.168.7.1/24");
+const plainPool = (cidr: string): ToDataplane => ({
+  msg: "IPAMPoolUpdate",
+  id: cidr.replace("/", "-"),
+  pool: { cidr, masquerade: false, ipip_mode: "", vxlan_mode: "", allowed_uses: [] },
+});
 const localVtep = (host: string): ToDataplane => tunnelEndpoint("oak", `10.65.0.0, ${MAC_A}, ${host}`);
 
 function start(t: TestContext, settings: Readonly<Record<string, string>> = {}) {
-  const { send, status, stop } = startKernelDataplane({ FelixHostname: "oak", ...settings });
+  const { send, status, stop, warnings } = startKernelDataplane({ FelixHostname: "oak", ...settings });
   t.after(stop);
   const problems = (): string =>
     (status()?.protection.problems ?? [])
       .map(({ kind, message, remedy }) => `${kind}: ${message}. ${remedy}`)
       .join("\n");
-  return { send, problems };
+  return { send, problems, warnings };
 }
 
 kernelTests(import.meta.filename, () => {
@@ -79,6 +84,67 @@ kernelTests(import.meta.filename, () => {
     assert.match(problems(), exists("tunl0") ? /tunl0.*no IPv4 tunnel address/ : /tunl0.*modprobe ipip/);
     await send(encapsulation());
     assert.equal(problems(), "");
+  });
+
+  test(
+    "reports a node address that the host loses, also after a restart, until the Node is corrected",
+    options,
+    async (t) => {
+      lab.run("ip addr add 192.168.8.1/24 dev eth0");
+      const stale = [VXLAN_ENABLED, node("oak", "192.168.8.1/24"), localVtep("192.168.8.1"), IN_SYNC];
+      const report =
+        /no interface has the node address 192.168.8.1.* annotation projectcalico.org\/IPv4Address of Node oak/;
+      await t.test("while running", async (running) => {
+        const { send, problems } = start(running);
+        await send(...stale);
+        assert.equal(problems(), "");
+        lab.run("ip addr del 192.168.8.1/24 dev eth0");
+        await waitFor("the problem appears", () => report.test(problems()));
+      });
+      const { send, problems } = start(t);
+      await send(...stale);
+      assert.match(problems(), report);
+      await send(NODE, localVtep("192.168.7.1"));
+      assert.equal(problems(), "");
+    },
+  );
+
+  test("reports a stale node address for IPIP", options, async (t) => {
+    const { send, problems } = start(t);
+    await send(encapsulation({ ipip_enabled: true }), node("oak", "192.168.9.9/24"), IN_SYNC);
+    assert.match(problems(), /^TunnelUnavailable: IPIP .* no interface has the node address 192.168.9.9/);
+  });
+
+  test("reports a stale address of either family if it programs unencapsulated routes", options, async (t) => {
+    const { send, problems } = start(t, { ProgramClusterRoutes: "Enabled" });
+    const pools = [plainPool("10.65.0.0/16"), plainPool("fd65::/64")];
+    await send(encapsulation({ no_encap_needed: true }), ...pools, node("oak", "192.168.9.9/24"), IN_SYNC);
+    assert.match(problems(), /^StaleNodeAddress: .* node address 192.168.9.9\. .*IPv4Address[^\n]*$/);
+    await send({ ...NODE, ipv6_addr: "FD07:0::1/64" } as ToDataplane);
+    assert.match(problems(), /^StaleNodeAddress: .* node address fd07::1\. .*IPv6Address[^\n]*$/);
+    lab.run("ip addr add fd07::1/64 dev eth0 nodad");
+    await waitFor("the problem clears", () => problems() === "");
+  });
+
+  test(
+    "only warns about a foreign node address that a BGP daemon uses, and not at all for policy only",
+    options,
+    async (t) => {
+      const { send, problems, warnings } = start(t);
+      const count = (): number => warnings.filter((message) => message.includes("node address")).length;
+      await send(encapsulation(), node("oak", "203.0.113.9/32"), IN_SYNC);
+      assert.deepEqual([problems(), count()], ["", 0]);
+      await send(plainPool("10.65.0.0/16"));
+      await send(node("elm", "192.168.7.2/24"));
+      assert.deepEqual([problems(), count()], ["", 1]);
+    },
+  );
+
+  test("warns about a foreign node address that WireGuard uses", options, async (t) => {
+    const { send, problems, warnings } = start(t, { WireguardEnabled: "true" });
+    await send(node("oak", "203.0.113.9/32"), IN_SYNC);
+    assert.doesNotMatch(problems(), /node address/);
+    assert.match(warnings.join(), /No interface has the node address/);
   });
 
   test("reports WireGuard without kernel support or a published key", options, async (t) => {

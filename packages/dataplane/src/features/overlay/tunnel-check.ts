@@ -1,9 +1,11 @@
-import type { Family } from "@bulrush/ip";
-import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
+import { type Family, formatAddress, parseAddress } from "@bulrush/ip";
+import type { HostMetadataUpdate, IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { ProtectionProblem } from "../../api/protection.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
+import type { Interfaces } from "../../kernel/interfaces.ts";
+import { enabledFamilies } from "../../kernel/ipv6-support.ts";
 
 /** The reason why this node's tunnel endpoint does not work. Problems with remote nodes are not included. */
 export type TunnelFault =
@@ -24,28 +26,81 @@ export interface Tunnel {
   state(): TunnelState | undefined;
 }
 
-/** Reports the tunnels that are enabled but cannot be built. */
+/**
+ * Reports the tunnels that are enabled but cannot be built, and a node address that no interface has. Such an address
+ * is either stale or translated by NAT, so the report depends on what uses it:
+ *
+ *     VXLAN, IPIP                         TunnelUnavailable
+ *     the agent's unencapsulated routes   StaleNodeAddress
+ *     WireGuard, a BGP daemon's routes    a warning, because these can work behind NAT
+ *     nothing (policy only)               no report
+ */
 export class TunnelCheck implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #endpoints: WorkloadEndpoints;
   readonly #tunnels: readonly Tunnel[];
+  readonly #interfaces: Interfaces;
+  /** The IP family of each pool without encapsulation, by pool ID. */
+  readonly #plainPools = new Map<string, Family>();
+  /** The missing node address that was last logged, by IP family. */
+  readonly #warned = new Map<Family, string | undefined>();
   #node: HostMetadataUpdate | undefined;
 
-  constructor(config: DataplaneConfig, endpoints: WorkloadEndpoints, tunnels: readonly Tunnel[]) {
+  constructor({ config, endpoints, interfaces }: Host, tunnels: readonly Tunnel[]) {
+    this.#interfaces = interfaces;
     this.#config = config;
     this.#endpoints = endpoints;
     this.#tunnels = tunnels;
   }
 
   onUpdate(message: ToDataplane): void {
+    if (message.msg === "IPAMPoolUpdate" || message.msg === "IPAMPoolRemove") this.#plainPools.delete(message.id);
+    if (message.msg === "IPAMPoolUpdate" && isPlain(message.pool))
+      this.#plainPools.set(message.id, message.pool.cidr.includes(":") ? 6 : 4);
     if (!("hostname" in message) || message.hostname !== this.#config.FelixHostname) return;
     if (message.msg === "HostMetadataUpdate") this.#node = message;
     else if (message.msg === "HostMetadataRemove") this.#node = undefined;
   }
 
-  apply({ protection }: ApplyContext): void {
+  apply(context: ApplyContext): void {
     if (this.#config.RouteSyncDisabled) return;
-    protection.problems = this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
+    context.protection.problems = [
+      ...this.#tunnelProblems(),
+      ...enabledFamilies(this.#config).flatMap((family) => this.#checkNodeAddress(family, context)),
+    ];
+  }
+
+  #checkNodeAddress(family: Family, { log }: ApplyContext): ProtectionProblem[] {
+    const hasPlainPool = [...this.#plainPools.values()].includes(family);
+    const isUsed = hasPlainPool || this.#config.wireguard[family];
+    const address = isUsed && this.#usesFamily(family) ? this.#missingAddress(family) : undefined;
+    const isNew = address !== this.#warned.get(family);
+    this.#warned.set(family, address);
+    if (address === undefined) return [];
+    const remedy = this.#staleAddressRemedy(family);
+    if (hasPlainPool && this.#config.clusterRoutes.noEncap) {
+      const message = `Pod traffic between nodes cannot be routed: no interface has the node address ${address}`;
+      return [{ kind: "StaleNodeAddress", subject: address, message, remedy }];
+    }
+    if (isNew)
+      log("warn", "No interface has the node address; it is stale unless NAT translates it", { address, remedy });
+    return [];
+  }
+
+  /** Returns the Node's address if no interface has it. */
+  #missingAddress(family: Family): string | undefined {
+    const parsed = parseAddress(this.#node?.[`ipv${family}_addr`].split("/")[0] ?? "");
+    if (parsed === undefined) return undefined;
+    const address = formatAddress(parsed);
+    return [...this.#interfaces.all()].some(({ addresses }) => addresses.has(address)) ? undefined : address;
+  }
+
+  #staleAddressRemedy(family: Family): string {
+    return `If the host's address has changed, correct or remove the annotation projectcalico.org/IPv${family}Address of Node ${this.#config.FelixHostname} (spec.bgp.ipv${family}Address without Kubernetes), which overrides its InternalIP. Otherwise set the InternalIP to an address of this host`;
+  }
+
+  #tunnelProblems(): ProtectionProblem[] {
+    return this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
       const state = tunnel.state();
       const diagnosis = state && this.#diagnose(state);
       if (state === undefined || diagnosis === undefined || !this.#usesFamily(state.family)) return [];
@@ -68,15 +123,22 @@ export class TunnelCheck implements Reconciler {
     return node[`ipv${family}_addr`] !== "" || (node.ipv4_addr === "" && node.ipv6_addr === "");
   }
 
-  #diagnose({ type, device, family, fault }: TunnelState): { cause: string; remedy: string } | undefined {
+  #diagnose(state: TunnelState): { cause: string; remedy: string } | undefined {
+    const { type, device, family } = state;
     const node = `Node ${this.#config.FelixHostname}`;
     const setAddress = `Set the Node's InternalIP, or its projectcalico.org/IPv${family}Address annotation (spec.bgp.ipv${family}Address without Kubernetes), to an address of this host`;
     if (!this.#node?.[`ipv${family}_addr`]) return { cause: `${node} has no IPv${family} address`, remedy: setAddress };
+    const missing = type === "IPIP" ? this.#missingAddress(family) : undefined;
+    const fault: TunnelFault | undefined =
+      missing === undefined ? state.fault : { cause: "no-parent", address: missing };
     switch (fault?.cause) {
       case undefined:
         return undefined;
       case "no-parent":
-        return { cause: `no interface has the node address ${fault.address}`, remedy: setAddress };
+        return {
+          cause: `no interface has the node address ${fault.address}`,
+          remedy: this.#staleAddressRemedy(family),
+        };
       case "no-tunnel-address":
         return {
           cause: `${node} has no IPv${family} tunnel address`,
@@ -100,4 +162,8 @@ export class TunnelCheck implements Reconciler {
         };
     }
   }
+}
+
+function isPlain({ ipip_mode, vxlan_mode }: IPAMPoolUpdate["pool"]): boolean {
+  return [ipip_mode, vxlan_mode].every((mode) => /^(never)?$/i.test(mode));
 }
