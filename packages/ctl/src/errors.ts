@@ -4,11 +4,11 @@ import { CodedError, type CodedErrorOptions } from "@bulrush/base";
 export const CTL_ERROR_CODES = [
   /** The command line is invalid. Exit code 2. */
   "CTL_USAGE",
-  /** A requested file, resource or server is missing or invalid. Exit code 1, or 2 for `diff` and `test`. */
+  /** A requested file, resource or server is missing or invalid. Exit code 1, or 2 for `diff`, `shadow` and `test`. */
   "CTL_INPUT",
   /** The reader closed the output pipe. The command exits silently with code 0. */
   "CTL_OUTPUT_CLOSED",
-  /** Writing the output failed, for example because the disk is full. Exit code 1, or 2 for `diff` and `test`. */
+  /** Writing the output failed, for example because the disk is full. Exit code 1, or 2 for `diff`, `shadow` and `test`. */
   "CTL_OUTPUT_FAILED",
 ] as const;
 export type CtlErrorCode = (typeof CTL_ERROR_CODES)[number];

@@ -13,7 +13,13 @@ import { datastoreCodeOf, type DatastoreErrorCode, openStatusStore, withdrawNode
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
-import { isShadowMode, lastGoodPaths, type LocalSettings, type ProcessOptions, readLocalSettings } from "../config/local-settings.ts";
+import {
+  isShadowMode,
+  lastGoodPaths,
+  type LocalSettings,
+  type ProcessOptions,
+  readLocalSettings,
+} from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
 import { listStateFiles } from "../state/state-files.ts";
@@ -43,8 +49,8 @@ interface Context {
 /**
  * Runs `bulrush-agent cleanup`: removes the agent's kernel objects, files and datastore records for this node.
  *
- * @returns The exit code: 0 if the node is clean, 1 if an item could not be removed, 2 for invalid settings, 3 if an
- *   agent is running. Nothing is changed in the last two cases.
+ * @returns The exit code: 0 if the node is clean, 1 if an item could not be removed, 2 for invalid settings or shadow
+ *   mode, 3 if an agent is running. Nothing is changed in the last two cases.
  */
 export async function runCleanup(options: ProcessOptions, output: Pick<Console, "log" | "error">): Promise<number> {
   const settings = readLocalSettings(options);
@@ -117,6 +123,10 @@ export async function runHandOver(options: ProcessOptions, output: Pick<Console,
   const { loaded, problems } = readLocalSettings(options);
   if (problems.length > 0) {
     output.error(`Cannot hand over with invalid settings: ${problems.join("; ")}`);
+    return EXIT.badSettings;
+  }
+  if (isShadowMode(loaded)) {
+    output.error("Cannot hand over with ShadowMode=true. Use the settings of the enforcing agent.");
     return EXIT.badSettings;
   }
   const { HealthPort, StateDir } = loaded.values;

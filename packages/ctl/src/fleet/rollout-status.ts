@@ -36,7 +36,11 @@ export function rolloutStatus(typhas: readonly TyphaState[], nodeFilter: readonl
     ...typhas.flatMap((typha) => lagLines({ ...typha, agents: typha.agents.filter(isIncluded) })),
   ];
   const expected = new Set(nodeFilter.length > 0 ? nodeFilter : typhas.flatMap(({ nodes }) => nodes ?? []));
-  const shadows = new Set(typhas.flatMap((typha) => typha.agents.filter(({ info }) => info === SHADOW_AGENT_INFO).map(({ hostname }) => hostname)));
+  const shadows = new Set(
+    typhas.flatMap((typha) =>
+      typha.agents.filter(({ info }) => info === SHADOW_AGENT_INFO).map(({ hostname }) => hostname),
+    ),
+  );
   const unenforced = [...expected].filter((name) => !podsByNode.has(name));
   const shadowed = unenforced.filter((name) => shadows.has(name));
   const absent = unenforced.filter((name) => !shadows.has(name));

@@ -2,7 +2,7 @@ import { type Hello, SHADOW_AGENT_INFO } from "@bulrush/proto";
 
 /** A session, identified by the fields of its hello message. */
 interface RegisteredSession {
-  readonly hello: Pick<Hello, "syncer" | "hostname" | "clientId"> | undefined;
+  readonly hello: (Pick<Hello, "syncer" | "hostname" | "clientId"> & Partial<Pick<Hello, "info">>) | undefined;
 }
 
 /** Existing sessions that conflict with a newly registered session. */

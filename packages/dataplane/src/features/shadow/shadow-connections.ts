@@ -8,8 +8,10 @@ import { Interfaces } from "../../kernel/interfaces.ts";
 import type { RouteAccess } from "../../kernel/kernel.ts";
 import { ShadowRuleset } from "./shadow-ruleset.ts";
 
-/** Maximum numbers of distinct connections that one report evaluates, and of denied connections that it lists. */
-const LIMITS = { evaluated: 100_000, listed: 1000 };
+/** Maximum number of distinct connections that one report evaluates. */
+const MAX_EVALUATED = 100_000;
+/** Maximum number of denied connections that one report lists. */
+const MAX_LISTED = 1000;
 /** Number of connections to evaluate before yielding to the event loop. */
 const BATCH_SIZE = 200;
 
@@ -20,7 +22,7 @@ const BATCH_SIZE = 200;
 export async function shadowConnections(
   messages: Iterable<ToDataplane>,
   config: DataplaneConfig,
-  limits: Readonly<typeof LIMITS> = LIMITS,
+  limits: { readonly evaluated: number; readonly listed: number } = { evaluated: MAX_EVALUATED, listed: MAX_LISTED },
 ): Promise<ShadowReport> {
   const options = { timeoutMs: config.netlinkTimeoutMs };
   const ruleset = withConnection(

@@ -1,0 +1,185 @@
+import assert from "node:assert/strict";
+import { execSync, spawnSync } from "node:child_process";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { must } from "@bulrush/base";
+import type { Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
+import { getInside } from "../../harness/cluster/namespace-http.ts";
+import { fetchClients } from "../../harness/endpoints.ts";
+import { ADMIN_PORT, ADMIN_URL } from "../../harness/lab/cluster.ts";
+import { guardedResources, nftGeneration, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { labTests } from "../../harness/lab/lab-test.ts";
+import { LabSession } from "../../harness/lab/session.ts";
+import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { CTL } from "../../harness/paths.ts";
+import { Program } from "../../harness/program.ts";
+
+const MANIFESTS = join(WORK_DIR, "manifests");
+/** The directory for every file that an enforcing agent with {@link SHADOW_ENV} would write. */
+const FILES = join(WORK_DIR, "files");
+/** The agent and `bulrushctl` use their default socket, in the test's private /run. */
+const SHADOW_ENV = {
+  FELIX_SHADOWMODE: "true",
+  FELIX_ADMINSOCKETPATH: "",
+  FELIX_STATEDIR: join(FILES, "state"),
+  FELIX_LOGFILEPATH: join(FILES, "felix.log"),
+  FELIX_MTUFILE: join(FILES, "mtu"),
+  FELIX_ENDPOINTSTATUSPATHPREFIX: FILES,
+  FELIX_CNIGATEENABLED: "true",
+  FELIX_CNIGATEFILE: join(FILES, "gate"),
+  FELIX_CNICONFDIR: FILES,
+  FELIX_CNIBINDIR: FILES,
+};
+const SHADOW_HEALTH_PORT = 9096;
+const SHADOW_METRICS_PORT = 9095;
+/** The configuration that a shadow agent shares with Felix. */
+const FELIX_CONFIGURATION: Resource = {
+  apiVersion: "projectcalico.org/v3",
+  kind: "FelixConfiguration",
+  metadata: { name: "default" },
+  spec: {
+    healthPort: 9099,
+    prometheusMetricsEnabled: true,
+    prometheusMetricsPort: 9091,
+    flowLogsLocalReporter: "Enabled",
+  },
+};
+
+const ctl = (...args: string[]) =>
+  spawnSync(process.execPath, ["--conditions=bulrush-source", CTL, ...args], { encoding: "utf8" });
+
+labTests(import.meta.filename, () => {
+  const options = { timeout: 300_000 };
+  let session: LabSession;
+  let enforcing: Program;
+  let shadow: Program;
+  let untouched: unknown;
+  const host = () => must(session.cluster.network.host("host-a"), "host-a").namespace;
+  const onHost = (command: string): string => host().run(() => execSync(command, { encoding: "utf8" }));
+  const hostState = () => ({
+    generation: nftGeneration(session, "host-a"),
+    network: onHost(
+      "ip -d link; ip -br addr; ip route show table all; ip -6 route; ip rule; ip neigh show nud permanent",
+    ),
+    sysctls: onHost(
+      "grep -rs '' /proc/sys/net/ipv4/conf /proc/sys/net/ipv6/conf /proc/sys/net/ipv4/ip_forward || true",
+    ),
+    files: readdirSync(FILES, { recursive: true }),
+  });
+  const startShadow = async (): Promise<void> => {
+    shadow = session.cluster.startAgent("host-a", SHADOW_ENV);
+    const isReady = async () => (await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).status === 200;
+    await waitFor("the shadow agent is ready", isReady, shadow.whileRunning);
+  };
+  const connect = async (client: string): Promise<boolean | undefined> => {
+    const { network, prober } = session.cluster;
+    const from = must(network.pod(`world/${client}`), client).namespace;
+    const to = must(network.pod("world/server")?.plan.addresses[0], "the server");
+    return (await prober.run([{ from, to, protocol: "TCP", port: 7001, expect: true }]))[0];
+  };
+
+  before(async () => {
+    mkdirSync(FILES, { recursive: true });
+    const ports = [{ containerPort: 7001, protocol: "TCP" }];
+    const resources = guardedResources().map((resource) =>
+      resource.metadata.name === "server"
+        ? { ...resource, spec: { nodeName: "host-a", containers: [{ name: "app", image: "app", ports }] } }
+        : resource,
+    );
+    writeManifest(join(MANIFESTS, "world.json"), [
+      ...resources.filter(({ kind }) => kind !== "NetworkPolicy"),
+      FELIX_CONFIGURATION,
+    ]);
+    session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS });
+    await session.refresh();
+    enforcing = session.cluster.agent("host-a");
+  });
+  after(() => Promise.all([enforcing.stop(), session.stop()]));
+
+  test("a shadow agent runs beside an enforcing agent without being a duplicate", options, async (t) => {
+    await startShadow();
+    t.after(() => Promise.all([shadow.stop(), enforcing.stop()]));
+    const clients = (await fetchClients(ADMIN_PORT)).filter(({ hostname }) => hostname === "host-a");
+    assert.deepEqual(
+      clients.map(({ appliedSequence, duplicate, info }) => [info, duplicate, appliedSequence !== null]),
+      [
+        ["bulrush-agent", false, true],
+        ["bulrush-agent (shadow)", false, false],
+      ],
+    );
+    assert.match(ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL).stdout, /; 5 pods protected/);
+    const { status, stderr } = ctl("shadow", "--socket", join(WORK_DIR, "state-host-a", "agent.sock"));
+    assert.deepEqual([status, /not in shadow mode/.test(stderr)], [2, true]);
+  });
+
+  test("a shadow agent is ready, says that it enforces nothing, and leaves Felix's ports free", options, async () => {
+    // Leave the host as Felix does in iptables mode: with routes and connection tracking, but no table of that name.
+    onHost(
+      "nft flush ruleset; nft 'add table inet other; add chain inet other c { type filter hook forward priority 0; }; add rule inet other c ct state new'",
+    );
+    onHost("sysctl -qw net.ipv4.conf.default.rp_filter=2 net.ipv4.conf.all.rp_filter=2");
+    untouched = hostState();
+    await startShadow();
+    assert.match((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text, /Shadow mode: .* enforces nothing/);
+    await waitFor("metrics are served", () => getInside(host(), SHADOW_METRICS_PORT, "/metrics"));
+    assert.doesNotMatch(onHost("ss -Hltn"), /:909[19] /);
+    assert.match(ctl("drift").stderr, /shadow mode/);
+  });
+
+  test("bulrushctl shadow reports the live connections that a new policy would deny", options, async () => {
+    const clients = ["friend-near", "friend-far", "stranger-near", "stranger-far"];
+    for (const client of clients) assert.equal(await connect(client), true);
+    const allowed = ctl("shadow");
+    assert.deepEqual([allowed.status, /^0 of \d+ connections would be denied\n$/.test(allowed.stdout)], [0, true]);
+
+    writeManifest(
+      join(MANIFESTS, "policy.json"),
+      guardedResources().filter(({ kind }) => kind === "NetworkPolicy"),
+    );
+    await waitFor("the policy arrives", () => ctl("shadow").status === 1, shadow.whileRunning);
+    const { stdout } = ctl("shadow");
+    const rest = "world/server +tcp +7001 +- +world/server ingress +end of tier default \\(knp/world/friends-only\\)$";
+    for (const from of ["world/stranger-near", "10.65.2.12"])
+      assert.match(stdout, new RegExp(`^${from} +${rest}`, "im"));
+    assert.equal((JSON.parse(ctl("shadow", "-o", "json").stdout) as { denied: unknown[] }).denied.length, 2);
+    const metrics = await getInside(host(), SHADOW_METRICS_PORT, "/metrics");
+    assert.match(metrics.text, /^bulrush_agent_shadow_denied_connections 2$/m);
+    assert.equal(await connect("stranger-near"), true);
+  });
+
+  test("bulrushctl wait does not count a shadow agent", options, () => {
+    const { status, stderr } = ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL, "--timeout", "0");
+    assert.equal(status, 1);
+    assert.match(stderr, /The agent on host-a is in shadow mode and enforces nothing/);
+  });
+
+  test("bulrushctl shadow exits with 2 while the agent is not in sync", options, async () => {
+    await session.cluster.typha.stop("SIGKILL");
+    await waitFor("the agent notices", () => ctl("shadow").status === 2, shadow.whileRunning);
+    assert.match(ctl("shadow").stderr, /not in sync/);
+  });
+
+  test("the host is unchanged after shadow mode, its cleanup command and a mistyped ShadowMode", options, async (t) => {
+    assert.equal(await shadow.stop(), 0);
+    const configFile = join(WORK_DIR, "felix.cfg");
+    const start = (logName: string, ...args: string[]) =>
+      Program.start({
+        name: "bulrush-agent",
+        args: [...args, "--config-file", configFile],
+        namespace: host(),
+        logFile: join(WORK_DIR, logName),
+      });
+    writeFileSync(configFile, "ShadowMode = true\n");
+    for (const command of ["cleanup", "hand-over"]) assert.equal(await start("cleanup.log", command).exited, 2);
+    writeFileSync(configFile, "ShadowMode = ture\nHealthEnabled = true\nHealthPort = 9099\n");
+    const mistyped = start("mistyped.log");
+    t.after(() => mistyped.stop());
+    const isReported = async () =>
+      /invalid settings: ShadowMode/.test((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text);
+    await waitFor("the invalid setting is reported", isReported, mistyped.whileRunning);
+    await mistyped.stop();
+    assert.deepEqual(hostState(), untouched);
+  });
+});
