@@ -120,6 +120,10 @@ labTests(import.meta.filename, () => {
       "nft flush ruleset; nft 'add table inet other; add chain inet other c { type filter hook forward priority 0; }; add rule inet other c ct state new'",
     );
     onHost("sysctl -qw net.ipv4.conf.default.rp_filter=2 net.ipv4.conf.all.rp_filter=2");
+    // The prober resets its connections. Keep their conntrack entries for the whole test.
+    onHost(
+      "cd /proc/sys/net/netfilter; echo 900 | tee nf_conntrack_tcp_timeout_close nf_conntrack_tcp_timeout_time_wait",
+    );
     untouched = hostState();
     await startShadow();
     assert.match((await getInside(host(), SHADOW_HEALTH_PORT, "/readiness")).text, /Shadow mode: .* enforces nothing/);

@@ -2,14 +2,16 @@ import { Readable } from "node:stream";
 import type { Clock } from "@bulrush/base";
 import type { Rejection } from "@bulrush/calc";
 import type { FlowText } from "@bulrush/explain";
-import type { DriftReport, HostReport, StagedConnections } from "@bulrush/dataplane";
+import type { DriftReport, HostReport, ShadowReport, StagedConnections } from "@bulrush/dataplane";
 import { type Logger, type Reply, type Routes, serveUnixSocket, simpleRouter, textReply } from "@bulrush/service";
-import type { ShadowResult } from "../mode/shadow-mode.ts";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import type { FlowLine, FlowRing } from "./flow-ring.ts";
 
 /** Buffer limit per streaming client. Further flow records are dropped, and the client receives the dropped count. */
 const MAX_BUFFERED_BYTES = 1024 * 1024;
+
+/** A shadow report, or the reason why the agent cannot produce one yet. */
+export type ShadowResult = ShadowReport | { readonly problem: string };
 
 export interface AdminSocketOptions {
   readonly path: string;

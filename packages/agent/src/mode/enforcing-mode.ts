@@ -1,5 +1,10 @@
 import type { FelixConfig } from "@bulrush/config";
-import { hasPolicyRules, type InspectableDataplane, readWireguardDevices, startDataplaneWorker } from "@bulrush/dataplane";
+import {
+  hasPolicyRules,
+  type InspectableDataplane,
+  readWireguardDevices,
+  startDataplaneWorker,
+} from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
 import type { Logger } from "@bulrush/service";
 import { FlowRing } from "../admin/flow-ring.ts";

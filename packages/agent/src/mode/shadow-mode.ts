@@ -1,5 +1,6 @@
 import type { CancelTimer } from "@bulrush/base";
-import { createShadowDataplane, dataplaneConfig, type ShadowReport, shadowConnections } from "@bulrush/dataplane";
+import { createShadowDataplane, dataplaneConfig, shadowConnections } from "@bulrush/dataplane";
+import type { ShadowResult } from "../admin/admin-socket.ts";
 import type { Agent } from "../agent.ts";
 import { SerialQueue } from "../serial-queue.ts";
 import type { Mode, ModeContext } from "./mode.ts";
@@ -8,9 +9,6 @@ import type { Mode, ModeContext } from "./mode.ts";
 const INTERVAL_MS = 60_000;
 /** Maximum number of denied connections in one log entry. */
 const MAX_LOGGED = 10;
-
-/** A report, or the reason why the agent cannot produce one yet. */
-export type ShadowResult = ShadowReport | { readonly problem: string };
 
 /**
  * The mode in which the agent runs beside another policy agent. It has no controllers, no saved state and no dataplane

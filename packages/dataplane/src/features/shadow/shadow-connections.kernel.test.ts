@@ -83,7 +83,8 @@ const CASES: readonly (readonly [string | undefined, string, number, string?])[]
   ["ext", "10.65.0.3", 80, " : Unknown interface"],
 ];
 
-const describe = ({ by, direction = "", endpoint = "" }: DeniedConnection): string => `${endpoint} ${direction}: ${by}`;
+const describe = ({ by, direction, endpoint = "" }: DeniedConnection): string =>
+  `${endpoint} ${direction ?? ""}: ${by}`;
 
 /** Sends an echo request from a ping socket (icmp(7)) in a pod, and waits for the reply. */
 async function ping(name: string, address: string): Promise<void> {
