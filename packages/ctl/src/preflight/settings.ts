@@ -96,7 +96,7 @@ export function checkEnvironment(
         const agent = loadFelixConfig({ env: agentEnv, layers: stack });
         for (const [name, setting] of Object.entries(FELIX_TABLE) as [keyof FelixConfig, Setting][]) {
           const variable = `FELIX_${name.toUpperCase()}`;
-          if (setting.noEffect !== undefined || OWN_SETTINGS.test(name)) continue;
+          if ((setting.noEffect !== undefined && !setting.supported) || OWN_SETTINGS.test(name)) continue;
           if (
             unresolved.some((other) => other.toUpperCase() === variable) &&
             !agentEnvs.some((a) => a.unresolved.includes(variable))
@@ -105,9 +105,15 @@ export function checkEnvironment(
               `${owner} takes ${variable} from a Secret or pod field`,
               "Copy the variable to the chart value agent.extraEnv",
             );
-          const origin = felix.origins.get(name);
-          const isFromEnv = origin?.source === "environment";
-          if ((!isFromEnv && !(variable in CHART_ENV)) || sameValue(felix.values[name], agent.values[name])) continue;
+          // The value of a stand-in appears under the name of its twin.
+          const key = (setting.standsInFor ?? name) as keyof FelixConfig;
+          const origin = felix.origins.get(key);
+          const isFromEnv =
+            origin?.source === "environment" &&
+            Object.entries(env).some(
+              ([other, text]) => other.toUpperCase() === variable && text?.trim() === origin.text,
+            );
+          if ((!isFromEnv && !(variable in CHART_ENV)) || sameValue(felix.values[key], agent.values[key])) continue;
           const text = origin?.text ?? String(setting.default);
           report(
             isFromEnv

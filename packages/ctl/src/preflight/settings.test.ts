@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { checkEnvironment } from "./settings.ts";
+
+const container = (owner: string, values: Record<string, string>) => ({ owner, values, unresolved: [], secrets: [] });
+
+for (const [variable, text] of [
+  ["FELIX_IPTABLESMARKMASK", "0xff000000"],
+  ["FELIX_NFTABLESMARKMASK", "0xff000000"],
+  ["FELIX_FEATUREDETECTOVERRIDE", "ChecksumOffloadBroken=true"],
+] as const)
+  test(`reports calico-node's ${variable} by that name until the agent has it`, () => {
+    const warnings = (agentEnv: Record<string, string>): string[] =>
+      checkEnvironment(
+        { resources: [], updates: [], problems: [] },
+        [container("calico-node", { [variable]: text })],
+        [container("bulrush-agent", agentEnv)],
+      ).flatMap(({ status, message }) => (status === "pass" ? [] : message));
+    assert.deepEqual(warnings({}), [`calico-node sets ${variable}=${text}, which the agent does not see`]);
+    assert.deepEqual(warnings({ [variable]: text }), []);
+  });
