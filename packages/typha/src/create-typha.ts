@@ -1,7 +1,7 @@
 import type { AddressInfo } from "node:net";
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
-import { assert, type Clock } from "@bulrush/base";
-import type { DatastoreWriter } from "@bulrush/datastore";
+import { assert, type Clock, must } from "@bulrush/base";
+import { createSyncers, type DatastoreWriter } from "@bulrush/datastore";
 import { SYNCER_TYPES } from "@bulrush/proto";
 import type { HealthAggregator, HttpServerHandle, Logger, Metrics } from "@bulrush/service";
 import { serveAdminApi } from "./admin/admin-api.ts";
@@ -13,7 +13,7 @@ import type { TyphaConfig } from "./config/typha-table.ts";
 import { DatastoreConnection, type DatastoreOpeners } from "./pipeline/datastore-connection.ts";
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
 import { createPipelineMetrics } from "./pipeline/pipeline-metrics.ts";
-import { datastoreSyncer, Pipeline } from "./pipeline/pipeline.ts";
+import { Pipeline } from "./pipeline/pipeline.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { createTyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { SyncListener } from "./server/listener.ts";
@@ -122,7 +122,10 @@ export function createTypha(config: TyphaConfig, deps: TyphaDependencies): Typha
  * Creates and connects the components.
  *
  * ```
- *  DatastoreConnection --driver--> Pipeline (per syncer type) --Nodes--> NodeCounter
+ *  DatastoreConnection --driver--> one list and watch per kind
+ *                                     | updates
+ *                                     v
+ *                                  Pipeline (per syncer type) --Nodes--> NodeCounter
  *                                     | breadcrumbs                          | count
  *                                     v                                      v
  *  SyncListener ----transports---> SyncServer <--------handovers-------- Balancer <-- Service, other replicas
@@ -162,11 +165,11 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
     isUninitialized: () => pipelines.some(({ lacksReadyFlag }) => lacksReadyFlag),
     onProblemChanged: () => health.report(),
     onOpen(driver) {
-      const createSource = datastoreSyncer(driver, clock, logger);
-      for (const pipeline of pipelines)
-        pipeline.start((type, next, observe) =>
-          createSource(type, type === "felix" ? nodes.wrap(next) : next, observe),
-        );
+      const consumers = pipelines.map(({ consumer }) =>
+        consumer.type === "felix" ? { ...consumer, callbacks: nodes.wrap(consumer.callbacks) } : consumer,
+      );
+      const syncers = createSyncers(consumers, { driver, clock });
+      for (const [i, pipeline] of pipelines.entries()) pipeline.start(must(syncers[i], "the pipeline's syncer"));
     },
   });
 

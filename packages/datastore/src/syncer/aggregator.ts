@@ -1,12 +1,12 @@
 import type { BoundedQueue } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 
-/** A message from one kind's list/watch loop (WatcherCache) to the Aggregator. Each sender's messages stay in order. */
+/** A message from one kind's KindOutput to the Aggregator. Each sender's messages stay in order. */
 export type Result =
   /** Datastore updates for one resource kind. `bytes` is the estimated encoded size of their values. */
   | { readonly type: "updates"; readonly updates: readonly Update[]; readonly bytes?: number }
   | { readonly type: "status"; readonly cache: number; readonly status: SyncStatus }
-  /** The sending WatcherCache has stopped and sends no more messages. */
+  /** The sender has stopped and sends no more messages. */
   | { readonly type: "end" };
 
 /** The capacity of the aggregator's input queue, in slots. A full queue applies backpressure to the watcher caches. */
@@ -44,7 +44,7 @@ export class Aggregator {
     return this.#status;
   }
 
-  /** Runs until every WatcherCache has stopped and all of their results are delivered. Rejects if a callback throws. */
+  /** Runs until every sender has stopped and all of their results are delivered. Rejects if a callback throws. */
   async run(): Promise<void> {
     await this.#callbacks.onStatusUpdated(this.#status);
     while (this.#running > 0) {

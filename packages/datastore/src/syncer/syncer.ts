@@ -1,4 +1,4 @@
-import { assert, BoundedQueue, type Clock } from "@bulrush/base";
+import { assert, BoundedQueue, type Clock, must } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
@@ -6,23 +6,35 @@ import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY, slotsOf } from "./aggregator.ts";
 import type { InvalidItems } from "./item-problems.ts";
-import { kindsOf } from "./syncer-kinds.ts";
+import { KindOutput } from "./kind-output.ts";
+import { kindsOf, type SyncerKind } from "./syncer-kinds.ts";
 import { DEFAULT_CONNECTION_TIMEOUT_MS } from "./timing.ts";
 import { WatcherCache } from "./watcher-cache.ts";
 
-/** Options for {@link createSyncer}. The caller retains ownership of the driver. */
-export interface SyncerOptions {
+/** Options for {@link createSyncers}. The caller retains ownership of the driver. */
+interface WatchOptions {
   readonly driver: DatastoreDriver;
   readonly clock: Clock;
-  readonly callbacks: SyncerCallbacks;
-  readonly logger?: DatastoreLogger;
   /** Restricts the bgp and tunnel-ip-allocation syncers to one node. Absent or "" selects all nodes. */
   readonly nodeName?: string;
   /** Time without a response after which the datastore connection is considered lost. Defaults to 600,000 ms. */
   readonly connectionTimeoutMs?: number;
+}
+
+/** The receiver of one syncer's updates. */
+export interface SyncerConsumer {
+  readonly type: SyncerType;
+  readonly callbacks: SyncerCallbacks;
+  /** A kind that several syncers share is logged once, to the logger of the first. */
+  readonly logger?: DatastoreLogger;
+  /** Wraps the driver of each kind that this syncer needs, to observe the lists and watches of only those kinds. */
+  readonly observe?: (driver: DatastoreDriver) => DatastoreDriver;
   /** Called with the full list of resource validation problems whenever that list changes. */
   readonly onProblems?: (problems: readonly Problem[]) => void;
 }
+
+/** Options for {@link createSyncer}. */
+export interface SyncerOptions extends WatchOptions, Omit<SyncerConsumer, "type"> {}
 
 /** The sync status and health of one resource kind, for readiness and metrics. */
 export interface KindReport {
@@ -55,7 +67,7 @@ export interface Syncer {
   readonly type: SyncerType;
   /** Starts syncing. Call only once. The first callback reports the wait-for-ready status. */
   start(): void;
-  /** Stops all lists and watches, and resolves after the last callback. Idempotent. */
+  /** Stops the lists and watches that no other syncer needs, and resolves after the last callback. Idempotent. */
   stop(options?: StopOptions): Promise<void>;
   /** Returns the status of each synced kind, in a fixed order. */
   report(): readonly KindReport[];
@@ -74,7 +86,43 @@ export interface Syncer {
 
 /** Creates a syncer of the specified type. It sends no requests until `start` is called. */
 export function createSyncer(type: SyncerType, options: SyncerOptions): Syncer {
-  return new WatcherSyncer(type, options);
+  return must(createSyncers([{ ...options, type }], options)[0], "the syncer");
+}
+
+/**
+ * Creates one syncer for each consumer, in order. A kind that several of them need is listed and watched once.
+ *
+ * The syncers start and stop independently, and each reports only its own kinds. A syncer that is slow or starts late
+ * does not delay the others: it later receives the latest value of each shared key that changed.
+ */
+export function createSyncers(consumers: readonly SyncerConsumer[], options: WatchOptions): Syncer[] {
+  const { driver, clock, nodeName = "", connectionTimeoutMs = DEFAULT_CONNECTION_TIMEOUT_MS } = options;
+  const needs = consumers.flatMap((consumer) =>
+    kindsOf(consumer.type, driver.type, { nodeName, usePodCIDR: driver.usePodCIDR === true }).map((kind) => ({
+      ...kind,
+      consumer,
+      id: `${kind.kind}/${kind.name ?? ""}`,
+    })),
+  );
+  const caches = new Map<string, WatcherCache>();
+  const kinds = needs.map((need) => {
+    const { id, kind, name } = need;
+    const { logger } = need.consumer;
+    const observed = (): DatastoreDriver =>
+      needs.filter((other) => other.id === id).reduce((next, { consumer }) => consumer.observe?.(next) ?? next, driver);
+    const cache =
+      caches.get(id) ?? new WatcherCache({ kind, name, driver: observed(), clock, connectionTimeoutMs, logger });
+    caches.set(id, cache);
+    return { ...need, cache };
+  });
+  return consumers.map(
+    (consumer) =>
+      new WatcherSyncer(
+        consumer,
+        kinds.filter((kind) => kind.consumer === consumer),
+        clock,
+      ),
+  );
 }
 
 /** Creates a syncer for the resource kinds that Felix needs. */
@@ -84,37 +132,39 @@ export function felixSyncer(options: SyncerOptions): Syncer {
 
 class WatcherSyncer implements Syncer {
   readonly type: SyncerType;
-  readonly #caches: readonly WatcherCache[];
+  readonly #kinds: readonly { readonly cache: WatcherCache; readonly output: KindOutput }[];
   readonly #aggregator: Aggregator;
-  #running: { readonly caches: readonly Promise<void>[]; readonly aggregator: Promise<void> } | undefined;
+  #running: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
 
-  constructor(type: SyncerType, options: SyncerOptions) {
-    const { driver, clock, callbacks, logger, onProblems } = options;
-    const { nodeName = "", connectionTimeoutMs = DEFAULT_CONNECTION_TIMEOUT_MS } = options;
+  constructor(
+    { type, callbacks, logger, onProblems }: SyncerConsumer,
+    kinds: readonly (SyncerKind & { readonly cache: WatcherCache })[],
+    clock: Clock,
+  ) {
     this.type = type;
     const queue = new BoundedQueue<Result>(RESULTS_QUEUE_CAPACITY, slotsOf);
-    const kinds = kindsOf(type, driver.type, { nodeName, usePodCIDR: driver.usePodCIDR === true });
     this.#aggregator = new Aggregator(kinds.length, queue, callbacks);
-    this.#caches = kinds.map(
-      (stream, index) =>
-        new WatcherCache({
-          ...stream,
-          driver,
-          clock,
-          index,
-          queue,
-          connectionTimeoutMs,
-          logger,
-          onProblems: () => onProblems?.(this.problems()),
-        }),
-    );
+    this.#kinds = kinds.map(({ cache, convert }, index) => {
+      const output = new KindOutput({
+        convert,
+        clock,
+        index,
+        queue,
+        // Every syncer of a kind finds the same problems, so only the first logs them.
+        logger: cache.hasOutputs ? undefined : logger,
+        onProblems: () => onProblems?.(this.problems()),
+        onUnblocked: () => cache.resume(),
+      });
+      cache.attach(output);
+      return { cache, output };
+    });
   }
 
   start(): void {
     assert(this.#running === undefined, "A syncer can only be started once");
-    const aggregator = this.#aggregator.run();
-    this.#running = { aggregator, caches: this.#caches.map((cache) => cache.run()) };
+    this.#running = this.#aggregator.run();
+    for (const { cache } of this.#kinds) cache.start();
   }
 
   stop({ sendDeletes = false }: StopOptions = {}): Promise<void> {
@@ -123,20 +173,20 @@ class WatcherSyncer implements Syncer {
   }
 
   async #stop(sendDeletes: boolean): Promise<void> {
+    await Promise.all(this.#kinds.map(({ cache, output }) => cache.detach(output)));
     if (this.#running === undefined) return;
-    const { caches, aggregator } = this.#running;
-    await Promise.all(this.#caches.map((cache, i) => cache.stop(caches[i] ?? Promise.resolve(), sendDeletes)));
-    await aggregator;
+    await Promise.all(this.#kinds.map(({ cache, output }) => output.end(sendDeletes ? cache.revision : undefined)));
+    await this.#running;
   }
 
   report(): readonly KindReport[] {
-    return this.#caches.map((cache): KindReport => {
-      const invalid = cache.problems.invalidItems();
+    return this.#kinds.map(({ cache, output }): KindReport => {
+      const invalid = output.problems.invalidItems();
       return {
         kind: cache.kind,
         status: cache.status,
         upstreamAgeMs: cache.freshness.ageMs(),
-        keys: cache.keys,
+        keys: output.keys,
         ...cache.health.failure,
         ...(invalid !== undefined && { invalid }),
       };
@@ -145,7 +195,7 @@ class WatcherSyncer implements Syncer {
 
   upstreamAgeMs(): number | undefined {
     let oldest = 0;
-    for (const cache of this.#caches) {
+    for (const { cache } of this.#kinds) {
       const ageMs = cache.freshness.ageMs();
       if (ageMs === undefined) return undefined;
       oldest = Math.max(oldest, ageMs);
@@ -154,10 +204,10 @@ class WatcherSyncer implements Syncer {
   }
 
   probe(): void {
-    for (const cache of this.#caches) cache.freshness.probeNow();
+    for (const { cache } of this.#kinds) cache.freshness.probeNow();
   }
 
   problems(): readonly Problem[] {
-    return this.#caches.flatMap((cache) => cache.problems.list());
+    return this.#kinds.flatMap(({ output }) => output.problems.list());
   }
 }

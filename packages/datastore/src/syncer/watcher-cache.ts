@@ -1,14 +1,11 @@
-import { type BoundedQueue, type Clock, messageOf, sleep } from "@bulrush/base";
-import { KeyTracker } from "@bulrush/convert";
-import { KIND_BY_KEY, type SyncStatus, type Update } from "@bulrush/model";
+import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { type DatastoreKind, KIND_BY_KEY, type SyncStatus } from "@bulrush/model";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
 import { datastoreCodeOf, type DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
-import type { Result } from "./aggregator.ts";
 import { Freshness } from "./freshness.ts";
-import { ItemProblems } from "./item-problems.ts";
 import { KindHealth } from "./kind-health.ts";
-import type { SyncerKind } from "./syncer-kinds.ts";
+import type { KindOutput } from "./kind-output.ts";
 import {
   LIST_RETRY_INTERVAL_MS,
   MAX_ERRORS_PER_REVISION,
@@ -19,17 +16,14 @@ import {
   WATCH_POLL_INTERVAL_MS,
 } from "./timing.ts";
 
-interface WatcherCacheOptions extends SyncerKind {
+interface WatcherCacheOptions {
+  readonly kind: DatastoreKind;
+  /** Restricts the watch to the item with this name. */
+  readonly name: string | undefined;
   readonly driver: DatastoreDriver;
   readonly clock: Clock;
-  /**
-   * The index of this resource kind in the syncer. It identifies the kind's results in the queue that all kinds share.
-   */
-  readonly index: number;
-  readonly queue: BoundedQueue<Result>;
   readonly connectionTimeoutMs: number;
   readonly logger: DatastoreLogger | undefined;
-  readonly onProblems: () => void;
 }
 
 /** A state of the list/watch loop whose next request is a full list, at `revision` or a newer datastore revision. */
@@ -82,7 +76,8 @@ function watchFrom(revision: string): WatchState {
 }
 
 /**
- * Lists and watches one kind, and queues its sync status and v1 updates in order.
+ * Lists and watches one kind, and passes its items and sync status to one output for each syncer that needs the kind.
+ * It reads from the datastore at the pace of the fastest output.
  *
  * | State | Entered when | Action |
  * |---|---|---|
@@ -96,17 +91,18 @@ function watchFrom(revision: string): WatchState {
  * A watch never resumes across a lost connection. A restored datastore has the same identity and may already have
  * passed the watch's revision, so only a list can reveal the restore.
  *
- * Invariants: keys that a list did not include are deleted only after a complete list. No update is queued while the
- * status is wait-for-ready.
+ * Invariant: keys that a list did not include are deleted only after a complete list.
  */
 export class WatcherCache {
-  readonly kind: SyncerKind["kind"];
-  readonly problems: ItemProblems;
+  readonly kind: DatastoreKind;
   readonly health: KindHealth;
   readonly freshness: Freshness;
   readonly #options: WatcherCacheOptions;
-  readonly #tracker: KeyTracker;
+  readonly #outputs = new Set<KindOutput>();
   readonly #abort = new AbortController();
+  #running: Promise<void> | undefined;
+  /** Ends the wait for an output that is not blocked. */
+  #wake: (() => void) | undefined;
   #state: State = RELIST;
   /** Set when the datastore may have been restored or rebuilt. Cleared by the next complete list. */
   #isUnverified = false;
@@ -114,7 +110,6 @@ export class WatcherCache {
   #watching: { readonly stream: WatchStream; revision: string } | undefined;
   /** Ends the current delay between requests. */
   #delay: AbortController | undefined;
-  /** The sync status that was most recently queued for this resource kind. */
   #status: SyncStatus = "wait-for-ready";
   /** Monotonic time of the last list or watch response. Undefined while disconnected. */
   #lastResponseMs: number | undefined;
@@ -126,23 +121,51 @@ export class WatcherCache {
   constructor(options: WatcherCacheOptions) {
     const { kind, clock, logger } = options;
     this.kind = kind;
-    this.problems = new ItemProblems(clock, logger, options.onProblems);
     this.health = new KindHealth(kind, clock, logger);
     this.freshness = new Freshness(clock, (signal) => this.#probe(signal));
     this.#options = options;
-    this.#tracker = new KeyTracker(options.convert, (item, change) => this.problems.set(item, change));
   }
 
   get status(): SyncStatus {
     return this.#status;
   }
 
-  get keys(): number {
-    return this.#tracker.size;
+  /** The datastore revision from which the next list or watch would start. */
+  get revision(): string {
+    return this.#state.revision;
   }
 
-  /** Runs the list/watch loop until `stop` is called. Call only once. */
-  async run(): Promise<void> {
+  get hasOutputs(): boolean {
+    return this.#outputs.size > 0;
+  }
+
+  /** Adds an output. Call before `start`. */
+  attach(output: KindOutput): void {
+    this.#outputs.add(output);
+  }
+
+  /** Removes an output. Removing the last one stops listing and watching, and resolves when they have ended. */
+  async detach(output: KindOutput): Promise<void> {
+    this.#outputs.delete(output);
+    if (this.hasOutputs) return;
+    this.freshness.stop();
+    this.#abort.abort(new Error("Stopped"));
+    this.#delay?.abort();
+    this.resume();
+    await this.#running;
+  }
+
+  /** Starts listing and watching. Idempotent. */
+  start(): void {
+    this.#running ??= this.#run();
+  }
+
+  /** Continues to read from the datastore. Call when an output stops being blocked. */
+  resume(): void {
+    this.#wake?.();
+  }
+
+  async #run(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#abort;
     try {
@@ -158,22 +181,6 @@ export class WatcherCache {
     } catch (error) {
       if (!signal.aborted) throw error;
     }
-  }
-
-  /**
-   * Stops listing and watching, and awaits `running`, the promise that `run` returned. Then queues a deletion of every
-   * known key if `sendDeletes` is set, followed by the "end" result.
-   */
-  async stop(running: Promise<void>, sendDeletes: boolean): Promise<void> {
-    this.freshness.stop();
-    this.#abort.abort(new Error("Stopped"));
-    this.#delay?.abort();
-    await running;
-    if (sendDeletes && this.keys > 0) {
-      await this.#startResync();
-      await this.#send(this.#tracker.finishResync(this.#state.revision));
-    }
-    await this.#push({ type: "end" });
   }
 
   async #probe(signal: AbortSignal): Promise<void> {
@@ -241,9 +248,7 @@ export class WatcherCache {
 
   async #startResync(): Promise<void> {
     if (this.#status === "wait-for-ready") await this.#setStatus("resync");
-    if (this.#isUnverified) this.#tracker.forgetRevisions();
-    this.#tracker.startResync();
-    this.problems.startResync();
+    for (const output of this.#outputs) output.startResync(this.#isUnverified);
   }
 
   /**
@@ -253,11 +258,11 @@ export class WatcherCache {
    */
   async #finishResync(state: ListState, revision: string, missing: string | undefined): Promise<void> {
     this.#isUnverified = false;
-    const deletions = this.#tracker.finishResync(revision);
-    await this.#send(deletions);
-    this.problems.finishResync();
+    let hadItems = false;
+    for (const output of this.#outputs) hadItems = output.finishResync(revision) || hadItems;
+    await this.#flush();
     if (missing === undefined) this.health.recover();
-    else if (KIND_BY_KEY[this.kind].optional && deletions.length === 0) {
+    else if (KIND_BY_KEY[this.kind].optional && !hadItems) {
       // A missing optional resource kind is healthy, unless its API disappeared while objects of that kind existed.
       if (state.type === "list" || state.type === "retry")
         this.#options.logger?.info("Optional API is not installed", { kind: this.kind });
@@ -313,10 +318,9 @@ export class WatcherCache {
     try {
       for (let events = await stream.next(); events !== undefined; events = await stream.next()) {
         if (events.some(isFromServer)) this.#onResponse();
-        const updates: Update[] = [];
         try {
           for (const event of events) {
-            const revision = this.#applyEvent(event, updates);
+            const revision = this.#applyEvent(event);
             if (revision === undefined) return RELIST;
             state = watchFrom(revision);
             if (this.#watching !== undefined) this.#watching.revision = revision;
@@ -324,9 +328,8 @@ export class WatcherCache {
             this.health.recover();
           }
         } finally {
-          // Send `updates` even if an event in this batch ended the watch, because the watcher cache has already
-          // recorded them as sent.
-          await this.#send(updates);
+          // Flush even if an event in this batch ended the watch, because the outputs have recorded the earlier events.
+          await this.#flush();
         }
       }
     } catch (error) {
@@ -336,23 +339,19 @@ export class WatcherCache {
     return isShort ? this.#onShortWatch(state) : state;
   }
 
-  /**
-   * Converts a watch event and appends the result to `updates`. Returns the revision from which to resume the watch, or
-   * undefined if a relist is needed.
-   */
-  #applyEvent(event: WatchEvent, updates: Update[]): string | undefined {
+  /** Passes a watch event to the outputs. Returns the revision to resume from, or undefined if a relist is needed. */
+  #applyEvent(event: WatchEvent): string | undefined {
     switch (event.type) {
       case "added":
       case "modified":
-        for (const update of this.#track(event.item)) updates.push(update);
+        for (const output of this.#outputs) output.set(event.item);
         return event.revision ?? event.item.revision;
       case "deleted":
         if (event.item === undefined) {
           this.health.fail("Received a delete event that does not identify the object", "DATASTORE_MALFORMED");
           return undefined;
         }
-        for (const update of this.#tracker.delete(event.item, event.revision)) updates.push(update);
-        this.problems.delete(event.item);
+        for (const output of this.#outputs) output.delete(event.item, event.revision);
         return event.revision;
       case "bookmark":
         return event.revision;
@@ -404,36 +403,29 @@ export class WatcherCache {
     return false;
   }
 
-  #track(item: Item): readonly Update[] {
-    const change = this.#tracker.set(item, item.revision);
-    this.problems.set(item, change);
-    return change.updates;
-  }
-
   async #sendItems(items: readonly Item[]): Promise<void> {
-    const { queue } = this.#options;
     for (const item of items) {
-      const updates = this.#track(item);
-      // Await only when the queue is full. Awaiting after every item would split the list page into tiny batches.
-      if (queue.isFull) await this.#send(updates);
-      else if (updates.length > 0) queue.push({ type: "updates", updates, bytes: this.#tracker.takeEmittedBytes() });
+      for (const output of this.#outputs) output.set(item);
+      // Await only when blocked. Awaiting after every item would split the list page into tiny batches.
+      const blocked = this.#flush();
+      if (blocked !== undefined) await blocked;
     }
   }
 
   async #setStatus(status: SyncStatus): Promise<void> {
     if (status === this.#status) return;
     this.#status = status;
-    await this.#push({ type: "status", cache: this.#options.index, status });
+    await this.#flush();
   }
 
-  async #send(updates: readonly Update[]): Promise<void> {
-    if (updates.length > 0) await this.#push({ type: "updates", updates, bytes: this.#tracker.takeEmittedBytes() });
-  }
-
-  async #push(result: Result): Promise<void> {
-    const { queue } = this.#options;
-    while (queue.isFull) await queue.whenSpace();
-    queue.push(result);
+  /** Flushes the outputs. If all of them are then blocked, returns a promise that resolves when one is not. */
+  #flush(): Promise<void> | undefined {
+    let isBlocked = this.hasOutputs;
+    for (const output of this.#outputs) {
+      output.flush(this.#status);
+      isBlocked &&= output.isBlocked;
+    }
+    return isBlocked ? new Promise((resolve) => (this.#wake = resolve)) : undefined;
   }
 }
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SyncerCallbacks } from "@bulrush/model";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { ManualClock } from "@bulrush/testkit";
 import { settingUpdate } from "../testing/updates.ts";
@@ -20,21 +19,7 @@ test("Pipeline flushes pending updates before it reports its datastore revision"
     maxBatch: 100,
     retainBytes: 1 << 20,
   });
-  const sources: SyncerCallbacks[] = [];
-  pipeline.start((_, callbacks) => {
-    sources.push(callbacks);
-    return {
-      type: "felix",
-      start() {},
-      stop: () => Promise.resolve(),
-      report: () => [],
-      upstreamAgeMs: () => 0,
-      probe: () => {},
-      problems: () => [],
-    };
-  });
-  const [source] = sources;
-  assert.ok(source !== undefined);
+  const source = pipeline.consumer.callbacks;
   // Report that sending to the clients takes longer than the interval between updates, so that updates are batched.
   for (let i = 0; i < 20; i++) {
     await source.onUpdates([settingUpdate(`/calico/v1/config/a=${i}@${i + 1}`)]);

@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
-import { createSyncer, type DatastoreDriver, type KindReport, type Syncer } from "@bulrush/datastore";
+import type { KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
-import { formatKey, type SyncerCallbacks, type SyncStatus } from "@bulrush/model";
+import { formatKey, type SyncStatus } from "@bulrush/model";
 import type { SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
@@ -30,19 +30,6 @@ export interface PipelineOptions {
   readonly retainBytes: number;
 }
 
-/** Creates a pipeline's syncer. It must read through `observe(driver)`, and must not call back before it is started. */
-export type SyncerFactory = (
-  type: SyncerType,
-  callbacks: SyncerCallbacks,
-  observe: (driver: DatastoreDriver) => DatastoreDriver,
-) => Syncer;
-
-/** Returns a factory for syncers that list and watch the datastore through `driver`. */
-export function datastoreSyncer(driver: DatastoreDriver, clock: Clock, logger: Logger): SyncerFactory {
-  return (type, callbacks, observe) =>
-    createSyncer(type, { driver: observe(driver), clock, callbacks, logger: logger.child({ syncer: type }) });
-}
-
 /**
  * Feeds the updates of one syncer type into its snapshot cache.
  *
@@ -58,6 +45,8 @@ export class Pipeline {
   readonly type: SyncerType;
   readonly cache: SnapshotCache;
   readonly stream: ServedStream;
+  /** Describes the syncer to create for `start`. */
+  readonly consumer: SyncerConsumer;
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
   readonly #startedAtMs: number;
@@ -90,6 +79,7 @@ export class Pipeline {
       maxBatch: options.maxBatch,
       onPublished: (result) => metrics.onPublished(result),
     });
+    this.consumer = { type, logger, callbacks: this.#feeder, observe: (driver) => this.#revisions.observe(driver) };
     this.stream = {
       cache: this.cache,
       upstreamAgeMs: () => this.upstreamAgeMs(),
@@ -104,10 +94,10 @@ export class Pipeline {
     };
   }
 
-  /** Creates and starts the syncer. Call once. */
-  start(createSource: SyncerFactory): void {
-    this.#syncer = createSource(this.type, this.#feeder, (driver) => this.#revisions.observe(driver));
-    this.#syncer.start();
+  /** Starts the syncer, which must have been created for `consumer`. Call once. */
+  start(syncer: Syncer): void {
+    this.#syncer = syncer;
+    syncer.start();
   }
 
   /** Stops the syncer. Updates that it emits while stopping are discarded, so clients keep their state. */

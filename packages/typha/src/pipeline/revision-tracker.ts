@@ -57,7 +57,7 @@ export class RevisionTracker {
     return { revision: this.#settled, isCaughtUp };
   }
 
-  /** Wraps `driver` to record the revisions that it reads. Use the result for a single syncer. */
+  /** Wraps `driver` to record the revisions that it reads. Use the result only for the kinds of one syncer. */
   observe(driver: DatastoreDriver): DatastoreDriver {
     if (driver.type === "file") return driver;
     this.#isComparable = true;

@@ -1,0 +1,151 @@
+import type { BoundedQueue, Clock } from "@bulrush/base";
+import { type Converter, type ItemKey, KeyTracker } from "@bulrush/convert";
+import type { SyncStatus, Update } from "@bulrush/model";
+import type { Item } from "../api/driver.ts";
+import type { DatastoreLogger } from "../api/logger.ts";
+import type { Result } from "./aggregator.ts";
+import { ItemProblems } from "./item-problems.ts";
+
+interface KindOutputOptions {
+  readonly convert: Converter;
+  readonly clock: Clock;
+  /** The index of the kind in the syncer. It identifies the kind's statuses in the queue that all kinds share. */
+  readonly index: number;
+  readonly queue: BoundedQueue<Result>;
+  readonly logger: DatastoreLogger | undefined;
+  readonly onProblems: () => void;
+  /** Called when the output stops being blocked. */
+  readonly onUnblocked: () => void;
+}
+
+/**
+ * Converts the items of one kind for one syncer, and queues the v1 updates and the kind's sync status in order.
+ *
+ * The output is blocked while it waits for space in the queue. If other syncers keep the watch going meanwhile, it keeps
+ * only the latest update of each key and the latest status.
+ *
+ * Invariants:
+ * - `#backlog` is empty unless the output is blocked, and has only keys that exist or that the syncer has received.
+ * - A status never overtakes an update, and no update is queued while the queued status is wait-for-ready.
+ */
+export class KindOutput {
+  readonly problems: ItemProblems;
+  readonly #options: KindOutputOptions;
+  readonly #tracker: KeyTracker;
+  readonly #backlog = new Map<string, Update>();
+  /** The updates since the last `flush`. */
+  #batch: Update[] = [];
+  #status: SyncStatus = "wait-for-ready";
+  #queuedStatus: SyncStatus = "wait-for-ready";
+  /** Resolves when the output stops being blocked. */
+  #blocked: Promise<void> | undefined;
+
+  constructor(options: KindOutputOptions) {
+    this.#options = options;
+    this.problems = new ItemProblems(options.clock, options.logger, options.onProblems);
+    this.#tracker = new KeyTracker(options.convert, (item, change) => this.problems.set(item, change));
+  }
+
+  get keys(): number {
+    return this.#tracker.size;
+  }
+
+  get isBlocked(): boolean {
+    return this.#blocked !== undefined;
+  }
+
+  set(item: Item): void {
+    const change = this.#tracker.set(item, item.revision);
+    this.problems.set(item, change);
+    this.#add(change.updates);
+  }
+
+  delete(item: ItemKey, revision: string): void {
+    this.#add(this.#tracker.delete(item, revision));
+    this.problems.delete(item);
+  }
+
+  /** Starts a list. If `isUnverified`, every item is emitted again, because a restored datastore reuses revisions. */
+  startResync(isUnverified: boolean): void {
+    if (isUnverified) this.#tracker.forgetRevisions();
+    this.#tracker.startResync();
+    this.problems.startResync();
+  }
+
+  /** Deletes the keys of the items that the list did not contain. Returns true if there were any. */
+  finishResync(revision: string): boolean {
+    const deletions = this.#tracker.finishResync(revision);
+    this.#add(deletions);
+    this.problems.finishResync();
+    return deletions.length > 0;
+  }
+
+  /** Queues the updates since the last call, followed by `status` if it changed. */
+  flush(status: SyncStatus): void {
+    this.#status = status;
+    if (this.isBlocked) {
+      for (const update of this.#batch.splice(0)) this.#coalesce(update);
+      return;
+    }
+    const { queue } = this.#options;
+    let result = this.#next();
+    for (; result !== undefined && !queue.isFull; result = this.#next()) queue.push(result);
+    if (result !== undefined) this.#blocked = this.#drain(result);
+  }
+
+  /**
+   * Queues the remaining updates and then the "end" result.
+   *
+   * @param deleteAt If set, every known key is deleted first, with this revision.
+   */
+  async end(deleteAt: string | undefined): Promise<void> {
+    if (deleteAt !== undefined && this.keys > 0) {
+      this.startResync(false);
+      this.finishResync(deleteAt);
+      this.flush(this.#status === "wait-for-ready" ? "resync" : this.#status);
+    }
+    await this.#blocked;
+    await this.#drain({ type: "end" });
+  }
+
+  #add(updates: readonly Update[]): void {
+    for (const update of updates) this.#batch.push(update);
+  }
+
+  async #drain(first: Result): Promise<void> {
+    const { queue, onUnblocked } = this.#options;
+    for (let result: Result | undefined = first; result !== undefined; result = this.#next()) {
+      while (queue.isFull) await queue.whenSpace();
+      queue.push(result);
+    }
+    this.#blocked = undefined;
+    onUnblocked();
+  }
+
+  /** Takes the next result to queue, or returns undefined if the queue is up to date. */
+  #next(): Result | undefined {
+    const hasUpdates = this.#batch.length > 0 || this.#backlog.size > 0;
+    const staysInSync = this.#status === "in-sync" && this.#queuedStatus === "in-sync";
+    const status = hasUpdates && !staysInSync ? "resync" : this.#status;
+    if (status !== this.#queuedStatus) {
+      this.#queuedStatus = status;
+      return { type: "status", cache: this.#options.index, status };
+    }
+    if (!hasUpdates) return undefined;
+    let updates = this.#batch;
+    this.#batch = [];
+    if (this.#backlog.size > 0) {
+      updates = [...this.#backlog.values(), ...updates];
+      this.#backlog.clear();
+    }
+    return { type: "updates", updates, bytes: this.#tracker.takeEmittedBytes() };
+  }
+
+  #coalesce(update: Update): void {
+    const isKnown = (this.#backlog.get(update.path) ?? update).type !== "new";
+    // Reinsert the key, so that the backlog is in the order of each key's last change.
+    this.#backlog.delete(update.path);
+    if (update.type !== "deleted") this.#backlog.set(update.path, { ...update, type: isKnown ? "updated" : "new" });
+    else if (isKnown) this.#backlog.set(update.path, update);
+  }
+}
