@@ -91,6 +91,7 @@ export {
   type SyncerType,
   type Welcome,
 } from "./sync/message.ts";
+export { CALICO_PREFIX_BYTES, calicoProbe, isCalicoProtocol } from "./sync/calico-protocol.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
 export { SHADOW_AGENT_INFO } from "./sync/message.ts";

@@ -1,4 +1,4 @@
-import { isIP } from "node:net";
+import { connect as connectTCP, isIP, type Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
 import {
@@ -12,10 +12,11 @@ import {
   SYNC_SUBPROTOCOL,
 } from "@bulrush/proto";
 import { WebSocket } from "ws";
+import { calicoTyphaError, isCalicoTypha } from "./calico-typha.ts";
 import { SyncClientError } from "./errors.ts";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import type { TLSMaterial } from "./tls.ts";
-import { dialError, tlsOptions } from "./tls-check.ts";
+import { dialError, isHangUp, tlsOptions } from "./tls-check.ts";
 
 export interface ConnectionOptions {
   readonly address: ServerAddress;
@@ -61,6 +62,8 @@ export class Connection {
   /** Messages that arrived while the connection was suspended. The list stays short because the socket is paused. */
   readonly #deferredMessages: { readonly data: Buffer; readonly isBinary: boolean }[] = [];
   #isSecured = false;
+  /** The connection that identifies a server that closed the first one without a response. */
+  #probe: Socket | undefined;
   #cancelDial: CancelTimer | undefined;
   #cancelRead: CancelTimer | undefined;
   readonly #cancelWrites = new Set<CancelTimer>();
@@ -193,13 +196,28 @@ export class Connection {
       else this.#receive(data as Buffer, isBinary);
     });
     // The ws library emits both dial errors and later errors as "error", followed by "close".
-    socket.on("error", (cause) => this.#fail(this.#socketError(cause)));
+    socket.on("error", (cause) => {
+      if (this.#isLost || this.#probe !== undefined) return;
+      const error = this.#socketError(cause);
+      if (this.#cancelDial !== undefined && isHangUp(cause)) void this.#identifyServer(error);
+      else this.#fail(error);
+    });
     socket.on("close", (code, reason) => {
+      if (this.#probe !== undefined) return;
       const detail = reason.length === 0 ? `code ${code}` : `code ${code}, ${reason.toString("utf8")}`;
       this.#fail(
         new SyncClientError("SYNC_CLIENT_CLOSED", `Server ${this.#serverAddress} closed the connection, ${detail}`),
       );
     });
+  }
+
+  /** Fails the connection with `error`, unless the server turns out to be Calico's Typha. */
+  async #identifyServer(error: SyncClientError): Promise<void> {
+    const { address, tls, clock } = this.#options;
+    this.#cancelDial?.();
+    // A server that hangs up during the TLS handshake may not use TLS, which is Calico's default.
+    this.#probe = tls !== undefined && this.#isSecured ? this.#connectTLS(tls) : connectTCP(address.port, address.host);
+    this.#fail((await isCalicoTypha(this.#probe, clock)) ? calicoTyphaError(this.#serverAddress) : error);
   }
 
   #socketError(cause: Error): SyncClientError {
@@ -264,6 +282,7 @@ export class Connection {
 
   #finish(): void {
     this.#isLost = true;
+    this.#probe?.destroy();
     this.#cancelDial?.();
     this.#cancelRead?.();
     for (const cancel of this.#cancelWrites) cancel();

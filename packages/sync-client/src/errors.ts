@@ -12,6 +12,7 @@ export const SYNC_CLIENT_ERROR_CODES = {
     "The server closed the connection during or right after the TLS handshake, usually because it rejected the client certificate",
   SYNC_CLIENT_CONNECT: "The server cannot be reached",
   SYNC_CLIENT_UPGRADE: "The endpoint does not support the sync protocol",
+  SYNC_CLIENT_CALICO_TYPHA: "The server is Calico's Typha, which has a different protocol",
   SYNC_CLIENT_TIMEOUT: "A dial, read or write timed out; `data.phase` identifies the operation",
   SYNC_CLIENT_REJECTED: "The server rejected the hello; `data.reject` is its code",
   SYNC_CLIENT_GOODBYE: "The server ended the stream; `data.goodbye` is its code",

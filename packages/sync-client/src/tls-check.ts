@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
-import { messageOf } from "@bulrush/base";
+import { hasCode, messageOf } from "@bulrush/base";
 import { checkIdentity, identityOf, type IdentityRule } from "@bulrush/proto";
 import { SyncClientError } from "./errors.ts";
 import type { TLSMaterial } from "./tls.ts";
@@ -56,6 +56,11 @@ const UNTRUSTED: ReadonlySet<string> = new Set([
   "PATH_LENGTH_EXCEEDED",
 ]);
 
+/** Returns true if a dial failed because the server accepted the connection and closed it without a response. */
+export function isHangUp(cause: unknown): boolean {
+  return hasCode(cause, "ECONNRESET") || hasCode(cause, "EPIPE");
+}
+
 /** Classifies a dial failure as a SyncClientError. `isSecured` is true if the TLS handshake had completed. */
 export function dialError(cause: unknown, serverAddress: string, isSecured: boolean): SyncClientError {
   if (cause instanceof SyncClientError) return cause;
@@ -70,7 +75,7 @@ export function dialError(cause: unknown, serverAddress: string, isSecured: bool
   if (isSSL && /\balert\b/i.test(`${code.replaceAll("_", " ")} ${messageOf(cause)}`))
     return new SyncClientError("SYNC_CLIENT_TLS_REFUSED", `TLS handshake rejected by server ${text}`, { cause });
   // In TLS 1.3, the client completes its handshake before the server verifies the client certificate.
-  if (isSecured && (code === "ECONNRESET" || code === "EPIPE"))
+  if (isSecured && isHangUp(cause))
     return new SyncClientError(
       "SYNC_CLIENT_TLS_REFUSED",
       `Connection closed right after the TLS handshake; the client certificate may have been rejected by server ${text}`,

@@ -7,5 +7,6 @@ export { ManualClock } from "./manual-clock.ts";
 export { kernelTests, otherNamespace, skipWithoutDscp, skipWithoutNamespaces } from "./namespaces.ts";
 export { Choices, testRandom } from "./random.ts";
 export { type RecordingLogger, recordingLogger } from "./recording-logger.ts";
+export { gobStructDefinition } from "./gob.ts";
 export { runReadme } from "./run-readme.ts";
 export { type Check, waitFor, type WaitOptions } from "./wait-for.ts";

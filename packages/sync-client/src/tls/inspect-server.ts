@@ -1,12 +1,14 @@
-import { isIP } from "node:net";
+import { connect as connectTCP, isIP } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { X509Certificate } from "node:crypto";
 import { type Clock, messageOf } from "@bulrush/base";
 import { checkIdentity, identityOf, type IdentityRule, type ServerMessage } from "@bulrush/proto";
+import { calicoTyphaError, isCalicoTypha } from "../calico-typha.ts";
 import { Connection } from "../connection.ts";
 import { SyncClientError } from "../errors.ts";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import type { TLSMaterial } from "../tls.ts";
+import { isHangUp } from "../tls-check.ts";
 import { checkValidity, subjectOf, checkKeyUsage, type TLSFinding, type TLSSide } from "./inspect-files.ts";
 
 /** The server address, client credentials and timeouts for {@link inspectServer}. */
@@ -33,6 +35,8 @@ export async function inspectServer(options: InspectOptions): Promise<readonly T
   try {
     handshake = await fetchCertificate(options);
   } catch (error) {
+    if (isHangUp(error) && (await isCalicoTypha(connectTCP(address.port, address.host), clock)))
+      return [protocolFinding(calicoTyphaError(serverAddress))];
     return [{ side: "server", rule: "TLS handshake", ok: false, detail: `${serverAddress}: ${messageOf(error)}` }];
   }
   const { certificate, problem } = handshake;
@@ -66,6 +70,10 @@ export function identityFinding(side: TLSSide, certificate: X509Certificate, rul
     ok: problem === undefined,
     detail: problem ?? names.join(", "),
   };
+}
+
+function protocolFinding({ code, message }: SyncClientError): TLSFinding {
+  return { side: "server", rule: "server speaks Bulrush's sync protocol", ok: false, detail: `${code}: ${message}` };
 }
 
 interface HandshakeResult {
@@ -131,8 +139,11 @@ function checkClientAccepted(options: InspectOptions): Promise<TLSFinding> {
         cancel = clock.after(silenceMs, () => end(true, formatServerAddress(address)));
       },
       onMessage: (message) => end(...verdictOf(message)),
-      onLost: (error) =>
-        end(false, error instanceof SyncClientError ? `${error.code}: ${error.message}` : error.message),
+      onLost(error) {
+        if (!(error instanceof SyncClientError)) end(false, error.message);
+        else if (error.code === "SYNC_CLIENT_CALICO_TYPHA") resolve(protocolFinding(error));
+        else end(false, `${error.code}: ${error.message}`);
+      },
     });
   });
 }

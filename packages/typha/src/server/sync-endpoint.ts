@@ -3,7 +3,7 @@ import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Clock, hasCode, must } from "@bulrush/base";
-import { SYNC_PATH } from "@bulrush/proto";
+import { isCalicoProtocol, SYNC_PATH } from "@bulrush/proto";
 import { ROUTES, type ServerLoad } from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
 import type { NodeIdentity } from "../auth/node-identity.ts";
@@ -47,6 +47,8 @@ interface Peer {
   readonly isReplica: boolean;
   /** Why the peer's HTTP request was refused. */
   requestProblem?: string;
+  /** True if the peer sent Calico's sync protocol instead of HTTP. */
+  isCalico?: boolean;
 }
 
 const MAX_HEAD_BYTES = 8 * 1024;
@@ -98,7 +100,21 @@ export class SyncEndpoint {
 
   /** Takes over a paused TCP connection. */
   accept(socket: Socket): void {
-    this.#server.emit("connection", socket);
+    if (this.#options.tls === undefined) {
+      this.#server.emit("connection", socket);
+      return;
+    }
+    // A TLS error does not include the offending bytes, so look for a Calico client without TLS first.
+    socket.once("data", (head: Buffer) => {
+      if (isCalicoProtocol(head)) {
+        this.#reportCalicoClient(peerName(socket));
+        socket.destroy();
+        return;
+      }
+      socket.pause().unshift(head);
+      this.#server.emit("connection", socket);
+    });
+    socket.resume();
   }
 
   #createHttpsServer(settings: SyncTlsSettings): [Server, TlsReloader] {
@@ -161,8 +177,10 @@ export class SyncEndpoint {
   #track(socket: Socket, peer: Peer): void {
     this.#peers.set(socket, peer);
     // Node.js responds to a malformed HTTP request itself, then destroys the socket with the parser's error.
-    socket.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code?.startsWith("HPE_") === true) peer.requestProblem = error.message;
+    socket.on("error", (error: NodeJS.ErrnoException & { readonly rawPacket?: Buffer }) => {
+      if (error.code?.startsWith("HPE_") !== true) return;
+      peer.requestProblem = error.message;
+      peer.isCalico ||= error.rawPacket !== undefined && isCalicoProtocol(error.rawPacket);
     });
     socket.once("close", () => {
       if (this.#peers.has(socket)) this.#reportRefusal(peer);
@@ -173,15 +191,27 @@ export class SyncEndpoint {
    * Logs and counts a connection that closed without a WebSocket upgrade. Ignores port probes and requests in which
    * another replica asks for this Typha's load.
    */
-  #reportRefusal({ name: peer, refusal, isReplica, requestProblem }: Peer): void {
+  #reportRefusal({ name: peer, refusal, isReplica, requestProblem, isCalico }: Peer): void {
     const { log, metrics } = this.#options;
-    if (refusal !== undefined && !isReplica) {
+    // A different certificate would not help a Calico client, so report its protocol first.
+    if (isCalico === true) this.#reportCalicoClient(peer);
+    else if (refusal !== undefined && !isReplica) {
       metrics.rejected("identity");
       log.warn("Client certificate refused", { peer, code: "identity", reason: refusal });
     } else if (requestProblem !== undefined) {
       metrics.rejected("upgrade");
       log.warn("WebSocket upgrade refused", { peer, code: "upgrade", reason: requestProblem });
     }
+  }
+
+  #reportCalicoClient(peer: string): void {
+    const { log, metrics } = this.#options;
+    metrics.rejected("calico-protocol");
+    log.warn("Rejected a client that speaks Calico's sync protocol", {
+      peer,
+      code: "calico-protocol",
+      remedy: "Point Felix and confd on that host at Calico's Typha or directly at the datastore",
+    });
   }
 
   #onTlsError(error: Error, socket: TLSSocket & { readonly _parent?: Socket }): void {
