@@ -7,6 +7,7 @@ import type { AgentListener } from "./agent.ts";
 import type { ProcessOptions } from "./config/local-settings.ts";
 import { CniController } from "./network/cni-controller.ts";
 import { datastoreOf, withDatastoreWriter } from "./source/datastore-writer.ts";
+import type { SourceFactory } from "./source/source.ts";
 import { StatusReporter } from "./status/status-reporter.ts";
 import { LiveMigrationController } from "./tunnel/live-migration.ts";
 import { TunnelAddresses } from "./tunnel/tunnel-addresses.ts";
@@ -27,6 +28,7 @@ interface ControllerContext extends Pick<ProcessOptions, "env"> {
    * through `onSettings`.
    */
   readonly config: FelixConfig;
+  readonly source: SourceFactory;
   readonly clock: Clock;
   readonly random: () => number;
   readonly logger: Logger;

@@ -109,7 +109,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   shutdown.onStop("metrics server", () => metricsServer.close());
 
   const context = { clock, random: Math.random, logger, health, metrics, settings, shutdown };
-  const { attach, listeners = [], ...components } = mode({ ...context, env: options.env });
+  const { attach, listeners = [], ...components } = mode({ ...context, source, env: options.env });
   const servers: AgentListener = {
     onSettings(values) {
       log.update(settings.current);

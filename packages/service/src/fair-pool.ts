@@ -7,13 +7,16 @@
  */
 export class FairPool<Item> {
   readonly #capacity: number;
+  readonly #isExpendable: ((item: Item) => boolean) | undefined;
   readonly #peerOf = new Map<Item, string>();
   /** The pool entries, such as connections, that each remote peer holds, oldest first. */
   readonly #itemsOf = new Map<string, Set<Item>>();
   readonly #peersByCount = new Map<number, Set<string>>();
   #highestCount = 0;
 
-  constructor(capacity: number) {
+  /** @param isExpendable Selects the items that a peer loses before its other items, whatever their age. */
+  constructor(capacity: number, isExpendable?: (item: Item) => boolean) {
+    this.#isExpendable = isExpendable;
     this.#capacity = capacity;
   }
 
@@ -38,9 +41,11 @@ export class FairPool<Item> {
     this.#recount(peer, items.size - 1, items.size);
     if (this.size <= this.#capacity) return undefined;
     const [largest = peer] = this.#peersByCount.get(this.#highestCount) ?? [];
-    const [oldest = item] = this.#itemsOf.get(largest) ?? [];
-    this.delete(oldest);
-    return oldest;
+    const candidates = this.#itemsOf.get(largest) ?? new Set<Item>();
+    const [oldest = item] = candidates;
+    const evicted = (this.#isExpendable && candidates.values().find(this.#isExpendable)) ?? oldest;
+    this.delete(evicted);
+    return evicted;
   }
 
   /**

@@ -4,10 +4,12 @@ import type { AdminSocketOptions } from "../admin/admin-socket.ts";
 import type { Agent, AgentOptions } from "../agent.ts";
 import type { EffectiveSettings } from "../config/effective-settings.ts";
 import type { ProcessOptions } from "../config/local-settings.ts";
+import type { SourceFactory } from "../source/source.ts";
 
 /** The services of the agent's process that a mode can use. */
 export interface ModeContext extends Pick<ProcessOptions, "env"> {
   readonly settings: EffectiveSettings;
+  readonly source: SourceFactory;
   readonly clock: Clock;
   readonly random: () => number;
   readonly logger: Logger;

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
 import { loadFelixConfig } from "@bulrush/config";
-import { ManualClock, recordingLogger } from "@bulrush/testkit";
+import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import { chooseSource } from "./choose-source.ts";
 import type { Source, SourceCallbacks, SourceFactory } from "./source.ts";
 
@@ -35,6 +40,37 @@ test("chooseSource() selects the datastore configured in the environment or the 
     /^opening the kubernetes datastore/,
   );
   assert.match(detail({ FELIX_DATASTORETYPE: "etcdv3", FELIX_ETCDADDR: "e:1" }), /^opening the etcdv3 datastore/);
+});
+
+test("an agent's streams share one watch of Typha's Service, which ends with the last stream", async (t) => {
+  let requests = 0;
+  let open = 0;
+  const api = createServer((request, response) => {
+    if (request.url?.includes("watch=") !== true)
+      return void response.end(JSON.stringify({ metadata: { resourceVersion: "1" }, items: [] }));
+    requests++;
+    open++;
+    response.on("close", () => open--);
+  });
+  await once(api.listen(0, "127.0.0.1"), "listening");
+  t.after(() => void api.close());
+  const kubeconfig = join(tempDirectory(), "kubeconfig");
+  const server = `http://127.0.0.1:${(api.address() as AddressInfo).port}`;
+  const clusters = [{ name: "c", cluster: { server, "insecure-skip-tls-verify": true } }];
+  const contexts = [{ name: "c", context: { cluster: "c" } }];
+  writeFileSync(kubeconfig, JSON.stringify({ clusters, contexts, "current-context": "c" }));
+  const create = factory({
+    FELIX_TYPHAK8SSERVICENAME: "calico-typha",
+    KUBECONFIG: kubeconfig,
+  });
+  for (const round of [1, 2]) {
+    const sources = [create(callbacks), create(callbacks, "tunnel-ip-allocation")];
+    for (const source of sources) await source.start();
+    await waitFor("the Service is watched", () => open > 0);
+    for (const source of sources) await source.stop();
+    await waitFor("the watch has ended", () => open === 0);
+    assert.equal(requests, round);
+  }
 });
 
 test("chooseSource() rejects an invalid Typha address and incomplete TLS settings", () => {

@@ -29,5 +29,6 @@ export function chooseSource(options: ChooseSourceOptions): SourceFactory {
     return typhaSource({ ...options, kubernetesConfig });
   }
   const datastore = datastoreOf(config, options.env);
-  return (callbacks) => datastoreSource({ datastore, clock, logger }, callbacks);
+  return (callbacks, type = "felix") =>
+    datastoreSource({ datastore, type, nodeName: config.FelixHostname, clock, logger }, callbacks);
 }

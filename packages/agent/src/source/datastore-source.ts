@@ -1,17 +1,21 @@
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
 import {
+  createSyncer,
   type DatastoreConfig,
   type DatastoreDriver,
-  felixSyncer,
   openDatastore,
   type Syncer,
 } from "@bulrush/datastore";
+import type { SyncerType } from "@bulrush/model";
 import type { Logger } from "@bulrush/service";
 import type { Source, SourceCallbacks, SourceReport } from "./source.ts";
 import { dedupeRestored } from "./dedupe-restored.ts";
 
 export interface DatastoreSourceOptions {
   readonly datastore: DatastoreConfig;
+  readonly type: SyncerType;
+  /** The node to which the syncer is restricted, if its type supports that. */
+  readonly nodeName: string;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -22,7 +26,7 @@ const OPEN_RETRY_MS = 1000;
  * Creates a source that reads the datastore with an in-process syncer. Opening the datastore is retried every second.
  */
 export function datastoreSource(options: DatastoreSourceOptions, callbacks: SourceCallbacks): Source {
-  const { datastore, clock, logger } = options;
+  const { datastore, type, nodeName, clock, logger } = options;
   let driver: DatastoreDriver | undefined;
   let syncer: Syncer | undefined;
   let stopped = false;
@@ -40,8 +44,8 @@ export function datastoreSource(options: DatastoreSourceOptions, callbacks: Sour
       return;
     }
     failure = "";
-    if (stopped) return;
-    syncer = felixSyncer({ driver, clock, callbacks: downstream, logger });
+    if (stopped) return driver.close();
+    syncer = createSyncer(type, { driver, nodeName, clock, callbacks: downstream, logger });
     syncer.start();
   };
 

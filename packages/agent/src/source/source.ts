@@ -1,4 +1,4 @@
-import type { SyncerCallbacks, Update } from "@bulrush/model";
+import type { SyncerCallbacks, SyncerType, Update } from "@bulrush/model";
 import type { ProtectionReport } from "@bulrush/proto";
 
 /** The state that a previous run of the agent saved and that this run has already loaded. */
@@ -43,5 +43,8 @@ export interface Source {
   report(): SourceReport;
 }
 
-/** Creates an update source, which invokes `callbacks` only between `start` and `stop`. */
-export type SourceFactory = (callbacks: SourceCallbacks) => Source;
+/**
+ * Creates an update source, which invokes `callbacks` only between `start` and `stop`. `syncer` selects the stream and
+ * defaults to `felix`.
+ */
+export type SourceFactory = (callbacks: SourceCallbacks, syncer?: SyncerType) => Source;

@@ -46,7 +46,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
     serverURISAN: config.TyphaURISAN,
     tokenFile: config.TyphaTokenFile,
   });
-  return (callbacks) => {
+  return (callbacks, syncer = "felix") => {
     const discovery = startDiscovery();
     const client = createSyncClient({
       servers: discovery.servers,
@@ -54,11 +54,11 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       hostname: config.FelixHostname,
       nodeName: config.FelixHostname,
       info: config.ShadowMode ? SHADOW_AGENT_INFO : "bulrush-agent",
-      syncer: "felix",
+      syncer,
       callbacks,
       clock,
       random,
-      logger,
+      logger: logger.child({ syncer }),
       readTimeoutMs: config.TyphaReadTimeout * 1000,
       writeTimeoutMs: config.TyphaWriteTimeout * 1000,
     });
@@ -69,7 +69,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
       },
       async stop() {
         await client.stop();
-        await discovery.close();
+        discovery.close();
       },
       ack: (sequence) => client.ack(sequence),
       reportProtection: (report) => client.reportProtection(report),
@@ -80,26 +80,42 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
 
 interface Discovery {
   readonly servers: ServerSource;
-  close(): Promise<void>;
+  /** Idempotent. */
+  readonly close: () => void;
 }
 
 function discoveryFactory({ config, kubernetesConfig, clock, random, logger }: TyphaSourceOptions): () => Discovery {
   const { TyphaAddr, TyphaK8sServiceName: serviceName, TyphaK8sNamespace: namespace } = config;
   if (TyphaAddr !== "") {
     const servers = addressServers(TyphaAddr);
-    return () => ({ servers, close: () => Promise.resolve() });
+    return () => ({ servers, close: () => {} });
   }
   const kube = kubernetesConfig();
   assert(kube.type === "kubernetes", "Typha discovery uses the Kubernetes API");
-  return () => {
+  const watch = (): Discovery => {
     const feed = sliceFeed({ kube, namespace, serviceName, clock });
     const servers = serviceServers({ feed, serviceName, portName: PORT_NAME, clock, random, logger });
-    const close = (): Promise<void> => {
+    const close = (): void => {
       servers.close();
       feed.close();
-      return Promise.resolve();
     };
     return { servers, close };
+  };
+  // The agent's streams share one watch of the Service, which ends with the last of them.
+  const users = new Set<Discovery>();
+  let shared: Discovery | undefined;
+  return () => {
+    const { servers, close } = (shared ??= watch());
+    const user: Discovery = {
+      servers,
+      close() {
+        if (!users.delete(user) || users.size > 0) return;
+        shared = undefined;
+        close();
+      },
+    };
+    users.add(user);
+    return user;
   };
 }
 

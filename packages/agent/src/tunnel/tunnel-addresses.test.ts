@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "@bulrush/base";
+import { loadFelixConfig } from "@bulrush/config";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import { formatKey, type Update } from "@bulrush/model";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
+import type { SourceCallbacks } from "../source/source.ts";
 import { TunnelAddresses } from "./tunnel-addresses.ts";
 
 const pool = (cidr: string, disabled = false): Update => {
@@ -35,6 +38,10 @@ interface Rig {
   readonly clock: ManualClock;
   readonly logger: RecordingLogger;
   readonly addresses: TunnelAddresses;
+  /** The callbacks of the stream. Throws until the stream has been opened. */
+  readonly stream: SourceCallbacks;
+  /** The calls to the stream's source, such as "start tunnel-ip-allocation". */
+  readonly calls: string[];
   runs: number;
   fails: boolean;
   /** If set, reconciliation blocks until this promise resolves. */
@@ -44,8 +51,19 @@ interface Rig {
 function rig(): Rig {
   const clock = new ManualClock();
   const logger = recordingLogger();
-  const state: Rig = { clock, logger, runs: 0, fails: false, gate: undefined } as unknown as Rig;
+  let stream: SourceCallbacks | undefined;
+  const calls: string[] = [];
   const addresses = new TunnelAddresses({
+    source(callbacks, syncer) {
+      stream = callbacks;
+      return {
+        start: () => void calls.push(`start ${syncer}`),
+        stop: async () => void calls.push("stop"),
+        ack: (sequence) => void calls.push(`ack ${sequence}`),
+        report: () => ({ connected: true, detail: "" }),
+      };
+    },
+    onSettings: () => true,
     hostname: "h",
     clock,
     random: () => 0.5,
@@ -58,29 +76,68 @@ function rig(): Rig {
       return [ASSIGNED];
     },
   });
-  return Object.assign(state, { addresses });
+  const state: Rig = {
+    clock,
+    logger,
+    addresses,
+    calls,
+    runs: 0,
+    fails: false,
+    gate: undefined,
+    get stream() {
+      return must(stream, "the stream");
+    },
+  };
+  return state;
 }
 
-test("TunnelAddresses reconciles once at the first in-sync and logs the assigned address", async () => {
-  const { addresses, clock, logger, ...rest } = rig();
-  void rest;
-  addresses.onUpdates([pool("10.0.0.0/16"), node("h", "a")]);
+/** Opens the stream and brings it in sync with `updates`. */
+async function sync(state: Rig, ...updates: Update[]): Promise<void> {
+  state.addresses.onInSync();
+  await state.stream.onUpdates(updates);
+  await state.stream.onStatusUpdated("in-sync");
+}
+
+test("TunnelAddresses opens its stream once the agent runs, and reconciles once when it is in sync", async () => {
+  const state = rig();
+  const { addresses, calls, clock, logger } = state;
+  addresses.onSettings(loadFelixConfig({ env: {}, fileText: undefined, fileName: "f" }).values);
   await clock.advance(10_000);
-  assert.deepEqual(logger.records, []);
+  assert.deepEqual([calls, state.runs], [[], 0]);
   addresses.onInSync();
-  addresses.onInSync();
+  await state.stream.onUpdates([pool("10.0.0.0/16"), node("h", "a")]);
+  await clock.advance(2000);
+  assert.equal(state.runs, 0);
+  await sync(state);
+  await state.stream.onSequence(7);
+  await clock.advance(0);
+  assert.equal(state.runs, 1);
+  await sync(state);
   await clock.advance(10_000);
   assert.deepEqual(
     logger.records.map(({ message, fields }) => [message, fields["after"]]),
     [["Tunnel address changed", "10.0.0.1"]],
   );
+  await addresses.stop();
+  assert.deepEqual(calls, ["start tunnel-ip-allocation", "ack 7", "stop"]);
+});
+
+test("TunnelAddresses reconciles without its stream if the agent runs from saved state", async () => {
+  const state = rig();
+  state.addresses.onInSync();
+  await state.clock.advance(5000);
+  assert.equal(state.runs, 1);
+  await sync(state, pool("10.0.0.0/16"));
+  await state.clock.advance(0);
+  assert.equal(state.runs, 2, "the pools may have changed before the stream connected");
 });
 
 test("TunnelAddresses reconciles once per burst of changes to IP pools or the local Node", async () => {
   const state = rig();
-  const { addresses, clock } = state;
-  addresses.onUpdates([pool("10.0.0.0/16"), node("h", "a"), node("other", "a")]);
-  addresses.onInSync();
+  const { clock } = state;
+  await sync(state, pool("10.0.0.0/16"), node("h", "a"), node("other", "a"));
+  const { key, path, value } = node("h", "b");
+  const withKey = { ...(value as object), status: { wireguardPublicKey: "key" } };
   await clock.advance(10_000);
   assert.equal(state.runs, 1);
   const changes: readonly (readonly [title: string, updates: readonly Update[], runs: number])[] = [
@@ -91,9 +148,10 @@ test("TunnelAddresses reconciles once per burst of changes to IP pools or the lo
     ["a new pool and a change to the local Node", [pool("10.1.0.0/16"), node("h", "b")], 3],
     ["a pool that is disabled", [pool("10.1.0.0/16", true)], 4],
     ["a deleted pool", [{ ...pool("10.1.0.0/16"), value: undefined }], 5],
+    ["a published WireGuard key", [{ key, path, value: withKey, revision: "3", type: "updated" } as Update], 6],
   ];
   for (const [title, updates, runs] of changes) {
-    for (const update of updates) addresses.onUpdates([update]);
+    for (const update of updates) await state.stream.onUpdates([update]);
     await clock.advance(10_000);
     assert.equal(state.runs, runs, title);
   }
@@ -102,7 +160,7 @@ test("TunnelAddresses reconciles once per burst of changes to IP pools or the lo
 test("TunnelAddresses reconciles about every five minutes without updates", async () => {
   const state = rig();
   const { addresses, clock } = state;
-  addresses.onInSync();
+  await sync(state);
   await clock.advance(0);
   assert.equal(state.runs, 1);
   for (let i = 2; i <= 4; i++) {
@@ -111,10 +169,10 @@ test("TunnelAddresses reconciles about every five minutes without updates", asyn
     await clock.advance(1);
     assert.equal(state.runs, i);
   }
-  addresses.onUpdates([pool("10.0.0.0/16")]);
+  await state.stream.onUpdates([pool("10.0.0.0/16")]);
   await clock.advance(1000);
   assert.equal(state.runs, 5, "a change does not wait for the periodic reconciliation");
-  addresses.stop();
+  await addresses.stop();
   await clock.advance(600_000);
   assert.equal(state.runs, 5);
 });
@@ -123,7 +181,7 @@ test("TunnelAddresses retries with backoff and never reconciles concurrently", a
   const state = rig();
   const { addresses, clock } = state;
   state.fails = true;
-  addresses.onInSync();
+  await sync(state);
   await clock.advance(0);
   await clock.advance(60_000);
   const early = state.runs;
@@ -138,18 +196,18 @@ test("TunnelAddresses retries with backoff and never reconciles concurrently", a
 
   const gate = Promise.withResolvers<void>();
   state.gate = gate.promise;
-  addresses.onUpdates([pool("10.2.0.0/16")]);
+  await state.stream.onUpdates([pool("10.2.0.0/16")]);
   await clock.advance(5000);
   assert.equal(state.runs, settled + 1);
-  addresses.onUpdates([pool("10.3.0.0/16")]);
+  await state.stream.onUpdates([pool("10.3.0.0/16")]);
   await clock.advance(5000);
   assert.equal(state.runs, settled + 1);
   gate.resolve();
   await clock.advance(0);
   await clock.advance(5000);
   assert.equal(state.runs, settled + 2);
-  addresses.stop();
-  addresses.onUpdates([pool("10.4.0.0/16")]);
+  await addresses.stop();
+  await state.stream.onUpdates([pool("10.4.0.0/16")]);
   await clock.advance(5000);
   assert.equal(state.runs, settled + 2);
 });

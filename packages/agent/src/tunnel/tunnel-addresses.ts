@@ -4,9 +4,12 @@ import type { TunnelAddressResult } from "@bulrush/ipam";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { Logger, Metrics } from "@bulrush/service";
+import type { Source, SourceFactory } from "../source/source.ts";
 
 export interface TunnelAddressesOptions {
   readonly hostname: string;
+  /** Opens the `tunnel-ip-allocation` stream, from Typha or the datastore. */
+  readonly source: SourceFactory;
   readonly clock: Clock;
   /** Returns a random number in [0, 1), for jitter. */
   readonly random: () => number;
@@ -25,11 +28,14 @@ const DEBOUNCE_MS = 1000;
  * nodeSelector.
  */
 const RECHECK_MS = 300_000;
+/** Time to wait for the stream before the first reconciliation, which needs only the datastore and not Typha. */
+const STREAM_WAIT_MS = 5000;
 const RETRY = { initialMs: 2000, maxMs: 60_000 } as const;
 
 /**
- * Reconciles this node's tunnel addresses with the IP pools: at the first in-sync, when a pool, the local Node or its
- * WireGuard keys change, and otherwise about every five minutes.
+ * Reconciles this node's tunnel addresses with the IP pools: when the `tunnel-ip-allocation` stream is first in sync,
+ * when it changes a pool or the local Node (which includes its WireGuard keys), and otherwise about every five minutes.
+ * The stream only triggers reconciliations. They read the datastore, because they write with compare-and-swap.
  *
  * ```
  *  idle --relevant change--> debounce (1 s) --> reconciling --done--> idle, or debounce after a concurrent change
@@ -46,9 +52,11 @@ export class TunnelAddresses {
   readonly #hashes = new Map<string, string>();
   readonly #failures: { inc(): void };
   readonly #runs: { inc(): void };
-  #isInSync = false;
+  /** The stream. Undefined until the agent is running. */
+  #source: Source | undefined;
+  #isStreamInSync = false;
   #cancel: CancelTimer | undefined;
-  /** True if the pending timer is for the periodic reconciliation, which a change may preempt. */
+  /** True if the pending timer is for a reconciliation without a known cause, which a change may preempt. */
   #isRecheck = false;
   #isRunning = false;
   #needsRerun = false;
@@ -68,40 +76,47 @@ export class TunnelAddresses {
     });
   }
 
-  onUpdates(updates: readonly Update[]): void {
-    let hasChanged = false;
-    for (const update of updates) if (this.#isRelevant(update)) hasChanged = this.#recordUpdate(update) || hasChanged;
-    if (hasChanged && this.#isInSync) this.#schedule(DEBOUNCE_MS);
-  }
-
   onSettings(settings: FelixConfig): void {
-    if (this.#options.onSettings?.(settings) === true && this.#isInSync) this.#schedule(DEBOUNCE_MS);
+    if (this.#options.onSettings?.(settings) === true && this.#source !== undefined) this.#schedule(DEBOUNCE_MS);
   }
 
-  /** Triggers the first reconciliation once the initial sync is complete. */
+  /**
+   * Opens the stream once the agent is running, from current or saved state. Before that, the settings that affect
+   * allocation are unknown.
+   */
   onInSync(): void {
-    if (this.#isInSync) return;
-    this.#isInSync = true;
-    this.#schedule(0);
+    if (this.#source !== undefined || this.#stopped) return;
+    this.#scheduleRecheck(STREAM_WAIT_MS);
+    this.#source = this.#options.source(
+      {
+        onUpdates: (updates) => this.#onUpdates(updates),
+        onStatusUpdated: (status) => {
+          if (status !== "in-sync" || this.#isStreamInSync) return;
+          this.#isStreamInSync = true;
+          this.#schedule(0);
+        },
+        onSequence: (sequence) => this.#source?.ack(sequence),
+      },
+      "tunnel-ip-allocation",
+    );
+    void this.#source.start();
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     this.#stopped = true;
     this.#cancel?.();
+    await this.#source?.stop();
   }
 
+  #onUpdates(updates: readonly Update[]): void {
+    let hasChanged = false;
+    for (const update of updates) if (this.#isRelevant(update)) hasChanged = this.#recordUpdate(update) || hasChanged;
+    if (hasChanged && this.#isStreamInSync) this.#schedule(DEBOUNCE_MS);
+  }
+
+  /** Typha's stream has the Nodes of all hosts. */
   #isRelevant({ key }: Update): boolean {
-    const { hostname } = this.#options;
-    switch (key.type) {
-      case "IPPool":
-        return true;
-      case "Wireguard":
-        return key.hostname === hostname;
-      case "Resource":
-        return key.kind === "Node" && key.name === hostname;
-      default:
-        return false;
-    }
+    return key.type === "IPPool" || (key.type === "Resource" && key.name === this.#options.hostname);
   }
 
   #recordUpdate({ key, path, value, revision }: Update): boolean {
@@ -126,6 +141,11 @@ export class TunnelAddresses {
       this.#clearTimer();
       void this.#run();
     });
+  }
+
+  #scheduleRecheck(delayMs: number): void {
+    this.#schedule(delayMs);
+    this.#isRecheck = true;
   }
 
   #clearTimer(): void {
@@ -153,10 +173,7 @@ export class TunnelAddresses {
     this.#isRunning = false;
     if (retryMs !== undefined) this.#schedule(retryMs);
     else if (this.#needsRerun) this.#schedule(DEBOUNCE_MS);
-    else {
-      // Add jitter, so that nodes do not all reconcile at the same time.
-      this.#schedule(RECHECK_MS * (0.75 + this.#options.random() / 2));
-      this.#isRecheck = true;
-    }
+    // Add jitter, so that nodes do not all reconcile at the same time.
+    else this.#scheduleRecheck(RECHECK_MS * (0.75 + this.#options.random() / 2));
   }
 }

@@ -17,6 +17,20 @@ test("an address that fills every slot loses one to another address and cannot t
   assert.equal((await flood("f").next("reject")).code, "too-many-connections");
 });
 
+test("an agent with two streams is not a duplicate, and keeps its felix stream at the connection limit", async () => {
+  const { port, server } = await serve(undefined, { maxConnections: 2 });
+  await dial(port, undefined, testHello("oak"), "127.0.0.2").next("welcome");
+  const hello = { ...testHello("oak"), syncer: "tunnel-ip-allocation", clientId: "second" } as const;
+  const tunnel = dial(port, undefined, hello, "127.0.0.2");
+  await tunnel.next("snapshot-end");
+  assert.deepEqual(
+    server.sessions().map((session) => server.isDuplicate(session)),
+    [false, false],
+  );
+  await dial(port, undefined, testHello("elm")).next("welcome");
+  assert.equal((await tunnel.next("goodbye")).code, "rebalancing");
+});
+
 test("silent and refused connections evict only connections of their own address", () => {
   const { server } = memoryServer(new ManualClock(0));
   const destroyed: string[] = [];

@@ -134,7 +134,8 @@ export class SyncServer {
   constructor(options: SyncServerOptions) {
     this.#options = options;
     const { clock, random, defer, logger, metrics, settings } = options;
-    this.#slots = new FairPool(settings.maxConnections);
+    // A node that must give up one of its streams keeps the one that carries its policy.
+    this.#slots = new FairPool(settings.maxConnections, ({ hello }) => hello !== undefined && hello.syncer !== "felix");
     this.#log = new RateLimitedLog(clock, logger);
     this.#idPrefix = Math.floor(random() * 0x1_0000_0000)
       .toString(16)

@@ -1,6 +1,6 @@
 import { after } from "node:test";
 import { type Clock, systemClock } from "@bulrush/base";
-import { frameMessage, type IdentityRule } from "@bulrush/proto";
+import { frameMessage, type IdentityRule, type SyncerType } from "@bulrush/proto";
 import { createMetrics, type Metrics } from "@bulrush/service";
 import { type RecordingLogger, recordingLogger, testRandom } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -38,17 +38,19 @@ export async function serve(
   const logger = recordingLogger();
   const registry = createMetrics();
   const metrics = createServerMetrics(registry);
-  const cache = new SnapshotCache({
-    syncer: "felix",
-    epoch: "e",
-    nowMs: clock.nowMs(),
-    encodeFrame: frameMessage,
-    yieldToEventLoop: () => new Promise((resolve) => setImmediate(resolve)),
-  });
+  const createCache = (syncer: SyncerType): SnapshotCache =>
+    new SnapshotCache({
+      syncer,
+      epoch: "e",
+      nowMs: clock.nowMs(),
+      encodeFrame: frameMessage,
+      yieldToEventLoop: () => new Promise((resolve) => setImmediate(resolve)),
+    });
+  const cache = createCache("felix");
   const mergedSettings = { ...DEFAULT_SERVER_SETTINGS, ...settings };
   const server = new SyncServer({
     settings: mergedSettings,
-    streams: [{ cache, upstreamAgeMs: () => 0 }],
+    streams: [cache, createCache("tunnel-ip-allocation")].map((served) => ({ cache: served, upstreamAgeMs: () => 0 })),
     clock,
     random: testRandom,
     defer: setImmediate,

@@ -164,7 +164,7 @@ resources:
 {{- if or $ipam .Values.networking.enabled }}
 - apiGroups: [""]
   resources: [nodes]
-  verbs: [get{{ if $ipam }}, list, watch{{ end }}]
+  verbs: [get]
 # Lets the agent publish node addresses, WireGuard keys and the NetworkUnavailable condition.
 - apiGroups: [""]
   resources: [nodes/status]
@@ -173,10 +173,10 @@ resources:
 {{- if $ipam }}
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [ippools, ipreservations, ipamconfigs, ipamconfigurations]
-  verbs: [get, list, watch]
+  verbs: [get, list]
 - apiGroups: [crd.projectcalico.org, projectcalico.org]
   resources: [ipamblocks, ipamhandles, blockaffinities]
-  verbs: [get, list, watch, create, update, delete]
+  verbs: [get, list, create, update, delete]
 {{- end }}
 {{- end }}
 
