@@ -11,5 +11,12 @@ export { withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
 export { openDatastore, openDatastoreWriter, openStatusStore } from "./open.ts";
 export type { StatusStore } from "./api/status-store.ts";
-export { createSyncer, createSyncers, felixSyncer, type KindReport, type Syncer, type SyncerConsumer } from "./syncer/syncer.ts";
+export {
+  createSyncer,
+  createSyncers,
+  felixSyncer,
+  type KindReport,
+  type Syncer,
+  type SyncerConsumer,
+} from "./syncer/syncer.ts";
 export { type NodeNetwork, publishNodeNetwork, withdrawNodeNetwork } from "./drivers/kubernetes/node-network.ts";

@@ -12,6 +12,7 @@ export interface AuditedRequest {
 }
 
 interface AuditEvent {
+  readonly stage: string;
   readonly verb: string;
   readonly user: { readonly username: string };
   readonly requestURI: string;
@@ -37,18 +38,37 @@ export class AuditLog {
 
   /** Returns the distinct requests of a ServiceAccount. For non-resource requests, `resource` is the URL path. */
   requestsOf(namespace: string, serviceAccount: string): readonly AuditedRequest[] {
-    if (!existsSync(this.#file)) return [];
-    const username = `system:serviceaccount:${namespace}:${serviceAccount}`;
     const found = new Map<string, AuditedRequest>();
-    for (const line of readFileSync(this.#file, "utf8").split("\n")) {
-      if (line === "") continue;
-      const { verb, user, requestURI, objectRef, responseStatus } = JSON.parse(line) as AuditEvent;
-      if (user.username !== username) continue;
+    for (const { verb, requestURI, objectRef, responseStatus } of this.#eventsOf(namespace, serviceAccount)) {
       const { resource = requestURI.replace(/\?.*/, ""), apiGroup: group = "" } = objectRef ?? {};
       const request = { verb, group, resource, status: responseStatus?.code ?? 0 };
       found.set(JSON.stringify(request), request);
     }
     return [...found.values()];
+  }
+
+  /** Counts a ServiceAccount's successful lists, including streamed ones, and its open watches, by "group/resource". */
+  readsOf(namespace: string, serviceAccount: string): ReadonlyMap<string, { lists: number; openWatches: number }> {
+    const reads = new Map<string, { lists: number; openWatches: number }>();
+    for (const { stage, verb, requestURI, objectRef, responseStatus } of this.#eventsOf(namespace, serviceAccount)) {
+      // A list of one item only checks that the server responds.
+      if (!["list", "watch"].includes(verb) || responseStatus?.code !== 200 || /limit=1\b/.test(requestURI)) continue;
+      const name = `${objectRef?.apiGroup ?? ""}/${objectRef?.resource}`;
+      const counts = reads.get(name) ?? { lists: 0, openWatches: 0 };
+      reads.set(name, counts);
+      const isStart = stage === "ResponseStarted";
+      if (verb === "list") counts.lists++;
+      else if (requestURI.includes("sendInitialEvents=true")) counts.lists += Number(isStart);
+      else counts.openWatches += isStart ? 1 : -1;
+    }
+    return reads;
+  }
+
+  #eventsOf(namespace: string, serviceAccount: string): readonly AuditEvent[] {
+    if (!existsSync(this.#file)) return [];
+    const lines = readFileSync(this.#file, "utf8").split("\n").slice(0, -1);
+    const events = lines.map((line) => JSON.parse(line) as AuditEvent);
+    return events.filter(({ user }) => user.username === `system:serviceaccount:${namespace}:${serviceAccount}`);
   }
 
   remove(): void {
