@@ -109,12 +109,6 @@ kernelTests(import.meta.filename, () => {
     },
   );
 
-  test("reports a stale node address for IPIP", options, async (t) => {
-    const { send, problems } = start(t);
-    await send(encapsulation({ ipip_enabled: true }), node("oak", "192.168.9.9/24"), IN_SYNC);
-    assert.match(problems(), /^TunnelUnavailable: IPIP .* no interface has the node address 192.168.9.9/);
-  });
-
   test("reports a stale address of either family if it programs unencapsulated routes", options, async (t) => {
     const { send, problems } = start(t, { ProgramClusterRoutes: "Enabled" });
     const pools = [plainPool("10.65.0.0/16"), plainPool("fd65::/64")];
@@ -140,12 +134,15 @@ kernelTests(import.meta.filename, () => {
     },
   );
 
-  test("warns about a foreign node address that WireGuard uses", options, async (t) => {
-    const { send, problems, warnings } = start(t, { WireguardEnabled: "true" });
-    await send(node("oak", "203.0.113.9/32"), IN_SYNC);
-    assert.doesNotMatch(problems(), /node address/);
-    assert.match(warnings.join(), /No interface has the node address/);
-  });
+  for (const type of ["IPIP", "WireGuard"])
+    test(`reports a stale node address for ${type}, and only warns if NAT may explain it`, options, async (t) => {
+      const { send, problems, warnings } = start(t, { WireguardEnabled: String(type === "WireGuard") });
+      await send(encapsulation({ ipip_enabled: type === "IPIP" }), node("oak", "203.0.113.9/24"), IN_SYNC);
+      assert.doesNotMatch(problems(), /node address/);
+      assert.match(warnings.join(), /No interface has the node address/);
+      await send(node("oak", "192.168.7.9/24"));
+      assert.match(problems(), /^StaleNodeAddress: .* node address 192.168.7.9\. /m);
+    });
 
   test("reports WireGuard without kernel support or a published key", options, async (t) => {
     const { send, problems } = start(t, { WireguardEnabled: "true" });

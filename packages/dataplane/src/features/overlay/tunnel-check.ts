@@ -1,4 +1,4 @@
-import { type Family, formatAddress, parseAddress } from "@bulrush/ip";
+import { containsAddress, type Family, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { HostMetadataUpdate, IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { ProtectionProblem } from "../../api/protection.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
@@ -30,9 +30,11 @@ export interface Tunnel {
  * Reports the tunnels that are enabled but cannot be built, and a node address that no interface has. Such an address
  * is either stale or translated by NAT, so the report depends on what uses it:
  *
- *     VXLAN, IPIP                         TunnelUnavailable
+ *     VXLAN                               TunnelUnavailable
  *     the agent's unencapsulated routes   StaleNodeAddress
- *     WireGuard, a BGP daemon's routes    a warning, because these can work behind NAT
+ *     IPIP, WireGuard                     StaleNodeAddress if the host is in the address's subnet, which rules out NAT;
+ *                                         otherwise a warning
+ *     a BGP daemon's routes               a warning
  *     nothing (policy only)               no report
  */
 export class TunnelCheck implements Reconciler {
@@ -72,14 +74,18 @@ export class TunnelCheck implements Reconciler {
 
   #checkNodeAddress(family: Family, { log }: ApplyContext): ProtectionProblem[] {
     const hasPlainPool = [...this.#plainPools.values()].includes(family);
-    const isUsed = hasPlainPool || this.#config.wireguard[family];
+    const hasTunnel = this.#tunnels.some((tunnel) => {
+      const state = tunnel.state();
+      return state?.family === family && state.type !== "VXLAN";
+    });
+    const isUsed = hasPlainPool || hasTunnel;
     const address = isUsed && this.#usesFamily(family) ? this.#missingAddress(family) : undefined;
     const isNew = address !== this.#warned.get(family);
     this.#warned.set(family, address);
     if (address === undefined) return [];
     const remedy = this.#staleAddressRemedy(family);
-    if (hasPlainPool && this.#config.clusterRoutes.noEncap) {
-      const message = `Pod traffic between nodes cannot be routed: no interface has the node address ${address}`;
+    if ((hasPlainPool && this.#config.clusterRoutes.noEncap) || (hasTunnel && this.#isInNodeSubnet(family))) {
+      const message = `Pod traffic between nodes can fail: no interface has the node address ${address}`;
       return [{ kind: "StaleNodeAddress", subject: address, message, remedy }];
     }
     if (isNew)
@@ -93,6 +99,17 @@ export class TunnelCheck implements Reconciler {
     if (parsed === undefined) return undefined;
     const address = formatAddress(parsed);
     return [...this.#interfaces.all()].some(({ addresses }) => addresses.has(address)) ? undefined : address;
+  }
+
+  /** Returns true if an interface has an address in the subnet of the Node's address. */
+  #isInNodeSubnet(family: Family): boolean {
+    const subnet = parseCidr(this.#node?.[`ipv${family}_addr`] ?? "");
+    const local = [...this.#interfaces.all()].flatMap(({ addresses }) =>
+      [...addresses].flatMap((text) => parseAddress(text) ?? []),
+    );
+    return (
+      subnet !== undefined && local.some((address) => address.family === family && containsAddress(subnet, address))
+    );
   }
 
   #staleAddressRemedy(family: Family): string {
@@ -123,14 +140,10 @@ export class TunnelCheck implements Reconciler {
     return node[`ipv${family}_addr`] !== "" || (node.ipv4_addr === "" && node.ipv6_addr === "");
   }
 
-  #diagnose(state: TunnelState): { cause: string; remedy: string } | undefined {
-    const { type, device, family } = state;
+  #diagnose({ type, device, family, fault }: TunnelState): { cause: string; remedy: string } | undefined {
     const node = `Node ${this.#config.FelixHostname}`;
     const setAddress = `Set the Node's InternalIP, or its projectcalico.org/IPv${family}Address annotation (spec.bgp.ipv${family}Address without Kubernetes), to an address of this host`;
     if (!this.#node?.[`ipv${family}_addr`]) return { cause: `${node} has no IPv${family} address`, remedy: setAddress };
-    const missing = type === "IPIP" ? this.#missingAddress(family) : undefined;
-    const fault: TunnelFault | undefined =
-      missing === undefined ? state.fault : { cause: "no-parent", address: missing };
     switch (fault?.cause) {
       case undefined:
         return undefined;
