@@ -43,8 +43,6 @@ export function acceptRules(
   { ipip, vxlan }: Pick<Topology, "ipip" | "vxlan">,
   family: Family,
 ): AcceptRules {
-  // With RETURN, the operator has chosen to let the host firewall decide on the traffic that policy allows.
-  if (config.NftablesFilterAllowAction === "RETURN") return NO_ACCEPT_RULES;
   const accept = (matches: readonly Statement[]): RuleState[] =>
     matches.map((match) => rule(match, COUNTER, verdict(ACCEPT)));
   const tunnels: Statement[] = [];
@@ -52,36 +50,51 @@ export function acceptRules(
   if (vxlan[family]) tunnels.push({ kind: "xt-udp", port: config.VXLANPort });
   if (config.wireguard[family]) tunnels.push({ kind: "xt-udp", port: config.wireguardPort[family] });
   const fromWorkloads = config.InterfacePrefix.map(inInterfaces);
+  const toHost = config.DefaultEndpointToHostAction === "RETURN" ? [] : fromWorkloads;
+  const append = config.ChainInsertMode === "Append";
+  // With RETURN, the operator has chosen to let the host firewall decide on the traffic that policy allows. As in
+  // Felix, DefaultEndpointToHostAction=ACCEPT is not subject to that choice.
+  if (config.NftablesFilterAllowAction === "RETURN")
+    return { ...NO_ACCEPT_RULES, INPUT: accept(config.DefaultEndpointToHostAction === "ACCEPT" ? toHost : []), append };
   return {
-    INPUT: accept([...tunnels, ...(config.DefaultEndpointToHostAction === "RETURN" ? [] : fromWorkloads)]),
+    INPUT: accept([...tunnels, ...toHost]),
     FORWARD: accept([...fromWorkloads, ...config.InterfacePrefix.map(outInterfaces)]),
     OUTPUT: accept(tunnels),
-    append: config.ChainInsertMode === "Append",
+    append,
   };
 }
 
+type Chains = TableReadback["chains"];
+
 /**
- * Returns the base chains of a filter table in which the host firewall might drop a packet. The chains of Felix and
- * Kubernetes do not count, because they drop only traffic that is not meant to pass.
+ * True if one of `rules`, or a chain that they lead to, might drop a packet. The chains of Felix and Kubernetes do not
+ * count, because they drop only traffic that is not meant to pass.
  */
+function mayDrop(chains: Chains, rules: readonly { readonly key: string }[]): boolean {
+  const reachable = new Set([rules]);
+  for (const candidates of reachable)
+    for (const candidate of candidates) {
+      if (DROPS.test(candidate.key)) return true;
+      const target = jumpTarget(candidate);
+      const next = isFelixChain(target) || target.startsWith("KUBE-") ? undefined : chains.get(target);
+      if (next !== undefined) reachable.add(next.rules);
+    }
+  return false;
+}
+
+/** Returns the base chains of a filter table in which the host firewall might drop a packet. */
 export function droppingChains({ chains }: TableReadback): BaseChainName[] {
-  return BASE_CHAINS.filter((start) => {
-    if (chains.get(start)?.base?.policy === "drop") return true;
-    const reachable = new Set<string>([start]);
-    for (const name of reachable)
-      for (const candidate of chains.get(name)?.rules ?? []) {
-        if (DROPS.test(candidate.key)) return true;
-        const target = jumpTarget(candidate);
-        if (!isFelixChain(target) && !target.startsWith("KUBE-")) reachable.add(target);
-      }
-    return false;
+  return BASE_CHAINS.filter((name) => {
+    const chain = chains.get(name);
+    return chain !== undefined && (chain.base?.policy === "drop" || mayDrop(chains, chain.rules));
   });
 }
 
 /**
  * Returns a transaction that gives each dropping base chain of a filter table its accept rules, in a chain of their
  * own, and removes them from the other base chains. A new jump takes the position of Felix's last rule, so the host's
- * rules keep their precedence. Run this transaction ahead of the removal of Felix's rules.
+ * rules keep their precedence. Like Felix's, a jump that belongs at the top of INPUT or OUTPUT returns there if the host
+ * inserts a dropping rule ahead of it. Run this transaction ahead of the removal of Felix's rules.
  */
 export function planAcceptRules(table: TableReadback, desired: AcceptRules): Transaction {
   const ref = { family: table.family, name: table.name };
@@ -101,9 +114,13 @@ export function planAcceptRules(table: TableReadback, desired: AcceptRules): Tra
       transaction.addChain(ref, name).flushChain(ref, name);
       for (const wanted of desired[base]) transaction.addRule(ref, name, wanted);
     }
-    if (jumps.length > 0) continue;
-    const next = baseRules.findLast(isFelixRule) ?? (base === "FORWARD" || desired.append ? undefined : baseRules[0]);
-    transaction.addRule(ref, base, rule(COUNTER, jump(name)), next?.handle);
+    const top = base === "FORWARD" || desired.append ? undefined : baseRules[0];
+    const felix = baseRules.findLast(isFelixRule);
+    if (jumps[0] !== undefined) {
+      if (top === undefined || !mayDrop(table.chains, baseRules.slice(0, baseRules.indexOf(jumps[0])))) continue;
+      for (const { handle } of jumps) transaction.deleteRule(ref, base, handle);
+    }
+    transaction.addRule(ref, base, rule(COUNTER, jump(name)), (felix ?? top)?.handle);
   }
   return transaction;
 }

@@ -173,6 +173,26 @@ kernelTests(import.meta.filename, () => {
     assert.equal(sh("iptables-nft -S"), original);
   });
 
+  test("moves its jump back ahead of a dropping chain that the host inserts at the top of INPUT", async (t) => {
+    load("iptables-nft", `${UFW}; ${FELIX}`);
+    await start(t);
+    load("iptables-nft", "-N site; -A site -j REJECT; -I INPUT -j site");
+    await waitFor("the jump to move", () =>
+      assert.deepEqual(sh("iptables-nft -S INPUT").trim().split("\n").slice(1), [
+        "-A INPUT -j cali-bulrush-INPUT",
+        "-A INPUT -j site",
+        "-A INPUT -j ufw-input",
+      ]),
+    );
+    assert.equal(await lab.connect("a", ADDRESSES[4].host, 80), "connected");
+  });
+
+  test("DefaultEndpointToHostAction=ACCEPT overrides the host firewall even if the allow action is RETURN", async (t) => {
+    load("iptables-nft", `${UFW}; ${FELIX}; -P FORWARD ACCEPT`);
+    assert.deepEqual(problems(await start(t, { IptablesFilterAllowAction: "RETURN" })), []);
+    assert.equal(await lab.connect("a", ADDRESSES[4].host, 80), "connected");
+  });
+
   test("a restart rewrites no accept rule", async (t) => {
     load("iptables-nft", `${UFW}; ${FELIX}`);
     const restart = async () =>
