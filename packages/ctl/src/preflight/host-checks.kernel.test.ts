@@ -89,6 +89,7 @@ kernelTests(import.meta.filename, () => {
   test("preflight --host fails on a drop policy if the agent may not add accept rules", async () => {
     sh(`iptables-nft -P FORWARD DROP; ${felix("iptables-nft")}`);
     assert.match((await run("forward-chain", { FELIX_IPTABLESACCEPTRULES: "Disabled" })).text, /^fail /);
+    assert.match((await run("forward-chain", { FELIX_IPTABLESFILTERALLOWACTION: "RETURN" })).text, /^fail /);
   });
 
   test("preflight --host judges the first CNI configuration, including chained plugins", async () => {

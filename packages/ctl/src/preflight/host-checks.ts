@@ -57,15 +57,18 @@ function checkLegacy({ leftovers }: HostFirewallReport): readonly Finding[] {
 function checkForwarding(
   { leftovers, blocked, handled }: HostFirewallReport,
   { dropPolicies }: KernelInspection,
-  { IptablesAcceptRules }: FelixConfig,
+  { IptablesAcceptRules, NftablesFilterAllowAction }: FelixConfig,
 ): readonly Finding[] {
   const dependencies = IptablesAcceptRules === "Enabled" ? [] : leftovers.filter((problem) => !isLegacy(problem));
   const findings = [...dependencies, ...(blocked ?? [])].map(({ message, remedy }) => fail(message, remedy));
   for (const chain of handled) {
     const message = `Host firewall chain "${chain}" drops pod traffic without the accept rules of Felix or the agent`;
     findings.push(
-      IptablesAcceptRules === "Disabled"
-        ? fail(message, "Accept pod traffic in the host firewall, or stop setting IptablesAcceptRules to Disabled")
+      IptablesAcceptRules === "Disabled" || NftablesFilterAllowAction === "RETURN"
+        ? fail(
+            message,
+            "Accept pod traffic in the host firewall, because the agent does not with IptablesAcceptRules=Disabled or a filter allow action of RETURN",
+          )
         : warn(message, "Do not flush Felix's rules: the agent replaces them with its own accept rules"),
     );
   }

@@ -74,6 +74,31 @@ export function checkSettings(input: ManifestInput, envs: readonly ContainerEnv[
   return orPass(findings, `No ${scopeOf(envs)} has a setting that Bulrush ignores`);
 }
 
+type Variables = Readonly<Record<string, string>>;
+
+/** Calico selects etcd if the type is unset and there are endpoints. */
+function usesEtcd(env: Variables): boolean {
+  return env["DATASTORE_TYPE"] ? env["DATASTORE_TYPE"].startsWith("etcd") : Boolean(env["ETCD_ENDPOINTS"]);
+}
+
+function usesPodCidr(env: Variables): boolean {
+  return /^(1|t|true)$/i.test(env["USE_POD_CIDR"] ?? "");
+}
+
+/** Compares the datastore variables, which have no FELIX_ prefix and decide which policies and routes the agent sees. */
+function* datastoreFindings({ owner, values }: ContainerEnv, agentEnv: Variables): Iterable<Finding> {
+  if (usesEtcd(values) && !usesEtcd(agentEnv))
+    yield fail(
+      `${owner} uses the etcd datastore, but the chart reads the Kubernetes API, so the agent would see none of Calico's policies and pools`,
+      "Move Calico to the Kubernetes datastore before you migrate",
+    );
+  if (usesPodCidr(values) && !usesPodCidr(agentEnv))
+    yield warn(
+      `${owner} sets USE_POD_CIDR=true. Without it, the agent has no tunnel address and no routes to the pods of other nodes`,
+      'Add {name: USE_POD_CIDR, value: "true"} to the chart values typha.extraEnv and agent.extraEnv',
+    );
+}
+
 /**
  * Reports settings whose value would change, because the agent does not see calico-node's environment and has its own.
  * Without an installed agent, compares with the chart's defaults.
@@ -89,8 +114,10 @@ export function checkEnvironment(
   const stacks = [global, ...layers.map((layer) => [layer, ...global])];
   const findings = new Map<string, Finding>();
   const report = (message: string, remedy: string): void => void findings.set(message, warn(message, remedy));
-  for (const { owner, values: env, unresolved, secrets } of calicoEnvs) {
+  for (const calicoEnv of calicoEnvs) {
+    const { owner, values: env, unresolved, secrets } = calicoEnv;
     for (const agentEnv of agentEnvs.length > 0 ? agentEnvs.map(({ values }) => values) : [CHART_ENV]) {
+      for (const finding of datastoreFindings(calicoEnv, agentEnv)) findings.set(finding.message, finding);
       for (const stack of stacks) {
         const felix = loadFelixConfig({ env, layers: stack });
         const agent = loadFelixConfig({ env: agentEnv, layers: stack });
