@@ -94,7 +94,7 @@ function* datastoreFindings({ owner, values }: ContainerEnv, agentEnv: Variables
     );
   if (usesPodCidr(values) && !usesPodCidr(agentEnv))
     yield warn(
-      `${owner} sets USE_POD_CIDR=true. Without it, the agent has no tunnel address and no routes to the pods of other nodes`,
+      `${owner} sets USE_POD_CIDR=true. Without it, the agent does not take tunnel addresses and routes from the nodes' pod CIDRs`,
       'Add {name: USE_POD_CIDR, value: "true"} to the chart values typha.extraEnv and agent.extraEnv',
     );
 }

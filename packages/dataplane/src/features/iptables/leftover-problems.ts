@@ -16,7 +16,7 @@ export function legacyLeftovers(firewall: FirewallReader): ProtectionProblem[] {
       kind: "LeftoverRules",
       subject: program,
       message: `Felix's rules are in ${program}, which the agent cannot change. ${EFFECT}`,
-      remedy: `Once Felix has stopped, make sure that the host firewall accepts pod traffic by itself, then run \`${program}-save | grep -v 'cali[-:]' | ${program}-restore\` on the node, or drain and reboot it`,
+      remedy: `Once Felix has stopped, make sure that the host firewall itself accepts pod traffic in FORWARD, and tunnel, pod and failsafe traffic in INPUT and OUTPUT, which the agent does not check. Then run \`${program}-save | grep -v 'cali[-:]' | ${program}-restore\` on the node, or drain and reboot it`,
     }));
 }
 
