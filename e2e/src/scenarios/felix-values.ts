@@ -63,6 +63,6 @@ function nonDefaultValue(
 /** A non-default value for every FelixConfiguration field that maps to an agent setting. */
 export const FIELD_VALUES: readonly FieldValue[] = [...FELIX_FIELDS].map(([field, setting]) => ({
   field,
-  parameter: setting.name,
-  value: VALUES[setting.name] ?? nonDefaultValue(field, setting),
+  parameter: setting.standsInFor ?? setting.name,
+  value: VALUES[setting.standsInFor ?? setting.name] ?? nonDefaultValue(field, setting),
 }));
