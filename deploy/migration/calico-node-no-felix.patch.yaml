@@ -19,7 +19,10 @@ spec:
       labels: {k8s-app: calico-node-no-felix}
     spec:
       nodeSelector: {bulrush.io/agent: enabled}
+      # See calico-node.patch.yaml.
+      terminationGracePeriodSeconds: 5
       affinity:
+        # Removes the term that calico-node.patch.yaml adds. Restore any terms of your own here.
         nodeAffinity: null
         # The scheduler starts only one of the two calico-node pods on a node at a time.
         podAntiAffinity:

@@ -3,6 +3,9 @@
 spec:
   template:
     spec:
+      # Without a grace period, a pod's replacement starts while the pod is still shutting down. The old pod can then
+      # set the condition NetworkUnavailable after the new one has cleared it, which leaves the node unschedulable.
+      terminationGracePeriodSeconds: 5
       affinity:
         nodeAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

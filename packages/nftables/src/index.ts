@@ -35,5 +35,5 @@ export type { NftChange, NftWatch, NftWatchOptions } from "./watch/nft-watch.ts"
 export { openNftWatch } from "./watch/open-nft-watch.ts";
 export { protocolNumber } from "./wire/protocol.ts";
 export { type Drop, findDrop } from "./firewall/find-drop.ts";
-export type { ForwardChain, ForwardChainRef, Probe, ProbeEnd } from "./firewall/forward-chain.ts";
+export type { FirewallChain, FirewallChainRef, Probe, ProbeEnd } from "./firewall/firewall-chain.ts";
 export { type FirewallReader, openFirewallReader } from "./firewall/open-firewall-reader.ts";

@@ -56,7 +56,7 @@ export interface Sysctls {
  */
 export interface Kernel {
   readonly nft: NftConnection;
-  /** Reads the forward chains of other programs. If absent, the host is assumed to have no other firewall. */
+  /** Reads the firewall chains of other programs. If absent, the host is assumed to have no other firewall. */
   readonly firewall?: FirewallReader;
   readonly routes: RouteAccess;
   readonly conntrack: FlowAccess;

@@ -7,7 +7,9 @@ import { closeFd, openSocketFd, SOCKET } from "./socket-fd.ts";
 export interface LegacyTable {
   /** The table's rules, as consecutive `struct ipt_entry` or `struct ip6t_entry`. */
   readonly entries: Buffer;
-  /** Byte offsets in `entries` of the FORWARD chain's first rule and of its policy. */
+  /** Byte offsets in `entries` of the INPUT chain's first rule and of its policy. */
+  readonly input: { readonly start: number; readonly policy: number };
+  /** The same offsets for the FORWARD chain. */
   readonly forward: { readonly start: number; readonly policy: number };
 }
 
@@ -17,7 +19,7 @@ const FAMILIES = {
 } as const;
 const SO_GET = { INFO: 64, ENTRIES: 65 } as const;
 /** Layouts of `struct ipt_getinfo` and `struct ipt_get_entries`. Both start with the table name. */
-const INFO = { forwardStart: 44, forwardPolicy: 64, size: 80, bytes: 84 } as const;
+const INFO = { inputStart: 40, forwardStart: 44, inputPolicy: 60, forwardPolicy: 64, size: 80, bytes: 84 } as const;
 const ENTRIES = { size: 32, start: 40 } as const;
 
 /**
@@ -42,6 +44,7 @@ export function readLegacyTable(family: 4 | 6, name: "filter" | "mangle"): Legac
     request.writeUInt32LE(size, ENTRIES.size);
     return {
       entries: get(SO_GET.ENTRIES, request).subarray(ENTRIES.start),
+      input: { start: info.readUInt32LE(INFO.inputStart), policy: info.readUInt32LE(INFO.inputPolicy) },
       forward: { start: info.readUInt32LE(INFO.forwardStart), policy: info.readUInt32LE(INFO.forwardPolicy) },
     };
   } finally {

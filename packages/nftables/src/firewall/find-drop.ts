@@ -1,5 +1,5 @@
 import type { Verdict } from "../statement.ts";
-import type { ForwardChain, Probe } from "./forward-chain.ts";
+import type { FirewallChain, Probe } from "./firewall-chain.ts";
 import { RuleEvaluator } from "./rule-evaluator.ts";
 
 /** A sample packet (probe) that a host firewall chain is certain to drop or reject. */
@@ -29,7 +29,7 @@ const MAX_EVALUATIONS = 100_000;
  * as empty and are not read.
  */
 export function findDrop<P extends Probe>(
-  chain: ForwardChain,
+  chain: FirewallChain,
   probes: readonly P[],
   skip: ReadonlySet<string>,
 ): Drop<P> | undefined {
@@ -49,11 +49,11 @@ export function findDrop<P extends Probe>(
 /** Traces one simulated packet through a table, evaluating each chain at most once. */
 class ChainWalk {
   evaluations = 0;
-  readonly #table: ForwardChain;
+  readonly #table: FirewallChain;
   readonly #evaluator: RuleEvaluator;
   readonly #outcomes = new Map<string, Outcome>();
 
-  constructor(table: ForwardChain, probe: Probe, skip: ReadonlySet<string>) {
+  constructor(table: FirewallChain, probe: Probe, skip: ReadonlySet<string>) {
     this.#table = table;
     this.#evaluator = new RuleEvaluator(table, probe);
     for (const chain of skip) this.#outcomes.set(chain, "return");

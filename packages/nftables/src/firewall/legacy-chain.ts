@@ -3,7 +3,7 @@ import type { Expression } from "../expression/expression.ts";
 import { META_KEY } from "../expression/meta.ts";
 import type { Verdict } from "../statement.ts";
 import { REG_1, REG_VERDICT } from "../wire/register.ts";
-import type { FirewallRule, ForwardChain, XtExtension } from "./forward-chain.ts";
+import type { FirewallHook, FirewallRule, FirewallChain, XtExtension } from "./firewall-chain.ts";
 
 /** Offsets and flags of `struct ipt_entry` and `struct ip6t_entry`. `source` is an offset in the IP header. */
 const LAYOUTS = {
@@ -27,13 +27,14 @@ const INVERT = { in: 1, out: 2, source: 8, destination: 0x10, fragment: 0x20, pr
 const CODE = { drop: -1, return: -5 } as const;
 const IFNAMSIZ = 16;
 
-/** Translates the FORWARD chain of an iptables-legacy table into the expressions that iptables-nft would use. */
-export function legacyForwardChain(family: 4 | 6, table: string, { entries, forward }: LegacyTable): ForwardChain {
+/** Translates a base chain of an iptables-legacy table into the expressions that iptables-nft would use. */
+export function legacyChain(family: 4 | 6, table: string, hook: FirewallHook, contents: LegacyTable): FirewallChain {
+  const { entries, [hook]: base } = contents;
   const layout = LAYOUTS[family];
   const nextOffset = (offset: number): number => offset + entries.readUInt16LE(offset + layout.next);
   const targetAt = (offset: number): XtExtension =>
     extensionAt("target", entries, offset + entries.readUInt16LE(offset + layout.target));
-  const names = new Map([[forward.start, "FORWARD"]]);
+  const names = new Map([[base.start, hook.toUpperCase()]]);
   // An ERROR entry precedes each user-defined chain and holds its name. A final ERROR entry ends the table.
   for (let offset = 0; offset < entries.length; offset = nextOffset(offset)) {
     const { extension, info } = targetAt(offset);
@@ -70,13 +71,14 @@ export function legacyForwardChain(family: 4 | 6, table: string, { entries, forw
     backend: "iptables-legacy",
     family: family === 4 ? "ip" : "ip6",
     table,
-    name: "FORWARD",
-    policy: targetAt(forward.policy).info.readInt32LE(0) === CODE.drop ? "drop" : "accept",
+    hook,
+    name: hook.toUpperCase(),
+    policy: targetAt(base.policy).info.readInt32LE(0) === CODE.drop ? "drop" : "accept",
     rules(chain) {
       const rules: FirewallRule[] = [];
       for (
-        let offset = starts.get(chain) ?? forward.policy;
-        offset !== forward.policy && targetAt(offset).extension !== "ERROR";
+        let offset = starts.get(chain) ?? base.policy;
+        offset !== base.policy && targetAt(offset).extension !== "ERROR";
         offset = nextOffset(offset)
       )
         rules.push(ruleAt(offset));

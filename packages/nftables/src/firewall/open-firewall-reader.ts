@@ -16,23 +16,23 @@ import { readRule, writeRuleRef } from "../object/rule-codec.ts";
 import { readSet, writeSetRef } from "../object/set-codec.ts";
 import { readIsDormant, writeTable } from "../object/table-codec.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
-import type { FirewallRule, ForwardChain, ForwardChainRef } from "./forward-chain.ts";
-import { legacyForwardChain } from "./legacy-chain.ts";
+import type { FirewallHook, FirewallRule, FirewallChain, FirewallChainRef } from "./firewall-chain.ts";
+import { legacyChain } from "./legacy-chain.ts";
 
-/** Read-only access to the forward chains of a network namespace. Calls are synchronous and throw NetlinkError. */
+/** Read-only access to the firewall chains of a network namespace. Calls are synchronous and throw NetlinkError. */
 export interface FirewallReader {
   /**
-   * Lists the nftables chains on the forward hook. The kernel cannot filter by hook, so the cost grows with the total
+   * Lists the nftables chains on the given hooks (default: forward). The kernel cannot filter by hook, so the cost grows with the total
    * number of chains.
    */
-  list(): ForwardChainRef[];
+  list(hooks?: readonly FirewallHook[]): FirewallChainRef[];
   /**
-   * Reads an nftables forward chain. Returns undefined if the chain does not exist, is not on the forward hook, or is
+   * Reads an nftables base chain. Returns undefined if the chain does not exist, is on another hook, or is
    * in a dormant table.
    */
-  read(chain: ForwardChainRef): ForwardChain | undefined;
-  /** Returns the FORWARD chains of iptables-legacy. */
-  readLegacy(): ForwardChain[];
+  read(chain: FirewallChainRef): FirewallChain | undefined;
+  /** Returns the base chains of iptables-legacy on the given hooks (default: forward). */
+  readLegacy(hooks?: readonly FirewallHook[]): FirewallChain[];
   close(): void;
 }
 
@@ -40,7 +40,7 @@ export interface FirewallReader {
 export function openFirewallReader(options: ConnectionOptions = {}): FirewallReader {
   const socket = NetlinkSocket.open(NETLINK_NETFILTER, options);
   return {
-    list: () =>
+    list: (hooks = ["forward"]) =>
       (["ip", "ip6", "inet"] as const).flatMap((family) =>
         socket.dump(
           "List chains",
@@ -48,18 +48,21 @@ export function openFirewallReader(options: ConnectionOptions = {}): FirewallRea
           (writer) => writeNfgen(writer, FAMILY_NUMBER[family]),
           (message) => {
             const { table, name, base } = readChain(message, family);
-            return base?.hook === "forward" ? { family, table, name } : undefined;
+            const hook = hooks.find((wanted) => wanted === base?.hook);
+            return hook && { family, table, hook, name };
           },
         ),
       ),
-    read: (chain) => readForwardChain(socket, chain),
-    readLegacy: () =>
+    read: (chain) => readFirewallChain(socket, chain),
+    readLegacy: (hooks = ["forward"]) =>
       ([4, 6] as const).flatMap((family) =>
         (["filter", "mangle"] as const).flatMap((name) => {
           const table = readLegacyTable(family, name);
           if (table === undefined) return [];
-          const chain = legacyForwardChain(family, name, table);
-          return [{ ...chain, rules: cached((other) => chain.rules(other)) }];
+          return hooks.map((hook) => {
+            const chain = legacyChain(family, name, hook, table);
+            return { ...chain, rules: cached((other) => chain.rules(other)) };
+          });
         }),
       ),
     close: () => socket.close(),
@@ -68,7 +71,10 @@ export function openFirewallReader(options: ConnectionOptions = {}): FirewallRea
 
 type Build = (writer: MessageWriter) => void;
 
-function readForwardChain(socket: NetlinkSocket, { family, table, name }: ForwardChainRef): ForwardChain | undefined {
+function readFirewallChain(
+  socket: NetlinkSocket,
+  { family, table, hook, name }: FirewallChainRef,
+): FirewallChain | undefined {
   const op = `Read table ${family} ${table}`;
   const inFamily =
     (build: Build): Build =>
@@ -107,7 +113,7 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
     (writer) => writeChain(writer, family, table, name),
     (message) => readChain(message, family).base,
   );
-  if (base?.hook !== "forward") return undefined;
+  if (base?.hook !== hook) return undefined;
   if (get(NFT_MSG.GETTABLE, (writer) => writeTable(writer, table), readIsDormant) !== false) return undefined;
   const keyBytes = cached((set) => get(NFT_MSG.GETSET, (writer) => writeSetRef(writer, table, set), readSet)?.keyBytes);
   const catchAll = cached((set) => getElement(set, { key: new Uint8Array(0), end: false, catchall: true }));
@@ -115,6 +121,7 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
     backend: "nftables",
     family,
     table,
+    hook,
     name,
     policy: base.policy,
     rules: cached((chain) =>

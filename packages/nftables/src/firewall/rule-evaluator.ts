@@ -9,13 +9,14 @@ import type { Verdict } from "../statement.ts";
 import { FAMILY_NUMBER } from "../wire/message-type.ts";
 import {
   type FirewallRule,
-  type ForwardChain,
+  type FirewallChain,
   type Probe,
   PROBE_PORT,
   STATE_NEW,
+  STATE_UNTRACKED,
   TCP_SYN,
   type XtExtension,
-} from "./forward-chain.ts";
+} from "./firewall-chain.ts";
 import { xtMatches } from "./xt-match.ts";
 
 /** The result of one expression: a verdict, whether the rule continues, or undefined if that is not known. */
@@ -26,13 +27,14 @@ const DROP: Verdict = { kind: "drop" };
 /** Marks a register or header byte whose value is not known. */
 const UNKNOWN = -1;
 const TCP = 6;
+const UDP = 17;
 /** Constants from linux/netfilter/nf_tables.h: enum nft_meta_keys. */
 const META = { protocol: 1, iif: 4, oif: 5 } as const;
 const IFNAMSIZ = 16;
 
 /** Evaluates rules against a probe packet as the nftables virtual machine would, tracking unknown values. */
 export class RuleEvaluator {
-  readonly #chain: ForwardChain;
+  readonly #chain: FirewallChain;
   readonly #probe: Probe;
   readonly #registers = new Int16Array(64 + IFNAMSIZ);
   readonly #network = new Int16Array(40).fill(UNKNOWN);
@@ -42,15 +44,15 @@ export class RuleEvaluator {
   #mayBeMarked = false;
   #ruleReadsMark = false;
 
-  constructor(chain: ForwardChain, probe: Probe) {
+  constructor(chain: FirewallChain, probe: Probe) {
     this.#chain = chain;
     this.#probe = probe;
-    const { family, from, to } = probe;
-    this.#network[family === 4 ? 9 : 6] = TCP;
+    const { family, from, to, udpPort } = probe;
+    const protocol = udpPort === undefined ? TCP : UDP;
+    this.#network[family === 4 ? 9 : 6] = protocol;
     this.#network.set([...from.address, ...to.address], family === 4 ? 12 : 8);
-    const port = [PROBE_PORT >> 8, PROBE_PORT & 255];
-    this.#transport.set([...port, ...port]);
-    this.#transport[13] = TCP_SYN;
+    this.#transport.set([PROBE_PORT, udpPort ?? PROBE_PORT].flatMap((port) => [port >> 8, port & 255]));
+    if (protocol === TCP) this.#transport[13] = TCP_SYN;
     this.#meta = new Map<number, ArrayLike<number>>([
       [META.protocol, family === 4 ? [0x08, 0x00] : [0x86, 0xdd]],
       [META.iif, word(from.device.index)],
@@ -58,7 +60,7 @@ export class RuleEvaluator {
       [META_KEY.iifname, Buffer.concat([Buffer.from(from.device.name)], IFNAMSIZ)],
       [META_KEY.oifname, Buffer.concat([Buffer.from(to.device.name)], IFNAMSIZ)],
       [META_KEY.nfproto, [FAMILY_NUMBER[family === 4 ? "ip" : "ip6"]]],
-      [META_KEY.l4proto, [TCP]],
+      [META_KEY.l4proto, [protocol]],
     ]);
   }
 
@@ -131,7 +133,7 @@ export class RuleEvaluator {
   #loadMetadata(source: "meta" | "ct", key: number): ArrayLike<number> | undefined {
     if (source === "meta") return key === META_KEY.mark ? this.#mark() : this.#meta.get(key);
     if (key === CT_KEY.mark) return this.#mark();
-    if (key === CT_KEY.state) return [STATE_NEW];
+    if (key === CT_KEY.state) return [this.#probe.udpPort === undefined ? STATE_NEW : STATE_UNTRACKED];
     return key === CT_KEY.status || key === CT_KEY.direction ? [0] : undefined;
   }
 

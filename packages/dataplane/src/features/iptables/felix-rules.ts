@@ -1,5 +1,5 @@
 /** Recognizes and removes the rules that Calico's Felix leaves behind in iptables. */
-import { type ForwardChain, type TableReadback, Transaction } from "@bulrush/nftables";
+import { type FirewallChain, type TableReadback, Transaction } from "@bulrush/nftables";
 import type { Kernel } from "../../kernel/kernel.ts";
 
 /**
@@ -46,7 +46,7 @@ export function isFelixRule(rule: Rule): boolean {
 }
 
 /** Returns the chains that a forward chain jumps to directly. May throw a NetlinkError. */
-export function jumpTargets(chain: ForwardChain): string[] {
+export function jumpTargets(chain: FirewallChain): string[] {
   return chain
     .rules(chain.name)
     .flat()
@@ -54,7 +54,7 @@ export function jumpTargets(chain: ForwardChain): string[] {
 }
 
 /** True if a forward chain of either iptables backend jumps to Felix's rules. May throw a NetlinkError. */
-export function jumpsToFelix(chain: ForwardChain): boolean {
+export function jumpsToFelix(chain: FirewallChain): boolean {
   return jumpTargets(chain).some(isFelixChain);
 }
 
@@ -62,7 +62,7 @@ export function jumpsToFelix(chain: ForwardChain): boolean {
 export function hasFelixIptablesRules({ firewall }: Pick<Kernel, "firewall">): boolean {
   try {
     const chains = [
-      firewall?.read({ family: "ip", table: "filter", name: "FORWARD" }),
+      firewall?.read({ family: "ip", table: "filter", hook: "forward", name: "FORWARD" }),
       ...(firewall?.readLegacy() ?? []),
     ];
     return chains.some((chain) => chain?.family === "ip" && jumpsToFelix(chain));

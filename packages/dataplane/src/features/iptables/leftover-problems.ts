@@ -16,7 +16,7 @@ export function legacyLeftovers(firewall: FirewallReader): ProtectionProblem[] {
       kind: "LeftoverRules",
       subject: program,
       message: `Felix's rules are in ${program}, which the agent cannot change. ${EFFECT}`,
-      remedy: `Once Felix has stopped, make sure that the host firewall itself accepts pod traffic in FORWARD, and tunnel, pod and failsafe traffic in INPUT and OUTPUT, which the agent does not check. Then run \`${program}-save | grep -v 'cali[-:]' | ${program}-restore\` on the node, or drain and reboot it`,
+      remedy: `Once Felix has stopped, make sure that the host firewall itself accepts pod traffic in FORWARD, and tunnel, pod and failsafe traffic in INPUT and OUTPUT. Then run \`${program}-save | grep -v 'cali[-:]' | ${program}-restore\` on the node, or drain and reboot it`,
     }));
 }
 
@@ -35,7 +35,7 @@ export function hostEndpointDependency(filter: TableReadback): ProtectionProblem
   return {
     kind: "LeftoverRules",
     subject,
-    message: `Felix's rules must stay in table "${subject}", because its host endpoint rules accept traffic that the host firewall can drop in ${dropping.join(" and ")}. ${EFFECT}`,
+    message: `Felix's rules must stay in table "${subject}", because its host endpoint rules accept traffic that the host firewall can drop in ${new Intl.ListFormat("en").format(dropping)}. ${EFFECT}`,
     remedy:
       "Make the host firewall accept the failsafe ports and the traffic that host endpoint policy allows, then set FELIX_IPTABLESACCEPTRULES=Enabled for the agent",
   };

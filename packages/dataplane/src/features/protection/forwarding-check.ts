@@ -1,12 +1,26 @@
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
-import { type Cidr, type Family, parseCidr } from "@bulrush/ip";
-import { findDrop, type FirewallReader, type ForwardChain, type ForwardChainRef } from "@bulrush/nftables";
-import type { ToDataplane } from "@bulrush/proto";
+import {
+  type Address,
+  addressBytes,
+  type Cidr,
+  type Family,
+  formatAddress,
+  parseAddress,
+  parseCidr,
+} from "@bulrush/ip";
+import {
+  findDrop,
+  type FirewallReader,
+  type FirewallChain,
+  type FirewallChainRef,
+  type Probe,
+} from "@bulrush/nftables";
+import type { RouteUpdate, ToDataplane } from "@bulrush/proto";
 import type { ProtectionProblem } from "../../api/protection.ts";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { repeat } from "../../core/repeat.ts";
-import { forwardingProblem } from "./forwarding-problem.ts";
+import { forwardingProblem, vxlanProblem } from "./forwarding-problem.ts";
 import { type PodProbe, podProbes } from "./pod-probes.ts";
 
 /** Interval between host firewall checks. Polling is needed because iptables-legacy has no change notifications. */
@@ -34,20 +48,26 @@ export const SKIPPED_CHAINS: ReadonlySet<string> = new Set([
   "KUBE-EXTERNAL-SERVICES",
   "KUBE-PROXY-FIREWALL",
 ]);
-/** The iptables FORWARD chains. They are read by name, so checking them never waits for a full chain listing. */
-const IPTABLES_CHAINS: readonly ForwardChainRef[] = [
-  { family: "ip", table: "filter", name: "FORWARD" },
-  { family: "ip6", table: "filter", name: "FORWARD" },
-];
+const HOOKS = ["forward", "input"] as const;
+/** The iptables filter chains. They are read by name, so checking them never waits for a full chain listing. */
+const IPTABLES_CHAINS: readonly FirewallChainRef[] = (["ip", "ip6"] as const).flatMap((family) =>
+  HOOKS.map((hook) => ({ family, table: "filter", hook, name: hook.toUpperCase() })),
+);
 
 /**
- * Finds forward chains of other programs that drop pod traffic. An accept in our tables cannot override such a drop.
+ * Finds chains of other programs that drop forwarded pod traffic or incoming VXLAN packets. An accept in our tables
+ * cannot override such a drop.
  */
 export class ForwardingCheck implements Reconciler {
   readonly #host: Host;
   /** Pod CIDRs of other nodes, by node name or route destination. */
   readonly #remote = new Map<string, readonly string[]>();
+  /** The address of the node that each remote route leads to through VXLAN, by route destination. */
+  readonly #vxlanPeers = new Map<string, string>();
+  /** This node's IPv4 and IPv6 addresses. */
+  #nodeAddresses: readonly string[] = [];
   #probes: readonly PodProbe[] = [];
+  #vxlanProbes: readonly Probe[] = [];
   #probesExpireMs = -Infinity;
   #listing = { generation: -1, nextMs: -Infinity, chains: IPTABLES_CHAINS };
   /** The nftables generation that `#nftProblems` was computed for; undefined after the probes or chains change. */
@@ -67,6 +87,13 @@ export class ForwardingCheck implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
+    if (message.msg === "RouteUpdate" && isVxlanRoute(message)) {
+      if (this.#vxlanPeers.size === 0) this.#probesExpireMs = -Infinity;
+      this.#vxlanPeers.set(message.dst, message.dst_node_ip);
+    } else if (message.msg === "RouteUpdate" || message.msg === "RouteRemove") this.#vxlanPeers.delete(message.dst);
+    else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.FelixHostname)
+      this.#nodeAddresses = [message.ipv4_addr, message.ipv6_addr];
+
     if (message.msg === "RouteUpdate" && message.types.includes("REMOTE_WORKLOAD") && !message.local_workload)
       this.#remote.set(message.dst, [message.dst]);
     else if (message.msg === "RouteUpdate" || message.msg === "RouteRemove") this.#remote.delete(message.dst);
@@ -104,7 +131,7 @@ export class ForwardingCheck implements Reconciler {
     try {
       this.#refreshProbes();
       this.#problems =
-        this.#probes.length === 0 ? [] : [...this.#checkNftables(firewall), ...this.#check(firewall.readLegacy())];
+        this.#probes.length === 0 ? [] : [...this.#checkNftables(firewall), ...this.#check(firewall.readLegacy(HOOKS))];
       this.#failures = 0;
     } catch (error) {
       if (++this.#failures === FAILURES_BEFORE_WARNING)
@@ -131,8 +158,25 @@ export class ForwardingCheck implements Reconciler {
         interfaces,
       });
     });
+    const families = new Set(this.#probes.map(({ family }) => family));
+    this.#vxlanProbes = [...families].flatMap((family) => this.#vxlanProbe(family) ?? []);
     this.#probesExpireMs = clock.monotonicMs() + PROBES_MAX_AGE_MS;
     this.#generation = undefined;
+  }
+
+  /** Returns a VXLAN packet from a node that reaches this node's pods through the tunnel, if there is such a node. */
+  #vxlanProbe(family: Family): Probe | undefined {
+    const { config, interfaces } = this.#host;
+    const find = (texts: Iterable<string>): Address | undefined =>
+      Iterator.from(texts)
+        .map((text) => parseAddress(text.split("/")[0] ?? ""))
+        .find((address) => address?.family === family);
+    const [peer, local] = [find(this.#vxlanPeers.values()), find(this.#nodeAddresses)];
+    const device =
+      local && Iterator.from(interfaces.all()).find(({ addresses }) => addresses.has(formatAddress(local)));
+    if (peer === undefined || local === undefined || device === undefined || config.RouteSyncDisabled) return undefined;
+    const to = { address: addressBytes(local), device: { name: "", index: 0 } };
+    return { family, udpPort: config.VXLANPort, from: { address: addressBytes(peer), device }, to };
   }
 
   #anyRemote(family: Family): Cidr | undefined {
@@ -158,7 +202,7 @@ export class ForwardingCheck implements Reconciler {
     if (generation === this.#listing.generation || startMs < this.#listing.nextMs) return;
     try {
       const others = firewall
-        .list()
+        .list(HOOKS)
         .filter(
           (chain) =>
             !SKIPPED_TABLES.test(chain.table) && !IPTABLES_CHAINS.some((known) => isDeepStrictEqual(known, chain)),
@@ -172,10 +216,18 @@ export class ForwardingCheck implements Reconciler {
     }
   }
 
-  #check(chains: readonly ForwardChain[]): ProtectionProblem[] {
+  #check(chains: readonly FirewallChain[]): ProtectionProblem[] {
     return chains.flatMap((chain) => {
+      if (chain.hook === "input") {
+        const drop = findDrop(chain, this.#vxlanProbes, SKIPPED_CHAINS);
+        return drop === undefined ? [] : [vxlanProblem(chain, drop)];
+      }
       const drop = findDrop(chain, this.#probes, SKIPPED_CHAINS);
       return drop === undefined ? [] : [forwardingProblem(chain, drop, this.#host.config.InterfacePrefix)];
     });
   }
+}
+
+function isVxlanRoute({ ip_pool_type, same_subnet, types }: RouteUpdate): boolean {
+  return ip_pool_type === "VXLAN" && !same_subnet && types.includes("REMOTE_WORKLOAD");
 }

@@ -3,6 +3,7 @@ import { execSync } from "node:child_process";
 import { after, before, beforeEach, test } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
+import { testConfig } from "../../testing/config.ts";
 import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { clusterRoute, IN_SYNC, profile, rule, workload, workloadRemove } from "../../testing/messages.ts";
@@ -77,6 +78,33 @@ const NFTABLES: readonly (readonly [family: string, ...Case])[] = [
   ["inet", "a dormant table", "passes", `flags dormant; ${hook("drop")}`],
 ];
 
+const NODES = {
+  4: { host: "192.168.7.1", peer: "192.168.7.2", block: "10.65.9.0/26" },
+  6: { host: "fd07::1", peer: "fd07::2", block: "fd65:0:0:9::/122" },
+} as const;
+const UFW_INPUT = `-P INPUT DROP; -A INPUT -i lo -j ACCEPT; -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT;
+  -A INPUT -p icmp -j ACCEPT; -A INPUT -p ipv6-icmp -j ACCEPT; -A INPUT -p udp --sport 67 --dport 68 -j ACCEPT;
+  -A INPUT -p tcp --dport 4789 -j ACCEPT; -A INPUT -p udp -m multiport --sports 4789 -j ACCEPT`;
+const input = (rules: string): string =>
+  `chain input { type filter hook input priority 10; meta l4proto { icmp, ipv6-icmp } accept; ${rules} reject; }`;
+
+const VXLAN: readonly (readonly [program: string, ...Case])[] = [
+  ...["iptables-nft", "iptables-legacy", "ip6tables-legacy"].flatMap((program) =>
+    (
+      [
+        ["ufw", "blocks", ""],
+        ["an open port", "passes", "; -A INPUT -p udp --dport 4789 -j ACCEPT"],
+        ["a port list", "passes", "; -A INPUT -i eth0 -p udp -m multiport --dports 53,4000:5000 -j ACCEPT"],
+        ["a port open to new connections", "blocks", "; -A INPUT -p udp -m conntrack --ctstate NEW -j ACCEPT"],
+        ["an accept of untracked packets", "passes", "; -A INPUT -m conntrack --ctstate UNTRACKED -j ACCEPT"],
+      ] as const
+    ).map(([name, outcome, more]) => [program, name, outcome, UFW_INPUT + more] as const),
+  ),
+  ["nft", "a final reject", "blocks", input("tcp dport 22 accept;")],
+  ["nft", "a port open as in firewalld", "passes", input("udp dport 4789 ct state { new, untracked } accept;")],
+  ["nft", "a trusted node network", "passes", input("ip saddr 192.168.7.0/24 accept;")],
+];
+
 function pods(family: 4 | 6): ToDataplane[] {
   const nets = (name: "a" | "b") =>
     family === 4
@@ -114,7 +142,7 @@ kernelTests(import.meta.filename, () => {
   });
   beforeEach(() =>
     sh(`nft flush ruleset
-      for ipt in iptables-legacy ip6tables-legacy; do $ipt -P FORWARD ACCEPT; $ipt -F; $ipt -X; $ipt -t mangle -F; done`),
+      for ipt in iptables-legacy ip6tables-legacy; do $ipt -P FORWARD ACCEPT; $ipt -P INPUT ACCEPT; $ipt -F; $ipt -X; $ipt -t mangle -F; done`),
   );
   after(() => lab.close());
 
@@ -184,6 +212,44 @@ kernelTests(import.meta.filename, () => {
       sh(remedy);
       await waitFor("the problem clears", () => problems().length === 0);
       assert.equal(await lab.connect(name, ADDRESSES[4].ext, 80), "connected");
+    });
+
+  for (const [program, name, outcome, rules] of VXLAN)
+    test(`${program}: ${name} ${outcome} VXLAN packets`, options, async (t) => {
+      const { host, peer, block } = program.startsWith("ip6") ? NODES[6] : NODES[4];
+      if (program === "nft") lab.nft(`table inet host {\n${rules}\n}`);
+      else for (const line of rules.split(";")) lab.run(`${program} ${line.trim()}`);
+      const dataplane = startKernelDataplane();
+      t.after(() => dataplane.stop());
+      // Counts the datagrams that have passed the host firewall. Like the dataplane, it exempts them from conntrack.
+      lab.nft(`table inet witness {
+        chain raw { type filter hook prerouting priority raw; udp dport 4789 notrack; }
+        chain input { type filter hook input priority 1000; udp dport 4789 counter; }
+      }`);
+      const arrives = (): boolean => {
+        sh(`ip netns exec ext bash -c 'echo >/dev/udp/${host}/4789'; ip netns exec ext busybox ping -c1 ${host}`);
+        return !lab.run("nft list table inet witness").includes("packets 0 ");
+      };
+      await dataplane.send(
+        ...pods(program.startsWith("ip6") ? 6 : 4),
+        {
+          msg: "HostMetadataUpdate",
+          hostname: testConfig().FelixHostname,
+          ipv4_addr: `${NODES[4].host}/24`,
+          ipv6_addr: `${NODES[6].host}/64`,
+          asnumber: "",
+          labels: new Map(),
+        },
+        clusterRoute(block, { dst_node_name: "ext", dst_node_ip: peer }),
+        IN_SYNC,
+      );
+      const problems = () =>
+        dataplane.status()?.protection.problems.filter(({ kind }) => kind === "ForwardingBlocked") ?? [];
+      assert.deepEqual([arrives(), problems().length], outcome === "passes" ? [true, 0] : [false, 1]);
+      if (outcome === "passes") return;
+      sh(problems()[0]?.remedy.split("`")[1] ?? "false");
+      await waitFor("the problem clears", () => problems().length === 0);
+      assert.ok(arrives());
     });
 
   test("ignores a family that no pod uses, and a host without pods", options, async () => {

@@ -1,17 +1,21 @@
 import type { Expression } from "../expression/expression.ts";
 import type { KernelElement } from "../object/element-codec.ts";
 
-/** Names a base chain on the forward hook. */
-export interface ForwardChainRef {
+/** The hooks on which a host firewall can cut off pods. */
+export type FirewallHook = "forward" | "input";
+
+/** Names a base chain of a host firewall. */
+export interface FirewallChainRef {
+  readonly hook: FirewallHook;
   readonly family: "ip" | "ip6" | "inet";
   readonly table: string;
   readonly name: string;
 }
 
 /**
- * A forward chain written by any program. Rules and sets are read on demand, so the methods may throw a NetlinkError.
+ * A base chain written by any program. Rules and sets are read on demand, so the methods may throw a NetlinkError.
  */
-export interface ForwardChain extends ForwardChainRef {
+export interface FirewallChain extends FirewallChainRef {
   /** The firewall backend. Chains written by iptables-nft are reported as "nftables". */
   readonly backend: "nftables" | "iptables-legacy";
   readonly policy: "accept" | "drop";
@@ -35,9 +39,11 @@ export interface XtExtension {
   readonly info: Buffer;
 }
 
-/** The SYN of a forwarded TCP connection, with no mark and no NAT. It is evaluated, never sent. */
+/** A packet with no mark and no NAT. It is evaluated, never sent. */
 export interface Probe {
   readonly family: 4 | 6;
+  /** If set, the packet is an untracked UDP datagram to this port. Otherwise it is the SYN of a TCP connection. */
+  readonly udpPort?: number;
   readonly from: ProbeEnd;
   readonly to: ProbeEnd;
 }
@@ -53,3 +59,5 @@ export const PROBE_PORT = 47_813;
 export const TCP_SYN = 2;
 /** The bit for conntrack state NEW, which is the same in nftables and iptables. */
 export const STATE_NEW = 8;
+/** The bit for untracked packets in nftables and in the iptables `state` match. */
+export const STATE_UNTRACKED = 64;
