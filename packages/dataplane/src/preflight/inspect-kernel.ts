@@ -1,4 +1,4 @@
-import { type FirewallReader, type ForwardChainRef, planTable, type TableRef } from "@bulrush/nftables";
+import { type FirewallReader, type FirewallChainRef, planTable, type TableRef } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { unsupportedFeatures } from "../features/policy/kernel-support.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
@@ -17,7 +17,7 @@ export interface KernelInspection {
   /** The requested chains that have rules in iptables-nft's filter tables, or in iptables-legacy. */
   readonly filterChains: ReadonlySet<string>;
   /** The forward chains whose policy is to drop. Their rules may still accept pod traffic. */
-  readonly dropPolicies: readonly ForwardChainRef[];
+  readonly dropPolicies: readonly FirewallChainRef[];
 }
 
 /**
