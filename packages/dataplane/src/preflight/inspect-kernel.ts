@@ -17,7 +17,7 @@ export interface KernelInspection {
   /** The requested chains that have rules in iptables-nft's filter tables, or in iptables-legacy. */
   readonly filterChains: ReadonlySet<string>;
   /** The forward chains whose policy is to drop. Their rules may still accept pod traffic. */
-  readonly dropPolicies: readonly FirewallChainRef[];
+  readonly dropPolicies: readonly Omit<FirewallChainRef, "hook">[];
 }
 
 /**
