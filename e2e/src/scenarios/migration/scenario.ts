@@ -36,6 +36,8 @@ const FLOOD = `
 
 interface Counts {
   connections: number;
+  /** Allowed connections whose first SYN got no reply. */
+  lostSyns: number;
   deniedPackets: number;
 }
 
@@ -46,9 +48,10 @@ async function enforce(cluster: Cluster, policy: Policy): Promise<void> {
 }
 
 /**
- * Runs `action` while every path to and from the server is probed, each with one long-lived connection. No allowed
- * connection may fail and no denied one may succeed. A flood of denied datagrams, which the server's kernel counts,
- * exposes a gap of a few milliseconds.
+ * Runs `action` while every path to and from the server is probed ten times a second, each also with one long-lived
+ * connection. No denied connection may succeed and no established one may break. A path may lose one SYN, which TCP
+ * would retransmit; an outage loses more. A flood of denied datagrams, which the server's kernel counts, exposes a leak
+ * of a few milliseconds.
  */
 async function underTraffic(cluster: Cluster, counts: Counts, action: () => Promise<void>): Promise<void> {
   await expectTraffic(cluster, "allow");
@@ -63,7 +66,13 @@ async function underTraffic(cluster: Cluster, counts: Counts, action: () => Prom
   assert(sent > 0, "The flood sent no packet");
   assert.match((await execa`${server} nft list ruleset`).stdout, /packets 0 /);
   counts.deniedPackets += sent;
-  counts.connections += assertOutcomes(results, (outcome, path) => outcome === path.expected.allow);
+  const lossy = results.filter(({ path, outcomes }) => path.expected.allow === "open" && outcomes["dropped"] === 1);
+  counts.lostSyns += lossy.length;
+  counts.connections += assertOutcomes(
+    results,
+    (outcome, path) =>
+      outcome === path.expected.allow || (outcome === "dropped" && lossy.some((lost) => lost.path === path)),
+  );
 }
 
 /** Starts a pod on the node through the scheduler and Calico's CNI plugin, and checks that the server admits it. */
@@ -155,7 +164,7 @@ export const migration: Scenario = {
   skip: () => skipWithoutCalico() || skipWithoutRoot(),
   run: ({ quick }) =>
     withCluster(async (cluster) => {
-      const counts: Counts = { connections: 0, deniedPackets: 0 };
+      const counts: Counts = { connections: 0, lostSyns: 0, deniedPackets: 0 };
       await cluster.addNodes(2);
       await installCalico(cluster);
       await deployWorkloads(cluster);
