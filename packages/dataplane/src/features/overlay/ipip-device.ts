@@ -89,7 +89,9 @@ export class IpipDevice implements Reconciler {
         pushAll(written, operations);
         for (const { error, operation } of access.apply(operations))
           if (operation.kind === "add-link" && hasErrno(error, ...UNSUPPORTED_ERRNOS)) isUnsupported = true;
-          else context.fail(`configure ${IPIP_DEVICE}`, error);
+          // Adding the device loads the ipip module, which creates the device itself and makes the request fail.
+          else if (operation.kind !== "add-link" || !hasErrno(error, "EEXIST"))
+            context.fail(`configure ${IPIP_DEVICE}`, error);
       }
     } catch (error) {
       context.fail(`configure ${IPIP_DEVICE}`, error);
