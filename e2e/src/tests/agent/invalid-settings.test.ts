@@ -101,7 +101,7 @@ labTests(import.meta.filename, () => {
 
     // Also change the deny action, so that the test can detect when the edit has reached the kernel.
     write(felix({ interfacePrefix: TYPO, nftablesFilterDenyAction: "Reject" }));
-    await waitFor(() => ruleset().includes("reject"));
+    await waitFor(() => ruleset().includes(" reject"));
     assert.deepEqual(podsReachingHost(), []);
     assert.match(first.agent.logTail(100), /InterfacePrefix.*keeping the last good value eni/);
 

@@ -91,26 +91,16 @@ labTests(import.meta.filename, () => {
     ]);
   });
 
-  test(
-    "IPVS mode marks flows as unprotected, and the agent reports it again after Typha restarts",
-    options,
-    async () => {
-      onHost("ip link add kube-ipvs0 type bridge");
-      assert.match(await readiness(503), /0 of \d local pods protected\. UnsupportedProxyMode: .*Switch kube-proxy/);
-      assert.match(explain(), /^unprotected .*policy would deny/);
-      assert.partialDeepStrictEqual(JSON.parse(explain("-o", "json")), {
-        verdict: "unprotected",
-        policyVerdict: "deny",
-        problems: [{ kind: "UnsupportedProxyMode" }],
-      });
-      await session.cluster.typha.stop("SIGKILL");
-      session.cluster.startTypha();
-      await session.refresh();
-      assert.match(wait(0).stderr, /Node host-a: UnsupportedProxyMode/);
-      onHost("ip link del kube-ipvs0");
-      await readiness(200);
-    },
-  );
+  test("the agent reports a problem again after Typha restarts", options, async () => {
+    onHost("nft 'table ip other { chain forward { type filter hook forward priority 0; policy drop; }; }'");
+    await readiness(503);
+    await session.cluster.typha.stop("SIGKILL");
+    session.cluster.startTypha();
+    await session.refresh();
+    assert.match(wait(0).stderr, /Node host-a: ForwardingBlocked/);
+    onHost("nft delete table ip other");
+    await readiness(200);
+  });
 
   test(
     "readiness, wait, endpoints and explain report a running pod that has no interface on its node",
@@ -129,17 +119,13 @@ labTests(import.meta.filename, () => {
       assert.match(await readiness(503), problem);
       assert.match((await waitFails(/Node host-a: /)).stderr, problem);
       assert.match(ctl("endpoints", ...SOCKET).stdout, /^world\/detached .* unprotected$/m);
-      const { stdout } = ctl(
-        "explain",
-        "--agent",
-        "--from",
-        "10.65.1.12",
-        "--to",
-        "10.65.1.50",
-        "--port",
-        "80",
-        ...SOCKET,
-      );
+      const command = ["explain", "--agent", "--from", "10.65.1.12", "--to", "10.65.1.50", "--port", "80", ...SOCKET];
+      const { stdout } = ctl(...command);
+      assert.partialDeepStrictEqual(JSON.parse(ctl(...command, "-o", "json").stdout), {
+        verdict: "unprotected",
+        policyVerdict: "deny",
+        problems: [{ kind: "UnprotectedPod" }],
+      });
       assert.match(stdout, /^unprotected /);
       assert.match(stdout, problem);
       assert.match(explain(), /^deny /);

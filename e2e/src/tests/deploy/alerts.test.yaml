@@ -24,7 +24,7 @@ tests:
       - {series: 'bulrush_agent_protection_problems{instance="a", kind="UnprotectedPod"}', values: 2+0x4 0}
       - {series: 'bulrush_agent_protection_problems{instance="b", kind="TunnelUnavailable"}', values: 1+0x4 0}
       - {series: 'bulrush_agent_protection_problems{instance="c", kind="ForwardingBlocked"}', values: 1+0x4 0}
-      - {series: 'bulrush_agent_protection_problems{instance="d", kind="UnsupportedProxyMode"}', values: 1+0x4 0}
+      - {series: 'bulrush_agent_protection_problems{instance="d", kind="LeftoverRules"}', values: 1+0x4 0}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 3m

@@ -25,11 +25,9 @@ export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Reco
   };
 }
 
-/**
- * Returns whether a verdict may not be enforced, because a pod is unprotected or the kube-proxy mode is unsupported.
- */
+/** Returns whether a verdict may not be enforced, because a pod is unprotected. */
 function isUnprotected({ problems = [] }: SourcedVerdict): boolean {
-  return problems.some(({ kind }) => kind === "UnprotectedPod" || kind === "UnsupportedProxyMode");
+  return problems.some(({ kind }) => kind === "UnprotectedPod");
 }
 
 function withoutDetails<S extends SideVerdict | HostVerdict>(side: S): object {

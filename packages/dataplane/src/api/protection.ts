@@ -5,7 +5,6 @@ export const PROTECTION_PROBLEM_KINDS = [
   "StaleNodeAddress",
   "ForwardingBlocked",
   "LeftoverRules",
-  "UnsupportedProxyMode",
 ] as const;
 
 /** A condition on this node that leaves pod traffic unprotected or cut off. `kind` and `subject` identify it. */
@@ -32,6 +31,5 @@ export const NOT_ASSESSED: Protection = { workloads: 0, problems: [] };
 /** Returns a phrase such as "14 of 14 local pods protected". */
 export function protectionSummary({ workloads, problems }: Protection): string {
   const unprotected = new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject));
-  const bypassed = problems.some(({ kind }) => kind === "UnsupportedProxyMode");
-  return `${bypassed ? 0 : workloads - unprotected.size} of ${workloads} local pods protected`;
+  return `${workloads - unprotected.size} of ${workloads} local pods protected`;
 }

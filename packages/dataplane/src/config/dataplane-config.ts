@@ -9,8 +9,13 @@ export interface MarkBits {
   readonly accept: number;
   /** Mark bit that is set when a rule has passed the packet to the next tier. */
   readonly pass: number;
-  /** Mark bit reserved for drops, so that the bit layout matches Calico. */
+  /** Mark bit that an endpoint or policy chain sets for a packet that its caller must reject. */
   readonly drop: number;
+  /**
+   * Mark bit for a packet that IPVS may relay, from the input hook to the postrouting hook. It is the same bit as
+   * `drop`, and is cleared before any endpoint chain runs.
+   */
+  readonly relay: number;
   /**
    * Mark bit for rules with several lists of alternatives, such as CIDRs and ports. It stays set while the packet has
    * matched every list so far. In raw chains, it marks packets from workloads instead.
@@ -33,7 +38,7 @@ export type DataplaneConfig = Readonly<ReturnType<typeof dataplaneConfig>>;
 export function dataplaneConfig(settings: FelixConfig) {
   const bits = Array.from({ length: 32 }, (_, shift) => 2 ** shift).filter((bit) => settings.NftablesMarkMask & bit);
   const [accept = 0, pass = 0, drop = 0, scratch0 = 0, scratch1 = 0, spareBit = 0] = bits;
-  const marks: MarkBits = { accept, pass, drop, scratch0, scratch1 };
+  const marks: MarkBits = { accept, pass, drop, relay: drop, scratch0, scratch1 };
   const wireguard = byFamily(
     spareBit !== 0 && settings.WireguardEnabled,
     spareBit !== 0 && settings.WireguardEnabledV6 && settings.Ipv6Support,

@@ -16,7 +16,6 @@ import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/
 import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
 import { StartupBlockRemoval } from "../features/policy/startup-block.ts";
 import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
-import { proxyModeCheck } from "../features/protection/proxy-mode.ts";
 import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
 import { LocalReachability } from "../features/reachability/local-reachability.ts";
 import { BgpPeerAddresses } from "../features/routes/bgp-peer-addresses.ts";
@@ -107,7 +106,6 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "iptables-takeover", reconciler: new IptablesTakeover(host) },
 
     // Health checks and status reports run last, so that they see the result of this apply.
-    { name: "proxy-mode-check", reconciler: proxyModeCheck(interfaces) },
     { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
     { name: "tunnel-check", reconciler: new TunnelCheck(host, [...vxlan.values(), ipip, ...wireguard]) },
     { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },

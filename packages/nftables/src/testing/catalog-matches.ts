@@ -109,6 +109,7 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
     "connlimit over 4; immediate 0 drop",
   ),
   entry(IPS, [{ kind: "connlimit", count: 4, over: false }], "ct count 4", "connlimit 4"),
+  entry(IPS, [is(meta("iif"), value(0))], "meta iif 0", "meta load 4 1; cmp eq 1 0x00000000"),
   // Interface name matches.
   entry(
     IPS,

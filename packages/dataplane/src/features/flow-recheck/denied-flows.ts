@@ -4,6 +4,7 @@ import type { TableState } from "@bulrush/nftables";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { FlowAccess, RouteAccess } from "../../kernel/kernel.ts";
 import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
+import { isIpvsFlow } from "./ipvs-flow.ts";
 import { type FirstPacket, PacketEvaluator, type Trace } from "./packet-evaluator.ts";
 
 /** IPS_EXPECTED (enum ip_conntrack_status): the flow is RELATED to another connection. */
@@ -104,7 +105,7 @@ function decideAction(flow: Flow, context: EvaluationContext): FlowAction {
   if (!isDenied(flow, context)) return "keep";
   const { original, protocol, reply, status } = flow;
   const { destinationPort = 0, sourcePort = 0 } = original;
-  if ((status & TRANSLATED) !== 0 || sourcePort > destinationPort) return "block";
+  if ((status & TRANSLATED) !== 0 || isIpvsFlow(flow) || sourcePort > destinationPort) return "block";
   if (isDenied({ ...flow, original: reply, reply: original }, context)) return "block";
   return protocol === TCP ? "keep" : "delete";
 }
@@ -117,7 +118,8 @@ function isDenied(flow: Flow, context: EvaluationContext): boolean {
   if (isExempt(flow)) return false;
   const { routeLookup, uplinks } = context;
   const { original, reply } = flow;
-  // Policy sees the destination after DNAT and the source before SNAT.
+  // Policy sees the destination after DNAT and the source before SNAT. That includes the flows of IPVS, whose chain
+  // gives the same verdicts as the forward chain.
   const from = routeLookup.interfaceFor(original.source);
   const to = routeLookup.interfaceFor(reply.source);
   if (from === undefined || to === undefined || (from === LOCAL && to === LOCAL)) return false;

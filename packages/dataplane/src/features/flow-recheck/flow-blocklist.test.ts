@@ -29,6 +29,14 @@ const BOTH_DIRECTIONS = [
   "tcp . 192.168.7.2 . 40000 . 10.65.0.2 . 8443",
 ];
 
+it("FlowBlocklist also blocks an IPVS flow by its Service address", () => {
+  const nft = new FakeNft();
+  const blocklist = new FlowBlocklist();
+  blocklist.add([{ ...TCP, status: 0x10 }], 0);
+  blocklist.write(nft, clocksAt(0));
+  assert.deepEqual(elements(nft), [...BOTH_DIRECTIONS, "tcp . 192.168.7.2 . 40000 . 10.96.0.1 . 443"]);
+});
+
 it("FlowBlocklist blocks both directions of a flow, by post-DNAT address, for one minute", () => {
   const nft = new FakeNft();
   const blocklist = new FlowBlocklist();

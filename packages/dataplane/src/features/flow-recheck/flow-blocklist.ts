@@ -3,6 +3,7 @@ import type { Flow } from "@bulrush/netlink";
 import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { address, addressKey, COUNTER, DROP, equals, inSet, meta, port, verdict } from "../policy/render/statements.ts";
+import { isIpvsFlow } from "./ipvs-flow.ts";
 
 /**
  * How long a terminated flow's packets are blocked. This covers packets in flight and several retransmissions. It is
@@ -11,7 +12,7 @@ import { address, addressKey, COUNTER, DROP, equals, inSet, meta, port, verdict 
 const BLOCK_MS = 60_000;
 /** Maximum number of blocked flows per IP family. */
 const MAX_FLOWS = 10_000;
-/** Set elements per transaction (two per flow), chosen to fit in the smallest netlink send buffer. */
+/** Set elements per transaction (two or three per flow), chosen to fit in the smallest netlink send buffer. */
 const BATCH_ELEMENTS = 2000;
 
 /** Matches the rule comment that stores the blocklist's expiry time, in Unix milliseconds. */
@@ -105,15 +106,17 @@ export class FlowBlocklist {
       const name = protocolLiteral({ number: protocol });
       const client = [original.source, original.sourcePort];
       const server = [reply.source, reply.sourcePort];
-      const both = [
+      const tuples = [
         [name, ...client, ...server],
         [name, ...server, ...client],
+        // IPVS translates the client's packets only after the blocklist has seen them.
+        ...(isIpvsFlow(flow) ? [[name, ...client, original.destination, original.destinationPort]] : []),
       ].map((fields) => fields.join(" . "));
-      if (elements.size >= 2 * MAX_FLOWS && !both.every((element) => elements.has(element))) {
+      if (elements.size >= 2 * MAX_FLOWS && !tuples.every((element) => elements.has(element))) {
         overflow++;
         continue;
       }
-      for (const element of both) {
+      for (const element of tuples) {
         elements.set(element, nowMs + BLOCK_MS);
         this.#flows.set(element, flow);
       }

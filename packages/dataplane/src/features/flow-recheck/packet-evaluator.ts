@@ -201,13 +201,14 @@ export class PacketEvaluator {
       case "meta":
         return {
           mark,
+          iif: undefined,
           iifname: packet.inInterface,
           oifname: packet.outInterface,
           l4proto: protocolLiteral({ number: packet.protocol }),
           nfproto: undefined,
         }[operand.key];
       case "ct":
-        return { state: CT_STATE.new, status: packet.status, mark: undefined, direction: undefined }[operand.key];
+        return { state: CT_STATE.new, status: packet.status, mark: undefined, direction: "original" }[operand.key];
       case "concat": {
         const parts = operand.parts.map((part) => this.#value(part, { mark, packet }));
         return parts.includes(undefined) ? undefined : parts.join(" . ");

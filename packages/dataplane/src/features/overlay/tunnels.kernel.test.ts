@@ -60,7 +60,7 @@ kernelTests(import.meta.filename, () => {
   };
   const installCounters = (rules: string): void =>
     lab.nft(`add table ip probe; delete table ip probe; table ip probe {
-      chain behind { type filter hook input priority 10; ${rules} counter; }
+      chain behind { type filter hook input priority 110; ${rules} counter; }
       chain arrived { type filter hook prerouting priority -400; ${rules} counter; }
     }`);
   /** Returns how many packets arrived and how many of them passed Bulrush's input rules. */

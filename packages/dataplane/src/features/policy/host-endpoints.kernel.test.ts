@@ -73,7 +73,7 @@ kernelTests(import.meta.filename, () => {
 
   it("a host endpoint without policy drops portless protocols and egress, but not failsafe or workload traffic", async () => {
     lab.nft(`table ip probe {
-      chain passed { type filter hook input priority 10; ip protocol { 253, 254 } counter; }
+      chain passed { type filter hook input priority 110; ip protocol { 253, 254 } counter; }
       chain received { type filter hook prerouting priority -400; ip protocol { 253, 254 } counter; }
     }`);
     lab.nft(`table ip foreign { chain output { type nat hook output priority -100;
@@ -99,7 +99,7 @@ kernelTests(import.meta.filename, () => {
     it(`allows one protocol number to a ${to} and denies the next number`, async () => {
       const hook = to === "host" ? "input" : "forward";
       lab.nft(`table ip probe {
-        chain passed { type filter hook ${hook} priority 10; ip protocol 253 counter; ip protocol 254 counter; }
+        chain passed { type filter hook ${hook} priority 110; ip protocol 253 counter; ip protocol 254 counter; }
         chain received { type filter hook prerouting priority -400; ip protocol { 253, 254 } counter; }
       }`);
       await dataplane.send(policy(Q, [rule("allow", { protocol: { number: EXPERIMENT_1 } })]));

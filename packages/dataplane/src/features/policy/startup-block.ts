@@ -42,7 +42,7 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
     ...matches,
     verdict(ACCEPT),
   ]);
-  const chain = (hook: "input" | "forward", drops: Statement[][]): [string, ChainState] => [
+  const chain = (hook: "input" | "forward" | "postrouting", drops: Statement[][]): [string, ChainState] => [
     hook,
     {
       name: hook,
@@ -50,7 +50,12 @@ export function blockWorkloads(nft: NftConnection, { interfacePrefixes, podCidrs
       rules: [...accept, ...drops].map((statements) => ({ statements })),
     },
   ];
-  const chains = new Map([chain("input", drop("src")), chain("forward", [...drop("src"), ...drop("dst")])]);
+  const chains = new Map([
+    chain("input", drop("src")),
+    chain("forward", [...drop("src"), ...drop("dst")]),
+    // IPVS relays packets past the forward hook. Unlike the host's own packets, they have an input interface.
+    chain("postrouting", [[equals(meta("iif"), 0), verdict(ACCEPT)], ...drop("dst")]),
+  ]);
   nft.run(planTable({ ...TABLE, chains, sets: new Map(), maps: new Map() }, nft.readTable(TABLE.family, TABLE.name)));
 }
 

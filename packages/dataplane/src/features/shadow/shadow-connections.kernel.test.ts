@@ -144,6 +144,12 @@ kernelTests(import.meta.filename, () => {
       },
     );
 
+  test("names the endpoint and its policy when the deny action is REJECT", options, async () => {
+    await lab.connect("web", "10.65.0.2", 81);
+    const { denied } = await shadowConnections(STATE, testConfig({ ...SETTINGS, NftablesFilterDenyAction: "REJECT" }));
+    assert.deepEqual(denied.map(describe), [DB_ISOLATED]);
+  });
+
   test("names both ends and the Service address, and counts repeated connections once", options, async () => {
     for (let i = 0; i < 3; i++) await lab.connect("web", "10.96.0.1", 80);
     const { denied, evaluated } = await shadow();

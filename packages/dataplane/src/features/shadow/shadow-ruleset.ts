@@ -46,8 +46,9 @@ export class ShadowRuleset {
     interfaces: Interfaces,
     routes: Pick<RouteAccess, "routes">,
   ) {
-    // With the flow log enabled, each deny is preceded by an NFLOG rule that names its tier, policy and rule.
-    this.#config = { ...config, flowLog: true };
+    // With the flow log enabled, each deny is preceded by an NFLOG rule that names its tier, policy and rule. With
+    // DROP, the trace ends at the rule that denies, and not at the shared rule that rejects.
+    this.#config = { ...config, flowLog: true, NftablesFilterDenyAction: "DROP" };
     this.#managers = new RulesetManagers({ config: this.#config, endpoints: this.#workloads, interfaces, log() {} });
     for (const message of messages) {
       this.#workloads.onUpdate(message);

@@ -76,6 +76,7 @@ export class FixedChainsManager implements Manager {
     );
     inputs.pods.onTopologyChange.add((topology) => this.#setTopology(topology));
     workloads.onAdminDownChange.add((adminDown) => this.#setTopology({ adminDown }));
+    workloads.onConnectionLimitsChange.add((connectionLimits) => this.#setTopology({ connectionLimits }));
     packetRates.onPresenceChange.add((present) => this.#setTopology({ packetRates: present }));
     dscp.onPresenceChange.add((present) => this.#setTopology({ dscp: present }));
     floatingIps.onPresenceChange.add((present) => this.#setTopology({ floatingIps: present }));

@@ -35,6 +35,8 @@ const DISPATCHES = [
 export class WorkloadChainsManager implements Manager {
   /** Fires when the host gains its first admin-down workload or loses its last. */
   readonly onAdminDownChange: Listeners<boolean> = new Listeners();
+  /** Fires when the host gains its first workload with a connection limit or loses its last. */
+  readonly onConnectionLimitsChange: Listeners<boolean> = new Listeners();
   readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
@@ -44,6 +46,8 @@ export class WorkloadChainsManager implements Manager {
   readonly #registered = new Set<string>();
   /** Names of the interfaces whose endpoints are administratively down. */
   readonly #adminDown = new Set<string>();
+  /** Names of the registered connection limit chains. */
+  readonly #limitChains = new Set<string>();
   #dispatchStale = true;
   /** Whether the dispatch maps contain bridged pod addresses, which can change while the interface name does not. */
   #hasBridged = false;
@@ -61,6 +65,7 @@ export class WorkloadChainsManager implements Manager {
 
   completeDeferredWork(): void {
     this.#updateAdminDown();
+    const hadLimits = this.#limitChains.size > 0;
     for (const name of this.#dirty) {
       const workload = this.#endpoints.ownerOf(name);
       if (workload !== undefined) {
@@ -73,6 +78,7 @@ export class WorkloadChainsManager implements Manager {
         this.#unregister(name);
       }
     }
+    if (hadLimits !== this.#limitChains.size > 0) this.onConnectionLimitsChange.notify(!hadLimits);
     if (this.#dispatchStale) this.#registerDispatch();
     if (this.#config.allowSpoofedSources && (this.#dirty.size > 0 || this.#dispatchStale)) this.#registerRpfSkip();
     this.#dispatchStale = false;
@@ -102,6 +108,8 @@ export class WorkloadChainsManager implements Manager {
       const tiers = this.#groups.group(endpoint.tiers, direction);
       const { connections } = qosLimits(endpoint.qos_controls, direction);
       const limitName = connectionLimitChain(direction, name);
+      if (connections === undefined) this.#limitChains.delete(limitName);
+      else this.#limitChains.add(limitName);
       for (const table of this.#tables.values())
         if (connections === undefined) table.unregisterChain(layered(LAYER, limitName));
         else
@@ -142,6 +150,7 @@ export class WorkloadChainsManager implements Manager {
     for (const direction of DIRECTIONS) {
       const chainName = endpointChain("workload", direction, name);
       this.#groups.setReferences(chainName, LAYER, direction, []);
+      this.#limitChains.delete(connectionLimitChain(direction, name));
       for (const table of this.#tables.values()) {
         table.unregisterChain(layered(LAYER, chainName));
         table.unregisterChain(layered(LAYER, connectionLimitChain(direction, name)));

@@ -104,6 +104,7 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
   return chain(input.layer, input.name, [
     ...conntrackRules(input, config),
     ...jumpIf(input.connectionLimitChain),
+    ...(input.connectionLimitChain === undefined ? [] : [rule(marked(config.marks.drop), verdict(RETURN))]),
     ...jumpIf(input.failsafeChain),
     ...(input.bindingRecord === undefined ? [] : [commented(input.bindingRecord, verdict({ kind: "continue" }))]),
     ...hairpinRules(input),

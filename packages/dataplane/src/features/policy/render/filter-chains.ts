@@ -4,6 +4,7 @@ import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { BRIDGED_ICMPV6 } from "./bridge-chains.ts";
 import { flowOffloadRules } from "./flow-offload.ts";
+import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { hostServices } from "./openstack-rules.ts";
 import type { SetLookup } from "./set-shape.ts";
@@ -30,8 +31,8 @@ import {
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
-import { allow, deny } from "./verdicts.ts";
-import { isPodBridge, workloadMatches } from "./workload-match.ts";
+import { allow, deny, denyImmediately, dropMarked, REJECT, rejectMarked } from "./verdicts.ts";
+import { isPodBridge, type PacketSide, workloadMatches } from "./workload-match.ts";
 
 const LAYER = "filter";
 
@@ -60,6 +61,7 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
       rule(marked(accept), ...allow(LAYER, config)),
       rule(clearMark(accept + pass + scratch0 + scratch1)),
       rule(jumpTo(CHAIN.fromHost)),
+      rejectMarked(config),
       rule(marked(accept), ...allow(LAYER, config)),
     );
   return chain(LAYER, CHAIN.input, rules);
@@ -74,13 +76,13 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
   if (family === 6) rules.push(rule(...icmpv6Types(NEIGHBOR_DISCOVERY_TYPES), COUNTER, verdict(ACCEPT)));
   pushAll(rules, hostServices(config, family));
   if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
-  rules.push(rule(jumpTo(CHAIN.fromWorkload)));
+  rules.push(rule(jumpTo(CHAIN.fromWorkload)), rejectMarked(config));
   // With the RETURN allow action, established flows come back from the endpoint chain. Return them here, so that
   // DefaultEndpointToHostAction does not drop a workload's replies to its host.
   if (config.NftablesFilterAllowAction === "RETURN") rules.push(rule(established(), COUNTER, verdict(RETURN)));
   const action =
     config.DefaultEndpointToHostAction === "DROP"
-      ? deny(LAYER, config)
+      ? denyImmediately(config)
       : [COUNTER, verdict(config.DefaultEndpointToHostAction === "ACCEPT" ? ACCEPT : RETURN)];
   rules.push(commented("Configured DefaultEndpointToHostAction", ...action));
   return chain(LAYER, CHAIN.workloadToHost, rules);
@@ -88,8 +90,8 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
 
 /** Renders `cali-FORWARD`, which applies workload and apply-on-forward policy to forwarded packets. */
 export function forwardChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  const { accept, pass, scratch0, scratch1 } = config.marks;
-  const rules: RuleState[] = [rule(clearMark(pass + scratch0 + scratch1))];
+  const { drop, pass, scratch0, scratch1 } = config.marks;
+  const rules: RuleState[] = [rule(clearMark(pass + drop + scratch0 + scratch1))];
   if (topology.podBridges && family === 6)
     rules.push(
       commented(
@@ -101,18 +103,47 @@ export function forwardChain(config: DataplaneConfig, topology: Topology, family
         verdict(ACCEPT),
       ),
     );
-  // Check for admin-down workloads and apply rate limits first, because every endpoint chain accepts established flows.
-  if (topology.adminDown) rules.push(rule(jumpTo(CHAIN.adminDown)));
-  if (topology.packetRates) rules.push(rule(jumpTo(CHAIN.packetRate)));
-  pushAll(rules, flowOffloadRules(config, family));
-  if (topology.hostEndpoints) rules.push(rule(unmarked(accept), jumpTo(CHAIN.fromHostForward)));
-  pushAll(rules, [
-    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, jumpTo(CHAIN.fromWorkload))),
-    ...workloadMatches("out", config, topology, family).map((match) => rule(...match, jumpTo(CHAIN.toWorkload))),
-  ]);
-  if (topology.hostEndpoints) rules.push(rule(jumpTo(CHAIN.toHostForward)));
+  pushAll(rules, transitRules(config, topology, family, rejectMarked(config), flowOffloadRules(config, family)));
   if (topology.serviceCidrs.length > 0) rules.push(rule(jumpTo(CHAIN.cidrBlock)));
   return chain(LAYER, CHAIN.forward, rules);
+}
+
+/** Renders `cali-relay`, which applies the policy of `cali-FORWARD` to packets that IPVS relays (ipvs-chains.ts). */
+export function relayChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
+  const { pass, relay, scratch0, scratch1 } = config.marks;
+  return chain(LAYER, CHAIN.relay, [
+    rule(clearMark(pass + relay + scratch0 + scratch1)),
+    ...transitRules(config, topology, family, dropMarked(config), []),
+  ]);
+}
+
+/**
+ * Renders the policy of both ends for packets that pass through this host. `denyMarked` handles the packets that return
+ * with the drop mark.
+ */
+function transitRules(
+  config: DataplaneConfig,
+  topology: Topology,
+  family: Family,
+  denyMarked: RuleState,
+  offload: readonly RuleState[],
+): RuleState[] {
+  const workloads = (side: PacketSide, dispatch: string): RuleState[] => [
+    ...workloadMatches(side, config, topology, family).map((match) => rule(...match, jumpTo(dispatch))),
+    denyMarked,
+  ];
+  const { adminDown, hostEndpoints, packetRates } = topology;
+  return [
+    // Check for admin-down workloads and apply rate limits first, because every endpoint chain accepts established
+    // flows.
+    ...(adminDown ? [rule(jumpTo(CHAIN.adminDown)), denyMarked] : []),
+    ...(packetRates ? [rule(jumpTo(CHAIN.packetRate))] : []),
+    ...offload,
+    ...(hostEndpoints ? [rule(unmarked(config.marks.accept), jumpTo(CHAIN.fromHostForward)), denyMarked] : []),
+    ...workloads("in", CHAIN.fromWorkload),
+    ...workloads("out", CHAIN.toWorkload),
+    ...(hostEndpoints ? [rule(jumpTo(CHAIN.toHostForward)), denyMarked] : []),
+  ];
 }
 
 /** Renders the chain that denies all traffic to and from admin-down workloads. */
@@ -142,6 +173,7 @@ export function forwardEnd(config: DataplaneConfig, topology: Topology): RuleSta
 export function outputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   return chain(LAYER, CHAIN.output, [
+    skipRelayed(config),
     rule(marked(accept), ...allow(LAYER, config)),
     ...workloadMatches("out", config, topology, family).map((match) => rule(...match, verdict(RETURN))),
     ...(topology.ipip && family === 4 ? ipipOutput(config, sets) : []),
@@ -150,6 +182,7 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
     rule(clearMark(accept + pass + scratch0 + scratch1)),
     rule(withoutFlow(), jumpTo(CHAIN.toHost)),
     rule(destinationNotTranslated(), jumpTo(CHAIN.toHost)),
+    rejectMarked(config),
     rule(marked(accept), ...allow(LAYER, config)),
   ]);
 }
@@ -159,7 +192,7 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
  * loop.
  */
 export function cidrBlockChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  const action = config.ServiceLoopPrevention === "Reject" ? rejectStatements() : [COUNTER, verdict(DROP)];
+  const action = config.ServiceLoopPrevention === "Reject" ? [COUNTER, REJECT] : [COUNTER, verdict(DROP)];
   const cidrs = config.ServiceLoopPrevention === "Disabled" ? [] : topology.serviceCidrs;
   return chain(
     LAYER,
@@ -168,8 +201,4 @@ export function cidrBlockChain(config: DataplaneConfig, topology: Topology, fami
       .filter((cidr) => parseCidr(cidr)?.family === family)
       .map((cidr) => rule(inNet(address("dst", family), cidr), ...action)),
   );
-}
-
-function rejectStatements(): RuleState["statements"] {
-  return [COUNTER, { kind: "reject", with: "icmpx-port-unreachable" }];
 }

@@ -15,7 +15,11 @@ const BASE_CHAINS: Readonly<Record<string, Omit<BaseChain, "policy">>> = {
   // DNAT precedes filter, so that host endpoint policy sees the translated destination.
   "nat-PREROUTING": { type: "nat", hook: "prerouting", priority: -100 },
   "nat-OUTPUT": { type: "nat", hook: "output", priority: -100 },
-  "filter-INPUT": { type: "filter", hook: "input", priority: 0 },
+  // IPVS takes Service traffic at priority 99, between these two chains.
+  "filter-INPUT-EARLY": { type: "filter", hook: "input", priority: 97 },
+  "filter-INPUT": { type: "filter", hook: "input", priority: 101 },
+  // Policy for the packets that IPVS relays precedes kube-proxy's masquerade at priority 100.
+  "filter-POSTROUTING": { type: "filter", hook: "postrouting", priority: 0 },
   "filter-FORWARD": { type: "filter", hook: "forward", priority: 0 },
   "filter-OUTPUT": { type: "filter", hook: "output", priority: 0 },
   // SNAT follows kube-proxy's chain at priority 100. Otherwise kube-proxy's masquerade marks would have no effect.
@@ -49,10 +53,12 @@ describe("the base chains", () => {
       assert.deepEqual(baseChains(FIXTURE, `${family} calico`), Object.fromEntries(expected));
     });
 
-  it("use only the prerouting, input and forward hooks on a host with only plain workloads", () =>
+  it("use no output hook, mangle or NAT on a host with only plain workloads", () =>
     assert.deepEqual(Object.keys(baseChains([workload("a")], "ip calico")).sort(), [
       "filter-FORWARD",
       "filter-INPUT",
+      "filter-INPUT-EARLY",
+      "filter-POSTROUTING",
       "raw-PREROUTING",
     ]));
 

@@ -10,8 +10,10 @@ import {
   forwardEnd,
   inputChain,
   outputChain,
+  relayChain,
   workloadToHostChain,
 } from "./filter-chains.ts";
+import { afterIpvs, beforeIpvs, filterRelayed } from "./ipvs-chains.ts";
 import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
 import { hasPostrouting, natOutputChain, natPostroutingChain, natPreroutingChain } from "./nat-chains.ts";
@@ -19,6 +21,7 @@ import { marksUnencryptedPackets, rawOutputChain, rawPreroutingChain, wireguardI
 import type { SetLookup } from "./set-shape.ts";
 import { jump } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
+import { rejectChain } from "./verdicts.ts";
 
 /** The chains that do not belong to one endpoint, policy or profile. */
 export interface FixedChains {
@@ -29,9 +32,18 @@ export interface FixedChains {
 
 /**
  * Hook priorities, modeled on the iptables tables of the same names. kube-proxy uses -110 to 100, so its DNAT precedes
- * our filter chains and its masquerade precedes ours.
+ * our filter chains and its masquerade precedes ours. IPVS runs at priorities 98 and 99 of the input hook, and NAT at
+ * 100.
  */
-const PRIORITY = { raw: -300, mangle: -150, filter: 0, natDestination: -100, natPostrouting: 110 } as const;
+const PRIORITY = {
+  raw: -300,
+  mangle: -150,
+  filter: 0,
+  beforeIpvs: 97,
+  afterIpvs: 101,
+  natDestination: -100,
+  natPostrouting: 110,
+} as const;
 
 /**
  * Renders the top-level chains of one IP family. The mangle, nat and output hooks are registered only while a feature
@@ -44,18 +56,24 @@ const PRIORITY = { raw: -300, mangle: -150, filter: 0, natDestination: -100, nat
  *            do-not-track                               forward policy            │   DNAT host policy       masquerade
  *                                                                                 │
  *     host-sourced packet ──> raw-OUTPUT ──> filter-OUTPUT ───────────────────────┘
+ *
+ * Service traffic in kube-proxy's IPVS mode takes another path: see ipvs-chains.ts.
  */
 export function fixedChains(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): FixedChains {
   const base: ChainState[] = [
     baseChain("raw", "prerouting", PRIORITY.raw, CHAIN.prerouting),
-    baseChain("filter", "input", PRIORITY.filter, CHAIN.input),
+    { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(config, topology)), name: "filter-INPUT-EARLY" },
+    hookChain("filter", "input", PRIORITY.afterIpvs, afterIpvs(config, topology)),
     baseChain("filter", "forward", PRIORITY.filter, CHAIN.forward, forwardEnd(config, topology)),
+    hookChain("filter", "postrouting", PRIORITY.filter, [filterRelayed(config)]),
   ];
   const others: ChainState[] = [
     rawPreroutingChain(config, topology, family),
     inputChain(config, topology, family, sets),
     workloadToHostChain(config, topology, family),
     forwardChain(config, topology, family),
+    relayChain(config, topology, family),
+    rejectChain(config, topology),
     cidrBlockChain(config, topology, family),
     ...decisionChains(config),
   ];
@@ -104,9 +122,18 @@ function baseChain(
   target: string,
   after: readonly RuleState[] = [],
 ): ChainState {
+  return hookChain(layer, hookName, priority, [rule(jump(layered(layer, target))), ...after]);
+}
+
+function hookChain(
+  layer: Layer,
+  hookName: BaseChain["hook"],
+  priority: number,
+  rules: readonly RuleState[],
+): ChainState {
   return {
     name: layered(layer, HOOK_CHAIN[hookName]),
     base: { type: layer === "nat" ? "nat" : "filter", hook: hookName, priority, policy: "accept" },
-    rules: [rule(jump(layered(layer, target))), ...after],
+    rules,
   };
 }

@@ -3,7 +3,7 @@ import type { FlowtableState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { rule } from "./layer.ts";
 import { setName } from "./names.ts";
-import { address, established, inInterfaces, notInSet, outInterfaces } from "./statements.ts";
+import { address, established, inDirection, inInterfaces, notInSet, outInterfaces } from "./statements.ts";
 
 /** Name of the flowtable in each IP family's table. */
 const FLOW_TABLE = "calico";
@@ -26,6 +26,8 @@ export function flowOffloadRules(config: DataplaneConfig, family: Family): RuleS
   const exceptions = offloadExceptions(family);
   const statements: RuleState["statements"] = [
     established(),
+    // The replies of an IPVS connection are forwarded too. The flowtable would bypass their translation.
+    inDirection("original"),
     notInSet(address("src", family), exceptions),
     notInSet(address("dst", family), exceptions),
     { kind: "flow-offload", flowtable: FLOW_TABLE },

@@ -1,9 +1,9 @@
-import type { ChainState } from "@bulrush/nftables";
+import type { ChainState, Statement } from "@bulrush/nftables";
 import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, rule } from "./layer.ts";
 import { connectionLimitChain, type Direction } from "./names.ts";
-import { clearMark, COUNTER, equals, marked, meta, setMark } from "./statements.ts";
+import { clearMark, COUNTER, equals, marked, meta, RETURN, setMark, verdict } from "./statements.ts";
 import { deny } from "./verdicts.ts";
 
 const LAYER = "filter";
@@ -45,14 +45,13 @@ export function renderConnectionLimit(
   connections: number,
   config: DataplaneConfig,
 ): ChainState {
-  const { scratch0 } = config.marks;
+  const { accept, drop, scratch0 } = config.marks;
+  // The drop mark without the accept mark requests a reset from `cali-reject`.
+  const reset: Statement = { kind: "set-mark", mask: accept + drop, value: drop };
   return chain(LAYER, connectionLimitChain(direction, interfaceName), [
     rule(clearMark(scratch0)),
     rule({ kind: "connlimit", count: connections, over: true }, setMark(scratch0)),
-    commented("Connection limit", marked(scratch0), equals(meta("l4proto"), "tcp"), COUNTER, {
-      kind: "reject",
-      with: "tcp-reset",
-    }),
+    commented("Connection limit", marked(scratch0), equals(meta("l4proto"), "tcp"), COUNTER, reset, verdict(RETURN)),
     commented("Connection limit", marked(scratch0), ...deny(LAYER, config)),
   ]);
 }

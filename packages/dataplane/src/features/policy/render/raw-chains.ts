@@ -2,6 +2,7 @@ import { pushAll } from "@bulrush/base";
 import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { skipRelayed } from "./ipvs-chains.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
 import { dhcpRequest } from "./openstack-rules.ts";
 import {
@@ -32,9 +33,9 @@ const RPF_FAILED = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark",
  * check and applies untracked host endpoint policy.
  */
 export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  const { accept, pass, scratch0, scratch1 } = config.marks;
+  const { accept, drop, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [
-    rule(clearMark(accept + pass + scratch0 + scratch1)),
+    rule(clearMark(accept + pass + drop + scratch0 + scratch1)),
     ...(marksUnencryptedPackets(config, family) ? [rule(jump(layered(LAYER, CHAIN.wireguardIncoming)))] : []),
     ...(topology.vxlan[family] ? [vxlanUntracked(config)] : []),
     ...workloadMatches("in", config, topology, family).map((match) => rule(...match, setMark(scratch0))),
@@ -100,7 +101,11 @@ export function rawOutputChain(config: DataplaneConfig, topology: Topology, fami
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [];
   if (topology.hostEndpoints)
-    rules.push(rule(clearMark(accept + pass + scratch0 + scratch1)), rule(jump(layered(LAYER, CHAIN.toHost))));
+    rules.push(
+      skipRelayed(config),
+      rule(clearMark(accept + pass + scratch0 + scratch1)),
+      rule(jump(layered(LAYER, CHAIN.toHost))),
+    );
   if (topology.vxlan[family]) rules.push(vxlanUntracked(config));
   if (topology.hostEndpoints) rules.push(rule(marked(accept), COUNTER, verdict(ACCEPT)));
   return chain(LAYER, CHAIN.output, rules);

@@ -210,6 +210,11 @@ export function invalid(): Statement {
   return hasBits("state", CT_STATE.invalid);
 }
 
+/** Matches packets that travel in the direction of their flow's first packet, or against it. */
+export function inDirection(direction: "original" | "reply"): Statement {
+  return equals(ct("direction"), direction);
+}
+
 /** Matches packets of DNATed flows. */
 export function destinationTranslated(): Statement {
   return hasBits("status", CT_STATUS.dnat);

@@ -10,6 +10,8 @@ export interface Topology {
   readonly adminDown: boolean;
   /** At least one workload has a packet rate limit. */
   readonly packetRates: boolean;
+  /** At least one workload has a connection limit. */
+  readonly connectionLimits: boolean;
   /** IPv4 and IPv6 Service CIDRs that are subject to routing loop prevention. */
   readonly serviceCidrs: readonly string[];
   /** At least one IP pool uses IPIP. */
@@ -36,6 +38,7 @@ export const EMPTY_TOPOLOGY: Topology = {
   hostEndpoints: false,
   adminDown: false,
   packetRates: false,
+  connectionLimits: false,
   serviceCidrs: [],
   ipip: false,
   ipipAddress: false,
@@ -52,6 +55,7 @@ export const CHAIN = {
   prerouting: "cali-PREROUTING",
   input: "cali-INPUT",
   forward: "cali-FORWARD",
+  relay: "cali-relay",
   output: "cali-OUTPUT",
   postrouting: "cali-POSTROUTING",
   rpfSkip: "cali-rpf-skip",
@@ -61,6 +65,7 @@ export const CHAIN = {
   toWorkload: "cali-to-wl-dispatch",
   accepted: "cali-accepted",
   passed: "cali-passed",
+  reject: "cali-reject",
   egressDscp: "cali-egress-dscp",
   floatingDnat: "cali-fip-dnat",
   floatingSnat: "cali-fip-snat",

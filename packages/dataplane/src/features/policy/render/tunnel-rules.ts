@@ -7,7 +7,7 @@ import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
 import { COUNTER, equals, fibType, isPort, isProtocol, meta, outInterface, port } from "./statements.ts";
-import { allow, deny } from "./verdicts.ts";
+import { allow, denyImmediately } from "./verdicts.ts";
 
 /** IDs of the IP sets that contain host addresses. */
 export const HOST_SETS = {
@@ -49,7 +49,7 @@ export function ipipInput(config: DataplaneConfig, sets: SetLookup): RuleState[]
     commented(
       "Drop IPIP packets from non-Calico hosts",
       equals(meta("l4proto"), IPIP.number),
-      ...deny("filter", config),
+      ...denyImmediately(config),
     ),
   ];
 }
@@ -75,7 +75,7 @@ export function vxlanInput(config: DataplaneConfig, family: Family, sets: SetLoo
       `Drop IPv${family} VXLAN packets from non-allowed hosts`,
       ...tunnelPackets(config),
       equals(fibType("daddr"), "local"),
-      ...deny("filter", config),
+      ...denyImmediately(config),
     ),
   ];
 }
