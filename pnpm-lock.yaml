@@ -135,6 +135,9 @@ importers:
         specifier: 2.9.1
         version: 2.9.1
     devDependencies:
+      '@bulrush/dataplane':
+        specifier: workspace:*
+        version: link:../packages/dataplane
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../packages/testkit

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// run.mjs [--debian] [--e2e] [--demo] SCRIPT ARGS...: runs the setup, then SCRIPT with the Node in node_modules, because the
-// system's Node may be too old. See setup() for the flags.
+// run.mjs [--debian] [--e2e] [--vm] [--demo] SCRIPT ARGS...: runs the setup, then SCRIPT with the Node in node_modules,
+// because the system's Node may be too old. See setup() for the flags.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { ROOT, setup, SYSTEM_PATH } from "./setup.mjs";
@@ -10,7 +10,12 @@ const flags = args.splice(
   0,
   args.findIndex((arg) => !arg.startsWith("--")),
 );
-setup({ debian: flags.includes("--debian"), e2e: flags.includes("--e2e"), demo: flags.includes("--demo") });
+setup({
+  debian: flags.includes("--debian"),
+  e2e: flags.includes("--e2e"),
+  vm: flags.includes("--vm"),
+  demo: flags.includes("--demo"),
+});
 
 const bin = join(ROOT, "node_modules", ".bin");
 const child = spawn(join(bin, "node"), ["--conditions=bulrush-source", join(ROOT, args[0]), ...args.slice(1)], {

@@ -25,6 +25,14 @@ const PROGRAMS = {
   unshare: "util-linux",
 };
 const E2E_PROGRAMS = { ...PROGRAMS, chromium: "chromium" };
+const VM_PROGRAMS = {
+  ...PROGRAMS,
+  depmod: "kmod",
+  "qemu-system-x86_64": "qemu-system-x86",
+  // The libraries of ipvsadm, which is only unpacked.
+  "/lib/x86_64-linux-gnu/libnl-genl-3.so.200": "libnl-genl-3-200",
+  "/usr/lib/x86_64-linux-gnu/libpopt.so.0": "libpopt0",
+};
 
 /** Debian leaves the sbin directories out of a regular user's PATH. */
 export const SYSTEM_PATH = `${process.env.PATH ?? ""}:/usr/sbin:/sbin`;
@@ -113,11 +121,13 @@ function buildKube() {
 
 /**
  * Installs Node and the npm packages; returns false if they were up to date. `debian` adds the system programs that the
- * tests call. `e2e` also installs Chromium and builds kube-apiserver and etcd. `demo` adds only openssl.
+ * tests call. `e2e` also installs Chromium and builds kube-apiserver and etcd. `vm` also installs QEMU. `demo` adds
+ * only openssl.
  */
-export function setup({ debian = false, e2e = false, demo = false } = {}) {
+export function setup({ debian = false, e2e = false, vm = false, demo = false } = {}) {
   const installed = installPackages();
-  if (debian) installPrograms(e2e ? E2E_PROGRAMS : PROGRAMS);
+  if (vm) installPrograms(VM_PROGRAMS);
+  else if (debian) installPrograms(e2e ? E2E_PROGRAMS : PROGRAMS);
   else if (demo) installPrograms({ openssl: PROGRAMS.openssl });
   if (e2e) buildKube();
   return installed;

@@ -6,9 +6,14 @@ import { spec, type TestEvent } from "node:test/reporters";
  * Formats a test run with Node's spec reporter, followed by the skipped tests and the runner's totals.
  *
  * Sets `process.exitCode` to 1 if the run failed. Two cases that Node accepts also count as failures: a skip without a
- * reason, and one of `files` that exits with 0 before its tests have finished or that has no tests.
+ * reason, and one of `files` that exits with 0 before its tests have finished or that has no tests. With
+ * `failOnSkip`, so does every skip.
  */
-export async function* report(events: AsyncIterable<TestEvent>, files: readonly string[]): AsyncGenerator<string> {
+export async function* report(
+  events: AsyncIterable<TestEvent>,
+  files: readonly string[],
+  { failOnSkip }: { readonly failOnSkip: boolean },
+): AsyncGenerator<string> {
   const unfinished = new Set(files.map((file) => resolve(file)));
   const skips: string[] = [];
   const problems: string[] = [];
@@ -30,7 +35,8 @@ export async function* report(events: AsyncIterable<TestEvent>, files: readonly 
         unfinished.delete(resolve(data.name));
       } else if (type === "test:pass" && data.skip !== undefined) {
         const test = `${relative(".", data.file ?? ".")}: ${data.name}`;
-        if (typeof data.skip === "string" && data.skip !== "") skips.push(`  ${test}\n    ${data.skip}\n`);
+        if (failOnSkip) problems.push(`${test}: skipped (${data.skip}), which this suite does not allow`);
+        else if (typeof data.skip === "string" && data.skip !== "") skips.push(`  ${test}\n    ${data.skip}\n`);
         else problems.push(`${test}: skipped without a reason`);
       }
       yield event;

@@ -12,11 +12,15 @@ import { kernelTests } from "${import.meta.resolve("../packages/testkit/src/name
 `;
 
 /** Runs the test runner in a workspace whose only test file contains `source`. */
-function runFile(source: string, env: NodeJS.ProcessEnv = {}): { status: number | null; stdout: string } {
+function runFile(
+  source: string,
+  env: NodeJS.ProcessEnv = {},
+  suite = "unit",
+): { status: number | null; stdout: string } {
   const cwd = tempDirectory();
   mkdirSync(join(cwd, "scripts"));
-  writeFileSync(join(cwd, "scripts", "sample.test.ts"), IMPORTS + source);
-  const result = spawnSync(process.execPath, [join(import.meta.dirname, "test.ts")], {
+  writeFileSync(join(cwd, "scripts", suite === "vm" ? "sample.vm.test.ts" : "sample.test.ts"), IMPORTS + source);
+  const result = spawnSync(process.execPath, [join(import.meta.dirname, "test.ts"), "--suite", suite], {
     cwd,
     env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env },
     encoding: "utf8",
@@ -38,6 +42,12 @@ for (const [name, source, message] of [
     assert.match(stdout, message);
     assert.match(stdout, /ℹ fail 1\n(ℹ .*\n)+$/);
   });
+
+test("the vm suite fails on a skip that has a reason", () => {
+  const { status, stdout } = runFile(`test("a", { skip: "no such device" });`, {}, "vm");
+  assert.equal(status, 1);
+  assert.match(stdout, /a: skipped \(no such device\)/);
+});
 
 test("kills a file that blocks in a synchronous call", () => {
   const source = `test("a", () => { spawnSync("sleep", ["600"], { stdio: "inherit" }); });`;

@@ -1,5 +1,5 @@
 /**
- * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all] [--long] [--concurrency N] [PATTERN...]
+ * Runs one suite with Node's test runner. Usage: test.ts [--suite unit|e2e|all|vm] [--long] [--concurrency N] [PATTERN...]
  *
  * Test files are found below the working directory. A pattern selects the files whose path contains it.
  */
@@ -14,14 +14,30 @@ import { report } from "./test-reporter.ts";
 const isUnit = (file: string): boolean =>
   file === "e2e/src/tests/smoke.test.ts" || !(file.startsWith("e2e/") || file.endsWith(".slow.test.ts"));
 
+/** These files need the kernel of `npm run test:vm`, so the other suites leave them out. */
+const needsVm = (file: string): boolean => file.endsWith(".vm.test.ts");
+
+/** Kernel tests that skip on a kernel without WireGuard or flowtables. The vm suite runs them too. */
+const OPTIONAL_KERNEL_FEATURES = /\/(?:wireguard|flow-offload|open-nft-connection)\.kernel\.test\.ts$/;
+/** Titles of the tests in those files that need a kernel without the feature. */
+const MISSING_KERNEL_FEATURE = "on a kernel without";
+
 /**
  * Settings per test suite. Timeouts are generous because they only catch hangs. The unit suite runs several files per
  * core, because kernel tests mostly wait for packets.
  */
 const SUITES = new Map([
   ["unit", { includes: isUnit, filesPerCore: 3, testTimeoutSeconds: 180 }],
-  ["e2e", { includes: (file: string) => !isUnit(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
-  ["all", { includes: () => true, filesPerCore: 1, testTimeoutSeconds: 3600 }],
+  ["e2e", { includes: (file: string) => !isUnit(file) && !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
+  ["all", { includes: (file: string) => !needsVm(file), filesPerCore: 1, testTimeoutSeconds: 3600 }],
+  [
+    "vm",
+    {
+      includes: (file: string) => needsVm(file) || OPTIONAL_KERNEL_FEATURES.test(file),
+      filesPerCore: 1,
+      testTimeoutSeconds: 1200,
+    },
+  ],
 ]);
 
 function usageError(message: string): never {
@@ -37,7 +53,7 @@ const { values, positionals: patterns } = parseArgs({
     concurrency: { type: "string" },
   },
 });
-const suite = SUITES.get(values.suite) ?? usageError(`Unknown suite '${values.suite}'; expected unit, e2e or all`);
+const suite = SUITES.get(values.suite) ?? usageError(`Unknown suite '${values.suite}'; expected unit, e2e, all or vm`);
 const concurrency = Number(values.concurrency ?? suite.filesPerCore * Math.min(availableParallelism(), 4));
 if (!Number.isInteger(concurrency) || concurrency < 1) usageError("--concurrency must be a positive integer");
 const files = globSync(["{packages/*,proto,e2e}/src/**/*.test.ts", "scripts/*.test.ts"])
@@ -59,10 +75,15 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => i
 process.stdout.write(
   `Running ${files.length} test files, ${concurrency} at a time, with BULRUSH_SEED=${process.env["BULRUSH_SEED"]}\n`,
 );
+const isVm = values.suite === "vm";
 const events = run({
   files,
   concurrency,
   signal: interrupt.signal,
-  execArgv: ["--conditions=bulrush-source", `--test-timeout=${suite.testTimeoutSeconds * 1000}`],
+  execArgv: [
+    "--conditions=bulrush-source",
+    `--test-timeout=${suite.testTimeoutSeconds * 1000}`,
+    ...(isVm ? [`--test-skip-pattern=${MISSING_KERNEL_FEATURE}`] : []),
+  ],
 });
-await pipeline(report(events, files), process.stdout);
+await pipeline(report(events, files, { failOnSkip: isVm }), process.stdout);

@@ -108,7 +108,7 @@ agent:
   policyOnly: false
   # Allocate tunnel addresses from Calico IPPools. For clusters that use Calico's CNI plugin.
   tunnelAddresses: false
-  # Experimental. Encrypt traffic between nodes with WireGuard.
+  # Encrypt traffic between nodes with WireGuard.
   wireguard: false
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%

@@ -26,12 +26,17 @@ import { decodeSctpPacket, encodeSctpPacket } from "./sctp-packet.ts";
 
 export type ProbeProtocol = "TCP" | "UDP" | "SCTP";
 
+/**
+ * "SCTP" exchanges raw packets, which works on a kernel without an SCTP stack. "SCTP socket" uses the kernel's stack.
+ */
+export type SocketProtocol = ProbeProtocol | "SCTP socket";
+
 /** One attempt to reach a port. */
 export interface Probe {
   readonly from: NetNamespace;
   readonly to: Address;
   /** The probe's protocol. "ICMP" sends an echo request in the destination's IP family. */
-  readonly protocol: ProbeProtocol | "ICMP";
+  readonly protocol: SocketProtocol | "ICMP";
   /** Destination port. Ignored for ICMP. */
   readonly port: number;
   /** Source port. By default UDP cycles through {@link UDP_PORTS} and TCP uses an ephemeral port. */
@@ -55,7 +60,7 @@ export interface ProberOptions {
 interface Listener {
   readonly fd: number;
   readonly family: 4 | 6;
-  readonly kind: "tcp" | "udp" | "sctp";
+  readonly kind: "stream" | "udp" | "sctp";
   readonly ports: Set<number>;
 }
 
@@ -105,7 +110,7 @@ export class Prober {
   }
 
   /** Listens on a port of every address in the network namespace. */
-  serve(namespace: NetNamespace, protocol: ProbeProtocol, port: number): void {
+  serve(namespace: NetNamespace, protocol: SocketProtocol, port: number): void {
     const listeners = this.#listeners.get(namespace) ?? [];
     this.#listeners.set(namespace, listeners);
     if (protocol === "SCTP") {
@@ -121,12 +126,12 @@ export class Prober {
       return;
     }
     const fd = namespace.run(() => {
-      const socket = openSocket(6, protocol === "TCP" ? "stream" : "datagram");
+      const socket = openTransportSocket(6, protocol);
       bindAny(socket, 6, port);
-      if (protocol === "TCP") listen(socket, BACKLOG);
+      if (isStream(protocol)) listen(socket, BACKLOG);
       return socket;
     });
-    listeners.push({ fd, family: 6, kind: protocol === "TCP" ? "tcp" : "udp", ports: new Set([port]) });
+    listeners.push({ fd, family: 6, kind: isStream(protocol) ? "stream" : "udp", ports: new Set([port]) });
   }
 
   /** Closes the listening sockets in a network namespace. */
@@ -211,7 +216,7 @@ export class Prober {
 
   #send(attempt: Attempt, nowMs: number): void {
     const { probe, fd } = attempt;
-    if (probe.protocol === "TCP") {
+    if (isStream(probe.protocol)) {
       attempt.nextSendMs = Number.POSITIVE_INFINITY;
       attempt.errno = startConnect(fd, probe.to, probe.port);
       return;
@@ -242,7 +247,7 @@ export class Prober {
   }
 
   #read(attempt: Attempt, events: number): boolean | "retry" | undefined {
-    if (attempt.probe.protocol === "TCP") {
+    if (isStream(attempt.probe.protocol)) {
       if ((events & (POLLOUT | POLLERR | POLLHUP)) === 0) return undefined;
       const errno = attempt.errno === 0 ? socketError(attempt.fd) : attempt.errno;
       if (UNREACHABLE_ERRNOS.has(errno) && attempt.probe.expect !== false) {
@@ -276,13 +281,13 @@ export class Prober {
 
   #finish(open: Map<number, Attempt>, attempt: Attempt): void {
     open.delete(attempt.fd);
-    closeSocket(attempt.fd, { reset: attempt.probe.protocol === "TCP" });
+    closeSocket(attempt.fd, { reset: isStream(attempt.probe.protocol) });
   }
 }
 
 /** Returns a probe's poll entry. A TCP socket awaiting a retry would report POLLHUP, so it is skipped with fd -1. */
 function toPollEntry({ fd, probe, nextSendMs }: Attempt): PollEntry {
-  if (probe.protocol !== "TCP") return { fd, events: POLLIN };
+  if (!isStream(probe.protocol)) return { fd, events: POLLIN };
   return { fd: nextSendMs === Number.POSITIVE_INFINITY ? fd : -1, events: POLLOUT };
 }
 
@@ -291,9 +296,18 @@ function openProbeSocket({ protocol, sourcePort, to }: Probe): number {
   const { family } = to;
   if (protocol === "ICMP") return openSocket(family, "raw", family === 4 ? IPPROTO_ICMP : IPPROTO_ICMPV6);
   if (protocol === "SCTP") return openSocket(family, "raw", IPPROTO_SCTP);
-  const fd = openSocket(family, protocol === "TCP" ? "stream" : "datagram");
+  const fd = openTransportSocket(family, protocol);
   if (sourcePort !== undefined) bindAny(fd, family, sourcePort);
   return fd;
+}
+
+function isStream(protocol: Probe["protocol"]): boolean {
+  return protocol === "TCP" || protocol === "SCTP socket";
+}
+
+/** Opens a TCP, UDP or SCTP socket in the calling thread's network namespace. */
+export function openTransportSocket(family: 4 | 6, protocol: Exclude<SocketProtocol, "SCTP">): number {
+  return openSocket(family, isStream(protocol) ? "stream" : "datagram", protocol === "SCTP socket" ? IPPROTO_SCTP : 0);
 }
 
 /** Strips the IP header, which raw IPv4 sockets include and raw IPv6 sockets do not. */
@@ -302,7 +316,7 @@ function withoutHeader(bytes: Buffer, family: 4 | 6): Buffer {
 }
 
 function respond(listener: Listener): void {
-  if (listener.kind === "tcp") {
+  if (listener.kind === "stream") {
     for (let fd = accept(listener.fd); fd !== undefined; fd = accept(listener.fd)) closeSocket(fd, { reset: true });
     return;
   }

@@ -1,14 +1,15 @@
+import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
-import { waitFor } from "@bulrush/testkit";
+import { waitFor, type WaitOptions } from "@bulrush/testkit";
 import { getInside } from "../cluster/namespace-http.ts";
 import { type ExpectedProbe, waitForVerdicts } from "./cells.ts";
 import { LabNetwork } from "./network.ts";
 import type { HostPlan } from "./plan.ts";
-import { type Probe, Prober } from "./prober.ts";
+import { type Probe, Prober, type ProberOptions } from "./prober.ts";
 import { Program } from "../program.ts";
 import { writeManifest } from "./write-manifest.ts";
 import { WORK_DIR } from "./guarded-fixture.ts";
@@ -26,14 +27,21 @@ const HEALTH_PORT = 9099;
  */
 export class StandaloneAgentLab {
   readonly network: LabNetwork = new LabNetwork();
-  readonly prober: Prober = new Prober(PROBE_TIMEOUTS);
+  readonly prober: Prober;
   readonly #host: string;
   readonly directory: string = join(WORK_DIR, "manifests");
   readonly #env: Readonly<Record<string, string>>;
+  readonly #wait: WaitOptions;
   readonly #agents = new Map<string, Program>();
 
   /** Creates the hosts. By default the agent runs on the first host. */
-  constructor(hosts: readonly [HostPlan, ...HostPlan[]], env: Readonly<Record<string, string>> = {}) {
+  constructor(
+    hosts: readonly [HostPlan, ...HostPlan[]],
+    env: Readonly<Record<string, string>> = {},
+    { wait = {}, ...timeouts }: ProberOptions & { readonly wait?: WaitOptions } = PROBE_TIMEOUTS,
+  ) {
+    this.#wait = wait;
+    this.prober = new Prober(timeouts);
     this.#host = hosts[0].name;
     this.#env = env;
     mkdirSync(this.directory, { recursive: true });
@@ -73,10 +81,17 @@ export class StandaloneAgentLab {
   async restart(host: string = this.#host): Promise<void> {
     await this.agentOf(host).stop("SIGKILL");
     this.start(host);
+    await this.waitUntilReady(host);
+  }
+
+  async waitUntilReady(host: string = this.#host): Promise<void> {
     const { namespace } = must(this.network.host(host), host);
-    const isReady = async (): Promise<boolean> =>
-      (await getInside(namespace, HEALTH_PORT, "/readiness")).status === 200;
-    await waitFor(`the agent on ${host} is ready`, isReady, this.agentOf(host).whileRunning);
+    const isReady = async (): Promise<void> => {
+      const { status, text } = await getInside(namespace, HEALTH_PORT, "/readiness");
+      assert.equal(status, 200, text);
+    };
+    const options = { ...this.#wait, ...this.agentOf(host).whileRunning };
+    await waitFor(`the agent on ${host} is ready`, isReady, options);
   }
 
   /** Replaces the contents of a manifest file. */
@@ -86,7 +101,7 @@ export class StandaloneAgentLab {
 
   /** Waits until the kernel enforces the expected verdicts. Throws if the agent has exited. */
   async waitForVerdicts(step: string, expected: readonly ExpectedProbe[]): Promise<void> {
-    await waitForVerdicts(step, this.prober, expected, this.agent.whileRunning);
+    await waitForVerdicts(step, this.prober, expected, { ...this.#wait, ...this.agent.whileRunning });
     this.agent.assertRunning();
   }
 

@@ -90,16 +90,19 @@ export function runtimePackages(): Promise<string> {
 }
 
 function unpackedDebianPackages(name: string, packages: readonly string[]): Promise<string> {
-  return cached(name, packages, async (cwd) => {
-    await withLock("apt", async () => {
-      if (process.getuid?.() === 0) await install`apt-get update -qq`;
-      await install({ cwd })`apt-get download ${packages}`;
-    });
-    for (const archive of readdirSync(cwd)) {
-      await install({ cwd })`dpkg-deb --extract ${archive} .`;
-      rmSync(join(cwd, archive));
-    }
+  return cached(name, packages, (directory) => unpackDebianPackages(directory, packages));
+}
+
+/** Downloads Debian packages, without their dependencies, and unpacks them into the empty directory `cwd`. */
+export async function unpackDebianPackages(cwd: string, packages: readonly string[]): Promise<void> {
+  await withLock("apt", async () => {
+    if (process.getuid?.() === 0) await install`apt-get update -qq`;
+    await install({ cwd })`apt-get download ${packages}`;
   });
+  for (const archive of readdirSync(cwd)) {
+    await install({ cwd })`dpkg-deb --extract ${archive} .`;
+    rmSync(join(cwd, archive));
+  }
 }
 
 /**

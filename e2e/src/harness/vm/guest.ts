@@ -1,0 +1,105 @@
+/**
+ * Runs one command under another kernel, in a QEMU guest that has no network device and cannot change the host's files.
+ *
+ *     host root ──9p, read-only──> overlay in guest memory ──> command ──virtio ports──> standard output, exit status
+ */
+import { chmodSync, copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { tempDirectory } from "@bulrush/testkit";
+import { execa } from "execa";
+import type { GuestKernel } from "./kernel.ts";
+
+/** The modules that init.sh needs to mount the root. The kernel loads all others from there on demand. */
+const BOOT_MODULES = ["9pnet_virtio", "9p", "overlay"];
+const CONSOLE_TAIL_LINES = 30;
+
+export interface GuestJob {
+  readonly command: readonly string[];
+  readonly cwd: string;
+  readonly env: Readonly<Record<string, string>>;
+  readonly timeoutMs: number;
+}
+
+/**
+ * Boots the guest, runs the job as root and returns its exit status. The job's output goes to standard output.
+ *
+ * @throws Error with the end of the guest's console log, if the guest stops or times out before the job has ended.
+ */
+export async function runInGuest(kernel: GuestKernel, job: GuestJob): Promise<number> {
+  const directory = tempDirectory();
+  try {
+    const consoleLog = join(directory, "console.log");
+    const statusFile = join(directory, "status");
+    for (const file of [consoleLog, statusFile]) writeFileSync(file, "");
+    const options = [
+      [...accelerators(), "-cpu", "max", "-smp", "1", "-m", "3G"],
+      ["-nodefaults", "-nic", "none", "-display", "none", "-no-reboot"],
+      ["-kernel", kernel.image, "-initrd", await buildInitramfs(kernel, job, directory)],
+      ["-append", "console=ttyS0 quiet panic=-1 mitigations=off", "-serial", `file:${consoleLog}`],
+      ["-virtfs", "local,path=/,mount_tag=host,readonly=on,security_model=none,multidevs=remap"],
+      ["-device", "virtio-serial"],
+      ["-chardev", "stdio,id=output,signal=off", "-device", "virtserialport,chardev=output,nr=1"],
+      ["-chardev", `file,id=status,path=${statusFile}`, "-device", "virtserialport,chardev=status,nr=2"],
+    ].flat();
+    const qemu = await execa("setpriv", ["--pdeathsig", "SIGKILL", "qemu-system-x86_64", ...options], {
+      // At the end of its input, QEMU disconnects the output port.
+      stdin: "pipe",
+      timeout: job.timeoutMs,
+      reject: false,
+      stdout: ["pipe", "inherit"],
+    });
+    const status = readFileSync(statusFile, "utf8");
+    if (status !== "") return Number(status);
+    const reason = qemu.timedOut ? `timed out after ${job.timeoutMs / 60_000} minutes` : "stopped unexpectedly";
+    const tail = readFileSync(consoleLog, "utf8").split("\n").slice(-CONSOLE_TAIL_LINES);
+    throw new Error([`The guest ${reason}.`, qemu.stderr, ...tail].join("\n"));
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Returns QEMU's accelerator options; it uses the first one that it can open. KVM requires hardware virtualization,
+ * because some virtual machines have a /dev/kvm under which the guest hangs.
+ */
+function accelerators(): string[] {
+  const hasHardware = /^flags.* (?:vmx|svm)\b/m.test(readFileSync("/proc/cpuinfo", "utf8"));
+  return [...(hasHardware ? ["-accel", "kvm"] : []), "-accel", "tcg"];
+}
+
+/** Writes an initramfs with init.sh, BusyBox, the boot modules and the job into `directory`, and returns its path. */
+async function buildInitramfs(kernel: GuestKernel, job: GuestJob, directory: string): Promise<string> {
+  const { busybox, release, root } = kernel;
+  const cwd = join(directory, "initramfs");
+  mkdirSync(join(cwd, "modules"), { recursive: true });
+  copyFileSync(busybox, join(cwd, "busybox"));
+  copyFileSync(join(import.meta.dirname, "init.sh"), join(cwd, "init"));
+  chmodSync(join(cwd, "init"), 0o755);
+  writeFileSync(join(cwd, "job"), jobScript(kernel, job));
+  const { stdout } = await execa`modprobe -d ${root} -S ${release} --show-depends --all ${BOOT_MODULES}`;
+  // The file names preserve modprobe's order, in which each module follows its dependencies.
+  for (const [i, module] of [...new Set(stdout.match(/(?<=^insmod )\S+/gm))].entries())
+    await execa({ stdout: { file: join(cwd, "modules", `${100 + i}.ko`) } })`${busybox} xzcat ${module}`;
+  const archive = join(directory, "initramfs.cpio");
+  await execa({ cwd })`${busybox} find .`.pipe({ cwd })`${busybox} cpio -o -H newc -F ${archive}`;
+  return archive;
+}
+
+function jobScript({ release, root }: GuestKernel, { command, cwd, env }: GuestJob): string {
+  const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+  return `
+    export PATH=/usr/sbin:/usr/bin:/sbin:/bin
+    mkdir -p /lib/modules/${release}
+    mount --bind ${quote(join(root, "lib/modules", release))} /lib/modules/${release}
+    cd ${quote(cwd)}
+    # The pipe lets several processes share the port, which can be opened only once.
+    { status=0; env ${[...variables, ...command].map(quote).join(" ")} 2>&1 || status=$?; echo $status >/run/status; } |
+      tee /dev/vport*p1 >/dev/null
+    tee /dev/vport*p2 </run/status
+    /run/busybox poweroff -f
+  `;
+}
+
+function quote(word: string): string {
+  return `'${word.replaceAll("'", String.raw`'\''`)}'`;
+}
