@@ -25,8 +25,11 @@ export type PayloadField =
   | "arp operation"
   | "arp saddr ip";
 
-/** A packet metadata field. `mark` is 32 bits, `iif` is an interface index or 0, and `nfproto` is "ipv4" or "ipv6". */
-export type MetaKey = "mark" | "iif" | "iifname" | "oifname" | "l4proto" | "nfproto";
+/**
+ * A packet metadata field. `mark` is 32 bits, `iif` is an interface index or 0, and `nfproto` is "ipv4" or "ipv6".
+ * `skuid` is the user ID of the packet's socket; a rule that reads it does not match a packet without a socket.
+ */
+export type MetaKey = "mark" | "iif" | "iifname" | "oifname" | "skuid" | "l4proto" | "nfproto";
 
 /**
  * A field of the packet's conntrack entry. `state` and `status` are bitmasks of {@link CT_STATE} and {@link CT_STATUS};

@@ -135,6 +135,7 @@ const METAS: Readonly<Record<MetaKey, OperandShape>> = {
   iif: meta("iif", 4, DATATYPE.iface_index, unsignedEncoder("interface index", 4, "host")),
   iifname: meta("iifname", 16, DATATYPE.ifname, interfaceName),
   oifname: meta("oifname", 16, DATATYPE.ifname, interfaceName),
+  skuid: meta("skuid", 4, DATATYPE.uid, unsignedEncoder("user ID", 4, "host")),
   l4proto: meta("l4proto", 1, DATATYPE.inet_proto, protocol),
   nfproto: meta("nfproto", 1, DATATYPE.nfproto, enumEncoder("network protocol", { ipv4: 2, ipv6: 10 }, 1, "big")),
 };

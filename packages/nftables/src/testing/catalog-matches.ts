@@ -110,6 +110,7 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
   ),
   entry(IPS, [{ kind: "connlimit", count: 4, over: false }], "ct count 4", "connlimit 4"),
   entry(IPS, [is(meta("iif"), value(0))], "meta iif 0", "meta load 4 1; cmp eq 1 0x00000000"),
+  entry(IPS, [is(meta("skuid"), value(0))], "meta skuid 0", "meta load 10 1; cmp eq 1 0x00000000"),
   // Interface name matches.
   entry(
     IPS,

@@ -206,6 +206,7 @@ export class PacketEvaluator {
           oifname: packet.outInterface,
           l4proto: protocolLiteral({ number: packet.protocol }),
           nfproto: undefined,
+          skuid: undefined,
         }[operand.key];
       case "ct":
         return { state: CT_STATE.new, status: packet.status, mark: undefined, direction: "original" }[operand.key];

@@ -173,7 +173,7 @@ export function forwardEnd(config: DataplaneConfig, topology: Topology): RuleSta
 export function outputChain(config: DataplaneConfig, topology: Topology, family: Family, sets: SetLookup): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   return chain(LAYER, CHAIN.output, [
-    skipRelayed(config),
+    ...skipRelayed(config),
     rule(marked(accept), ...allow(LAYER, config)),
     ...workloadMatches("out", config, topology, family).map((match) => rule(...match, verdict(RETURN))),
     ...(topology.ipip && family === 4 ? ipipOutput(config, sets) : []),

@@ -65,7 +65,7 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
     { ...hookChain("filter", "input", PRIORITY.beforeIpvs, beforeIpvs(config, topology)), name: "filter-INPUT-EARLY" },
     hookChain("filter", "input", PRIORITY.afterIpvs, afterIpvs(config, topology)),
     baseChain("filter", "forward", PRIORITY.filter, CHAIN.forward, forwardEnd(config, topology)),
-    hookChain("filter", "postrouting", PRIORITY.filter, [filterRelayed(config)]),
+    hookChain("filter", "postrouting", PRIORITY.filter, filterRelayed(config)),
   ];
   const others: ChainState[] = [
     rawPreroutingChain(config, topology, family),

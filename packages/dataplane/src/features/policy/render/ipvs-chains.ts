@@ -13,7 +13,7 @@
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, layered, rule } from "./layer.ts";
-import { clearMark, goto, inDirection, jump, marked, RETURN, setMark, verdict } from "./statements.ts";
+import { clearMark, goto, inDirection, jump, marked, match, meta, RETURN, setMark, verdict } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { isPodBridge } from "./workload-match.ts";
 
@@ -24,6 +24,9 @@ const INPUT = layered("filter", CHAIN.input);
  * which the pod is identified with a Service address.
  */
 const BRIDGED_REPLY: readonly Statement[] = [isPodBridge("in"), inDirection("reply")];
+
+/** Matches packets of a local process, because no user has the ID -1. IPVS detaches relayed packets from any socket. */
+const HAS_SOCKET = match(meta("skuid"), "!=", { kind: "value", value: 0xffff_ffff });
 
 /** Renders the rules of the input hook that precede IPVS. */
 export function beforeIpvs({ marks }: DataplaneConfig, { podBridges }: Topology): RuleState[] {
@@ -39,12 +42,23 @@ export function afterIpvs({ marks }: DataplaneConfig, { podBridges }: Topology):
   ];
 }
 
-/** Renders the rule that exempts relayed packets from a chain that is meant for the host's own packets. */
-export function skipRelayed({ marks }: DataplaneConfig): RuleState {
-  return commented("Relayed by IPVS", marked(marks.relay), verdict(RETURN));
+/** Renders the rules that exempt relayed packets from a chain that is meant for the host's own packets. */
+export function skipRelayed(config: DataplaneConfig): RuleState[] {
+  return whenRelayed(config, verdict(RETURN));
 }
 
-/** Renders the rule of the postrouting hook that sends relayed packets to `cali-relay`. */
-export function filterRelayed({ marks }: DataplaneConfig): RuleState {
-  return commented("Relayed by IPVS", marked(marks.relay), jump(layered("filter", CHAIN.relay)));
+/** Renders the rules of the postrouting hook that send relayed packets to `cali-relay`. */
+export function filterRelayed(config: DataplaneConfig): RuleState[] {
+  return whenRelayed(config, jump(layered("filter", CHAIN.relay)));
+}
+
+/**
+ * Renders the rules that apply `action` to relayed packets. The host's own packets can have the relay mark too, from
+ * SO_MARK or another program's rules. They lose the mark, which would otherwise exempt them from the host's policy.
+ */
+function whenRelayed({ marks }: DataplaneConfig, action: Statement): RuleState[] {
+  return [
+    rule(marked(marks.relay), HAS_SOCKET, clearMark(marks.relay)),
+    commented("Relayed by IPVS", marked(marks.relay), action),
+  ];
 }

@@ -41,7 +41,7 @@ export function manglePostroutingChain(
   if (!topology.hostEndpoints) return chain(LAYER, CHAIN.postrouting, dscp);
   return chain(LAYER, CHAIN.postrouting, [
     ...dscp,
-    skipRelayed(config),
+    ...skipRelayed(config),
     rule(marked(accept), verdict(RETURN)),
     rule(clearMark(accept + pass + scratch0 + scratch1)),
     rule(destinationTranslated(), jump(layered(LAYER, CHAIN.toHost))),

@@ -102,7 +102,7 @@ export function rawOutputChain(config: DataplaneConfig, topology: Topology, fami
   const rules: RuleState[] = [];
   if (topology.hostEndpoints)
     rules.push(
-      skipRelayed(config),
+      ...skipRelayed(config),
       rule(clearMark(accept + pass + scratch0 + scratch1)),
       rule(jump(layered(LAYER, CHAIN.toHost))),
     );

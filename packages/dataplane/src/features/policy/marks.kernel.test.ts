@@ -1,0 +1,96 @@
+import assert from "node:assert/strict";
+import { after, afterEach, before, it } from "node:test";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
+import { KernelLab } from "../../testing/kernel-lab.ts";
+import { hostEndpoint, IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+
+const A = "10.65.0.2";
+const HOST = "192.168.7.1";
+const EXT = "192.168.7.2";
+const [ALLOWED, DENIED, UNMATCHED] = [80, 81, 82];
+const PORTS = [ALLOWED, DENIED, UNMATCHED];
+/** The third bit of the default `NftablesMarkMask`: the drop mark and the relay mark. */
+const THIRD_BIT = "0x40000";
+
+const onPort = (port: number) => ({ protocol: { name: "tcp" } as const, dst_ports: [{ first: port, last: port }] });
+const [FIRST, SECOND] = [policyId("gnp/first"), policyId("gnp/second")];
+const FIRST_RULES = [rule("deny", onPort(DENIED))];
+/** These rules also allow the denied port, so they show a deny that does not end the evaluation. */
+const SECOND_RULES = [rule("allow", onPort(ALLOWED)), rule("allow", onPort(DENIED))];
+const TIERS = [tier("default", [FIRST, SECOND], [FIRST, SECOND])];
+
+/** Tests the mark bit that requests a rejection, and that identifies the packets that IPVS relays. */
+kernelTests(import.meta.filename, () => {
+  let lab: KernelLab;
+  let dataplane: KernelDataplane;
+
+  const pod = (tiers: typeof TIERS) =>
+    workload("a", { ipv4_nets: [`${A}/32`], mac: lab.macOf("a"), profile_ids: ["open"], tiers });
+  const eth0 = (fields: Parameters<typeof hostEndpoint>[1]) =>
+    hostEndpoint("eth0", { name: "eth0", profile_ids: ["open"], ...fields });
+  const outcomes = (from: string | undefined, address: string) =>
+    Promise.all(PORTS.map((port) => lab.connect(from, address, port)));
+  const markHostPackets = (priority: number): void =>
+    lab.nft(`table ip foreign { chain output { type filter hook output priority ${priority};
+      meta mark set ${THIRD_BIT}; }; }`);
+
+  async function start(settings: Parameters<typeof startKernelDataplane>[0] = {}): Promise<void> {
+    dataplane = startKernelDataplane(settings);
+    await dataplane.send(
+      profile("open", [rule("allow")], [rule("allow")]),
+      policy(FIRST, FIRST_RULES, FIRST_RULES),
+      policy(SECOND, SECOND_RULES, SECOND_RULES),
+      pod(TIERS),
+      IN_SYNC,
+    );
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+  }
+
+  before(async () => {
+    lab = new KernelLab();
+    lab.addPod("a", A);
+    // Each rejection needs its own ICMP error.
+    lab.run("sysctl -qw net.ipv4.icmp_ratemask=0");
+    await Promise.all(["a", "ext", undefined].map((name) => lab.serve(name, ...PORTS)));
+  });
+  afterEach(async () => {
+    await dataplane.stop();
+    lab.nft("add table ip foreign; delete table ip foreign;");
+  });
+  after(() => lab.close());
+
+  for (const allowAction of ["ACCEPT", "RETURN"] as const)
+    it(`rejects denied connections on every path when the allow action is ${allowAction}`, async () => {
+      const expected = ["connected", "refused", "refused"];
+      await start({
+        NftablesFilterDenyAction: "REJECT",
+        NftablesFilterAllowAction: allowAction,
+        DefaultEndpointToHostAction: "ACCEPT",
+      });
+      await dataplane.send(eth0({}));
+      assert.deepEqual(await outcomes("a", EXT), expected, "pod egress");
+      assert.deepEqual(await outcomes("a", HOST), expected, "pod to host");
+      assert.deepEqual(await outcomes("ext", A), expected, "pod ingress");
+      await dataplane.send(pod([]), eth0({ tiers: TIERS, forward_tiers: TIERS }));
+      assert.deepEqual(await outcomes("a", EXT), expected, "forward egress");
+      assert.deepEqual(await outcomes("ext", A), expected, "forward ingress");
+      assert.deepEqual(await outcomes("ext", HOST), expected, "host ingress");
+      assert.deepEqual(await outcomes(undefined, EXT), expected, "host egress");
+    });
+
+  // At priority -400, the mark is set before all of Bulrush's chains, as with SO_MARK.
+  for (const priority of [-400, -150])
+    it(`applies host egress policy to packets that another program marks at priority ${priority}`, async () => {
+      await start();
+      await dataplane.send(eth0({ tiers: TIERS }));
+      markHostPackets(priority);
+      assert.deepEqual(await outcomes(undefined, EXT), ["connected", "timeout", "timeout"]);
+    });
+
+  it("lets the host reach an isolated pod with packets that another program marks", async () => {
+    await start();
+    markHostPackets(-150);
+    assert.deepEqual(await outcomes(undefined, A), ["connected", "connected", "connected"]);
+  });
+});
