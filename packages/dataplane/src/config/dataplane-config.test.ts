@@ -23,6 +23,7 @@ describe("dataplaneConfig()", () => {
       accept: 0x10000,
       pass: 0x20000,
       drop: 0x40000,
+      relay: 0x40000,
       scratch0: 0x80000,
       scratch1: 0x100000,
     });
@@ -71,6 +72,7 @@ describe("dataplaneConfig()", () => {
       accept: 0x10,
       pass: 0x10000000,
       drop: 0x20000000,
+      relay: 0x20000000,
       scratch0: 0x40000000,
       scratch1: 0x80000000,
     });
