@@ -185,7 +185,7 @@ export class KubeAdmin {
   async #waitUntilServed(crd: KubeObject): Promise<void> {
     const { group, names, versions } = crd["spec"] as {
       readonly group: string;
-      readonly names: { readonly plural: string };
+      readonly names: { readonly kind: string; readonly plural: string };
       readonly versions: readonly { readonly name: string; readonly served: boolean }[];
     };
     for (const { name } of versions.filter(({ served }) => served)) {
@@ -193,6 +193,9 @@ export class KubeAdmin {
       await waitFor(`${path} is served`, async () => (await this.request("GET", path)).status === 200, {
         timeoutMs: TIMEOUT_MS,
       });
+      // Discovery is updated by a separate controller, so it can lag behind.
+      const example = { apiVersion: `${group}/${name}`, kind: names.kind, metadata: {} };
+      await waitFor(`${path} is in discovery`, () => this.#collection(example), { timeoutMs: TIMEOUT_MS });
     }
   }
 
