@@ -101,11 +101,11 @@ export function rawOutputChain(config: DataplaneConfig, topology: Topology, fami
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [];
   if (topology.hostEndpoints)
-    rules.push(
+    pushAll(rules, [
       ...skipRelayed(config),
       rule(clearMark(accept + pass + scratch0 + scratch1)),
       rule(jump(layered(LAYER, CHAIN.toHost))),
-    );
+    ]);
   if (topology.vxlan[family]) rules.push(vxlanUntracked(config));
   if (topology.hostEndpoints) rules.push(rule(marked(accept), COUNTER, verdict(ACCEPT)));
   return chain(LAYER, CHAIN.output, rules);
