@@ -51,6 +51,7 @@ export {
   type QoSControls,
   type Tier,
   type Value,
+  blockOwner,
   type ValueOf,
   type Wireguard,
   type WorkloadEndpoint,

@@ -1,5 +1,5 @@
 import { type Cidr, cidrOf, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
-import type { Block } from "@bulrush/model";
+import { type Block, blockOwner } from "@bulrush/model";
 
 /** A CIDR and the node that hosts its workloads. */
 export interface BlockRoute {
@@ -16,7 +16,7 @@ export function blockRoutes(text: string, block: Block): Map<string, BlockRoute>
   const parsed = parseCidr(text);
   if (parsed === undefined) return out;
   const cidr = maskCidr(parsed);
-  const owner = ownerOf(block.affinity);
+  const owner = blockOwner(block.affinity);
   if (owner !== undefined) out.set(formatCidr(cidr), { cidr, node: owner });
   for (const [ordinal, index] of (block.allocations ?? []).entries()) {
     if (index === null || index === undefined) continue;
@@ -26,13 +26,6 @@ export function blockRoutes(text: string, block: Block): Map<string, BlockRoute>
     out.set(formatCidr(address), { cidr: address, node });
   }
   return out;
-}
-
-/** Returns the owner from a block affinity of the form "host:<node>" or "virtual:<name>". */
-function ownerOf(affinity: string | null | undefined): string | undefined {
-  for (const prefix of ["host:", "virtual:"])
-    if (affinity?.startsWith(prefix)) return affinity.slice(prefix.length) || undefined;
-  return undefined;
 }
 
 /** Adds `count` to an IP address represented as 32-bit words. */

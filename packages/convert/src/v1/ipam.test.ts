@@ -25,19 +25,45 @@ const SPEC = {
   deleted: false,
 };
 
-test("IPAMBlock: emits the spec unchanged and deletes the key when the resource is deleted", () => {
+const VALUE = { cidr: "10.0.0.0/26", affinity: "host:n1", allocations: [], unallocated: [], attributes: [] };
+
+test("IPAMBlock: keeps only the addresses that other nodes have borrowed", () => {
+  const of = (node: string | undefined, pod: string) => ({ handle_id: pod, secondary: { ...(node && { node }), pod } });
+  const attributes = [of("n1", "own"), of("n3", "a"), of("n2", "b"), of("n3", "c"), of(undefined, "reserved")];
+  const allocations = [0, null, 3, 2, 4, 1, 0, null];
+  const convert = (affinity: string | null): unknown =>
+    applySpec(createTracker("IPAMBlock"), "IPAMBlock", "b", { ...SPEC, affinity, allocations, attributes });
+  const nodes = (...names: string[]) => names.map((node) => ({ secondary: { node } }));
+  assert.deepEqual(convert("host:n1"), [
+    [BLOCK, { ...VALUE, allocations: [null, null, 0, 1, null, 0], attributes: nodes("n3", "n2") }],
+  ]);
+  // Without an affinity, every address with a node needs a route of its own.
+  assert.deepEqual(convert(null), [
+    [
+      BLOCK,
+      {
+        cidr: VALUE.cidr,
+        unallocated: [],
+        allocations: [0, null, 1, 2, null, 1, 0],
+        attributes: nodes("n1", "n3", "n2"),
+      },
+    ],
+  ]);
+});
+
+test("IPAMBlock: omits the owner's allocations and deletes the key when the resource is deleted", () => {
   const keyTracker = createTracker("IPAMBlock");
-  assert.deepEqual(applySpec(keyTracker, "IPAMBlock", "10-0-0-0-26", SPEC), [[BLOCK, SPEC]]);
+  assert.deepEqual(applySpec(keyTracker, "IPAMBlock", "10-0-0-0-26", SPEC), [[BLOCK, VALUE]]);
   assert.deepEqual(applySpec(keyTracker, "IPAMBlock", "10-0-0-0-26", undefined), [[BLOCK, undefined]]);
 });
 
 test("IPAMBlock: derives the key from the CIDR in the spec, not from the name", () => {
   const keyTracker = createTracker("IPAMBlock");
-  assert.deepEqual(applySpec(keyTracker, "IPAMBlock", "odd", SPEC), [[BLOCK, SPEC]]);
+  assert.deepEqual(applySpec(keyTracker, "IPAMBlock", "odd", SPEC), [[BLOCK, VALUE]]);
   const moved = { ...SPEC, cidr: "10.0.1.0/26" };
   assert.deepEqual(applySpec(keyTracker, "IPAMBlock", "odd", moved), [
     [BLOCK, undefined],
-    ["/calico/ipam/v2/assignment/ipv4/block/10.0.1.0-26", moved],
+    ["/calico/ipam/v2/assignment/ipv4/block/10.0.1.0-26", { ...VALUE, cidr: moved.cidr }],
   ]);
 });
 

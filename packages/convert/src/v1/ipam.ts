@@ -1,4 +1,11 @@
-import type { Block, BlockAffinity, IPPool, IPPoolSpec, ResourceOf } from "@bulrush/model";
+import {
+  type Block,
+  type BlockAffinity,
+  blockOwner,
+  type IPPool,
+  type IPPoolSpec,
+  type ResourceOf,
+} from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
 import type { Converter } from "./converter.ts";
 
@@ -25,15 +32,30 @@ export const convertIPPool: Converter<Required<ResourceOf<IPPoolSpec>>> = ({ spe
   return [{ key: { type: "IPPool", cidr }, value }];
 };
 
+/**
+ * Converts an IPAM block to the fields that determine routes: its affinity, and the addresses that other nodes have
+ * borrowed. Allocations on the block's own node therefore produce an equal value, which Typha does not send.
+ */
 export const convertBlock: Converter = (resource) => {
   const spec = resource.spec as Pick<Block, "cidr"> & Partial<Block>;
   const cidr = normalizeCidr(spec.cidr);
-  const lists = {
-    allocations: spec.allocations ?? [],
-    unallocated: spec.unallocated ?? [],
-    attributes: spec.attributes ?? [],
+  const owner = blockOwner(spec.affinity);
+  const borrowers = (spec.allocations ?? []).map((index) => {
+    const node = index === null ? undefined : spec.attributes?.[index]?.secondary?.["node"];
+    return node && node !== owner ? node : undefined;
+  });
+  const nodes = [...new Set(borrowers)].filter((node) => node !== undefined);
+  const indexes = new Map(nodes.map((node, index) => [node, index]));
+  const value: Block = {
+    cidr,
+    ...(typeof spec.affinity === "string" && { affinity: spec.affinity }),
+    allocations: borrowers
+      .slice(0, borrowers.findLastIndex((node) => node !== undefined) + 1)
+      .map((node) => indexes.get(node ?? "") ?? null),
+    unallocated: [],
+    attributes: nodes.map((node) => ({ secondary: { node } })),
   };
-  return [{ key: { type: "Block", cidr }, value: { ...spec, ...lists, cidr } }];
+  return [{ key: { type: "Block", cidr }, value }];
 };
 
 interface BlockAffinitySpec {

@@ -211,8 +211,15 @@ const block = object(
   },
   allocationsHaveOwners,
 );
-/** An IPAM block. */
+/** An IPAM block. In a stream, it lists only the addresses that nodes other than its owner have borrowed. */
 export type Block = Infer<typeof block>;
+
+/** Returns the owner from a block affinity of the form "host:<node>" or "virtual:<name>". */
+export function blockOwner(affinity: string | null | undefined): string | undefined {
+  for (const prefix of ["host:", "virtual:"])
+    if (affinity?.startsWith(prefix)) return affinity.slice(prefix.length) || undefined;
+  return undefined;
+}
 
 const blockAffinity = object({ state: string(), deleted: boolean });
 export type BlockAffinity = Infer<typeof blockAffinity>;
