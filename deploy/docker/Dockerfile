@@ -19,31 +19,19 @@ FROM ${NODE_IMAGE} AS manifests
 COPY . /src
 RUN mkdir /out && cd /src && cp --parents pnpm-*.yaml package.json */package.json packages/*/package.json /out
 
-FROM ${NODE_IMAGE} AS workspace
-WORKDIR /opt/bulrush
+FROM ${NODE_IMAGE} AS build
+WORKDIR /src
 COPY --from=manifests /out .
-
-FROM workspace AS build
 RUN HOME=/tmp/home npx --yes pnpm@12.21.0 install --frozen-lockfile && rm -rf /tmp/home
 COPY . .
-# Types are checked by `npm run check`.
-RUN node_modules/.bin/tsc -b --noCheck packages/typha packages/agent packages/ctl \
-    && node --conditions=bulrush-source packages/console/build/main.ts /out/console \
-    && find packages/*/dist proto/dist -name '*.js' -exec cp --parents -t /out {} +
+RUN node scripts/bundle.ts /out \
+    && node --conditions=bulrush-source packages/console/build/main.ts /out/console
 
-# Both images share these layers, so a node that runs both downloads them once. The workspace's own copy of
-# Node.js and the package managers are not needed at run time.
-FROM workspace AS runtime
-RUN HOME=/tmp/home npx --yes pnpm@12.21.0 install --frozen-lockfile --prod \
-      --filter @bulrush/typha... --filter @bulrush/agent... --filter @bulrush/ctl... \
-    && rm -rf node_modules/.pnpm/node-linux-* node_modules/node-linux-* node_modules/.bin \
-    && find node_modules -type f \( -name '*.d.ts' -o -name '*.map' \) -delete \
-    && rm -rf /tmp/* /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack /opt/yarn* \
-    && for program in typha/dist/bin/bulrush-typha agent/dist/bin/bulrush-agent ctl/dist/bin/bulrushctl; do \
-      printf '#!/bin/sh\nexec node /opt/bulrush/packages/%s.js "$@"\n' "$program" >"/usr/local/bin/${program##*/}"; \
-    done \
-    && chmod 755 /usr/local/bin/bulrush*
-ENV NODE_ENV=production
+# Both images share these layers, so a node that runs both downloads them once.
+FROM ${NODE_IMAGE} AS runtime
+RUN rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack /opt/yarn*
+WORKDIR /opt/bulrush
+ENV NODE_ENV=production PATH=/opt/bulrush/bin:$PATH
 COPY --from=build /out .
 
 # Typha needs no root, capability or writable file system.

@@ -6,13 +6,12 @@ import { startTestTypha } from "@bulrush/typha/testing";
 import { fetchReadiness } from "../../harness/endpoints.ts";
 import { AGENT_IMAGE_ENV, Program } from "../../harness/program.ts";
 import { customerStore, interfaceOf, LOCAL_HOST, LOCAL_PODS } from "./customer-store.ts";
-import { REPOSITORY } from "../../harness/paths.ts";
 
 /**
- * Measures an agent's memory in the current network namespace. Typha runs in this process, and the compiled agent runs
+ * Measures an agent's memory in the current network namespace. Typha runs in this process, and the bundled agent runs
  * as a child with the options from deploy/docker/Dockerfile. Prints steady and peak RSS in bytes as a JSON line.
  */
-const AGENT = join(REPOSITORY, "packages/agent/dist/bin/bulrush-agent.js");
+const AGENT = process.argv[3] ?? "";
 const READY_TIMEOUT_MS = 600_000;
 const POLL_INTERVAL_MS = 1000;
 /** Number of consecutive memory samples that must agree within STEADY_TOLERANCE for usage to count as steady. */

@@ -1,36 +1,106 @@
+/** Checks the bundles that the images ship. `real-cluster` runs them in the images, with the Kubernetes datastore. */
 import assert from "node:assert/strict";
-import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { test } from "node:test";
-import { tempDirectory } from "@bulrush/testkit";
+import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { before, test } from "node:test";
+import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
+import { buildBundle } from "../../harness/bundle.ts";
+import { skipWithoutKube } from "../../harness/kube/binaries.ts";
+import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
+import { Program } from "../../harness/program.ts";
 import { readBuildContext } from "../../harness/real-cluster/images.ts";
 
-const TEST_PATH = /\b(testkit|testing|bench|fake|fixtures?|harness|scripted)\b|\.test\.js$/;
-const TEST_IMPORT = /(from |import\(?\s*)"(node:(test|assert)|fast-check|[^"]*\/(testkit|testing|bench)\b)/;
+const TEST_PATH = /\b(testkit|testing|bench|fake|fixtures?|harness|scripted|fast-check)\b|\.test\.ts$/;
+const DEMO = join(REPOSITORY, "e2e/demo");
 
-const context = readBuildContext();
+/** The bundle is outside the repository, so it cannot fall back on the workspace's node_modules. */
+let bundle = "";
+before(async () => {
+  bundle = await buildBundle();
+});
 
-test("the Dockerfile's compile step emits no test code and nothing that imports test code", async () => {
-  const cwd = tempDirectory();
-  for (const [path, contents] of context) {
-    mkdirSync(dirname(join(cwd, path)), { recursive: true });
-    writeFileSync(join(cwd, path), contents);
-  }
-  symlinkSync(join(REPOSITORY, "node_modules"), join(cwd, "node_modules"));
-  const [compile] = /\S+\/tsc [^\\\n]+/.exec(String(context.get("Dockerfile"))) ?? assert.fail("No compile step");
-  await execa(compile, { cwd, shell: true });
+const ctl = (args: readonly string[], env: Record<string, string> = {}): Promise<string> =>
+  execa(join(bundle, "bin/bulrushctl"), args, { env, cwd: bundle }).then(({ stdout }) => stdout);
 
-  const shipped = globSync("{packages/*,proto}/dist/**/*.js", { cwd });
-  assert.ok(shipped.includes("packages/agent/dist/bin/bulrush-agent.js"));
-  const isTestCode = (path: string): boolean =>
-    TEST_PATH.test(path) || TEST_IMPORT.test(readFileSync(join(cwd, path), "utf8"));
-  assert.deepEqual(shipped.filter(isTestCode), []);
+test("the bundle is under 30 MB and has source maps, but no source or test code", () => {
+  const files = globSync("**", { cwd: bundle }).filter((path) => statSync(join(bundle, path)).isFile());
+  assert.ok(files.reduce((sum, path) => sum + statSync(join(bundle, path)).size, 0) < 30e6);
+  assert.deepEqual(
+    files.filter((path) => /(?<!\.d)\.tsx?$/.test(path)),
+    [],
+  );
+  const sources = globSync("lib/*.js", { cwd: bundle }).flatMap((path) => {
+    const map = JSON.parse(readFileSync(join(bundle, `${path}.map`), "utf8")) as {
+      sources: string[];
+      sourcesContent?: string[];
+    };
+    assert.equal(map.sourcesContent, undefined);
+    return map.sources.map((source) => source.replace(/^.*?\b(?=node_modules|packages|proto)/, ""));
+  });
+  assert.ok(sources.includes("packages/agent/src/daemon.ts"));
+  assert.deepEqual(
+    sources.filter((path) => TEST_PATH.test(path)),
+    [],
+  );
+  assert.match(readFileSync(join(bundle, "LICENSES.txt"), "utf8"), /^===== fastify =====$/m);
+});
+
+test("every bulrushctl command loads", async () => {
+  const commands = [...(await ctl(["--help"])).matchAll(/^ {2}([a-z][a-z-]+) /gm)].map(([, name = ""]) => name);
+  assert.ok(commands.length > 20);
+  for (const name of commands.filter((command) => command !== "help"))
+    assert.match(await ctl([name, "--help"]), /Usage/);
+});
+
+test("the modules that are loaded on demand are present", async () => {
+  const script = `
+    assert.equal(typeof require("pino-pretty").prettyFactory, "function");
+    assert.equal(typeof require("msgpackr-extract").extractStrings, "function");
+    assert.equal(require("koffi").load(null).func("int getpid()")(), process.pid);`;
+  await execa({ cwd: join(bundle, "lib") })`${process.execPath} --input-type=commonjs -e ${script}`;
+});
+
+test("Typha serves a directory of manifests and reports its version", async (t) => {
+  const [port = 0, admin = 0] = await freePorts(2);
+  const typha = new Program(join(bundle, "bin/bulrush-typha"), {
+    logFile: join(tempDirectory(), "typha.log"),
+    env: {
+      DATASTORE_TYPE: "file",
+      BULRUSH_DATASTORE_DIR: DEMO,
+      TYPHA_LOGFILEPATH: "none",
+      TYPHA_SERVERHOST: "127.0.0.1",
+      TYPHA_SERVERPORT: String(port),
+      TYPHA_ADMINPORT: String(admin),
+      TYPHA_ADMINAUTHENTICATION: "none",
+    },
+  });
+  t.after(() => typha.stop("SIGKILL"));
+  const openApi = await waitFor(
+    "the admin API",
+    () => fetch(`http://localhost:${admin}/api/v1/openapi.json`),
+    typha.whileRunning,
+  );
+  assert.equal(openApi.status, 200);
+  assert.match(await ctl(["watch", "--syncer", "felix", "--once", "--addr", `127.0.0.1:${port}`]), /kns\.shop/);
+  const { version } = JSON.parse(readFileSync(join(REPOSITORY, "package.json"), "utf8")) as { version: string };
+  assert.ok(typha.logTail(100).includes(`"${version}"`));
+});
+
+test("bulrushctl reads a datastore configuration file and writes to etcd", { skip: skipWithoutKube() }, async (t) => {
+  const etcd = await EtcdServer.start();
+  t.after(() => etcd.stop());
+  const file = join(tempDirectory(), "config.yaml");
+  const spec = `{datastoreType: etcdv3, etcdEndpoints: "${etcd.endpoint}"}`;
+  writeFileSync(file, `{apiVersion: projectcalico.org/v3, kind: CalicoAPIConfig, spec: ${spec}}`);
+  const env = { BULRUSH_DATASTORE_CONFIG: file };
+  await ctl(["initialize"], env);
+  assert.match(await ctl(["get", "tiers"], env), /^default /m);
 });
 
 test("no package has a production dependency on the test kit", () => {
-  for (const [path, contents] of context) {
+  for (const [path, contents] of readBuildContext()) {
     if (!path.endsWith("package.json")) continue;
     const { dependencies = {} } = JSON.parse(String(contents)) as { dependencies?: object };
     assert.ok(!("@bulrush/testkit" in dependencies), path);
