@@ -4,10 +4,12 @@ import { agentMemoryBench } from "./agent-memory/bench.ts";
 import { calcBench } from "./calc.ts";
 import { datastoreBench } from "./datastore.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
+import { processesBench } from "./processes/bench.ts";
 import type { Bench } from "./row.ts";
 import { TYPHA_BENCHES } from "./typha.ts";
 
 const BENCHES: readonly Bench[] = [
+  processesBench,
   ...TYPHA_BENCHES,
   calcBench,
   datastoreBench,
@@ -21,7 +23,7 @@ const BENCHES: readonly Bench[] = [
 const HELP = `Usage: npm run bench -- NAME [--quick]
 
 Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?}.
-  reference     Calico's result for the same workload, scaled to this machine by a calibration run
+  reference     Calico's result: measured in the same run by processes, otherwise recorded and scaled to this machine
   floor         A baseline measured in the same run
   ratio         value / reference, or value / floor
   limit         Upper bound on ratio if present, otherwise on value

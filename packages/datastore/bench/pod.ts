@@ -1,7 +1,7 @@
 import { type Placement, timestamp, uid } from "./placement.ts";
 
 /** Returns the IPv4 address of pod `n`. */
-function address(n: number): string {
+export function podAddress(n: number): string {
   return `10.${64 + (n >> 16)}.${(n >> 8) & 255}.${n & 255}`;
 }
 
@@ -20,7 +20,7 @@ export function pod(n: number, placement: Placement): object {
   const { namespace, app, appNumber, node, revision } = placement;
   const template = hex(appNumber, 10);
   const name = `${app}-${template}-${hex(n, 5)}`;
-  const ip = address(n);
+  const ip = podAddress(n);
   const hostIP = `192.168.${placement.nodeNumber >> 8}.${placement.nodeNumber & 255}`;
   const time = timestamp(n);
   const volume = `kube-api-access-${hex(n + 7, 5)}`;

@@ -1,0 +1,169 @@
+/** A Typha and one node agent, of Bulrush or of Calico. Each agent has a network namespace of its own. */
+import { execFileSync } from "node:child_process";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { workloadInterfaceName } from "@bulrush/convert";
+import { waitFor } from "@bulrush/testkit";
+import { getInside } from "../../harness/cluster/namespace-http.ts";
+import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
+import type { KubeServer } from "../../harness/kube/kube-server.ts";
+import { NetNamespace } from "../../harness/lab/namespace.ts";
+import { AGENT_IMAGE_ENV, type Env, Program } from "../../harness/program.ts";
+import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
+import { nodeAddress, nodeName, type Pod } from "./workload.ts";
+
+export type Role = "typha" | "agent";
+
+const START = { timeoutMs: 300_000, intervalMs: 100 } as const;
+/** The length of a clock tick in /proc, which is fixed on Linux. */
+const TICK_MS = 10;
+
+/** Returns the CPU time of a process and of the children that it has waited for, in milliseconds. */
+export function cpuMsOf(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_MS;
+}
+
+/** Starts counting the bytes that are sent from a TCP port, including headers. Returns a function that reads the count. */
+export function countBytesFrom(port: number): () => number {
+  const table = `inet port-${port}`;
+  execFileSync("nft", [
+    `table ${table} { chain output { type filter hook output priority 0; tcp sport ${port} counter; }; }`,
+  ]);
+  return () => Number(/bytes (\d+)/.exec(execFileSync("nft", [`list table ${table}`], { encoding: "utf8" }))?.[1]);
+}
+
+export class Stack {
+  readonly name: string;
+  /** Returns the number of bytes that Typha has sent to the agent. */
+  readonly syncBytes: () => number;
+  readonly #programs: Readonly<Record<Role, string>>;
+  readonly #env: Readonly<Record<Role, Env>>;
+  readonly #host: NetNamespace;
+  readonly #typhaHealthPort: number;
+  readonly #running = new Map<Role, Program>();
+
+  /** `number` separates the ports and addresses of the stacks that run side by side. */
+  constructor(
+    name: string,
+    number: number,
+    programs: Readonly<Record<Role, string>>,
+    kube: KubeServer,
+    pods: readonly Pod[],
+  ) {
+    this.name = name;
+    this.#programs = programs;
+    this.#host = NetNamespace.create(name);
+    this.#typhaHealthPort = 9100 + number;
+    const [gateway, syncPort] = [`10.250.${number}.1`, 5500 + number];
+    this.syncBytes = countBytesFrom(syncPort);
+    execFileSync("ip", ["-batch", "-"], {
+      input: `link add ${name} up type veth peer name eth0 netns ${name}\naddress add ${gateway}/24 dev ${name}`,
+    });
+    const commands = [
+      "link set lo up",
+      "link set eth0 up",
+      `address add 10.250.${number}.2/24 dev eth0`,
+      `address add ${nodeAddress(0)}/16 dev eth0`,
+      ...pods.flatMap(({ namespace, object }, i) => {
+        const device = workloadInterfaceName(namespace, object.metadata.name);
+        return [`link add pod${i} up type veth peer name ${device}`, `link set ${device} up`];
+      }),
+    ];
+    execFileSync("ip", ["-netns", name, "-batch", "-"], { input: commands.join("\n") });
+
+    // Felix reads its settings from the API server, which it reaches by an address that the certificate does not have.
+    const kubeconfig = `/run/${name}.kubeconfig`;
+    const cluster = { server: `https://${gateway}:${kube.port}`, "insecure-skip-tls-verify": true };
+    const config = {
+      clusters: [{ name, cluster }],
+      users: [{ name, user: { token: ADMIN_TOKEN } }],
+      contexts: [{ name, context: { cluster: name, user: name } }],
+    };
+    writeFileSync(kubeconfig, JSON.stringify({ apiVersion: "v1", kind: "Config", "current-context": name, ...config }));
+    const tls = issueSyncTls();
+    this.#env = {
+      typha: {
+        ...typhaTlsEnv(tls.server),
+        DATASTORE_TYPE: "kubernetes",
+        KUBERNETES_SERVICE_HOST: "127.0.0.1",
+        KUBERNETES_SERVICE_PORT: String(kube.port),
+        TYPHA_DATASTORETYPE: "kubernetes",
+        TYPHA_SERVERPORT: String(syncPort),
+        TYPHA_HEALTHENABLED: "true",
+        TYPHA_HEALTHPORT: String(this.#typhaHealthPort),
+        TYPHA_LOGFILEPATH: "none",
+        TYPHA_LOGSEVERITYSYS: "none",
+      },
+      agent: {
+        ...agentTlsEnv(tls.client),
+        ...AGENT_IMAGE_ENV,
+        DATASTORE_TYPE: "kubernetes",
+        KUBECONFIG: kubeconfig,
+        FELIX_DATASTORETYPE: "kubernetes",
+        FELIX_FELIXHOSTNAME: nodeName(0),
+        FELIX_TYPHAADDR: `${gateway}:${syncPort}`,
+        FELIX_NFTABLESMODE: "Enabled",
+        FELIX_HEALTHENABLED: "true",
+        FELIX_LOGFILEPATH: "none",
+        FELIX_LOGSEVERITYSYS: "none",
+        FELIX_STATEDIR: `/run/${name}/state`,
+        FELIX_ENDPOINTSTATUSPATHPREFIX: `/run/${name}`,
+        // Felix shares the machine's kernel, so it must leave eBPF programs alone. It must not report usage either.
+        FELIX_USAGEREPORTINGENABLED: "false",
+        FELIX_XDPENABLED: "false",
+        FELIX_DebugSkipCTLBCleanup: "true",
+      },
+    };
+  }
+
+  /** Starts or restarts a process and waits until it is ready. An agent starts without rules or saved state. */
+  async start(role: Role): Promise<void> {
+    await this.#running.get(role)?.stop("SIGKILL");
+    const options = { env: { NODE_ENV: "production", ...this.#env[role] }, logFile: `/run/${this.name}-${role}.log` };
+    if (role === "agent") {
+      this.#nft("flush ruleset");
+      rmSync(join("/run", this.name), { recursive: true, force: true });
+    }
+    const program = new Program(this.#programs[role], {
+      ...options,
+      ...(role === "agent" && { namespace: this.#host }),
+    });
+    this.#running.set(role, program);
+    const readiness = (): Promise<{ readonly status: number }> =>
+      role === "agent"
+        ? getInside(this.#host, 9099, "/readiness")
+        : fetch(`http://localhost:${this.#typhaHealthPort}/readiness`);
+    await waitFor(`${this.name}'s ${role} is ready`, async () => (await readiness()).status === 200, {
+      ...program.whileRunning,
+      ...START,
+    });
+  }
+
+  cpuMs(role: Role): number {
+    return cpuMsOf(this.#pid(role));
+  }
+
+  residentMiB(role: Role): number {
+    return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${this.#pid(role)}/status`, "utf8"))?.[1]) / 1024;
+  }
+
+  /** True if an nftables set on the agent's host has the address. */
+  hasInSet(address: string): boolean {
+    return new RegExp(`\\b${address.replaceAll(".", String.raw`\.`)}\\b`).test(this.#nft("list sets ip"));
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#running.values()].map((program) => program.stop("SIGKILL")));
+  }
+
+  #pid(role: Role): number {
+    const program = this.#running.get(role);
+    program?.assertRunning();
+    return program?.pid ?? 0;
+  }
+
+  #nft(command: string): string {
+    return this.#host.run(() => execFileSync("nft", [command], { encoding: "utf8", maxBuffer: 1 << 26 }));
+  }
+}

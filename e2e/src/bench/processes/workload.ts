@@ -1,0 +1,218 @@
+/** The synthetic clusters of the `processes` benchmark, as the objects that an API server stores in etcd. */
+import { createHash } from "node:crypto";
+import { must, seededRandom } from "@bulrush/base";
+import { pod as podObject, podAddress } from "@bulrush/datastore/bench";
+
+export interface ClusterSize {
+  readonly namespaces: number;
+  readonly nodes: number;
+  /** Number of pods on the measured node. */
+  readonly localPods: number;
+}
+
+export const SIZES = {
+  small: { namespaces: 2, nodes: 5, localPods: 30 },
+  large: { namespaces: 200, nodes: 250, localPods: 100 },
+} as const satisfies Record<string, ClusterSize>;
+
+const APPS = 5;
+const PODS_PER_APP = 15;
+const BLOCK_ADDRESSES = 64;
+/** Each node has room for two IPAM blocks. The first address is its tunnel address. */
+const NODE_ADDRESSES = 2 * BLOCK_ADDRESSES;
+const CALICO = "crd.projectcalico.org/v1";
+
+/** The measured node is node number 0. */
+export const nodeName = (node: number): string => `node-${node}`;
+export const nodeAddress = (node: number): string => `192.168.${node >> 7}.${1 + (node & 127)}`;
+
+/** An etcd key with its object, or with undefined to delete it. */
+export type Write = readonly [key: string, object: object | undefined];
+
+export interface Pod {
+  /** The offset of the pod's address in the IP pool. */
+  readonly offset: number;
+  readonly address: string;
+  readonly node: number;
+  readonly namespace: string;
+  readonly app: string;
+  readonly object: { readonly metadata: { readonly name: string } };
+}
+
+/**
+ * A cluster in which each namespace has 5 apps of 15 pods, a Service per app and 5 NetworkPolicies: deny ingress, admit
+ * the first namespace, and admit each of three apps to the next one. Pods are spread over the nodes at random.
+ */
+export class Workload {
+  readonly pods: readonly Pod[];
+  readonly #size: ClusterSize;
+  readonly #deleted = new Set<Pod>();
+  readonly #byService: ReadonlyMap<string, readonly Pod[]>;
+  readonly #byBlock: ReadonlyMap<number, readonly Pod[]>;
+
+  constructor(size: ClusterSize) {
+    this.#size = size;
+    const random = seededRandom(1);
+    const order = Array.from({ length: size.namespaces * APPS * PODS_PER_APP }, (_, n) => ({ n, rank: random() }));
+    const used = new Map<number, number>();
+    this.pods = order
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ n }, position) => {
+        const node = position < size.localPods ? 0 : 1 + (position % (size.nodes - 1));
+        used.set(node, (used.get(node) ?? 0) + 1);
+        const offset = node * NODE_ADDRESSES + (used.get(node) ?? 0);
+        const appNumber = Math.floor(n / PODS_PER_APP);
+        const [namespace, app] = [`team-${Math.floor(appNumber / APPS)}`, `app-${appNumber % APPS}`];
+        const placement = { namespace, app, appNumber, node: nodeName(node), nodeNumber: node, revision: 0 };
+        const { metadata, ...rest } = podObject(offset, placement) as Pod["object"];
+        const object = {
+          apiVersion: "v1",
+          kind: "Pod",
+          metadata: { ...metadata, resourceVersion: undefined },
+          ...rest,
+        };
+        return { offset, address: podAddress(offset), node, namespace, app, object };
+      });
+    this.#byService = Map.groupBy(this.pods, ({ namespace, app }) => `${namespace}/${app}`);
+    this.#byBlock = Map.groupBy(this.pods, blockOf);
+  }
+
+  /** Returns every object of the cluster. */
+  *all(): Iterable<Write> {
+    const spec = { cidr: "10.64.0.0/16", blockSize: 26, vxlanMode: "Always", ipipMode: "Never", nodeSelector: "all()" };
+    yield stored("crd.projectcalico.org/ippools", CALICO, "IPPool", { name: "default" }, { spec });
+    for (let node = 0; node < this.#size.nodes; node++) yield nodeObject(node);
+    for (let team = 0; team < this.#size.namespaces; team++) yield* namespaceObjects(`team-${team}`);
+    for (const pod of this.pods) yield this.#pod(pod);
+    for (const [pod] of this.#byService.values()) yield this.#slice(must(pod, "a pod"));
+    for (const block of this.#byBlock.keys()) yield this.#block(block);
+  }
+
+  /** Deletes a pod, or recreates it. Returns the writes of the pod, its EndpointSlice and its IPAM block, in that order. */
+  toggle(pod: Pod): readonly Write[] {
+    if (!this.#deleted.delete(pod)) this.#deleted.add(pod);
+    return [this.#pod(pod), this.#slice(pod), this.#block(blockOf(pod))];
+  }
+
+  #running(pods: readonly Pod[] = []): Pod[] {
+    return pods.filter((pod) => !this.#deleted.has(pod));
+  }
+
+  #pod(pod: Pod): Write {
+    return [
+      `/registry/pods/${pod.namespace}/${pod.object.metadata.name}`,
+      this.#deleted.has(pod) ? undefined : pod.object,
+    ];
+  }
+
+  #slice({ namespace, app }: Pod): Write {
+    const endpoints = this.#running(this.#byService.get(`${namespace}/${app}`)).map(({ address, node, object }) => ({
+      addresses: [address],
+      conditions: { ready: true, serving: true, terminating: false },
+      nodeName: nodeName(node),
+      targetRef: { kind: "Pod", namespace, name: object.metadata.name },
+    }));
+    const metadata = { namespace, name: app, labels: { "kubernetes.io/service-name": app } };
+    const ports = [{ name: "http", protocol: "TCP", port: 8080 }];
+    return stored("endpointslices", "discovery.k8s.io/v1", "EndpointSlice", metadata, {
+      addressType: "IPv4",
+      endpoints,
+      ports,
+    });
+  }
+
+  #block(first: number): Write {
+    const node = nodeName(Math.floor(first / NODE_ADDRESSES));
+    const owners = new Map<number, object>(
+      this.#running(this.#byBlock.get(first)).map(({ offset, namespace, object }) => [
+        offset - first,
+        {
+          handle_id: `k8s-pod-network.${digest("sha256", object.metadata.name)}`,
+          secondary: {
+            namespace,
+            node,
+            pod: object.metadata.name,
+            timestamp: "2026-10-01 00:00:00.000000000 +0000 UTC",
+          },
+        },
+      ]),
+    );
+    if (first % NODE_ADDRESSES === 0)
+      owners.set(0, { handle_id: `vxlan-tunnel-addr-${node}`, secondary: { node, type: "vxlanTunnelAddress" } });
+    const taken = [...owners.keys()];
+    const ordinals = Array.from({ length: BLOCK_ADDRESSES }, (_, ordinal) => ordinal);
+    const spec = {
+      cidr: `${podAddress(first)}/26`,
+      affinity: `host:${node}`,
+      allocations: ordinals.map((ordinal) => (owners.has(ordinal) ? taken.indexOf(ordinal) : null)),
+      unallocated: ordinals.filter((ordinal) => !owners.has(ordinal)),
+      attributes: [...owners.values()],
+      strictAffinity: false,
+    };
+    return stored(
+      "crd.projectcalico.org/ipamblocks",
+      CALICO,
+      "IPAMBlock",
+      { name: spec.cidr.replaceAll(/[./]/g, "-") },
+      { spec },
+    );
+  }
+}
+
+function blockOf({ offset }: Pod): number {
+  return offset - (offset % BLOCK_ADDRESSES);
+}
+
+function digest(algorithm: string, text: string): string {
+  return createHash(algorithm).update(text).digest("hex");
+}
+
+interface Metadata {
+  readonly name: string;
+  readonly namespace?: string;
+  readonly labels?: object;
+  readonly annotations?: object;
+}
+
+function stored(directory: string, apiVersion: string, kind: string, metadata: Metadata, fields: object = {}): Write {
+  const key = ["/registry", directory, metadata.namespace ?? [], metadata.name].flat().join("/");
+  const uid = digest("md5", key).replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-a$4-");
+  return [
+    key,
+    { apiVersion, kind, metadata: { ...metadata, uid, creationTimestamp: "2026-10-01T00:00:00Z" }, ...fields },
+  ];
+}
+
+function nodeObject(node: number): Write {
+  const annotations = {
+    "projectcalico.org/IPv4Address": `${nodeAddress(node)}/16`,
+    "projectcalico.org/IPv4VXLANTunnelAddr": podAddress(node * NODE_ADDRESSES),
+  };
+  const status = { addresses: [{ type: "InternalIP", address: nodeAddress(node) }] };
+  return stored("minions", "v1", "Node", { name: nodeName(node), annotations }, { status });
+}
+
+function* namespaceObjects(namespace: string): Iterable<Write> {
+  const nameLabel = (name: string) => ({ "kubernetes.io/metadata.name": name });
+  const app = (number: number) => ({ matchLabels: { app: `app-${number}` } });
+  const policy = (name: string, podSelector: object, ingress: readonly object[]): Write =>
+    stored(
+      "networkpolicies",
+      "networking.k8s.io/v1",
+      "NetworkPolicy",
+      { namespace, name },
+      { spec: { podSelector, policyTypes: ["Ingress"], ingress } },
+    );
+  const admit = (peer: object, port: number) => [{ from: [peer], ports: [{ protocol: "TCP", port }] }];
+
+  yield stored("namespaces", "v1", "Namespace", { name: namespace, labels: nameLabel(namespace) });
+  yield stored("serviceaccounts", "v1", "ServiceAccount", { namespace, name: "default" });
+  yield policy("deny", {}, []);
+  yield policy("metrics", {}, admit({ namespaceSelector: { matchLabels: nameLabel("team-0") } }, 9090));
+  for (let number = 0; number < APPS; number++) {
+    const metadata = { namespace, name: `app-${number}` };
+    const spec = { clusterIP: "None", selector: app(number).matchLabels, ports: [{ name: "http", port: 8080 }] };
+    yield stored("services/specs", "v1", "Service", metadata, { spec });
+    if (number < 3) yield policy(`from-app-${number}`, app(number + 1), admit({ podSelector: app(number) }, 8080));
+  }
+}

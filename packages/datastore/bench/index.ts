@@ -1,0 +1,1 @@
+export { pod, podAddress } from "./pod.ts";
