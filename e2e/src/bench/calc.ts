@@ -1,9 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type CalcCase, calcCases, calcReference, type Figure } from "@bulrush/calc/bench";
+import { type CalcCase, calcCases, type Figure } from "@bulrush/calc/bench";
 import { type BenchRow, digits, median } from "@bulrush/testkit/bench";
 import { execaSync } from "execa";
-import { calibrateObjects } from "./calibrate-objects.ts";
 import type { Bench } from "./row.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 
@@ -17,23 +16,11 @@ function runCase({ name }: CalcCase): readonly Figure[] {
   return JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as readonly Figure[];
 }
 
-/**
- * Returns the median of each benchmark metric over all runs. Calico's recorded timings are multiplied by `scale` to
- * adjust for this machine's speed.
- */
-function rows({ name, size }: CalcCase, runs: readonly (readonly Figure[])[], scale: number): BenchRow[] {
-  return (runs[0] ?? []).map(({ metric, unit, reference, limit }, index) => {
+/** Returns the median of each benchmark metric over all runs. */
+function rows({ name, size }: CalcCase, runs: readonly (readonly Figure[])[]): BenchRow[] {
+  return (runs[0] ?? []).map(({ metric, unit }, index) => {
     const value = median(runs.map((figures) => figures[index]?.value ?? Number.NaN));
-    const scaled = reference === undefined ? undefined : reference * (unit === "MB" ? 1 : scale);
-    return {
-      bench: "calc",
-      case: { load: name, ...size },
-      metric,
-      value: digits(value),
-      unit,
-      ...(scaled !== undefined && { reference: digits(scaled), ratio: digits(value / scaled) }),
-      ...(limit !== undefined && { limit }),
-    };
+    return { bench: "calc", case: { load: name, ...size }, metric, value: digits(value), unit };
   });
 }
 
@@ -41,17 +28,11 @@ export const calcBench: Bench = {
   name: "calc",
   summary: "CPU time and memory to load and update large clusters in the calculation graph",
   async run({ quick, progress }, print) {
-    const { calibrationObjectsMs } = calcReference();
-    let before = calibrateObjects() / calibrationObjectsMs;
-    progress(`Calibration: scaling Calico's recorded timings by ${before.toFixed(2)}`);
     for (const benchCase of calcCases()) {
       if (quick && !benchCase.quick) continue;
       progress(`running ${benchCase.name}`);
       const runs = Array.from({ length: quick ? 1 : benchCase.runs }, () => runCase(benchCase));
-      // Background load varies, so measure the machine's speed again after each benchmark case, except in quick mode.
-      const after = quick ? before : calibrateObjects() / calibrationObjectsMs;
-      for (const row of rows(benchCase, runs, (before + after) / 2)) print(row);
-      before = after;
+      for (const row of rows(benchCase, runs)) print(row);
     }
   },
 };

@@ -1,9 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { calcReference } from "@bulrush/calc/bench";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { execa } from "execa";
-import { calibrateObjects } from "./calibrate-objects.ts";
 import type { Bench } from "./row.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 
@@ -24,10 +22,8 @@ function inNamespace(name: string, summary: string): Bench {
   return {
     name,
     summary,
-    async run({ quick, progress }, print) {
-      const scale = calibrateObjects() / calcReference().calibrationObjectsMs;
-      progress(`Calibration: scaling Calico's recorded timings by ${scale.toFixed(2)}`);
-      const node = [process.execPath, "--conditions=bulrush-source", MAIN, name, `--scale=${scale}`];
+    async run({ quick }, print) {
+      const node = [process.execPath, "--conditions=bulrush-source", MAIN, name];
       const child = execa({ stderr: "inherit" })`${unshareCommand()} ${node} ${quick ? ["--quick"] : []}`;
       for await (const line of child) print(JSON.parse(line) as BenchRow);
     },

@@ -23,7 +23,7 @@ const BENCHES: readonly Bench[] = [
 const HELP = `Usage: npm run bench -- NAME [--quick]
 
 Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?,"ratio"?,"limit"?}.
-  reference     Calico's result: measured in the same run by processes, otherwise recorded and scaled to this machine
+  reference     Calico's result, measured in the same run
   floor         A baseline measured in the same run
   ratio         value / reference, or value / floor
   limit         Upper bound on ratio if present, otherwise on value

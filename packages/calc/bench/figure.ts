@@ -4,10 +4,6 @@ export interface Figure {
   readonly metric: string;
   readonly value: number;
   readonly unit: "ms" | "us" | "ns" | "MB";
-  /** Calico's result on the baseline machine. Times must be scaled to this machine before comparison. */
-  readonly reference?: number;
-  /** Upper bound on `value / reference`, or on `value` if there is no Calico result. */
-  readonly limit?: number;
 }
 
 /** A benchmark case. Run each case in a separate process so that other cases do not affect its heap or CPU time. */
@@ -20,12 +16,6 @@ export interface CalcCase {
   readonly runs: number;
   /** Runs the case once. Throws if the output counts differ from the expected counts. */
   run(): readonly Figure[];
-}
-
-/** Calico's result and the pass/fail threshold for one benchmark metric. */
-export interface ReferenceFigure {
-  readonly reference?: number;
-  readonly limit?: number;
 }
 
 /** Throws if `actual` differs from `expected` by more than `tolerance`, a fraction of `expected`. */

@@ -6,7 +6,6 @@ import { isolatedCustomersUpdates } from "./isolated-customers.ts";
 import { kubernetesUpdates } from "./kubernetes-cluster.ts";
 import { countingGraph, type LoadResult, measureLoad, measureStream } from "./measure.ts";
 import { checkOutputs, emptyOutputs, type Outputs } from "./outputs.ts";
-import { type CalcReference, calcReference, type LoadFigures } from "./reference.ts";
 import { measureEvaluate, measureParse } from "./selector.ts";
 import { snapshotUpdates } from "./snapshot.ts";
 import { type LoadedGraph, measureOperation, type Operation } from "./steady-state.ts";
@@ -14,7 +13,6 @@ import { TagCluster } from "./tag-cluster.ts";
 import { tagOperations } from "./tag-operations.ts";
 
 export type { CalcCase, Figure } from "./figure.ts";
-export { calcReference } from "./reference.ts";
 
 /**
  * Expected counts of calculation graph output for 10,000 tenant namespaces with 200 local pods, independent of the
@@ -31,51 +29,97 @@ const CUSTOMER_OUTPUTS: Partial<Outputs> = {
   namespaces: 10_000,
 };
 
+/** The sizes of the snapshot cases, and the output counts that each must produce. */
+const SNAPSHOTS = [
+  {
+    name: "snapshot-250k-tag",
+    size: { remoteEndpoints: 250_000, tagPolicies: 10_000, netSetPolicies: 0 },
+    outputs: {
+      ipSets: 29,
+      members: 250_200,
+      policies: 10_000,
+      rules: 50_000,
+      endpoints: 200,
+      ingressEntries: 72_893,
+      egressEntries: 72_893,
+      profiles: 100,
+      namespaces: 100,
+    },
+  },
+  {
+    name: "snapshot-10k-1k-netset",
+    size: { remoteEndpoints: 10_000, tagPolicies: 0, netSetPolicies: 1000 },
+    outputs: {
+      ipSets: 1000,
+      members: 111_800,
+      policies: 1000,
+      rules: 1000,
+      endpoints: 200,
+      ingressEntries: 200_000,
+      egressEntries: 200_000,
+      profiles: 100,
+      namespaces: 100,
+    },
+  },
+  {
+    name: "snapshot-10k-10k-netset",
+    size: { remoteEndpoints: 10_000, tagPolicies: 0, netSetPolicies: 10_000 },
+    outputs: {
+      ipSets: 10_000,
+      members: 1_118_000,
+      policies: 10_000,
+      rules: 10_000,
+      endpoints: 200,
+      ingressEntries: 2_000_000,
+      egressEntries: 2_000_000,
+      profiles: 100,
+      namespaces: 100,
+    },
+  },
+] as const;
+
 /** Number of runs per load benchmark; the median is reported. */
 const LOADS = 3;
 
 /** Returns all benchmark cases of the calculation graph. */
 export function calcCases(): CalcCase[] {
-  const reference = calcReference();
   return [
-    selectorCase(reference),
-    ...isolatedCases(reference),
-    ...snapshotCases(reference),
-    kubernetesCase(reference),
-    ...steadyStateCases(reference),
-    residentCase(reference),
+    selectorCase(),
+    ...isolatedCases(),
+    ...snapshotCases(),
+    kubernetesCase(),
+    ...steadyStateCases(),
+    residentCase(),
   ];
 }
 
-function loadFigures(name: string, result: LoadResult, reference: LoadFigures, expected: Partial<Outputs>): Figure[] {
+function loadFigures(name: string, result: LoadResult, expected: Partial<Outputs>): Figure[] {
   checkOutputs(name, result.outputs, expected);
   // Use the graph after the heap measurement so that it cannot be garbage collected earlier.
   if (result.graph.stats.policies < 0) throw new Error("Graph reports a negative policy count");
   return [
-    { metric: "cpu", value: result.cpuMs, unit: "ms", ...reference.cpu },
-    { metric: "live-heap", value: result.heapMB, unit: "MB", ...reference.heap },
+    { metric: "cpu", value: result.cpuMs, unit: "ms" },
+    { metric: "live-heap", value: result.heapMB, unit: "MB" },
   ];
 }
 
-function snapshotCases(reference: CalcReference): CalcCase[] {
-  return reference.snapshots.map((figures) => ({
-    name: figures.name,
-    size: { ...figures.size },
+function snapshotCases(): CalcCase[] {
+  return SNAPSHOTS.map((snapshot) => ({
+    name: snapshot.name,
+    size: { ...snapshot.size },
     quick: false,
     runs: LOADS,
     run: () =>
       loadFigures(
-        figures.name,
-        measureLoad(() => snapshotUpdates(figures.size)),
-        figures,
-        figures.outputs,
+        snapshot.name,
+        measureLoad(() => snapshotUpdates(snapshot.size)),
+        snapshot.outputs,
       ),
   }));
 }
 
-function isolatedCases(reference: CalcReference): CalcCase[] {
-  return reference.isolatedCustomers.map((figures) => {
-    const { customers } = figures;
+function isolatedCases(): CalcCase[] {
+  return [1000, 10_000, 100_000].map((customers) => {
     const name = `isolated-customers-${customers / 1000}k`;
     const expected: Partial<Outputs> = {
       ipSets: 100,
@@ -97,7 +141,6 @@ function isolatedCases(reference: CalcReference): CalcCase[] {
         loadFigures(
           name,
           measureLoad(() => isolatedCustomersUpdates(customers)),
-          figures,
           expected,
         ),
     };
@@ -105,7 +148,7 @@ function isolatedCases(reference: CalcReference): CalcCase[] {
 }
 
 /** Returns a benchmark case that treats every pod as local, so that all policies are active at once. */
-function kubernetesCase({ kubernetes }: CalcReference): CalcCase {
+function kubernetesCase(): CalcCase {
   const namespaces = 25_000;
   const name = "kubernetes-25k-namespaces";
   return {
@@ -127,14 +170,14 @@ function kubernetesCase({ kubernetes }: CalcReference): CalcCase {
         namespaces,
       });
       return [
-        { metric: "cpu", value: result.cpuMs, unit: "ms", ...kubernetes.cpu },
-        { metric: "resident-set", value: result.residentMB, unit: "MB", ...kubernetes.heap },
+        { metric: "cpu", value: result.cpuMs, unit: "ms" },
+        { metric: "resident-set", value: result.residentMB, unit: "MB" },
       ];
     },
   };
 }
 
-function residentCase({ resident }: CalcReference): CalcCase {
+function residentCase(): CalcCase {
   const cluster = new CustomerCluster(10_000, 25);
   const name = "customers-250k";
   return {
@@ -145,12 +188,12 @@ function residentCase({ resident }: CalcReference): CalcCase {
     run() {
       const result = measureStream(cluster.updates());
       checkOutputs(name, result.outputs, { ...CUSTOMER_OUTPUTS, members: 7400 });
-      return [{ metric: "resident-set", value: result.residentMB, unit: "MB", ...resident }];
+      return [{ metric: "resident-set", value: result.residentMB, unit: "MB" }];
     },
   };
 }
 
-function steadyStateCases(reference: CalcReference): CalcCase[] {
+function steadyStateCases(): CalcCase[] {
   const tag = new TagCluster(100_000, 10_000);
   const customers = new CustomerCluster(10_000, 10);
   return [
@@ -172,7 +215,7 @@ function steadyStateCases(reference: CalcReference): CalcCase[] {
           profiles: 100,
           namespaces: 100,
         });
-        return steadyStateFigures(loaded, tagOperations(tag), reference.tagSteadyState);
+        return steadyStateFigures(loaded, tagOperations(tag));
       },
     },
     {
@@ -183,22 +226,17 @@ function steadyStateCases(reference: CalcReference): CalcCase[] {
       run() {
         const loaded = loadInSync(customers.updates());
         checkOutputs("steady-state-customers", loaded.outputs, { ...CUSTOMER_OUTPUTS, members: 3000 });
-        return steadyStateFigures(loaded, customerOperations(customers), reference.customerSteadyState);
+        return steadyStateFigures(loaded, customerOperations(customers));
       },
     },
   ];
 }
 
-function steadyStateFigures(
-  loaded: LoadedGraph,
-  operations: readonly Operation[],
-  figures: CalcReference["tagSteadyState"],
-): Figure[] {
+function steadyStateFigures(loaded: LoadedGraph, operations: readonly Operation[]): Figure[] {
   return operations.map((operation) => ({
     metric: operation.name,
     value: measureOperation(loaded, operation),
     unit: "us",
-    ...figures[operation.name],
   }));
 }
 
@@ -211,15 +249,15 @@ function loadInSync(updates: Iterable<Update>): LoadedGraph {
   return { graph, outputs };
 }
 
-function selectorCase({ selector }: CalcReference): CalcCase {
+function selectorCase(): CalcCase {
   return {
     name: "selector",
     size: { terms: 3, labels: 8 },
     quick: true,
     runs: 1,
     run: () => [
-      { metric: "parse", value: measureParse(), unit: "us", ...selector.parse },
-      { metric: "evaluate", value: measureEvaluate(), unit: "ns", ...selector.evaluate },
+      { metric: "parse", value: measureParse(), unit: "us" },
+      { metric: "evaluate", value: measureEvaluate(), unit: "ns" },
     ],
   };
 }

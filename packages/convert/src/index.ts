@@ -18,7 +18,7 @@ export { convertMigration } from "./kubernetes/live-migration.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName } from "./kubernetes/profile.ts";
-export { parseWorkloadName, workloadInterfaceName } from "./kubernetes/workload-name.ts";
+export { parseWorkloadName } from "./kubernetes/workload-name.ts";
 export { builtInResources } from "./store/built-in.ts";
 export { type SourcedItem, storeItems } from "./store/items.ts";
 export { KeyTracker, type TrackedChange } from "./store/key-tracker.ts";

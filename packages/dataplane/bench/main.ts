@@ -16,7 +16,7 @@ const BENCHES: Readonly<Record<string, readonly ((options: BenchOptions) => Prom
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { quick: { type: "boolean", default: false }, scale: { type: "string", default: "1" } },
+  options: { quick: { type: "boolean", default: false } },
 });
 const benches = BENCHES[positionals[0] ?? ""];
 if (benches === undefined) {
@@ -24,5 +24,5 @@ if (benches === undefined) {
   process.exitCode = 2;
 } else {
   const print = (row: BenchRow): void => console.log(JSON.stringify(row));
-  for (const bench of benches) await bench({ quick: values.quick, scale: Number(values.scale), print });
+  for (const bench of benches) await bench({ quick: values.quick, print });
 }

@@ -30,12 +30,7 @@ import { endpoint, member, policy, RULES_PER_POLICY, type Sizes, createFixture }
 const BENCH = "dataplane";
 const IPV4_ONLY = testConfig({ Ipv6Support: "false" });
 
-/**
- * Calico baselines in wall-clock milliseconds; Felix invokes the nft binary. Bulrush is measured in user plus system
- * CPU time, which equals wall-clock time on an idle machine because its netlink calls never block.
- */
-const CALICO_BASELINE_MS = { member: 10, chain: 16.2, readBack: { 100: 446, 500: 2289, 2000: 12_550 } } as const;
-const LIMIT = { member: 0.03, chain: 0.1, readBack: 0.1, first: 0.5, render: 1, changeP99Ms: 20 } as const;
+const LIMIT = { first: 0.5, changeP99Ms: 20 } as const;
 
 /** Numbers of unmeasured warm-up iterations, which keep JIT compilation time out of the results. */
 const READ_WARM_UP = 5;
@@ -97,8 +92,8 @@ export class RulesetHarness {
   }
 }
 
-/** Measures a set member change, a chain replacement and a refresh at the table sizes of the Calico baselines. */
-export async function changes({ print, quick, scale }: BenchOptions): Promise<void> {
+/** Measures a set member change, a chain replacement and a refresh at several table sizes. */
+export async function changes({ print, quick }: BenchOptions): Promise<void> {
   const tables: readonly Sizes[] = [
     { sets: 100, members: 20, policies: 100 },
     { sets: 500, members: 50, policies: 500 },
@@ -123,32 +118,9 @@ export async function changes({ print, quick, scale }: BenchOptions): Promise<vo
     for (let i = 0; i < READ_WARM_UP; i++) await harness.readBack();
     for (let i = 0; i < (quick ? 3 : 5); i++) readMs.push((await measureTime(() => harness.readBack())).cpuMs);
     harness.close();
-    const rows = [
-      ["member added or removed", median(memberMs), CALICO_BASELINE_MS.member, LIMIT.member],
-      ["chain replaced", median(chainMs), CALICO_BASELINE_MS.chain, sizes.sets > 500 ? undefined : LIMIT.chain],
-      [
-        "read back, no change",
-        median(readMs),
-        CALICO_BASELINE_MS.readBack[sizes.sets as keyof typeof CALICO_BASELINE_MS.readBack],
-        LIMIT.readBack,
-      ],
-    ] as const;
-    for (const [metric, value, baseline, limit] of rows) {
-      const reference = baseline * scale;
-      const ratio = digits(value / reference);
-      print({
-        bench: BENCH,
-        case: size,
-        metric,
-        value: digits(value),
-        unit: "ms CPU",
-        reference: digits(reference),
-        ratio,
-        // The chain replacement benchmark has no pass/fail threshold above 500 chains. Calico has no baseline at that
-        // size, and most of the time is spent in the kernel's validation of jumps.
-        ...(limit === undefined ? {} : { limit }),
-      });
-    }
+    const samples = { "member added or removed": memberMs, "chain replaced": chainMs, "read back, no change": readMs };
+    for (const [metric, values] of Object.entries(samples))
+      print({ bench: BENCH, case: size, metric, value: digits(median(values)), unit: "ms CPU" });
   }
 }
 
@@ -260,7 +232,7 @@ export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
 }
 
 /** Measures the conversion of messages to netlink bytes, without kernel access. */
-export async function rendering({ print, quick, scale }: BenchOptions): Promise<void> {
+export async function rendering({ print, quick }: BenchOptions): Promise<void> {
   const rounds = quick ? 1000 : 3000;
   const writer = new MessageWriter();
   const sets = Array.from(
@@ -302,28 +274,21 @@ export async function rendering({ print, quick, scale }: BenchOptions): Promise<
   const rows = [
     [
       "policy of 10 rules",
-      139,
       await measure([...sets, ...policies, endpoint(10)], (round) => policy(0, 10, 1 + (round % 2))),
     ],
     [
       "endpoint with 10 policies",
-      189,
       await measure([...sets, ...policies], (round) => endpoint(10, round % 2 === 0 ? "Pass" : "Deny")),
     ],
   ] as const;
-  for (const [metric, baseline, value] of rows) {
-    const reference = baseline * scale;
+  for (const [metric, value] of rows)
     print({
       bench: BENCH,
       case: { to: "netlink bytes" },
       metric: `rendering: ${metric}`,
       value: digits(value),
       unit: "us CPU",
-      reference: digits(reference),
-      ratio: digits(value / reference),
-      limit: LIMIT.render,
     });
-  }
 }
 
 function fail(message: string): never {

@@ -2,8 +2,6 @@ import type { BenchRow } from "@bulrush/testkit/bench";
 
 export interface BenchOptions {
   readonly quick: boolean;
-  /** How many times slower this machine is than the machine on which the Calico baselines were measured. */
-  readonly scale: number;
   readonly print: (row: BenchRow) => void;
 }
 

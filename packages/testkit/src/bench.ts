@@ -10,7 +10,7 @@ export interface BenchRow {
   readonly unit: string;
   /** A baseline measured in the same run, such as the same work done by a system tool. */
   readonly floor?: number;
-  /** Calico's result, scaled to this machine. */
+  /** Calico's result, measured in the same run. */
   readonly reference?: number;
   /**
    * The measured `value` divided by Calico's result (`reference`), or by the baseline (`floor`) if that result is

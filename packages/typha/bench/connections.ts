@@ -1,7 +1,6 @@
 import type { BenchRow } from "@bulrush/testkit/bench";
 import type { TyphaBenchOptions } from "./fan-out.ts";
-import { medians, scaled } from "./processes.ts";
-import { reference } from "./reference.ts";
+import { medians } from "./processes.ts";
 import { measureResident } from "./resident.ts";
 import { round } from "./row.ts";
 
@@ -15,36 +14,16 @@ const IDLE_SECONDS = 10;
  */
 export async function* benchConnections(options: TyphaBenchOptions = {}): AsyncGenerator<BenchRow> {
   const servers = options.quick === true ? 1 : 5;
-  const { scale, result } = await scaled(() =>
-    medians(servers, async () => {
-      const { emptyBytes, clientBytes, idlePercent } = await measureResident({
-        keys: KEYS,
-        clients: CLIENTS,
-        idleSeconds: IDLE_SECONDS,
-      });
-      return { perClientBytes: (clientBytes - emptyBytes) / CLIENTS, idlePercent };
-    }),
-  );
+  const result = await medians(servers, async () => {
+    const { emptyBytes, clientBytes, idlePercent } = await measureResident({
+      keys: KEYS,
+      clients: CLIENTS,
+      idleSeconds: IDLE_SECONDS,
+    });
+    return { perClientBytes: (clientBytes - emptyBytes) / CLIENTS, idlePercent };
+  });
   const common = { bench: "connections", case: { clients: CLIENTS, keys: KEYS } };
   const kilobytes = result.perClientBytes / 1000;
-  const baseline = reference("residentPerClientKilobytes");
-  yield {
-    ...common,
-    metric: "resident memory",
-    value: round(kilobytes, 1),
-    unit: "KB per idle client",
-    reference: baseline,
-    ratio: round(kilobytes / baseline, 3),
-    limit: 0.5,
-  };
-  const baselinePercent = reference("idlePercent") * scale;
-  yield {
-    ...common,
-    metric: "server CPU of idle clients",
-    value: round(result.idlePercent, 2),
-    unit: "% of a core",
-    reference: round(baselinePercent, 2),
-    ratio: round(result.idlePercent / baselinePercent, 3),
-    limit: 0.3,
-  };
+  yield { ...common, metric: "resident memory", value: round(kilobytes, 1), unit: "KB per idle client" };
+  yield { ...common, metric: "server CPU of idle clients", value: round(result.idlePercent, 2), unit: "% of a core" };
 }

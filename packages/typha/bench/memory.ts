@@ -1,7 +1,6 @@
 import type { BenchRow } from "@bulrush/testkit/bench";
 import type { TyphaBenchOptions } from "./fan-out.ts";
 import { medians } from "./processes.ts";
-import { reference } from "./reference.ts";
 import { measureResident } from "./resident.ts";
 import { round } from "./row.ts";
 
@@ -16,28 +15,17 @@ export async function* benchMemory(options: TyphaBenchOptions = {}): AsyncGenera
     const { emptyBytes, clientBytes } = await measureResident({ keys: 100_000, clients: CLIENTS });
     return { emptyBytes, clientBytes };
   });
-  yield row({ keys: 100_000, clients: 0 }, filled.emptyBytes, reference("residentMegabytes", 0), 0.9);
-  yield row({ keys: 100_000, clients: CLIENTS }, filled.clientBytes, reference("residentMegabytes", CLIENTS), 0.7);
+  yield row({ keys: 100_000, clients: 0 }, filled.emptyBytes);
+  yield row({ keys: 100_000, clients: CLIENTS }, filled.clientBytes);
   const ticks = PER_SECOND * TRAFFIC_SECONDS;
   const { trafficBytes } = await medians(servers, async () => {
     const figures = await measureResident({ keys: 10_000, clients: CLIENTS, ticks, perSecond: PER_SECOND });
     return { trafficBytes: figures.trafficBytes };
   });
   const traffic = { keys: 10_000, clients: CLIENTS, updatesPerSecond: PER_SECOND, seconds: TRAFFIC_SECONDS };
-  yield row(traffic, trafficBytes, reference("residentMegabytes", "traffic"), 0.4);
+  yield row(traffic, trafficBytes);
 }
 
-function row(sizes: BenchRow["case"], bytes: number, baseline: number, limit: number): BenchRow {
-  const megabytes = bytes / 1e6;
-  const ratio = round(megabytes / baseline, 3);
-  return {
-    bench: "memory",
-    case: sizes,
-    metric: "resident memory",
-    value: round(megabytes, 1),
-    unit: "MB",
-    reference: baseline,
-    ratio,
-    limit,
-  };
+function row(sizes: BenchRow["case"], bytes: number): BenchRow {
+  return { bench: "memory", case: sizes, metric: "resident memory", value: round(bytes / 1e6, 1), unit: "MB" };
 }

@@ -5,7 +5,6 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { median } from "@bulrush/testkit/bench";
-import { reference } from "./reference.ts";
 
 /** Source directory of the test certificates, which the build output does not include. */
 const CERTIFICATES = join(import.meta.dirname, "../src/testing/certificates");
@@ -41,25 +40,6 @@ export async function runPair<T>({ keys, perTick, clients, args, isLean = false 
     server.kill();
     rmSync(directory, { recursive: true });
   }
-}
-
-/**
- * Returns the current cost of small socket writes, relative to the machine on which Calico was measured. On a shared
- * machine the ratio varies from minute to minute.
- */
-export async function socketScale(): Promise<number> {
-  const child = start(SERVER_CORE, "calibrate.ts", []);
-  return Number(await firstLine(child)) / reference("calibrationSocketMs");
-}
-
-/**
- * Runs `work` and measures this machine's speed before and after. Returns the result and the mean factor for scaling
- * Calico's recorded measurements to this machine.
- */
-export async function scaled<T>(work: () => Promise<T>): Promise<{ readonly scale: number; readonly result: T }> {
-  const before = await socketScale();
-  const result = await work();
-  return { scale: (before + (await socketScale())) / 2, result };
 }
 
 /** Runs `work` repeatedly and returns the median of each result field. */

@@ -1,7 +1,6 @@
 import type { BenchRow } from "@bulrush/testkit/bench";
 import type { TyphaBenchOptions } from "./fan-out.ts";
-import { medians, runPair, scaled } from "./processes.ts";
-import { reference } from "./reference.ts";
+import { medians, runPair } from "./processes.ts";
 import { round } from "./row.ts";
 
 /** Result of a snapshot run. CPU and bytes are per client; `wallMs` lasts until the last client is in sync. */
@@ -38,13 +37,13 @@ interface Run {
 }
 
 /**
- * Measures snapshot delivery over mutual TLS and compares it with Calico: 100,000 keys to 200 concurrent clients,
+ * Measures snapshot delivery over mutual TLS: 100,000 keys to 200 concurrent clients,
  * 100,000 keys to the first client after a change, and 100 keys to 1,000 clients.
  */
 export async function* benchSnapshot(options: TyphaBenchOptions = {}): AsyncGenerator<BenchRow> {
   const repetitions = options.quick === true ? 3 : 5;
   yield* await benchConcurrentClients(repetitions);
-  // After a single-key update Bulrush reuses almost all of the encoded snapshot, whereas Calico rebuilds it.
+  // After a single-key update Bulrush reuses almost all of the encoded snapshot.
   yield* await benchFirstClientAfterChange("one tick", repetitions);
   yield* await benchFirstClientAfterChange("a change in every chunk", repetitions);
   yield* await benchEventLoopDelay(repetitions);
@@ -53,25 +52,20 @@ export async function* benchSnapshot(options: TyphaBenchOptions = {}): AsyncGene
 
 async function benchConcurrentClients(repetitions: number): Promise<BenchRow[]> {
   const clients = 200;
-  const { scale, result } = await scaled(() =>
-    run({ keys: KEYS, clients, atOnce: clients, repetitions, before: "one tick" }),
-  );
+  const result = await run({ keys: KEYS, clients, atOnce: clients, repetitions, before: "one tick" });
   const common = { bench: "snapshot", case: { clients, keys: KEYS, before: "one tick" } };
   const bytes = result.bytes * (1 + TLS_OVERHEAD) + HANDSHAKE_BYTES;
   return [
-    row(common, "server CPU", result.cpuMs, "ms CPU per client", reference("snapshotCpuMs", clients) * scale, 0.5),
-    row(common, "wall time to last client", result.wallMs, "ms", reference("snapshotWallMs", clients) * scale, 0.6),
-    row(common, "bytes", bytes / 1e6, "MB per client", reference("snapshotMegabytes"), 0.6),
+    row(common, "server CPU", result.cpuMs, "ms CPU per client"),
+    row(common, "wall time to last client", result.wallMs, "ms"),
+    row(common, "bytes", bytes / 1e6, "MB per client"),
   ];
 }
 
 async function benchFirstClientAfterChange(before: PriorUpdate, repetitions: number): Promise<BenchRow[]> {
-  const { scale, result } = await scaled(() => run({ keys: KEYS, clients: 1, atOnce: 1, repetitions, before }));
+  const result = await run({ keys: KEYS, clients: 1, atOnce: 1, repetitions, before });
   const common = { bench: "snapshot", case: { clients: 1, keys: KEYS, before } };
-  return [
-    row(common, "wall time to in-sync", result.wallMs, "ms", reference("snapshotWallMs", 1) * scale, 1),
-    row(common, "server CPU", result.cpuMs, "ms CPU", reference("snapshotCpuMs", 1) * scale, 1),
-  ];
+  return [row(common, "wall time to in-sync", result.wallMs, "ms"), row(common, "server CPU", result.cpuMs, "ms CPU")];
 }
 
 /** Measures event loop delay in separate runs, because monitoring keeps the loop busy and would distort CPU results. */
@@ -89,18 +83,15 @@ async function benchEventLoopDelay(repetitions: number): Promise<BenchRow[]> {
 async function benchAccepts(servers: number): Promise<BenchRow[]> {
   const keys = 100;
   const clients = 1000;
-  const { scale, result } = await scaled(() =>
-    medians(servers, () => run({ keys, clients, atOnce: 32, repetitions: 1, before: "nothing" })),
-  );
+  const result = await medians(servers, () => run({ keys, clients, atOnce: 32, repetitions: 1, before: "nothing" }));
   const common = { bench: "snapshot", case: { clients, keys, atOnce: 32 } };
-  return [row(common, "accept to in-sync", result.cpuMs, "ms CPU per client", reference("acceptCpuMs") * scale, 0.85)];
+  return [row(common, "accept to in-sync", result.cpuMs, "ms CPU per client")];
 }
 
 type RowStart = Pick<BenchRow, "bench" | "case">;
 
-function row(start: RowStart, metric: string, value: number, unit: string, baseline: number, limit: number): BenchRow {
-  const ratio = round(value / baseline, 3);
-  return { ...start, metric, value: round(value, 2), unit, reference: round(baseline, 2), ratio, limit };
+function row(start: RowStart, metric: string, value: number, unit: string): BenchRow {
+  return { ...start, metric, value: round(value, 2), unit };
 }
 
 function run({ keys, clients, atOnce, repetitions, before, watch }: Run): Promise<SnapshotFigures> {

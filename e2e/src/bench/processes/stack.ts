@@ -1,8 +1,8 @@
 /** A Typha and one node agent, of Bulrush or of Calico. Each agent has a network namespace of its own. */
 import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { workloadInterfaceName } from "@bulrush/convert";
 import { waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
@@ -66,7 +66,8 @@ export class Stack {
       `address add 10.250.${number}.2/24 dev eth0`,
       `address add ${nodeAddress(0)}/16 dev eth0`,
       ...pods.flatMap(({ namespace, object }, i) => {
-        const device = workloadInterfaceName(namespace, object.metadata.name);
+        // Calico's CNI plugin names the host side of a pod's veth pair this way.
+        const device = `cali${createHash("sha1").update(`${namespace}.${object.metadata.name}`).digest("hex").slice(0, 11)}`;
         return [`link add pod${i} up type veth peer name ${device}`, `link set ${device} up`];
       }),
     ];

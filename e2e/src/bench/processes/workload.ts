@@ -10,10 +10,10 @@ export interface ClusterSize {
   readonly localPods: number;
 }
 
-export const SIZES = {
+export const SIZES: Readonly<Record<"small" | "large", ClusterSize>> = {
   small: { namespaces: 2, nodes: 5, localPods: 30 },
   large: { namespaces: 200, nodes: 250, localPods: 100 },
-} as const satisfies Record<string, ClusterSize>;
+};
 
 const APPS = 5;
 const PODS_PER_APP = 15;
