@@ -166,7 +166,7 @@ function defineTests(): void {
   const assertVerdicts = async (probes: readonly ExpectedProbe[]): Promise<void> =>
     assert.deepEqual(await mismatches(lab.prober, probes), []);
 
-  /** Waits until the direct connections show that {@link POD_POLICIES} are, or are not, in force. */
+  /** Waits until the direct connections show that {@link POD_POLICIES} are, or are not, enforced. */
   const waitForPodPolicies = (areEnforced: boolean): Promise<void> =>
     lab.waitForVerdicts(
       "the pod policies change",

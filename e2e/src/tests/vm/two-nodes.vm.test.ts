@@ -76,7 +76,7 @@ function nodeResource({ addresses, ipip, name, wireguard }: typeof A): Resource 
   });
 }
 
-/** What the router counts. */
+/** The kinds of packet that the router counts. */
 const KINDS = {
   plain4: "ip daddr 10.65.0.0/16",
   plain6: "ip6 daddr fd65::/16",

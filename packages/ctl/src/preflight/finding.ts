@@ -4,9 +4,9 @@ import { isOperational } from "../errors.ts";
 /** One result of a check. Every result other than a pass has a remedy. */
 export interface Finding {
   readonly status: "pass" | "warn" | "fail";
-  /** What was found, naming the object. */
+  /** Describes the result and names the affected object. */
   readonly message: string;
-  /** What to do: an imperative sentence without a final period. Empty for a pass. */
+  /** An imperative sentence without a final period. Empty if the check passed. */
   readonly remedy: string;
 }
 

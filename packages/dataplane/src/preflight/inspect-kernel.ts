@@ -6,7 +6,7 @@ import { openHostKernel } from "../kernel/host-kernel.ts";
 import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
 import { probe } from "../kernel/nftables/probe.ts";
 
-/** What a kernel supports, and what other programs have created in one network namespace. */
+/** Supported kernel features, and the objects that other programs created in one network namespace. */
 export interface KernelInspection {
   /** The tables of the agent's base ruleset that the kernel does not accept. The agent cannot start without them. */
   readonly rejectedTables: readonly TableRef[];

@@ -10,7 +10,7 @@ import { type PodProbe, podProbes } from "../protection/pod-probes.ts";
 import { isFelixChain, jumpTargets, OWN_CHAIN_PREFIX } from "./felix-rules.ts";
 import { hostEndpointDependency, legacyLeftovers } from "./leftover-problems.ts";
 
-/** What an agent with default settings would find in this host's firewall after it has replaced Felix. */
+/** The state of the host firewall after an agent with default settings has replaced Felix. */
 export interface HostFirewallReport {
   /** Felix's rules that the agent cannot remove: those in iptables-legacy, and those that host traffic depends on. */
   readonly leftovers: readonly ProtectionProblem[];
