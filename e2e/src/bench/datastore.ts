@@ -26,8 +26,6 @@ interface Size {
   readonly policies: number;
 }
 
-const LIST_MODES = ["paged", "streamed"] as const;
-
 interface Floor {
   readonly cpuMs: number;
   readonly bytes: number;
@@ -137,23 +135,20 @@ export const datastoreBench: Bench = {
     try {
       await server.start();
       const floors: Floor[] = [];
-      const loads = new Map(LIST_MODES.map((lists) => [lists, [] as MeasuredLoad[]]));
+      const loads: MeasuredLoad[] = [];
       for (let round = 1; round <= ROUNDS; round++) {
         const floor = run<Floor>("parse-floor.ts", server.port, size.pods, size.policies);
         floors.push(floor);
         progress(`${round}: JSON.parse of ${(floor.bytes / 1e6).toFixed(0)} MB takes ${seconds(floor.cpuMs)} of CPU`);
-        for (const [lists, measured] of loads) {
-          await server.sentBytes();
-          const load = run<Load>("list-load.ts", server.port, lists);
-          // Expect at least one value per pod and policy. Each namespace's profile adds three more.
-          if (load.values < size.pods + size.policies)
-            throw new Error(`Incomplete list: received only ${load.values} values`);
-          measured.push({ ...load, bytes: await server.sentBytes() });
-          progress(`${round}: ${lists} in sync after ${seconds(load.wallMs)}, ${seconds(load.cpuMs)} of CPU`);
-        }
+        await server.sentBytes();
+        const load = run<Load>("list-load.ts", server.port);
+        // Expect at least one value per pod and policy. Each namespace's profile adds three more.
+        if (load.values < size.pods + size.policies)
+          throw new Error(`Incomplete list: received only ${load.values} values`);
+        loads.push({ ...load, bytes: await server.sentBytes() });
+        progress(`${round}: in sync after ${seconds(load.wallMs)}, ${seconds(load.cpuMs)} of CPU`);
       }
-      for (const [lists, measured] of loads)
-        for (const row of rows({ bench: "datastore", case: { ...size, lists } }, floors, measured, quick)) print(row);
+      for (const row of rows({ bench: "datastore", case: size }, floors, loads, quick)) print(row);
     } finally {
       server.stop();
     }

@@ -1,9 +1,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SERVER_CERTIFICATE, SERVER_KEY } from "../src/drivers/kubernetes/testing/server-certificate.ts";
-import { type Collection, collectionsOf, endOfListText, eventsText, pageText } from "./cluster.ts";
+import { collectionsOf, pageText } from "./cluster.ts";
 
 /**
  * Usage: node api-server.ts PODS POLICIES
@@ -14,50 +13,25 @@ import { type Collection, collectionsOf, endOfListText, eventsText, pageText } f
  * It serves only JSON, which is the slower path: a real API server sends Pods as protobuf.
  */
 
-const EVENTS_PER_WRITE = 50;
-
 const [pods = 0, policies = 0] = process.argv.slice(2).map(Number);
 const collections = new Map(collectionsOf({ pods, policies }).map((collection) => [collection.path, collection]));
 /** Total response bytes by request path. */
 const sentBytes = new Map<string, number>();
 
-function send(response: ServerResponse, path: string, text: string): boolean {
-  sentBytes.set(path, (sentBytes.get(path) ?? 0) + Buffer.byteLength(text));
-  return response.write(text);
-}
-
-async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+function serve(request: IncomingMessage, response: ServerResponse): void {
   const { pathname: path, searchParams: query } = new URL(request.url ?? "/", "https://127.0.0.1");
   response.setHeader("content-type", "application/json");
-  if (path === "/version") response.end('{"major":"1","minor":"36"}');
-  else if (path === "/apis") response.end('{"kind":"APIGroupList","groups":[{"name":"crd.projectcalico.org"}]}');
+  if (path === "/apis") response.end('{"kind":"APIGroupList","groups":[{"name":"crd.projectcalico.org"}]}');
+  else if (query.has("watch")) response.flushHeaders();
   else {
     const collection = collections.get(path) ?? { path, apiVersion: "v1", kind: "Thing", count: 0, make: () => ({}) };
-    if (query.get("watch") === null) {
-      send(
-        response,
-        path,
-        pageText(collection, Number(query.get("continue") ?? 0), Number(query.get("limit") ?? Infinity)),
-      );
-      response.end();
-    } else {
-      response.flushHeaders();
-      if (query.get("sendInitialEvents") === "true") await streamList(response, collection);
-    }
+    const text = pageText(collection, Number(query.get("continue") ?? 0), Number(query.get("limit") ?? Infinity));
+    sentBytes.set(path, (sentBytes.get(path) ?? 0) + Buffer.byteLength(text));
+    response.end(text);
   }
 }
 
-async function streamList(response: ServerResponse, collection: Collection): Promise<void> {
-  for (let n = 0; n < collection.count; n += EVENTS_PER_WRITE) {
-    send(response, collection.path, eventsText(collection, n, EVENTS_PER_WRITE));
-    while (response.writableNeedDrain && !response.destroyed) await sleep(1);
-  }
-  send(response, collection.path, endOfListText(collection));
-}
-
-const server = createServer({ key: SERVER_KEY, cert: SERVER_CERTIFICATE }, (request, response) => {
-  void serve(request, response);
-});
+const server = createServer({ key: SERVER_KEY, cert: SERVER_CERTIFICATE }, serve);
 server.listen(0, "127.0.0.1", () => console.log((server.address() as AddressInfo).port));
 process.stdin.on("data", () => {
   console.log(JSON.stringify(Object.fromEntries(sentBytes)));

@@ -58,18 +58,3 @@ export function pageText(collection: Collection, start: number, limit: number): 
   const items = itemsText(collection, start, limit);
   return `{"kind":"${kind}List","apiVersion":"${apiVersion}","metadata":${metadata},"items":[${items}]}\n`;
 }
-
-/** Returns up to `limit` objects from index `start` as the ADDED events of a streamed list. */
-export function eventsText({ apiVersion, kind, make, count }: Collection, start: number, limit: number): string {
-  const end = Math.min(count, start + limit);
-  let text = "";
-  for (let n = start; n < end; n++)
-    text += `${JSON.stringify({ type: "ADDED", object: { kind, apiVersion, ...make(n) } })}\n`;
-  return text;
-}
-
-/** Returns the BOOKMARK event that ends a streamed list. */
-export function endOfListText({ apiVersion, kind }: Pick<Collection, "apiVersion" | "kind">): string {
-  const metadata = { resourceVersion: LIST_REVISION, annotations: { "k8s.io/initial-events-end": "true" } };
-  return `${JSON.stringify({ type: "BOOKMARK", object: { kind, apiVersion, metadata } })}\n`;
-}

@@ -4,20 +4,19 @@ import { cpuMs } from "@bulrush/testkit/bench";
 import { createSyncer, openDatastore } from "../src/index.ts";
 
 /**
- * Usage: node list-load.ts PORT paged|streamed
+ * Usage: node list-load.ts PORT
  *
  * Measures the Felix syncer on the Kubernetes driver from startup until it is in sync. Retains every value, as Typha
  * does. Prints {"cpuMs","wallMs","peakMB","values"}.
  */
 
-const [port = "", listMode = ""] = process.argv.slice(2);
+const [port = ""] = process.argv.slice(2);
 const clock = systemClock();
 const driver = await openDatastore(
   {
     type: "kubernetes",
     server: `https://127.0.0.1:${port}`,
     insecureSkipTlsVerify: true,
-    listMode: listMode === "paged" ? "paged" : "auto",
   },
   { clock },
 );

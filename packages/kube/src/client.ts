@@ -11,7 +11,6 @@ import {
   ServerConfiguration,
   setHeaderOptions,
   type V1DeleteOptions,
-  VersionApi,
   wrapHttpLibrary,
 } from "@kubernetes/client-node";
 import { KubeError } from "./errors.ts";
@@ -73,14 +72,6 @@ export class KubeClient {
     return this.#call(CustomObjectsApi, `Discover ${apiVersion}`, signal, async (api) => {
       const { resources } = await api.getAPIResources(groupVersion(apiVersion));
       return resources.map(({ name }) => name);
-    });
-  }
-
-  /** Returns the API server's minor version, for example 32 for Kubernetes 1.32. */
-  minorVersion(signal: AbortSignal): Promise<number> {
-    return this.#call(VersionApi, "Get the server version", signal, async (api) => {
-      const { minor } = await api.getCode();
-      return Number.parseInt(minor, 10);
     });
   }
 

@@ -22,10 +22,10 @@ export interface ObjectPage {
   readonly revision: string;
 }
 
-/** A meta/v1 `WatchEvent`, with its encoded size. The caller must restart the watch after an error event. */
+/** A meta/v1 `WatchEvent`. The caller must restart the watch after an error event. */
 export type KubeEvent =
-  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown; readonly bytes: number }
-  | { readonly type: "bookmark"; readonly revision: string; readonly endsInitialEvents: boolean }
+  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown }
+  | { readonly type: "bookmark"; readonly revision: string }
   | { readonly type: "error"; readonly error: KubeError };
 
 /** The reason a watch ended: the server closed it, it failed or was aborted, or it reached the idle timeout. */
@@ -48,8 +48,6 @@ interface WatchOptions {
   readonly timeoutSeconds: number;
   /** Idle timeout. A watch that receives no data for this long is treated as a half-open connection. */
   readonly idleMs: number;
-  /** If true, the watch starts with an event for each existing object, followed by a bookmark. */
-  readonly sendInitialEvents?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -117,13 +115,12 @@ export async function openWatch(
   collection: Collection,
   options: WatchOptions,
 ): Promise<Watch> {
-  const { revision, timeoutSeconds, idleMs, sendInitialEvents = false, signal } = options;
-  const request = collectionRequest(sendInitialEvents ? "List" : "Watch", collection, {
+  const { revision, timeoutSeconds, idleMs, signal } = options;
+  const request = collectionRequest("Watch", collection, {
     watch: "true",
     allowWatchBookmarks: "true",
     timeoutSeconds: String(timeoutSeconds),
     resourceVersion: revision,
-    ...(sendInitialEvents && { sendInitialEvents: "true", resourceVersionMatch: "NotOlderThan" }),
   });
   const { body, codec } = await transport.open({ ...request, signal, timeoutMs: idleMs });
   return readEvents(request.op, body, codec);
@@ -159,7 +156,7 @@ async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec
       const events: KubeEvent[] = [];
       try {
         for (let length = codec.frameLength(pending); length > 0; length = codec.frameLength(pending)) {
-          events.push(toEvent(op, codec.decodeFrame(pending.subarray(0, length)), length));
+          events.push(toEvent(op, codec.decodeFrame(pending.subarray(0, length))));
           pending = pending.subarray(length);
         }
         if (pending.length > MAX_EVENT_BYTES) throw new Error(`larger than ${MAX_EVENT_BYTES} bytes`);
@@ -176,21 +173,19 @@ async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec
   }
 }
 
-function toEvent(op: string, event: unknown, bytes: number): KubeEvent {
+function toEvent(op: string, event: unknown): KubeEvent {
   const { type, object } = fieldsOf(event);
   switch (type) {
     case "ADDED":
-      return { type: "added", object, bytes };
+      return { type: "added", object };
     case "MODIFIED":
-      return { type: "modified", object, bytes };
+      return { type: "modified", object };
     case "DELETED":
-      return { type: "deleted", object, bytes };
+      return { type: "deleted", object };
     case "BOOKMARK": {
-      const { resourceVersion, annotations } = fieldsOf(fieldsOf(object)["metadata"]);
-      const revision = textOf(resourceVersion);
+      const revision = textOf(fieldsOf(fieldsOf(object)["metadata"])["resourceVersion"]);
       if (revision === "") throw new Error("bookmark without a resourceVersion");
-      const endsInitialEvents = fieldsOf(annotations)["k8s.io/initial-events-end"] === "true";
-      return { type: "bookmark", revision, endsInitialEvents };
+      return { type: "bookmark", revision };
     }
     case "ERROR":
       return { type: "error", error: statusError(op, Number(fieldsOf(object)["code"] ?? 0), object) };

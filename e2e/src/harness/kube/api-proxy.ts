@@ -14,17 +14,14 @@ export interface ApiProxyOptions {
   readonly maxPage?: number;
 }
 
-/** Type of API request: first list page, later list page, streaming list, watch, or other. */
-type RequestType = "list" | "continuation" | "stream" | "watch" | "other";
+/** Type of API request: first list page, later list page, watch, or other. */
+type RequestType = "list" | "continuation" | "watch" | "other";
 
 /** Counts of proxied requests. "Expired" means 410 Gone, either as the HTTP status or as a watch event. */
 export interface RequestCounts {
   lists: number;
   continuations: number;
   expiredContinuations: number;
-  streams: number;
-  refusedStreams: number;
-  expiredStreams: number;
   watches: number;
   expiredWatches: number;
 }
@@ -42,9 +39,6 @@ export class ApiProxy {
     lists: 0,
     continuations: 0,
     expiredContinuations: 0,
-    streams: 0,
-    refusedStreams: 0,
-    expiredStreams: 0,
     watches: 0,
     expiredWatches: 0,
   };
@@ -75,7 +69,7 @@ export class ApiProxy {
     return new ApiProxy(options, server);
   }
 
-  /** Number of open watches, excluding streaming lists. */
+  /** Number of open watches. */
   get openWatches(): number {
     return this.#watches.size;
   }
@@ -140,11 +134,8 @@ export class ApiProxy {
     response.writeHead(status, Object.fromEntries(headers));
     // Send the headers now, because a watch may have no events for a long time.
     response.flushHeaders();
-    if ((type === "watch" || type === "stream") && status === 200) {
-      const events = new ExpiredEvents(() => {
-        if (type === "watch") this.traffic.expiredWatches++;
-        else this.traffic.expiredStreams++;
-      });
+    if (type === "watch" && status === 200) {
+      const events = new ExpiredEvents(() => void this.traffic.expiredWatches++);
       upstreamResponse.on("data", (chunk: Buffer) => events.push(chunk));
     }
     // The close handler deals with errors.
@@ -172,11 +163,6 @@ export class ApiProxy {
         traffic.continuations++;
         if (isExpired) traffic.expiredContinuations++;
         return;
-      case "stream":
-        if (isExpired) traffic.expiredStreams++;
-        else if (status === 200) traffic.streams++;
-        else if (status < 500) traffic.refusedStreams++;
-        return;
       case "watch":
         if (isExpired) traffic.expiredWatches++;
         else if (status === 200) traffic.watches++;
@@ -188,7 +174,6 @@ export class ApiProxy {
 
 function classifyRequest(method: string, query: URLSearchParams): RequestType {
   if (method !== "GET") return "other";
-  if (query.get("sendInitialEvents") === "true") return "stream";
   if (query.get("watch") === "true") return "watch";
   if (query.has("continue")) return "continuation";
   // Do not count single-object GETs or the driver's health probe (`limit=1`) as lists.

@@ -12,7 +12,7 @@ interface DaemonOptions {
 
 /** A third-party server that a test can pause, kill and restart. It does not keep this process alive. */
 export class Daemon {
-  #options: DaemonOptions;
+  readonly #options: DaemonOptions;
   #process: Program | undefined;
 
   private constructor(options: DaemonOptions) {
@@ -39,12 +39,9 @@ export class Daemon {
     await this.#process?.stop("SIGKILL");
   }
 
-  /**
-   * Kills the server if it is running, starts it and waits until it is ready. New `args` apply to later restarts too.
-   */
-  async restart(args: readonly string[] = this.#options.args): Promise<void> {
+  /** Kills the server if it is running, starts it and waits until it is ready. */
+  async restart(): Promise<void> {
     await this.kill();
-    this.#options = { ...this.#options, args };
     const { program, isReady } = this.#options;
     this.#process = new Program(program, this.#options);
     this.#process.child.unref();

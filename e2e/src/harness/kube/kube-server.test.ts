@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { gunzipSync } from "node:zlib";
 import { kubeBinaries, skipWithoutKube } from "./binaries.ts";
 import { EtcdServer } from "./etcd-server.ts";
 import { ApiProxy } from "./api-proxy.ts";
@@ -167,13 +171,22 @@ describe("KubeServer", { skip: skipWithoutKube() }, () => {
     );
   });
 
-  test("restart() applies new options, such as a disabled feature gate", async () => {
-    const query =
-      "watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true&timeoutSeconds=1";
-    const streamingListStatus = async () => (await kube.admin.request("GET", `/api/v1/pods?${query}`)).status;
-    assert.equal(await streamingListStatus(), 200);
-    await kube.restart({ featureGates: { WatchList: false } });
-    assert.equal(await streamingListStatus(), 422);
+  test("ApiProxy relays a gzipped list page", async (t) => {
+    await kube.admin.createNamespace("t4");
+    // The API server compresses only responses above 128 KiB.
+    const annotations = { padding: "x".repeat(200_000) };
+    await kube.admin.create({ ...pod("large"), metadata: { name: "large", namespace: "t4", annotations } });
+    const proxy = await ApiProxy.start({ url: kube.url, files: kube.files });
+    t.after(() => proxy.stop());
+    const request = get(`https://127.0.0.1:${proxy.port}/api/v1/namespaces/t4/pods?limit=500`, {
+      ca: kube.files.caPem,
+      headers: { authorization: `Bearer ${ADMIN_TOKEN}`, "accept-encoding": "gzip" },
+    });
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    assert.equal(response.headers["content-encoding"], "gzip");
+    const list: unknown = JSON.parse(gunzipSync(await buffer(response)).toString());
+    assert.partialDeepStrictEqual(list, { items: [{ metadata: { annotations } }] });
+    assert.equal(proxy.traffic.lists, 1);
   });
 
   test("apiserver.restart() and etcd.daemon.restart() keep port and data", async () => {

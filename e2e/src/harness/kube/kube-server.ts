@@ -13,8 +13,6 @@ export interface KubeOptions {
    * {@link EtcdServer.compact}, their watches, continued lists and exact-revision lists return 410.
    */
   readonly uncached?: readonly string[];
-  /** API server feature gates. With `ListFromCacheSnapshot: false`, a compaction expires lists but not watches. */
-  readonly featureGates?: Readonly<Record<string, boolean>>;
   readonly extraArgs?: readonly string[];
 }
 
@@ -36,12 +34,9 @@ export class KubeServer {
   readonly admin: KubeAdmin;
   readonly etcd: EtcdServer;
   readonly apiserver: Daemon;
-  readonly #options: KubeOptions;
 
   private constructor(
-    fields: Pick<KubeServer, "port" | "directory" | "files" | "kubeconfig" | "admin" | "etcd" | "apiserver"> & {
-      readonly options: KubeOptions;
-    },
+    fields: Pick<KubeServer, "port" | "directory" | "files" | "kubeconfig" | "admin" | "etcd" | "apiserver">,
   ) {
     this.port = fields.port;
     this.url = `https://127.0.0.1:${fields.port}`;
@@ -51,7 +46,6 @@ export class KubeServer {
     this.admin = fields.admin;
     this.etcd = fields.etcd;
     this.apiserver = fields.apiserver;
-    this.#options = fields.options;
   }
 
   /** Starts etcd and the API server, and waits until the API server is ready. */
@@ -78,12 +72,12 @@ export class KubeServer {
     }
     const kubeconfig = join(directory, "kubeconfig");
     writeKubeconfig(kubeconfig, url, files.caPem, ADMIN_TOKEN);
-    return new KubeServer({ port, directory, files, kubeconfig, admin, etcd, apiserver, options });
+    return new KubeServer({ port, directory, files, kubeconfig, admin, etcd, apiserver });
   }
 
-  /** Kills and restarts the API server. `changes` override its original options. */
-  async restart(changes: KubeOptions = {}): Promise<void> {
-    await this.apiserver.restart(apiserverArgs(this, { ...this.#options, ...changes }));
+  /** Kills and restarts the API server. */
+  restart(): Promise<void> {
+    return this.apiserver.restart();
   }
 
   /** Returns an API client that authenticates with `token`. The caller closes it. */
@@ -116,7 +110,6 @@ function apiserverArgs(
   options: KubeOptions,
 ): readonly string[] {
   const uncached = (options.uncached ?? []).map((plural) => `${plural}#0`);
-  const gates = Object.entries(options.featureGates ?? {}).map(([name, on]) => `${name}=${String(on)}`);
   return [
     `--etcd-servers=${etcd.endpoint}`,
     "--bind-address=127.0.0.1",
@@ -137,7 +130,6 @@ function apiserverArgs(
     "--enable-priority-and-fairness=false",
     "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
     ...(uncached.length > 0 ? [`--watch-cache-sizes=${uncached.join(",")}`] : []),
-    ...(gates.length > 0 ? [`--feature-gates=${gates.join(",")}`] : []),
     ...(options.extraArgs ?? []),
   ];
 }

@@ -8,9 +8,7 @@ const ALL: Coverage = {
   compactions: 1,
   expiredWatches: 1,
   expiredContinuations: 1,
-  streamedLists: 1,
-  refusedStreams: 1,
-  pagedLists: 1,
+  lists: 1,
   namespacesDeleted: 1,
 };
 

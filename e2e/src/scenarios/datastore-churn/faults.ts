@@ -25,11 +25,7 @@ export interface Coverage {
   expiredWatches: number;
   /** Number of paginated lists whose continue token was rejected with 410 Gone. */
   expiredContinuations: number;
-  /** Number of streaming list (WatchList) requests. */
-  streamedLists: number;
-  /** Number of streaming list requests that the API server rejected. */
-  refusedStreams: number;
-  pagedLists: number;
+  lists: number;
   namespacesDeleted: number;
 }
 
@@ -38,8 +34,6 @@ export interface Fault {
   readonly name: string;
   /** Whether `--quick` runs skip the fault. */
   readonly isLong?: boolean;
-  /** Whether the fault is irreversible and therefore runs only once, at the end. */
-  readonly isLast?: boolean;
   run(context: FaultContext, coverage: Coverage): Promise<void>;
 }
 
@@ -50,7 +44,7 @@ const NEVER = new AbortController().signal;
  */
 const CHANGES_BEFORE_COMPACTION = 10;
 
-/** Kills the API server, runs `whileDown`, and restarts the server unless `whileDown` already did. */
+/** Kills the API server, runs `whileDown`, and restarts the server. */
 async function replaceServer(context: FaultContext, coverage: Coverage, whileDown: () => Promise<void>): Promise<void> {
   const { server, proxy } = context;
   const before = server.apiserver.pid;
@@ -58,7 +52,7 @@ async function replaceServer(context: FaultContext, coverage: Coverage, whileDow
   await server.apiserver.kill();
   await waitFor("the killed API server's watches close", () => proxy.openWatches === 0);
   await whileDown();
-  if (!server.apiserver.isRunning) await server.restart();
+  await server.restart();
   if (server.apiserver.pid !== before && before !== 0) coverage.restarts++;
 }
 
@@ -135,22 +129,7 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "API server killed and etcd compacted before the restart",
-    isLong: true,
     run: (context, coverage) => replaceServer(context, coverage, () => compact(context, coverage)),
-  },
-  {
-    name: "API server restarted without WatchList after an etcd compaction",
-    isLast: true,
-    async run(context, coverage) {
-      const { server, proxy } = context;
-      const { refusedStreams, lists } = proxy.traffic;
-      await replaceServer(context, coverage, async () => {
-        await compact(context, coverage);
-        await server.restart({ featureGates: { WatchList: false } });
-      });
-      await waitFor("the API server rejects a streaming list", () => proxy.traffic.refusedStreams > refusedStreams);
-      await waitFor("a syncer falls back to a paginated list", () => proxy.traffic.lists > lists);
-    },
   },
 ];
 

@@ -23,26 +23,19 @@ function send(message: FromSyncers): Promise<void> {
   });
 }
 
-const drivers = await Promise.all(
-  settings.drivers.map(({ listMode }) =>
-    openDatastore(
-      {
-        type: "kubernetes",
-        kubeconfig: [settings.kubeconfig],
-        server: settings.server,
-        apiGroup: CALICO_V3,
-        qps: 200,
-        watchIdleTimeoutMs: settings.watchIdleTimeoutMs,
-        listMode,
-      },
-      { clock, random },
-    ),
-  ),
+const driver = await openDatastore(
+  {
+    type: "kubernetes",
+    kubeconfig: [settings.kubeconfig],
+    server: settings.server,
+    apiGroup: CALICO_V3,
+    qps: 200,
+    watchIdleTimeoutMs: settings.watchIdleTimeoutMs,
+  },
+  { clock, random },
 );
-const syncers = settings.syncers.map(({ type, driver: index }, syncer) => {
-  const driver = drivers[index];
-  assert(driver !== undefined, `Unknown driver index ${index}`);
-  return createSyncer(type, {
+const syncers = settings.syncers.map((type, syncer) =>
+  createSyncer(type, {
     driver,
     clock,
     callbacks: {
@@ -57,8 +50,8 @@ const syncers = settings.syncers.map(({ type, driver: index }, syncer) => {
         return send({ type: "updates", syncer, updates: serialized });
       },
     },
-  });
-});
+  }),
+);
 
 function mapsAsObjects(_name: string, value: unknown): unknown {
   return value instanceof Map ? Object.fromEntries(value) : value;
@@ -87,7 +80,7 @@ process.on("message", (message: ToSyncers) => {
     }
     case "stop":
       void Promise.all(syncers.map((syncer) => syncer.stop()))
-        .then(() => Promise.all(drivers.map((driver) => driver.close())))
+        .then(() => driver.close())
         .then(() => process.disconnect());
   }
 });

@@ -8,14 +8,7 @@ export interface SyncerSettings {
   readonly server: string;
   readonly watchIdleTimeoutMs: number;
   readonly seed: number;
-  readonly drivers: readonly { readonly listMode: "auto" | "paged" }[];
-  readonly syncers: readonly {
-    /** Name of the syncer in failure messages. */
-    readonly name: string;
-    readonly type: SyncerType;
-    /** Index of the syncer's datastore driver in `drivers`. */
-    readonly driver: number;
-  }[];
+  readonly syncers: readonly SyncerType[];
 }
 
 /** A syncer update as sent over IPC. `hash` (of the content) and `mark` (the write's ID) are absent for a deletion. */

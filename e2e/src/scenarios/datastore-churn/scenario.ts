@@ -6,7 +6,6 @@ import { type Coverage, type Fault, FAULTS, type FaultContext, missingCoverage }
 import { freshList, type ExpectedState } from "./fresh-list.ts";
 import { ChurnOracle } from "./oracle.ts";
 import { memoryGrowth, type MemorySample } from "../../harness/memory-growth.ts";
-import type { SyncerSettings } from "./messages.ts";
 import type { Counts } from "./objects.ts";
 import { withRetries } from "./retry.ts";
 import { SyncerProcess } from "./syncer-process.ts";
@@ -65,15 +64,8 @@ const QUICK_COUNTS: Counts = {
   IPAMBlock: 10,
 };
 
-/** One syncer of each type, plus a second felix syncer so that both streaming and paginated lists are covered. */
-const SYNCERS: SyncerSettings["syncers"] = [
-  { name: "felix (streamed)", type: "felix", driver: 0 },
-  { name: "tunnel-ip-allocation", type: "tunnel-ip-allocation", driver: 0 },
-  { name: "felix (paged)", type: "felix", driver: 1 },
-  { name: "bgp", type: "bgp", driver: 1 },
-  { name: "node-status", type: "node-status", driver: 1 },
-];
-const DRIVERS: SyncerSettings["drivers"] = [{ listMode: "auto" }, { listMode: "paged" }];
+/** One syncer of each type. They share one driver, as in Typha. */
+const SYNCERS: readonly SyncerType[] = ["felix", "tunnel-ip-allocation", "bgp", "node-status"];
 
 /**
  * Resources for which the API server's watch cache is disabled, so that etcd compaction expires their watches and
@@ -86,7 +78,7 @@ const UNCACHED = ["pods", "namespaces", "serviceaccounts", "networkpolicies.netw
  *
  * ```
  *   writer ──────────────────────────────────────────────────> kube-apiserver ─> etcd
- *     │ write history                                               ^   (kill, pause, compact, disable WatchList)
+ *     │ write history                                               ^   (kill, pause, compact)
  *     v                                                             │
  *   oracle <─ updates ─ syncer process ─> TCP proxy ─> HTTP proxy ──┘
  *                           (disconnect, black-hole)   (delay list pages, count 410 responses)
@@ -105,9 +97,7 @@ class Churn {
     compactions: 0,
     expiredWatches: 0,
     expiredContinuations: 0,
-    streamedLists: 0,
-    refusedStreams: 0,
-    pagedLists: 0,
+    lists: 0,
     namespacesDeleted: 0,
   };
   readonly #memory: MemorySample[] = [];
@@ -119,7 +109,7 @@ class Churn {
     const { seed, quick } = options;
     this.#options = options;
     this.#store = store;
-    this.#oracle = new ChurnOracle(SYNCERS.map(({ name }) => name));
+    this.#oracle = new ChurnOracle(SYNCERS);
     this.#writer = new ChurnWriter({
       admin: store.server.admin,
       clock: CLOCK,
@@ -133,7 +123,6 @@ class Churn {
         server: `https://127.0.0.1:${tcpProxy.port}`,
         watchIdleTimeoutMs: WATCH_IDLE_MS,
         seed,
-        drivers: DRIVERS,
         syncers: SYNCERS,
       },
       this.#oracle,
@@ -161,14 +150,13 @@ class Churn {
     await this.#writer.populate();
     progress(`${this.#writer.changes} objects created`);
     await this.#check();
-    const order = FAULTS.filter(({ isLong = false, isLast = false }) => !isLast && !(quick && isLong));
+    const order = FAULTS.filter(({ isLong = false }) => !(quick && isLong));
     const choices = new Choices(seededRandom(seed + 1));
-    // Inject each fault once in order, then random faults until the time is up. Irreversible faults come last.
+    // Inject each fault once in order, then random faults until the time is up.
     for (let i = 0; i < order.length || (!quick && CLOCK.monotonicMs() - startMs < minutes * 60_000); i++) {
       await this.#inject(order[i] ?? choices.pick(order));
       if ((i + 1) % FAULTS_PER_CHECK === 0) await this.#check();
     }
-    for (const fault of FAULTS.filter(({ isLast = false }) => isLast)) await this.#inject(fault);
     await this.#check();
     return this.#summarize();
   }
@@ -220,7 +208,7 @@ class Churn {
     }
     const settleMs = Math.round(CLOCK.monotonicMs() - startMs);
     this.#settleMs = Math.max(this.#settleMs, settleMs);
-    this.#keys = SYNCERS.reduce((sum, { type }) => sum + expected[type].size, 0);
+    this.#keys = SYNCERS.reduce((sum, type) => sum + expected[type].size, 0);
     const differences = this.#differences(expected);
     if (differences.length > 0) progress(JSON.stringify(await this.#syncers.report(), null, 1));
     assert.deepEqual(differences, [], `A syncer did not converge to the datastore's contents (seed ${seed})`);
@@ -238,11 +226,11 @@ class Churn {
   }
 
   #differences(expected: ExpectedState): string[] {
-    return SYNCERS.flatMap(({ name, type }: { readonly name: string; readonly type: SyncerType }, index) => {
+    return SYNCERS.flatMap((type, index) => {
       const status = this.#oracle.statusOf(index);
       const found = this.#oracle.differences(index, expected[type]);
       return [...(status === "in-sync" ? [] : [`status is ${status ?? "unset"}`]), ...found].map(
-        (line) => `${name}: ${line}`,
+        (line) => `${type}: ${line}`,
       );
     });
   }
@@ -254,9 +242,7 @@ class Churn {
       ...this.#coverage,
       expiredWatches: traffic.expiredWatches,
       expiredContinuations: traffic.expiredContinuations,
-      streamedLists: traffic.streams,
-      refusedStreams: traffic.refusedStreams,
-      pagedLists: traffic.lists,
+      lists: traffic.lists,
       namespacesDeleted: this.#writer.namespacesDeleted,
     };
     assert.deepEqual(missingCoverage(coverage), [], "The run is invalid because these events never occurred");

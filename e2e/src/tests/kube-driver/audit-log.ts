@@ -47,7 +47,7 @@ export class AuditLog {
     return [...found.values()];
   }
 
-  /** Counts a ServiceAccount's successful lists, including streamed ones, and its open watches, by "group/resource". */
+  /** Counts a ServiceAccount's successful list requests and its open watches, by "group/resource". */
   readsOf(namespace: string, serviceAccount: string): ReadonlyMap<string, { lists: number; openWatches: number }> {
     const reads = new Map<string, { lists: number; openWatches: number }>();
     for (const { stage, verb, requestURI, objectRef, responseStatus } of this.#eventsOf(namespace, serviceAccount)) {
@@ -56,10 +56,8 @@ export class AuditLog {
       const name = `${objectRef?.apiGroup ?? ""}/${objectRef?.resource}`;
       const counts = reads.get(name) ?? { lists: 0, openWatches: 0 };
       reads.set(name, counts);
-      const isStart = stage === "ResponseStarted";
       if (verb === "list") counts.lists++;
-      else if (requestURI.includes("sendInitialEvents=true")) counts.lists += Number(isStart);
-      else counts.openWatches += isStart ? 1 : -1;
+      else counts.openWatches += stage === "ResponseStarted" ? 1 : -1;
     }
     return reads;
   }

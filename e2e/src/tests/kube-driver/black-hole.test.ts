@@ -129,49 +129,46 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
     await kube.stop();
   });
 
-  for (const listMode of ["auto", "paged"] as const) {
-    test(`restarts idle watches on new connections (listMode ${listMode})`, async () => {
-      const calico = (kind: string, name: string, spec: object = {}) => ({
-        apiVersion: CALICO_CRD_V1,
-        kind,
-        metadata: { name: `${name}-${listMode}` },
-        spec,
-      });
-      await kube.admin.create(calico("Tier", "old", { order: 1 }));
-      const recorder = await SyncerRecorder.start({
-        type: "kubernetes",
-        kubeconfig: [kube.kubeconfig],
-        server: `https://${HOST}:${proxy.port}`,
-        watchIdleTimeoutMs: IDLE_MS,
-        listMode,
-        qps: 100,
-      });
-      try {
-        await waitFor("in sync", () => recorder.statuses.at(-1) === "in-sync", { timeoutMs: TIMEOUT_MS });
-        // Fill the keep-alive pool so that idle connections are black-holed too.
-        await Promise.all(
-          Array.from({ length: 12 }, () => recorder.driver.probe("Node", AbortSignal.timeout(TIMEOUT_MS))),
-        );
-        await recorder.assertRecovers(
-          proxy,
-          async () => {
-            await kube.admin.create(calico("Tier", "new", { order: 2 }));
-            await kube.admin.create(calico("GlobalNetworkSet", "new", { nets: ["10.0.0.0/8"] }));
-            await kube.admin.delete(calico("Tier", "old"));
-          },
-          [tierPath(`new-${listMode}`), setPath(`new-${listMode}`)],
-          tierPath(`old-${listMode}`),
-        );
-        const timeoutLogs = recorder.log.filter(
-          ({ message }) => message === "Watch idle timeout expired; restarting the watch",
-        );
-        assert.ok(timeoutLogs.length > 0);
-        for (const { fields } of timeoutLogs) assert.equal(fields["idleMs"], IDLE_MS);
-      } finally {
-        await recorder.stop();
-      }
+  test("restarts idle watches on new connections", async () => {
+    const calico = (kind: string, name: string, spec: object = {}) => ({
+      apiVersion: CALICO_CRD_V1,
+      kind,
+      metadata: { name },
+      spec,
     });
-  }
+    await kube.admin.create(calico("Tier", "old", { order: 1 }));
+    const recorder = await SyncerRecorder.start({
+      type: "kubernetes",
+      kubeconfig: [kube.kubeconfig],
+      server: `https://${HOST}:${proxy.port}`,
+      watchIdleTimeoutMs: IDLE_MS,
+      qps: 100,
+    });
+    try {
+      await waitFor("in sync", () => recorder.statuses.at(-1) === "in-sync", { timeoutMs: TIMEOUT_MS });
+      // Fill the keep-alive pool so that idle connections are black-holed too.
+      await Promise.all(
+        Array.from({ length: 12 }, () => recorder.driver.probe("Node", AbortSignal.timeout(TIMEOUT_MS))),
+      );
+      await recorder.assertRecovers(
+        proxy,
+        async () => {
+          await kube.admin.create(calico("Tier", "new", { order: 2 }));
+          await kube.admin.create(calico("GlobalNetworkSet", "new", { nets: ["10.0.0.0/8"] }));
+          await kube.admin.delete(calico("Tier", "old"));
+        },
+        [tierPath("new"), setPath("new")],
+        tierPath("old"),
+      );
+      const timeoutLogs = recorder.log.filter(
+        ({ message }) => message === "Watch idle timeout expired; restarting the watch",
+      );
+      assert.ok(timeoutLogs.length > 0);
+      for (const { fields } of timeoutLogs) assert.equal(fields["idleMs"], IDLE_MS);
+    } finally {
+      await recorder.stop();
+    }
+  });
 });
 
 describe("a black-holed connection to etcd", { skip: skipWithoutKube() }, () => {

@@ -34,11 +34,8 @@ async function start(): Promise<ComplianceServer> {
     }
   };
   return {
-    open: (options = {}) =>
-      openDatastore(
-        { type: "kubernetes", kubeconfig: [kubeconfig], ...options },
-        { clock: systemClock({ keepAlive: true }) },
-      ),
+    open: () =>
+      openDatastore({ type: "kubernetes", kubeconfig: [kubeconfig] }, { clock: systemClock({ keepAlive: true }) }),
     put,
     remove: async (object) => {
       await admin.delete(object);

@@ -77,7 +77,7 @@ test("Pods read as protobuf match the API server's JSON", { skip: skipWithoutKub
     isLast: (event: KubeEvent) => boolean,
   ): Promise<unknown[]> {
     const objects: unknown[] = [];
-    const options = { revision, signal, timeoutSeconds: 60, idleMs: 60_000, sendInitialEvents: revision === "" };
+    const options = { revision, signal, timeoutSeconds: 60, idleMs: 60_000 };
     for await (const events of await openWatch(transport, collection, options)) {
       for (const event of events) {
         if (event.type === "error") throw event.error;
@@ -96,14 +96,10 @@ test("Pods read as protobuf match the API server's JSON", { skip: skipWithoutKub
   await admin.create(FULL);
   await admin.patch(FULL, { status: EVERY_FIELD.status }, "status");
 
-  await t.test("in paginated and streamed lists", async () => {
+  await t.test("in a paginated list", async () => {
     const json = await list(AS_JSON);
     assert.equal(json.length, 4);
     assertEquivalent(await list(AS_PROTOBUF), json);
-    assertEquivalent(
-      await watch(AS_PROTOBUF, "", (event) => event.type === "bookmark" && event.endsInitialEvents),
-      json,
-    );
   });
 
   await t.test("in a watch of a Pod's whole life cycle", async () => {

@@ -47,12 +47,6 @@ export class Discovery {
     return plurals?.includes(plural);
   }
 
-  /** Returns true for Kubernetes 1.32 and later, which introduced streaming lists as a default. */
-  async supportsStreamingLists(signal: AbortSignal): Promise<boolean> {
-    const minor = await this.#cached("version", 0, signal, (closed) => this.#client.minorVersion(closed));
-    return minor !== undefined && minor >= 32;
-  }
-
   /** Cancels the requests in flight. */
   close(): void {
     this.#closed.abort(new Error("Closed"));

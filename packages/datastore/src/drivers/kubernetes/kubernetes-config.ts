@@ -16,11 +16,6 @@ export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly usePodCIDR?: boolean;
   /** Overrides the default limits on the estimated processing cost of resources. */
   readonly budgets?: Budgets;
-  /**
-   * The list strategy. "auto", the default, uses streaming lists if the server supports them and falls back to
-   * pagination. "paged" always paginates.
-   */
-  readonly listMode?: "auto" | "paged";
   /** Idle time after which a watch is restarted. Defaults to 90,000 ms, because bookmarks arrive every minute. */
   readonly watchIdleTimeoutMs?: number;
 }

@@ -6,16 +6,15 @@ import { KubernetesDriver } from "./kubernetes-driver.ts";
 
 const CRDS = "/apis/crd.projectcalico.org/v1";
 
-async function start(minor: string): Promise<ComplianceServer> {
+async function start(): Promise<ComplianceServer> {
   const server = new FakeApiServer();
-  server.minor = minor;
   server.served.delete(`${CRDS}/caliconodestatuses`);
   server.forbidden.add(`${CRDS}/ipreservations`);
   await server.start();
   return {
-    open: (options = {}) =>
+    open: () =>
       KubernetesDriver.open(
-        { type: "kubernetes", kubeconfigInline: server.kubeconfig(), ...options },
+        { type: "kubernetes", kubeconfigInline: server.kubeconfig() },
         { clock: systemClock({ keepAlive: true }) },
       ),
     put: (object: StoredObject) => Promise.resolve(void server.put(object)),
@@ -25,5 +24,4 @@ async function start(minor: string): Promise<ComplianceServer> {
   };
 }
 
-driverCompliance("a fake server that streams lists", () => start("36"));
-driverCompliance("a fake server without streaming lists", () => start("28"));
+driverCompliance("a fake server", start);

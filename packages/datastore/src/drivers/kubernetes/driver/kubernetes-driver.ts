@@ -63,12 +63,10 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #reader: ListReader;
   readonly #listSemaphore = new Semaphore(1);
   readonly #pacers = new Map<DatastoreKind, Pacer>();
-  /** Kinds that have returned at least one page. Later lists of these kinds must not be served from a stale cache. */
-  readonly #listed = new Set<DatastoreKind>();
   readonly #skipped: SkippedObjects;
 
   private constructor(transport: KubeTransport, config: KubernetesDatastoreConfig, context: DatastoreContext) {
-    const { interfacePrefix, budgets, listMode = "auto" } = config;
+    const { interfacePrefix, budgets } = config;
     this.usePodCIDR = config.usePodCIDR ?? false;
     this.#transport = transport;
     this.#clock = context.clock;
@@ -82,12 +80,7 @@ export class KubernetesDriver implements DatastoreDriver {
     this.#watchIdleMs = config.watchIdleTimeoutMs ?? DEFAULT_WATCH_IDLE_MS;
     this.#watchTimeouts = new WatchTimeouts(this.#watchIdleMs, this.#random);
     this.#discovery = new Discovery(new KubeClient(transport), context.clock, config.apiGroup);
-    this.#reader = new ListReader({
-      transport,
-      discovery: this.#discovery,
-      logger: context.logger,
-      mayStream: listMode === "auto",
-    });
+    this.#reader = new ListReader(transport, this.#discovery);
     this.#skipped = new SkippedObjects(() => context.onProblems?.(this.problems()));
   }
 
@@ -189,10 +182,7 @@ export class KubernetesDriver implements DatastoreDriver {
 
   async *#pages(request: ListRequest, selections: readonly Selection[]): AsyncGenerator<ListPage, void, undefined> {
     const { kind, name, signal } = request;
-    const isFromStart = request.revision === "" || request.revision === "0";
-    // Only the first list may use resourceVersion 0. A stale relist would undo changes that were already delivered.
-    const revision = !isFromStart ? request.revision : this.#listed.has(kind) ? "" : "0";
-    const parts = splitRevision(revision, selections.length);
+    const parts = splitRevision(request.revision, selections.length);
     const revisions: string[] = [];
     for (const [i, selection] of selections.entries()) {
       this.#skipped.startList(selection.source.plural);
@@ -200,7 +190,6 @@ export class KubernetesDriver implements DatastoreDriver {
       for await (const page of this.#reader.read(selection, parts[i] ?? "", signal)) {
         last = page.revision;
         const items = this.#itemsOf(page, selection);
-        this.#listed.add(kind);
         yield { items: name === undefined ? items : items.filter((item) => item.name === name), revision: "" };
       }
       revisions.push(last);

@@ -19,7 +19,7 @@ function faultOn(root: string, fault: Fault, times = Number.POSITIVE_INFINITY): 
   return (request, response) => (request.path === root && remaining-- > 0 ? fault(request, response) : undefined);
 }
 
-test("a paginated list never uses resourceVersion 0, at which the server ignores the limit", async (t) => {
+test("list() never uses resourceVersion 0, at which the server ignores the limit and may return stale data", async (t) => {
   const { server, driver } = await driverFixture(t);
   await listAll(driver, "Tier");
   await listAll(driver, "Tier");
@@ -31,116 +31,26 @@ test("a paginated list never uses resourceVersion 0, at which the server ignores
   ]);
 });
 
-test("list() streams when supported and falls back to pagination when the server rejects streaming", async (t) => {
-  const { server, driver, logged } = await driverFixture(t);
-  server.minor = "36+";
-  server.put(tier("a"));
-  const stream = "watch resourceVersion=0 resourceVersionMatch=NotOlderThan sendInitialEvents=true";
-  const listed = await listAll(driver, "Tier");
-  assert.deepEqual(
-    listed.items.map(({ name }) => name),
-    ["a"],
-  );
-  assert.equal(listed.revision, String(server.objects.revision));
-  assert.deepEqual(requestsFor(server.requests, TIERS), [stream]);
-  server.faults.push(
-    faultOn(SERVICES, (request, response) => {
-      if (!request.query.has("sendInitialEvents")) return undefined;
-      status(
-        response,
-        422,
-        "Invalid",
-        "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled",
-      );
-      return true;
-    }),
-  );
-  await listAll(driver, "KubernetesService");
-  assert.deepEqual(requestsFor(server.requests, SERVICES), [stream, "list limit=500"]);
-  assert.ok(logged.includes("Streaming list failed; falling back to a paginated list"));
-  // After the server rejects one streaming list, the driver uses paginated lists for all kinds.
-  await listAll(driver, "Tier");
-  assert.equal(requestsFor(server.requests, TIERS).at(-1), "list limit=500");
-});
-
-test("list() falls back to pagination when the server's etcd is too old for streaming", async (t) => {
-  const { server, driver } = await driverFixture(t);
-  server.minor = "36";
-  server.put(tier("a"));
-  server.faults.push(
-    faultOn(TIERS, (request, response) => {
-      if (!request.query.has("sendInitialEvents")) return undefined;
-      const object = { kind: "Status", code: 500, message: "etcd: unknown method" };
-      response.writeHead(200).end(`${JSON.stringify({ type: "ERROR", object })}\n`);
-      return true;
-    }),
-  );
-  assert.deepEqual(
-    (await listAll(driver, "Tier")).items.map(({ name }) => name),
-    ["a"],
-  );
-});
-
-/**
- * Returns a request handler that simulates a broken streaming list. It sends the given number of Tiers and the optional
- * `event`, then ends without the final bookmark.
- */
-function brokenStream(tiers: number, event: object | undefined): Fault {
-  return (_, response) => {
-    const added = Array.from({ length: tiers }, (__, i) => {
-      const object = { ...tier("a"), metadata: { name: `a-${i}`, resourceVersion: "2" } };
-      return `${JSON.stringify({ type: "ADDED", object })}\n`;
-    });
-    response.writeHead(200);
-    // Send two chunks so that the client processes the objects before the failure.
-    response.write(added.join(""));
-    setImmediate(() => response.end(event === undefined ? "" : `${JSON.stringify(event)}\n`));
-    return true;
-  };
-}
-
-for (const [title, event] of [
-  ["ends early", undefined],
-  ["reports a deletion", { type: "DELETED", object: tier("a") }],
+for (const [code, reason] of [
+  [500, "InternalError"],
+  [404, "NotFound"],
 ] as const) {
-  test(`list() fails when its stream ${title}, and paginates on the next attempt only`, async (t) => {
+  test(`list() fails as a whole after a ${code} on a later page, and restarts from the first page`, async (t) => {
     const { server, driver, clock } = await driverFixture(t);
-    server.minor = "36";
-    server.put(tier("a"));
-    server.faults.push(faultOn(TIERS, brokenStream(1000, event), 1));
+    for (let i = 0; i < 501; i++) server.put(tier(`t-${i}`));
+    const failContinuation: Fault = ({ query }, response) => {
+      if (!query.has("continue")) return undefined;
+      status(response, code, reason, "injected");
+      return true;
+    };
+    server.faults.push(faultOn(TIERS, failContinuation, 2));
     assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_FAILED");
     await clock.advance(1000);
-    assert.deepEqual(
-      (await listAll(driver, "Tier")).items.map(({ name }) => name),
-      ["a"],
-    );
-    assert.match(requestsFor(server.requests, TIERS).at(-1) ?? "", /^list limit=500/);
-    await listAll(driver, "Tier");
-    assert.match(
-      requestsFor(server.requests, TIERS).at(-1) ?? "",
-      /^watch resourceVersionMatch=NotOlderThan sendInitialEvents/,
-    );
-  });
-
-  test(`list() falls back to pagination immediately when its stream ${title} before the first page`, async (t) => {
-    const { server, driver } = await driverFixture(t);
-    server.minor = "36";
-    server.put(tier("a"));
-    server.faults.push(faultOn(TIERS, brokenStream(1, event), 1));
-    assert.deepEqual(
-      (await listAll(driver, "Tier")).items.map(({ name }) => name),
-      ["a"],
-    );
-    assert.match(requestsFor(server.requests, TIERS).at(-1) ?? "", /^list limit=500/);
+    assert.equal((await listAll(driver, "Tier")).items.length, 501);
+    const attempt = ["list limit=500", "list limit=500 continue"];
+    assert.deepEqual(requestsFor(server.requests, TIERS), [...attempt, ...attempt]);
   });
 }
-
-test("list() does not stream from Kubernetes versions before 1.32", async (t) => {
-  const { server, driver } = await driverFixture(t);
-  server.minor = "31";
-  await listAll(driver, "Tier");
-  assert.ok(!requestsFor(server.requests, TIERS).some((request) => request.includes("sendInitialEvents")));
-});
 
 test("list() reads all pages, fails on an expired continue token and then uses larger pages", async (t) => {
   const { server, driver } = await driverFixture(t);

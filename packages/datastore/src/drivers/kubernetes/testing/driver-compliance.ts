@@ -4,13 +4,12 @@ import type { ItemKey } from "@bulrush/convert";
 import type { DatastoreKind } from "@bulrush/model";
 import type { DatastoreDriver, Item, WatchEvent, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
-import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import type { StoredObject } from "./fake-objects.ts";
 
 /** A real or fake API server that the driver compliance suite runs against. */
 export interface ComplianceServer {
   /** Opens a driver with read-only RBAC permissions: get, list and watch. */
-  open(options?: Partial<KubernetesDatastoreConfig>): Promise<DatastoreDriver>;
+  open(): Promise<DatastoreDriver>;
   /** Creates or replaces an object, including its status. */
   put(object: StoredObject): Promise<void>;
   remove(object: Pick<StoredObject, "apiVersion" | "kind" | "metadata">): Promise<void>;
@@ -115,8 +114,8 @@ export function driverCompliance(
   void describe(`KubernetesDriver on ${label}`, options, () => {
     let server: ComplianceServer;
     const drivers: DatastoreDriver[] = [];
-    const open = async (config?: Partial<KubernetesDatastoreConfig>): Promise<DatastoreDriver> => {
-      const driver = await server.open(config);
+    const open = async (): Promise<DatastoreDriver> => {
+      const driver = await server.open();
       drivers.push(driver);
       return driver;
     };
@@ -179,21 +178,15 @@ export function driverCompliance(
       stream.close();
     });
 
-    void test("list() returns all items of a multi-page list, streamed or paginated", async () => {
+    void test("list() returns all items of a multi-page list", async () => {
       const names = Array.from({ length: 620 }, (_, i) => `many-${String(i).padStart(3, "0")}`);
       const account = (name: string): StoredObject => object("v1", "ServiceAccount", name);
       for (let i = 0; i < names.length; i += 20)
         await Promise.all(names.slice(i, i + 20).map((name) => server.put(account(name))));
       const expected = names.map((name) => `ksa.${NAMESPACE}.${name}`);
-      for (const listMode of ["auto", "paged"] as const) {
-        const driver = await open({ listMode });
-        // List twice, because a relist requests the latest state instead of a cached state.
-        for (let round = 0; round < 2; round++) {
-          const { items } = await listAll(driver, "Profile");
-          const found = items.map(nameOf).filter((name) => name.includes("many-"));
-          assert.deepEqual(found.sort(), expected, `${listMode}, list ${round + 1}`);
-        }
-      }
+      const { items } = await listAll(await open(), "Profile");
+      const found = items.map(nameOf).filter((name) => name.includes("many-"));
+      assert.deepEqual(found.sort(), expected);
     });
 
     void test("watch() reports a compacted revision, and a new list recovers", async () => {
@@ -217,7 +210,7 @@ export function driverCompliance(
     });
 
     void test("list() rejects a revision that the server has not reached", async () => {
-      const driver = await open({ listMode: "paged" });
+      const driver = await open();
       const code = await codeOf(listAll(driver, "KubernetesService", { revision: "4000000000" }));
       assert.equal(code, "DATASTORE_REVISION_TOO_LARGE");
     });

@@ -95,7 +95,7 @@ export function requestsFor(requests: readonly RecordedRequest[], root: string):
     .filter(({ path }) => path === root)
     .map(({ query }) => {
       const verb = query.get("watch") === "true" ? "watch" : "list";
-      const parameters = ["limit", "resourceVersion", "resourceVersionMatch", "sendInitialEvents", "fieldSelector"];
+      const parameters = ["limit", "resourceVersion", "resourceVersionMatch", "fieldSelector"];
       const parts = parameters.filter((name) => query.has(name)).map((name) => `${name}=${query.get(name) ?? ""}`);
       return [verb, ...parts, ...(query.has("continue") ? ["continue"] : [])].join(" ");
     });

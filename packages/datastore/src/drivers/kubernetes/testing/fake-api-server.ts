@@ -2,14 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { JsonObject } from "@bulrush/model";
-import {
-  type Collection,
-  COLLECTIONS,
-  FakeObjects,
-  rootOf,
-  type StoredEvent,
-  type StoredObject,
-} from "./fake-objects.ts";
+import { type Collection, COLLECTIONS, FakeObjects, rootOf, type StoredObject } from "./fake-objects.ts";
 import { handleWrite } from "./fake-writes.ts";
 import { SERVER_CERTIFICATE, SERVER_KEY } from "./server-certificate.ts";
 
@@ -54,8 +47,6 @@ export class FakeApiServer {
   );
   /** Collection paths that return 403. Prefix a path with "list " or "watch " to forbid only that verb. */
   readonly forbidden: Set<string> = new Set();
-  /** The minor version reported by /version. Streaming lists are supported from 32. */
-  minor = "31";
   readonly #server: Server;
   readonly #watches = new Set<OpenWatch>();
   readonly #continuations = new Map<string, Continuation>();
@@ -169,7 +160,6 @@ export class FakeApiServer {
     this.requests.push(recorded);
     for (const fault of this.faults) if (fault(recorded, response) === true) return;
     if (recorded.method !== "GET") void this.#write(recorded, request, response);
-    else if (recorded.path === "/version") sendJson(response, { major: "1", minor: this.minor });
     else if (recorded.path === "/apis") sendJson(response, { kind: "APIGroupList", groups: this.#groups() });
     else if (!this.#discover(recorded.path, response) && !this.#get(recorded.path, response))
       this.#list(recorded, response);
@@ -253,7 +243,7 @@ export class FakeApiServer {
       const details = { causes: [{ reason: "ResourceVersionTooLarge", message: "Too large resource version" }] };
       const message = `Timeout: Too large resource version: ${revision}, current: ${this.objects.revision}`;
       status(response, 504, "Timeout", message, details);
-    } else if (verb === "watch") this.#watch(root, query, revision, matches, response);
+    } else if (verb === "watch") this.#watch(root, revision, matches, response);
     else this.#page(collection, root, query, matches, response);
   }
 
@@ -303,19 +293,8 @@ export class FakeApiServer {
     );
   }
 
-  #watch(
-    root: string,
-    query: URLSearchParams,
-    revision: number,
-    matches: (object: StoredObject) => boolean,
-    response: ServerResponse,
-  ): void {
-    const isList = query.get("sendInitialEvents") === "true";
-    if (isList && Number(this.minor) < 32) {
-      status(response, 422, "Invalid", "sendInitialEvents: Forbidden: sendInitialEvents is forbidden for watch");
-      return;
-    }
-    const missed: readonly StoredEvent[] | undefined = isList ? [] : this.objects.eventsAfter(root, revision);
+  #watch(root: string, revision: number, matches: (object: StoredObject) => boolean, response: ServerResponse): void {
+    const missed = this.objects.eventsAfter(root, revision);
     response.writeHead(200, { "content-type": "application/json" });
     response.flushHeaders();
     if (missed === undefined) {
@@ -328,10 +307,6 @@ export class FakeApiServer {
       };
       response.end(`${JSON.stringify({ type: "ERROR", object })}\n`);
       return;
-    }
-    if (isList) {
-      for (const object of this.objects.list(root).filter(matches)) send(response, "ADDED", object);
-      sendBookmark(response, this.objects.revision, { "k8s.io/initial-events-end": "true" });
     }
     for (const event of missed) if (matches(event.object)) send(response, event.type, event.object);
     const watch: OpenWatch = { root, response, matches };
@@ -372,7 +347,7 @@ function send(response: ServerResponse, type: string, object: unknown): void {
   response.write(`${JSON.stringify({ type, object })}\n`);
 }
 
-function sendBookmark(response: ServerResponse, revision: number, annotations?: unknown): void {
-  const metadata = { resourceVersion: String(revision), creationTimestamp: null, annotations };
+function sendBookmark(response: ServerResponse, revision: number): void {
+  const metadata = { resourceVersion: String(revision), creationTimestamp: null };
   send(response, "BOOKMARK", { kind: "Anything", apiVersion: "v1", metadata });
 }

@@ -13,7 +13,7 @@ export interface StoredObject {
   readonly [field: string]: unknown;
 }
 
-export interface StoredEvent {
+interface StoredEvent {
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
   readonly object: StoredObject;
   readonly revision: number;
