@@ -1,5 +1,7 @@
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
+import { promisify } from "node:util";
+import { gunzip } from "node:zlib";
 import { abortable, type Clock, hasCode, messageOf } from "@bulrush/base";
 import type { Credentials, CredentialSource } from "./credentials.ts";
 import { type Codec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
@@ -29,6 +31,8 @@ interface KubeResponse {
   readonly status: number;
   readonly retryAfter: string | undefined;
   readonly codec: Codec;
+  /** True if `body` is compressed with gzip, which only {@link KubeTransport.fetchBounded} requests. */
+  readonly isCompressed: boolean;
   /** The response body. It is read on demand, so a slow consumer applies backpressure without causing a timeout. */
   readonly body: AsyncIterable<Buffer>;
 }
@@ -40,6 +44,7 @@ const TIMEOUT_MS = 60_000;
 const TCP_KEEPALIVE_MS = 15_000;
 const POOL = { keepAlive: true, maxFreeSockets: 8 };
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
+const MIN_CHUNK_BYTES = 1024;
 
 /**
  * Sends every request to one API server, over pooled HTTP/1.1 connections. Methods reject with a KubeError, or with the
@@ -80,6 +85,7 @@ export class KubeTransport {
       return {
         status,
         codec,
+        isCompressed: headers["content-encoding"] === "gzip",
         retryAfter: headers["retry-after"],
         body: this.#chunks(request, response, deadline, canceled),
       };
@@ -111,9 +117,12 @@ export class KubeTransport {
     return (await this.fetchBounded(request)).value;
   }
 
-  /** Like {@link fetch}, but also returns the size of the body, which must not exceed `maxBytes` (default 64 MiB). */
+  /**
+   * Like {@link fetch}, but also returns the uncompressed size of the body, which must not exceed `maxBytes` (default
+   * 64 MiB). The API server compresses responses of 128 KiB or more.
+   */
   async fetchBounded(request: KubeRequest, maxBytes?: number): Promise<{ value: unknown; bytes: number }> {
-    const response = await this.open(request);
+    const response = await this.open({ ...request, headers: { ...request.headers, "accept-encoding": "gzip" } });
     const bytes = await readBody(request.op, response, maxBytes);
     try {
       return { value: response.codec.decode(bytes), bytes: bytes.length };
@@ -202,18 +211,32 @@ export class KubeTransport {
   }
 }
 
-/** Reads a whole response body. Throws KubeError KUBE_RESPONSE_TOO_LARGE above `maxBytes`. */
+/**
+ * Reads and decompresses a whole response body.
+ * @throws KubeError KUBE_RESPONSE_TOO_LARGE above `maxBytes`, compressed or not; KUBE_MALFORMED for invalid gzip.
+ */
 export async function readBody(
   op: string,
-  { body }: KubeResponse,
+  { body, isCompressed }: KubeResponse,
   maxBytes: number = MAX_RESPONSE_BYTES,
 ): Promise<Buffer> {
+  const tooLarge = (): KubeError =>
+    new KubeError("KUBE_RESPONSE_TOO_LARGE", op, `the response exceeds ${maxBytes} bytes`);
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of body) {
     length += chunk.length;
-    if (length > maxBytes) throw new KubeError("KUBE_RESPONSE_TOO_LARGE", op, `the response exceeds ${maxBytes} bytes`);
+    if (length > maxBytes) throw tooLarge();
     chunks.push(chunk);
   }
-  return Buffer.concat(chunks);
+  const bytes = Buffer.concat(chunks);
+  if (!isCompressed) return bytes;
+  try {
+    // The gzip trailer ends with the uncompressed size (RFC 1952). One output chunk of that size avoids copying.
+    const size = Math.min(bytes.readUInt32LE(length - 4), maxBytes);
+    return await promisify(gunzip)(bytes, { maxOutputLength: maxBytes, chunkSize: size + MIN_CHUNK_BYTES });
+  } catch (cause) {
+    if (hasCode(cause, "ERR_BUFFER_TOO_LARGE")) throw tooLarge();
+    throw new KubeError("KUBE_MALFORMED", op, `invalid gzip response: ${messageOf(cause)}`, { cause });
+  }
 }

@@ -62,6 +62,8 @@ export class KubernetesDriver implements DatastoreDriver {
   readonly #discovery: Discovery;
   readonly #reader: ListReader;
   readonly #listSemaphore = new Semaphore(1);
+  /** Idle kinds are probed at the same time. Taking turns lets them reuse connections instead of opening one each. */
+  readonly #probeSemaphore = new Semaphore(2);
   readonly #pacers = new Map<DatastoreKind, Pacer>();
   readonly #skipped: SkippedObjects;
 
@@ -158,7 +160,8 @@ export class KubernetesDriver implements DatastoreDriver {
         skipRateLimit: true,
         signal,
       };
-      const list = await this.#transport.fetch(request).catch(throwAsDatastoreError);
+      const release = await this.#probeSemaphore.acquire(signal);
+      const list = await this.#transport.fetch(request).catch(throwAsDatastoreError).finally(release);
       const revision = isObject(list) && isObject(list["metadata"]) ? list["metadata"]["resourceVersion"] : "";
       revisions.push(typeof revision === "string" ? revision : "");
     }
