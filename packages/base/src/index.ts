@@ -10,4 +10,5 @@ export { parseDurationNs } from "./duration.ts";
 export { nearestName } from "./nearest-name.ts";
 export { printable, truncate } from "./printable.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
+export { Throttle } from "./throttle.ts";
 export { base64Url, sha1, sha224 } from "./hash.ts";

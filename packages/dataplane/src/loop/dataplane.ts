@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { type CancelTimer, type Clock, messageOf, Throttle } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
 import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import type { DataplaneEvents, InspectableDataplane } from "../api/handle.ts";
@@ -10,10 +10,12 @@ import { repeat } from "../core/repeat.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { type ApplyResult, Pipeline } from "./pipeline.ts";
 import { RetryPolicy } from "./retry-policy.ts";
-import { Throttle } from "./throttle.ts";
 
 /** The dataplane sends its status to the agent at least once per this interval, as a liveness signal. */
 const HEARTBEAT_MS = 10_000;
+/** An idle dataplane applies a change immediately. After a burst, it applies changes once per interval. */
+const APPLY_BURST = 10;
+const APPLY_INTERVAL_MS = 100;
 const MAX_LOGGED_FAILURES = 10;
 
 /** Dependencies of the apply loop. With fakes, the loop is deterministic. */
@@ -85,7 +87,7 @@ class DataplaneLoop implements InspectableDataplane {
   constructor(options: DataplaneOptions) {
     this.#options = options;
     this.#startMs = options.clock.monotonicMs();
-    this.#throttle = new Throttle(this.#startMs);
+    this.#throttle = new Throttle(this.#startMs, APPLY_BURST, APPLY_INTERVAL_MS);
     this.#retry = new RetryPolicy(options.random);
     const heartbeat = (): void => this.#publishStatus({ force: true });
     repeat(options.clock, this.#abort.signal, () => HEARTBEAT_MS, heartbeat);

@@ -1,5 +1,5 @@
-import type { CancelTimer, Clock } from "@bulrush/base";
-import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
+import { type CancelTimer, type Clock, Throttle } from "@bulrush/base";
+import { sameValue, type SyncerCallbacks, type SyncStatus, type Update } from "@bulrush/model";
 import type { PublishResult, SnapshotCache } from "../cache/snapshot-cache.ts";
 import { FlushWindow } from "./flush-window.ts";
 
@@ -15,12 +15,19 @@ export interface CacheFeederOptions {
 
 /** Maximum number of batches to publish before yielding to the event loop. */
 const BATCHES_PER_YIELD = 5;
+/**
+ * After a burst, pod churn is published once per interval. Every frame wakes every agent in the cluster, which costs
+ * an agent more than the updates in the frame do.
+ */
+const CHURN_BURST = 10;
+const CHURN_INTERVAL_MS = 50;
 
 /**
  * Collects a syncer's updates for a short period, the flush window, and then publishes them to the snapshot cache.
  *
  * Updates keep their order. A sync status is published after all updates from the same window, so it can be delayed but
- * never overtakes an update.
+ * never overtakes an update. Sustained pod churn waits up to {@link CHURN_INTERVAL_MS} longer; any other change ends
+ * that wait.
  *
  * Invariant: between calls, `#pending` has at most `maxBatch` updates, and a timer runs only while an update or status
  * is pending.
@@ -28,7 +35,12 @@ const BATCHES_PER_YIELD = 5;
 export class CacheFeeder implements SyncerCallbacks {
   readonly #options: CacheFeederOptions;
   readonly #window = new FlushWindow();
+  readonly #churn: Throttle;
   #pending: Update[] = [];
+  /** True if a status, or a change other than pod churn, is pending. */
+  #isUrgent = false;
+  /** True if the timer waits for `#churn` rather than for the flush window. */
+  #isThrottled = false;
   #status: SyncStatus | undefined = undefined;
   #seenAtMs = 0;
   #cancelTimer: CancelTimer | undefined = undefined;
@@ -36,6 +48,7 @@ export class CacheFeeder implements SyncerCallbacks {
 
   constructor(options: CacheFeederOptions) {
     this.#options = options;
+    this.#churn = new Throttle(options.clock.monotonicMs(), CHURN_BURST, CHURN_INTERVAL_MS);
   }
 
   get windowMs(): number {
@@ -50,6 +63,7 @@ export class CacheFeeder implements SyncerCallbacks {
   onStatusUpdated(status: SyncStatus): void {
     if (this.#closed) return;
     this.#status = status;
+    this.#isUrgent = true;
     this.#seenAtMs = this.#options.clock.nowMs();
     this.#schedule();
   }
@@ -67,6 +81,8 @@ export class CacheFeeder implements SyncerCallbacks {
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
+    this.#isUrgent = false;
+    this.#isThrottled = false;
     if (this.#pending.length === 0 && this.#status === undefined) return;
     const updates = this.#pending;
     const status = this.#status;
@@ -96,6 +112,10 @@ export class CacheFeeder implements SyncerCallbacks {
     if (updates.length === 0) return;
     this.#seenAtMs = this.#options.clock.nowMs();
     this.#window.onChange(this.#options.clock.monotonicMs());
+    const { snapshot } = this.#options.cache.head;
+    this.#isUrgent ||= updates.some(
+      (update) => !isPodChurn(update) && !sameValue(snapshot.get(update.path)?.value, update.value),
+    );
     if (this.#pending.length === 0) this.#pending = updates.slice();
     else for (const update of updates) this.#pending.push(update);
     if (this.#pending.length >= this.#options.maxBatch) this.flush();
@@ -104,9 +124,23 @@ export class CacheFeeder implements SyncerCallbacks {
 
   #schedule(): void {
     const { clock } = this.#options;
-    if (this.#cancelTimer !== undefined) return;
+    if (this.#isThrottled && this.#isUrgent) this.#cancelTimer?.();
+    else if (this.#cancelTimer !== undefined) return;
+    this.#isThrottled = false;
     const delayMs = this.#window.waitMs(clock.monotonicMs());
-    if (delayMs <= 0) this.flush();
-    else this.#cancelTimer = clock.after(delayMs, () => this.flush());
+    if (delayMs <= 0) this.#flushUnlessThrottled();
+    else this.#cancelTimer = clock.after(delayMs, () => this.#flushUnlessThrottled());
   }
+
+  #flushUnlessThrottled(): void {
+    const { clock } = this.#options;
+    const delayMs = this.#isUrgent ? 0 : this.#churn.take(clock.monotonicMs());
+    this.#isThrottled = delayMs > 0;
+    if (this.#isThrottled) this.#cancelTimer = clock.after(delayMs, () => this.#flushUnlessThrottled());
+    else this.flush();
+  }
+}
+
+function isPodChurn({ key }: Update): boolean {
+  return key.type === "WorkloadEndpoint" || (key.type === "Resource" && key.kind === "KubernetesEndpointSlice");
 }

@@ -1,15 +1,11 @@
-/**
- * Token bucket that limits how often the dataplane applies changes to the kernel. It starts with one permit and by
- * default gains one every 100 ms, up to ten. An idle dataplane therefore applies a change immediately, and a busy
- * dataplane applies changes ten times per second.
- */
+/** A token bucket. It starts with one permit and gains one every `intervalMs`, up to `capacity`. */
 export class Throttle {
   readonly #capacity: number;
   readonly #intervalMs: number;
   #permits = 1;
   #filledAtMs: number;
 
-  constructor(nowMs: number, capacity = 10, intervalMs = 100) {
+  constructor(nowMs: number, capacity: number, intervalMs: number) {
     this.#capacity = capacity;
     this.#intervalMs = intervalMs;
     this.#filledAtMs = nowMs;

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Throttle } from "./throttle.ts";
 
 it("Throttle.take() grants one permit initially, then one every 100 ms", () => {
-  const throttle = new Throttle(1000);
+  const throttle = new Throttle(1000, 10, 100);
   assert.equal(throttle.take(1000), 0);
   assert.equal(throttle.take(1000), 100);
   assert.equal(throttle.take(1060), 40);
