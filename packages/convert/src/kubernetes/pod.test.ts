@@ -123,7 +123,7 @@ test("convertPod() populates the metadata and spec of the endpoint", () => {
         "projectcalico.org/orchestrator": "k8s",
         "projectcalico.org/serviceaccount": "sa",
       },
-      annotations: { [`${CNI}containerID`]: "abc", "k8s.v1.cni.cncf.io/network-status": "[]" },
+      annotations: { "k8s.v1.cni.cncf.io/network-status": "[]" },
     },
     spec: {
       orchestrator: "k8s",

@@ -30,11 +30,9 @@ const ANNOTATIONS = {
   networkStatus: "k8s.v1.cni.cncf.io/network-status",
 } as const;
 
-/** The pod annotations that are copied to the workload endpoint. */
-const COPIED_ANNOTATIONS = [ANNOTATIONS.containerID, ANNOTATIONS.networkStatus] as const;
 /**
- * Maximum length of a pod annotation that is copied to the workload endpoint. Longer annotations are omitted, because
- * they do not affect policy but would be sent to every agent.
+ * Maximum length of the network status annotation, the only one that is copied to the workload endpoint. A longer one
+ * is omitted, because it does not affect policy but would be sent to every agent.
  */
 const MAX_COPIED_ANNOTATION = 4096;
 
@@ -157,14 +155,9 @@ function metadataOf(pod: PodResource, namespace: string, account: string, isUnco
   if (creationTimestamp !== undefined) metadata.creationTimestamp = creationTimestamp;
   const copied: Record<string, string> = {};
   if (isUnconfirmed) copied[UNCONFIRMED_ADDRESSES_ANNOTATION] = "true";
-  let hasAnnotations = isUnconfirmed;
-  for (const name of COPIED_ANNOTATIONS) {
-    const text = annotations?.[name];
-    if (text === undefined || text.length > MAX_COPIED_ANNOTATION) continue;
-    copied[name] = text;
-    hasAnnotations = true;
-  }
-  if (hasAnnotations) metadata.annotations = copied;
+  const status = annotations?.[ANNOTATIONS.networkStatus];
+  if (status !== undefined && status.length <= MAX_COPIED_ANNOTATION) copied[ANNOTATIONS.networkStatus] = status;
+  if (Object.keys(copied).length > 0) metadata.annotations = copied;
   return metadata;
 }
 

@@ -8,10 +8,15 @@ export const MAX_FRAME_BYTES: number = 1024 * 1024;
 
 /**
  * Creates the encoder for frames that clients share. Compression has a fixed cost of about 50 µs per frame, so small
- * frames are compressed only when many clients receive them.
+ * frames are compressed only when many clients receive them, and the deltas of the initial sync, which no client
+ * receives, are not compressed.
  */
 export function createFrameEncoder(clientCount: () => number): FrameEncoder {
-  return (message) => frameMessage(message, { compressFromBytes: clientCount() >= 100 ? 400 : 1024 });
+  return (message) => {
+    const clients = clientCount();
+    if (clients === 0 && message.type === "delta") return frameMessage(message);
+    return frameMessage(message, { compressFromBytes: clients >= 100 ? 400 : 4096 });
+  };
 }
 
 /** Encodes KVs as snapshot messages, splitting them until each frame is within the limits. */

@@ -1,5 +1,5 @@
 import { compareStrings, pushAll } from "@bulrush/base";
-import { decodeDigests, hashValue, sumHashes } from "@bulrush/proto";
+import { decodeDigests, hashValue, type KV, sumHashes } from "@bulrush/proto";
 import type { Breadcrumb } from "./breadcrumb.ts";
 import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
 import { entriesOf, type Subtree, split, type TrieNode } from "./trie.ts";
@@ -171,8 +171,7 @@ export class SnapshotEncoder {
       let chunk = this.#chunks.get(id);
       if (chunk?.node.deref() !== node) {
         await this.#throttle(node.bytes);
-        // Adjacent paths have similar values, so sorting improves compression.
-        const kvs = entriesOf(node).sort((a, b) => compareStrings(a.path, b.path));
+        const kvs = sortBySimilarity(entriesOf(node));
         chunk = { node: new WeakRef(node), frames: encodeSnapshotFrames(kvs, encodeFrame) };
         this.#chunks.set(id, chunk);
       }
@@ -191,6 +190,14 @@ export class SnapshotEncoder {
     this.#bytesSinceYield = bytes;
     await this.#options.yieldToEventLoop();
   }
+}
+
+/** Sorts KVs so that similar values are adjacent, which improves compression: by path, but pods by name, not by node. */
+function sortBySimilarity(kvs: readonly KV[]): KV[] {
+  return kvs
+    .map((kv) => ({ kv, order: kv.path.slice(Math.max(0, kv.path.indexOf("/workload/"))) }))
+    .sort((a, b) => compareStrings(a.order, b.order))
+    .map(({ kv }) => kv);
 }
 
 function countKVs(subtrees: readonly Subtree[]): number {
