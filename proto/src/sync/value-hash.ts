@@ -18,7 +18,9 @@ let writer: CanonicalWriter | undefined;
 export function hashValue(path: string, value: unknown): string {
   const content = isResourcePath(path) ? withoutRevision(value) : value;
   writer ??= new CanonicalWriter();
-  return hash("sha256", writer.write([path, content]), "binary").slice(0, HASH_CHARACTERS);
+  // Copy the prefix. Clients keep a hash per key, and V8's `slice` would keep the whole digest in memory.
+  const digest = hash("sha256", writer.write([path, content]), "binary");
+  return [digest.slice(0, HASH_CHARACTERS / 2), digest.slice(HASH_CHARACTERS / 2, HASH_CHARACTERS)].join("");
 }
 
 function withoutRevision(value: unknown): unknown {

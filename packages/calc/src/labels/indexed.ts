@@ -71,6 +71,8 @@ export class LabelParent {
   labels: LabelSet = NO_LABELS;
   /** The indexed endpoints and network sets that inherit labels from this profile. */
   children: Bag<object> | undefined;
+  /** The latest list of profiles that ends with this one, which items with an equal list share. */
+  lastList: readonly LabelParent[] = NO_PARENTS;
 
   constructor(name: string) {
     this.name = name;

@@ -176,10 +176,15 @@ export class LabelIndex<I extends IndexedItem<S>, S extends IndexedSelector> {
       parent.children = withoutElement(parent.children, item);
       if (parent.children === undefined && !names.includes(parent.name)) this.#dropParent(parent);
     }
-    // Avoid push(), which would leave spare array capacity on every item.
-    if (names.length === 0) item.parents = NO_PARENTS;
-    else if (names.length === 1) item.parents = [this.#addChild(names[0] as string, item)];
-    else item.parents = names.map((name) => this.#addChild(name, item));
+    const parents = names.map((name) => this.#addChild(name, item));
+    // The last profile of a pod is its service account. All pods of that account have the same list, and share it.
+    const last = parents.at(-1);
+    if (
+      last !== undefined &&
+      !(last.lastList.length === parents.length && parents.every((parent, i) => parent === last.lastList[i]))
+    )
+      last.lastList = parents;
+    item.parents = last?.lastList ?? NO_PARENTS;
   }
 
   #addChild(name: string, item: I): LabelParent {

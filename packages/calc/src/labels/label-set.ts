@@ -1,4 +1,5 @@
 import type { LabelMap } from "@bulrush/model";
+import { hashSuffix, InternPool } from "./intern-pool.ts";
 
 /**
  * An object's labels as a flat array of alternating key IDs (from {@link LabelKeys}) and values. For the typical few
@@ -13,8 +14,8 @@ const MAX_IDS = 1 << 16;
 
 export const NO_LABELS: LabelSet = Object.freeze([]) as LabelSet;
 
-/** Number of slots in the string interning pool; must be a power of two. Collisions only increase memory use. */
-const POOL_SIZE = 1 << 13;
+/** Maximum number of labels in a label set that is interned. */
+const MAX_INTERNED_LABELS = 16;
 
 /**
  * Assigns integer IDs to label names and converts label maps to label sets. Label values have no IDs.
@@ -23,7 +24,8 @@ const POOL_SIZE = 1 << 13;
  */
 export class LabelKeys {
   readonly #ids = new Map<string, number>();
-  readonly #pool: string[] = Array.from({ length: POOL_SIZE }, () => "");
+  readonly #values = new InternPool<string>(1 << 13, Object.is);
+  readonly #sets = new InternPool<LabelSet>(1 << 15, sameLabels);
   readonly #scratch: (number | string)[] = [];
 
   get size(): number {
@@ -41,26 +43,15 @@ export class LabelKeys {
     // Overwrite the scratch array instead of clearing it, which would free its backing store.
     const scratch = this.#scratch;
     let length = 0;
+    let hash = 0;
     for (const [name, value] of labels) {
       scratch[length++] = this.idOf(name);
-      scratch[length++] = this.#intern(value);
+      scratch[length++] = this.#values.intern(hashSuffix(0, value), value);
+      hash = hashSuffix(hash, value);
     }
     // slice() allocates no spare capacity, unlike an array grown with push().
-    return scratch.slice(0, length);
-  }
-
-  /**
-   * Interns a label value so that endpoints with equal values share one string. Each pool slot caches its latest
-   * string. The hash covers only the length and the last six characters, where label values usually differ.
-   */
-  #intern(value: string): string {
-    let hash = value.length;
-    for (let i = Math.max(0, value.length - 6); i < value.length; i++) hash = (hash * 31 + value.charCodeAt(i)) | 0;
-    const slot = hash & (POOL_SIZE - 1);
-    const cached = this.#pool[slot];
-    if (cached === value) return cached;
-    this.#pool[slot] = value;
-    return value;
+    const set = scratch.slice(0, length);
+    return labels.size > MAX_INTERNED_LABELS ? set : this.#sets.intern(hash, set);
   }
 }
 

@@ -3,6 +3,7 @@ import { formatAddress, parseCidr } from "@bulrush/ip";
 import { type EndpointPort, NAMESPACE_PROFILE_PREFIX } from "@bulrush/model";
 import type { Selector } from "@bulrush/selector";
 import { hasMatch, IndexedItem, IndexedSelector } from "../labels/indexed.ts";
+import { hashSuffix, InternPool } from "../labels/intern-pool.ts";
 import { LabelIndex } from "../labels/label-index.ts";
 import type { LabelKeys, LabelSet } from "../labels/label-set.ts";
 import type { ProfileLabels } from "../labels/profile-labels.ts";
@@ -14,6 +15,8 @@ export const NO_PORTS: readonly EndpointPort[] = [];
 
 /** Number of pending selector match changes at which the IP set member index requests a flush. */
 const MAX_PENDING = 100_000;
+/** Maximum length of a list of named ports that is interned. */
+const MAX_INTERNED_PORTS = 16;
 
 /** The addresses and named ports that an endpoint or network set contributes to IP sets. */
 interface Contribution {
@@ -52,6 +55,7 @@ class MemberItem extends IndexedItem<MemberSelector> {
 export class MemberIndex {
   readonly #keys: LabelKeys;
   readonly #items = new Map<string, MemberItem>();
+  readonly #ports = new InternPool(1 << 12, samePorts);
   /** Active selectors, keyed by canonical text. */
   readonly #selectors = new Map<string, MemberSelector>();
   readonly #index: LabelIndex<MemberItem, MemberSelector>;
@@ -141,7 +145,7 @@ export class MemberIndex {
     if (!sameStrings(item.nets, nets) || !samePorts(item.ports, ports)) {
       for (const selector of item.matches) this.#onMatch(selector, item, -1);
       item.nets = nets;
-      item.ports = ports;
+      item.ports = ports.length > MAX_INTERNED_PORTS ? ports : this.#ports.intern(hashPorts(ports), ports);
       for (const selector of item.matches) this.#onMatch(selector, item, 1);
     }
     this.#index.setItem(item, labels, profiles);
@@ -313,6 +317,10 @@ function sameStrings(a: readonly string[], b: readonly string[]): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
   return true;
+}
+
+function hashPorts(ports: readonly EndpointPort[]): number {
+  return ports.reduce((hash, { name, port }) => hashSuffix(hash + port, name), 0);
 }
 
 function samePorts(a: readonly EndpointPort[], b: readonly EndpointPort[]): boolean {
