@@ -29,7 +29,8 @@ export const SCOPE_FILE = "workloads.json";
 export const TEMPORARY_SCOPE_FILE = "workloads.tmp";
 const SET_ASIDE_PREFIX = "rejected.";
 const MAX_RECORD_UPDATES = 500;
-const COMPRESS_FROM_BYTES = 512;
+/** Compression has a fixed cost per record, which the small deltas of pod churn do not repay. */
+const COMPRESS_FROM_BYTES = 4096;
 
 export type UpdateHandler = (updates: readonly Update[]) => void | Promise<void>;
 

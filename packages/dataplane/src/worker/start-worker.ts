@@ -47,6 +47,11 @@ class WorkerHandle implements InspectableDataplane {
   #nextBatch = 0;
   #nextRequestId = 0;
   #isClosed = false;
+  #highestMark = -Infinity;
+  /** The latest mark, if no message or resync request followed it and no earlier mark had its number. */
+  #coveringMark: number | undefined;
+  /** True while the worker has applied everything that it was sent. */
+  #isSettled = false;
 
   constructor(worker: Worker, events: DataplaneEvents, onStarted: () => void, onFailed: (error: Error) => void) {
     this.#worker = worker;
@@ -74,6 +79,7 @@ class WorkerHandle implements InspectableDataplane {
 
   send(messages: readonly ToDataplane[]): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
+    if (messages.length > 0) this.#unsettle();
     const batch = this.#nextBatch++;
     return new Promise((resolve) => {
       this.#pendingSends.set(batch, resolve);
@@ -82,6 +88,10 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   mark(sequence: number): void {
+    // Most updates in a large cluster change nothing on this node. Acknowledge those without waking the worker.
+    if (this.#isSettled && !this.#isClosed) return this.#events.onApplied?.(sequence);
+    this.#coveringMark = sequence > this.#highestMark ? sequence : undefined;
+    this.#highestMark = Math.max(this.#highestMark, sequence);
     this.#post({ kind: "mark", sequence });
   }
 
@@ -90,6 +100,7 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   resync(): void {
+    this.#unsettle();
     this.#post({ kind: "resync" });
   }
 
@@ -105,6 +116,11 @@ class WorkerHandle implements InspectableDataplane {
   async stop(): Promise<void> {
     this.#post({ kind: "stop" });
     await this.#exited;
+  }
+
+  #unsettle(): void {
+    this.#isSettled = false;
+    this.#coveringMark = undefined;
   }
 
   #post(message: ToWorker): void {
@@ -123,6 +139,7 @@ class WorkerHandle implements InspectableDataplane {
         this.#events.onStatus?.(message.status);
         return;
       case "applied":
+        this.#isSettled = message.sequence === this.#coveringMark;
         this.#events.onApplied?.(message.sequence);
         return;
       case "message":

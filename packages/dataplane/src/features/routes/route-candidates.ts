@@ -39,7 +39,8 @@ export interface Winner {
  * every candidate.
  */
 export class RouteCandidates {
-  readonly #bySource = new Map<string, Map<RouteKey, Candidate>>();
+  /** The requested routes by interface name and route class. */
+  readonly #bySource = new Map<string, Map<RouteClass, Map<RouteKey, Candidate>>>();
   /** The requested routes for each destination and metric. There is rarely more than one. */
   readonly #byKey = new Map<RouteKey, Candidate[]>();
   readonly #metrics = new Set<number>();
@@ -50,7 +51,7 @@ export class RouteCandidates {
    */
   replace(routeClass: RouteClass, interfaceName: string, targets: readonly RouteTarget[]): Set<RouteKey> {
     const changed = new Set<RouteKey>();
-    for (const key of this.#bySource.get(sourceOf(routeClass, interfaceName))?.keys() ?? []) {
+    for (const key of this.#bySource.get(interfaceName)?.get(routeClass)?.keys() ?? []) {
       changed.add(key);
       // Deleting the current key while iterating over a Map is safe.
       this.drop(routeClass, interfaceName, key);
@@ -61,12 +62,13 @@ export class RouteCandidates {
 
   /** Adds or replaces a route candidate and returns its key. */
   put(routeClass: RouteClass, interfaceName: string, target: RouteTarget): RouteKey {
-    const source = sourceOf(routeClass, interfaceName);
     const key = routeKey(target.destination, target.metric);
     this.#metrics.add(target.metric);
     const candidate: Candidate = { routeClass, interfaceName, target };
-    let candidates = this.#bySource.get(source);
-    if (candidates === undefined) this.#bySource.set(source, (candidates = new Map()));
+    let classes = this.#bySource.get(interfaceName);
+    if (classes === undefined) this.#bySource.set(interfaceName, (classes = new Map()));
+    let candidates = classes.get(routeClass);
+    if (candidates === undefined) classes.set(routeClass, (candidates = new Map()));
     candidates.set(key, candidate);
     const others = this.#byKey.get(key);
     if (others === undefined) this.#byKey.set(key, [candidate]);
@@ -80,10 +82,11 @@ export class RouteCandidates {
 
   /** Removes a route candidate if it exists. */
   drop(routeClass: RouteClass, interfaceName: string, key: RouteKey): void {
-    const source = sourceOf(routeClass, interfaceName);
-    const candidates = this.#bySource.get(source);
+    const classes = this.#bySource.get(interfaceName);
+    const candidates = classes?.get(routeClass);
     if (candidates?.delete(key) !== true) return;
-    if (candidates.size === 0) this.#bySource.delete(source);
+    if (candidates.size === 0) classes?.delete(routeClass);
+    if (classes?.size === 0) this.#bySource.delete(interfaceName);
     const remaining = this.#byKey.get(key)?.filter((other) => !hasSource(other, routeClass, interfaceName)) ?? [];
     if (remaining.length === 0) this.#byKey.delete(key);
     else this.#byKey.set(key, remaining);
@@ -96,8 +99,12 @@ export class RouteCandidates {
 
   /** Yields the keys of all routes that are requested on an interface. */
   *keysOf(interfaceName: string): Generator<RouteKey> {
-    for (const routeClass of ROUTE_CLASSES)
-      yield* this.#bySource.get(sourceOf(routeClass, interfaceName))?.keys() ?? [];
+    for (const candidates of this.#bySource.get(interfaceName)?.values() ?? []) yield* candidates.keys();
+  }
+
+  /** Returns true if any route is requested on an interface. */
+  hasRoutes(interfaceName: string): boolean {
+    return this.#bySource.has(interfaceName);
   }
 
   /**
@@ -135,10 +142,6 @@ export class RouteCandidates {
 
 function hasSource(candidate: Candidate, routeClass: RouteClass, interfaceName: string): boolean {
   return candidate.interfaceName === interfaceName && candidate.routeClass === routeClass;
-}
-
-function sourceOf(routeClass: RouteClass, interfaceName: string): string {
-  return `${routeClass} ${interfaceName}`;
 }
 
 /** Returns the interface's index if it is up, 0 for NO_INTERFACE, and otherwise `undefined`. */

@@ -153,7 +153,7 @@ export class RouteTable {
    */
   release(context: ApplyContext): readonly string[] {
     const { kernel, nowMs } = context;
-    this.#grace.update(nowMs, (name) => this.#candidates.keysOf(name).next().done !== true);
+    this.#grace.update(nowMs, (name) => this.#candidates.hasRoutes(name));
     context.repaired([...this.#refresh(kernel.routes), ...this.#reportedDeletions.map(({ item }) => item)]);
     this.#reportedDeletions = [];
     const deletes = new Writes();
