@@ -9,20 +9,24 @@
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { findPackageJSON } from "node:module";
 import { dirname, join, resolve } from "node:path";
-import { build, type BuildOptions } from "esbuild";
+import { build, type BuildOptions, type Plugin } from "esbuild";
 
 const ROOT = join(import.meta.dirname, "..");
 
-const PROGRAMS = {
-  "bulrush-typha": "packages/typha/bin/bulrush-typha.ts",
-  "bulrush-agent": "packages/agent/bin/bulrush-agent.ts",
-  bulrushctl: "packages/ctl/bin/bulrushctl.ts",
-};
-/** The code that starts a worker thread expects its script in the same directory, under this name. */
-const WORKERS = {
-  "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts",
-  "manifest-worker": "packages/datastore/src/manifest/manifest-worker.ts",
-};
+/**
+ * The entry points of one build share chunks, and each loads all the code in them. The agent's two threads run on every
+ * node, so they are built separately. The code that starts a worker expects its script beside it, under this name.
+ */
+const BUILDS: readonly Record<string, string>[] = [
+  { "bulrush-agent": "packages/agent/bin/bulrush-agent.ts" },
+  { "dataplane-worker": "packages/dataplane/src/worker/dataplane-worker.ts" },
+  {
+    "bulrush-typha": "packages/typha/bin/bulrush-typha.ts",
+    bulrushctl: "packages/ctl/bin/bulrushctl.ts",
+    "manifest-worker": "packages/datastore/src/manifest/manifest-worker.ts",
+  },
+];
+const PROGRAMS = ["bulrush-agent", "bulrush-typha", "bulrushctl"];
 /** Modules that the programs load synchronously on demand, which esbuild cannot see. Each is bundled on its own. */
 const ON_DEMAND = {
   "@bulrush/kube/yaml": "packages/kube/src/yaml.ts",
@@ -34,12 +38,33 @@ const ADDONS = {
   "msgpackr-extract": "proto/node_modules/msgpackr",
 };
 
+/**
+ * Loads Node.js's built-in modules as `require` does. An `import` evaluates all their lazy exports: that of node:http,
+ * for example, loads a WebSocket client that no program uses.
+ */
+const LAZY_BUILTINS: Plugin = {
+  name: "lazy-builtins",
+  setup(bundler) {
+    bundler.onResolve({ filter: /^node:/ }, ({ path, kind }) =>
+      kind === "import-statement" ? { path, namespace: "builtin", sideEffects: false } : undefined,
+    );
+    bundler.onLoad({ filter: /./, namespace: "builtin" }, ({ path }) => ({
+      contents: `module.exports = process.getBuiltinModule("${path}")`,
+    }));
+  },
+};
+
 const OPTIONS = {
   absWorkingDir: ROOT,
   bundle: true,
   platform: "node",
   target: "node24",
   conditions: ["bulrush-source"],
+  plugins: [LAZY_BUILTINS],
+  // V8 keeps the source text in memory. Names are preserved for stack traces.
+  minifyWhitespace: true,
+  minifySyntax: true,
+  legalComments: "none",
   sourcemap: true,
   sourcesContent: false,
   metafile: true,
@@ -87,6 +112,15 @@ function licensesOf(inputs: readonly string[]): string {
   return sections.join("\n");
 }
 
+/** Returns a script that starts a program with the memory settings that a running process cannot change. */
+function launcherOf(name: string): string {
+  return `#!/bin/sh
+# By default, glibc keeps a heap per thread and stops returning large buffers to the operating system.
+export MALLOC_ARENA_MAX="\${MALLOC_ARENA_MAX:-1}" MALLOC_MMAP_THRESHOLD_="\${MALLOC_MMAP_THRESHOLD_:-131072}"
+exec node --max-semi-space-size=8 "\${0%/*}/../lib/${name}.js" "$@"
+`;
+}
+
 if (process.argv[2] === undefined || existsSync(join(process.argv[2], "lib"))) {
   process.stderr.write("Usage: bundle.ts DIRECTORY\nThe directory must not contain an earlier build.\n");
   process.exit(2);
@@ -94,15 +128,17 @@ if (process.argv[2] === undefined || existsSync(join(process.argv[2], "lib"))) {
 const target = resolve(process.argv[2]);
 const modules = join(target, "node_modules");
 const results = await Promise.all([
-  // Splitting keeps dynamic imports lazy, so a program parses only the commands and datastore driver that it uses.
-  build({
-    ...OPTIONS,
-    entryPoints: { ...PROGRAMS, ...WORKERS },
-    outdir: join(target, "lib"),
-    format: "esm",
-    splitting: true,
-    banner: { js: REQUIRE },
-  }),
+  ...BUILDS.map((entryPoints) =>
+    build({
+      ...OPTIONS,
+      entryPoints,
+      outdir: join(target, "lib"),
+      format: "esm",
+      // Splitting keeps dynamic imports lazy, so a program parses only the commands and datastore driver that it uses.
+      splitting: true,
+      banner: { js: REQUIRE },
+    }),
+  ),
   build({ ...OPTIONS, entryPoints: ON_DEMAND, outdir: modules, format: "cjs" }),
 ]);
 for (const [name, dependent] of Object.entries(ADDONS)) copyPackage(name, join(ROOT, dependent), modules);
@@ -114,5 +150,4 @@ writeFileSync(
   licensesOf(results.flatMap(({ metafile }) => Object.keys(metafile.inputs))),
 );
 mkdirSync(join(target, "bin"), { recursive: true });
-for (const name of Object.keys(PROGRAMS))
-  writeFileSync(join(target, "bin", name), `#!/bin/sh\nexec node "\${0%/*}/../lib/${name}.js" "$@"\n`, { mode: 0o755 });
+for (const name of PROGRAMS) writeFileSync(join(target, "bin", name), launcherOf(name), { mode: 0o755 });

@@ -44,7 +44,5 @@ ENTRYPOINT ["bulrush-typha"]
 # The agent runs as root because it writes to host paths. The chart grants its capabilities.
 FROM runtime AS agent
 COPY --from=cni /out .
-# Trades some garbage collection time for less memory on every node (npm run bench -- agent-memory).
-ENV NODE_OPTIONS=--max-semi-space-size=2
 USER 0:0
 ENTRYPOINT ["bulrush-agent"]

@@ -1,7 +1,8 @@
 import { systemClock } from "@bulrush/base";
-import { collectGarbage, growHeapBy } from "@bulrush/base/heap";
+import { collectGarbage, tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import type { FelixConfig } from "@bulrush/config";
 import { readTrackedFlows } from "@bulrush/dataplane";
+import { trimNativeHeap } from "@bulrush/netlink";
 import {
   createLogger,
   createMetrics,
@@ -30,12 +31,6 @@ const PROGRAM = "bulrush-agent";
 const STOP_TIMEOUT_MS = 10_000;
 
 /**
- * Limits V8 heap growth between collections. At 250,000 endpoints, this saves 90 MB of peak memory during startup for
- * about 8% more CPU, and costs nothing when idle.
- */
-const HEAP_GROWTH_PERCENT = 40;
-
-/**
  * Runs the agent's process and resolves with its exit code. This is the composition root.
  *
  * ```
@@ -51,7 +46,7 @@ const HEAP_GROWTH_PERCENT = 40;
  * are corrected. Components stop in reverse order.
  */
 export async function runDaemon(options: ProcessOptions): Promise<number> {
-  growHeapBy(HEAP_GROWTH_PERCENT);
+  tuneForStartup();
   extendConnectTimeout();
   const clock = systemClock({ keepAlive: true });
   const logger = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
@@ -123,7 +118,7 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     ...components,
     source,
     log,
-    listeners: [servers, collectAfterStart(clock, collectGarbage), ...listeners],
+    listeners: [servers, collectAfterStart(clock, releaseMemory), ...listeners],
   });
   const handlers = attach(agent);
   if (config.AdminSocketPath !== "") {
@@ -142,6 +137,12 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   void agent.start();
   startup.report({ live: true, ready: true, detail: "started" });
   return shutdown.done;
+}
+
+async function releaseMemory(): Promise<void> {
+  tuneForSteadyState();
+  await collectGarbage();
+  trimNativeHeap();
 }
 
 type HealthSettings = Pick<FelixConfig, "HealthEnabled" | "HealthHost" | "HealthPort">;

@@ -39,3 +39,4 @@ export type {
 export { errnoName } from "./system/errno.ts";
 export { type Ethtool, openEthtool } from "./system/ethtool.ts";
 export { type LegacyTable, readLegacyTable } from "./system/legacy-iptables.ts";
+export { trimNativeHeap } from "./system/native.ts";

@@ -9,7 +9,7 @@ import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { once } from "node:events";
 import { join } from "node:path";
 import { seededRandom, systemClock } from "@bulrush/base";
-import { keepNurserySmall } from "@bulrush/base/heap";
+import { tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { SnapshotCache } from "../src/cache/snapshot-cache.ts";
 import { createFrameEncoder } from "../src/cache/frames.ts";
@@ -24,7 +24,8 @@ import { EventLoopMonitor } from "./event-loop-monitor.ts";
 import { Workload } from "./workload.ts";
 
 const [controlPath = "", certificates = "", keys = "", perTick = "", lean] = process.argv.slice(2);
-keepNurserySmall();
+tuneForStartup();
+tuneForSteadyState();
 const workload = new Workload(Number(keys), { precompute: lean !== "lean" });
 const clock = systemClock();
 const metrics = createServerMetrics(createMetrics());

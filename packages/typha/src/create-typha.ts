@@ -37,6 +37,8 @@ export interface TyphaDependencies extends DatastoreOpeners, AuthDependencies {
   readonly openServices?: () => Promise<DatastoreWriter>;
   /** This Typha's host or pod name, sent to clients in the welcome message. */
   readonly serverName: string;
+  /** Called once, when the Felix stream is first in sync. */
+  readonly onInSync?: () => void;
 }
 
 /** An embeddable Typha server. The caller handles process concerns such as signals and loading settings. */
@@ -157,6 +159,15 @@ function wire(config: TyphaConfig, deps: TyphaDependencies, stopping: AbortSigna
       }),
   );
   registerKindMetrics(metrics, pipelines);
+  const felix = must(
+    pipelines.find(({ type }) => type === "felix"),
+    "the felix pipeline",
+  ).cache;
+  const unsubscribe = felix.onPublish(() => {
+    if (!felix.wasInSync) return;
+    unsubscribe();
+    deps.onInSync?.();
+  });
 
   const datastore = new DatastoreConnection({
     ...deps,

@@ -3,32 +3,38 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 /**
- * Keeps V8's young generation at its initial size (1 MiB). By default it grows to tens of MiB during the initial
- * datastore sync, and that memory is never released. Call this function at startup.
+ * Configures V8 for a daemon that is about to load a cluster's state. Call it first. The options apply to all threads;
+ * docs/performance.md has their measured effects.
  */
-export function keepNurserySmall(): void {
-  setFlagsFromString("--semi-space-growth-factor=1");
+export function tuneForStartup(): void {
+  // Most code runs too briefly to repay the top-tier compiler. Maglev still optimizes hot functions.
+  setFlagsFromString("--no-turbofan");
+  // Waking helper threads costs more than collecting a small young generation.
+  setFlagsFromString("--no-parallel-scavenge");
+  setFlagsFromString("--heap-growing-percent=100");
 }
 
-/**
- * Limits heap growth between garbage collections to `percent` of the live size, in all threads. By default V8 lets a
- * heap more than double. A lower limit saves memory but costs CPU while the heap grows.
- */
-export function growHeapBy(percent: number): void {
-  setFlagsFromString(`--heap-growing-percent=${percent}`);
+/** Trades CPU time for memory once the state is loaded and the process allocates little. */
+export function tuneForSteadyState(): void {
+  setFlagsFromString("--semi-space-growth-factor=1");
+  setFlagsFromString("--heap-growing-percent=30");
 }
 
 /**
  * Runs a full garbage collection of this thread's heap in a separate task. Call it after releasing a lot of memory in a
- * thread that then goes idle, where no allocation would trigger a collection. V8 returns the freed pages to the
- * operating system a few seconds later.
+ * thread that then goes idle, where no allocation would trigger a collection. It compacts the heap, discards
+ * unused code and returns the freed pages to the operating system.
  */
 export async function collectGarbage(): Promise<void> {
   collector ??= exposeGc();
-  await collector({ type: "major", execution: "async" });
+  await collector({ type: "major", execution: "async", flavor: "last-resort" });
 }
 
-type Collector = (options: { readonly type: "major"; readonly execution: "async" }) => Promise<void>;
+type Collector = (options: {
+  readonly type: "major";
+  readonly execution: "async";
+  readonly flavor: "last-resort";
+}) => Promise<void>;
 
 let collector: Collector | undefined;
 

@@ -28,7 +28,7 @@ let loaded: Native | undefined;
 /** Returns the libc bindings. They are loaded lazily, so that tools that only render rulesets need no native code. */
 export function native(): Native {
   if (loaded !== undefined) return loaded;
-  const koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;
+  const koffi = loadKoffi();
   const libc = koffi.load(null);
   koffi.struct("sock_fprog", { len: "uint16_t", filter: "void *" });
   koffi.struct("ifreq", { name: koffi.array("char", 16), data: "void *", padding: koffi.array("uint8_t", 16) });
@@ -44,4 +44,17 @@ export function native(): Native {
     errno: () => koffi.errno(),
   };
   return loaded;
+}
+
+/** Returns the free pages of glibc's allocator to the operating system. Does nothing with another C library. */
+export function trimNativeHeap(): void {
+  try {
+    loadKoffi().load(null).func("int malloc_trim(size_t)")(0);
+  } catch {
+    // musl has no malloc_trim and releases free pages by itself.
+  }
+}
+
+function loadKoffi(): typeof Koffi {
+  return createRequire(import.meta.url)("koffi") as typeof Koffi;
 }

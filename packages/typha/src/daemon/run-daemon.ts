@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { systemClock } from "@bulrush/base";
-import { keepNurserySmall } from "@bulrush/base/heap";
+import { tuneForStartup, tuneForSteadyState } from "@bulrush/base/heap";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
 import { openTransport } from "@bulrush/kube";
 import {
@@ -44,7 +44,7 @@ const STOP_EXTRA_MS = 10_000;
  * server starts early so that probes receive an explanation instead of a refused connection.
  */
 export async function runDaemon(options: DaemonOptions): Promise<number> {
-  keepNurserySmall();
+  tuneForStartup();
   extendConnectTimeout();
   const clock = systemClock({ keepAlive: true });
   const initialConfig = readSettings(options.env, options.configFile).loaded.values;
@@ -126,6 +126,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     isInCluster:
       datastore.type === "kubernetes" || (datastore.type !== "file" && "KUBERNETES_SERVICE_HOST" in options.env),
     serverName: hostname(),
+    onInSync: tuneForSteadyState,
   });
   shutdown.onStop("typha", () => typha.stop());
   typha.start();
