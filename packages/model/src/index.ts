@@ -56,6 +56,7 @@ export {
   type Wireguard,
   type WorkloadEndpoint,
 } from "./v1/value.ts";
+export { serviceOfSlice, ServiceReferences, servicesNamedBy } from "./v1/service-references.ts";
 export {
   NAME_LABEL,
   OVER_BUDGET_LABEL,

@@ -325,9 +325,13 @@ export class CalcGraph {
     const rules = this.#rules;
     this.#dispatcher.on("Policy", (key, value, path) => {
       rules.setPolicy(key, path, value);
+      this.#services.setRules(path, value);
       this.#stats.setPolicy(path, value);
     });
-    this.#dispatcher.on("ProfileRules", (key, value) => rules.setProfileRules(key.name, value));
+    this.#dispatcher.on("ProfileRules", (key, value, path) => {
+      rules.setProfileRules(key.name, value);
+      this.#services.setRules(path, value);
+    });
     this.#dispatcher.on("Tier", (key, value) => {
       this.#resolver.setTier(key.name, value);
       this.#stats.setTier(key.name, value !== undefined);

@@ -20,7 +20,7 @@ export interface NamespaceLimits {
    * as the policy evaluated before it, they share kernel rules, so each of its pairs counts as 1/8 of a pair.
    */
   readonly bindings: number;
-  /** Maximum number of (address, port) pairs in a namespace's EndpointSlices. */
+  /** Maximum number of (address, port) pairs in the EndpointSlices of a namespace's Services that rules name. */
   readonly serviceMembers: number;
 }
 

@@ -92,6 +92,18 @@ test("fails closed only for the rules that name an oversized Service", () => {
   assert.deepEqual(initialMembers(other?.dst_ip_port_set_ids?.[0]), ["10.9.0.1,tcp:80"]);
 });
 
+test("counts a Service toward its namespace's limit only while a rule names it", () => {
+  const slices = [wideSlice(4, 1), slice("s", "other", times(4, address))];
+  const other = policy("inactive", {
+    selector: "has(none)",
+    inbound_rules: [{ src_service_ns: "default", src_service: "other" }],
+  });
+  const rejectedAfter = (...steps: State[]): string[] => run(steps, limits({ serviceMembers: 5 })).rejected;
+  assert.deepEqual(rejectedAfter([SERVICE_POLICY, ...slices]), []);
+  assert.deepEqual(rejectedAfter([SERVICE_POLICY, ...slices], [SERVICE_POLICY, ...slices, other]), ["admin"]);
+  assert.deepEqual(rejectedAfter([SERVICE_POLICY, ...slices, other], [SERVICE_POLICY, ...slices]), []);
+});
+
 test("uses one IP set for a long list of port names", () => {
   const names = namespaced("guest", "names", [{ protocol: "tcp", dst_ports: times(130_000, (i) => `n${i % 500}`) }]);
   const { rules, initialMembers } = run([[names, pod("guest", 3, "remote", ["n1", "other", "n499"])]]);

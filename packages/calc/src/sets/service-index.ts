@@ -1,9 +1,13 @@
 import { assert } from "@bulrush/base";
 import { cidrOf, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
-import { type EndpointSliceResource, SERVICE_NAME_LABEL } from "@bulrush/model";
+import {
+  type EndpointSliceResource,
+  type ProfileRules,
+  serviceOfSlice,
+  ServiceReferences,
+  servicesNamedBy,
+} from "@bulrush/model";
 import type { ActiveIpSet } from "./active-ip-set.ts";
-
-/** The label that names the Service to which an EndpointSlice belongs. */
 
 interface Slice {
   readonly namespace: string;
@@ -30,10 +34,12 @@ interface Namespace {
 export class ServiceIndex {
   /**
    * The Services with too many backends, whose address-and-port IP sets are left empty. A Service is listed if its
-   * namespace exceeds the backend limit and the Service uses more than an equal share of that limit.
+   * namespace exceeds the backend limit and the Service uses more than an equal share of that limit. Only Services
+   * that a rule names count, so that the result does not depend on whether the source omits the other slices.
    */
   readonly oversized: Set<string> = new Set();
   readonly #maxMembers: number;
+  readonly #references = new ServiceReferences();
   readonly #slices = new Map<string, Slice>();
   readonly #namespaces = new Map<string, Namespace>();
   /** For each Service that a policy rule references: its IP sets, and the EndpointSlices that populate each set. */
@@ -56,6 +62,15 @@ export class ServiceIndex {
     if (old !== undefined) this.#count(old, -1);
   }
 
+  /** Sets the rules of the policy or profile with this key path, whether or not it is active on this host. */
+  setRules(path: string, rules: Partial<ProfileRules> | undefined): void {
+    const { added, removed } = this.#references.set(path, servicesNamedBy(rules));
+    for (const name of [...added, ...removed].map(namespaceOf)) {
+      const namespace = this.#namespaces.get(name);
+      if (namespace !== undefined) this.#dirtyNamespaces.set(name, namespace);
+    }
+  }
+
   addSet(set: ActiveIpSet): void {
     const service = serviceOf(set);
     this.#sets.set(service, new Map(this.#sets.get(service)).set(set, new Set()));
@@ -76,10 +91,7 @@ export class ServiceIndex {
     const changed = new Set<string>();
     for (const [name, namespace] of this.#dirtyNamespaces) {
       const before = new Set(namespace.oversized);
-      const share = this.#maxMembers / namespace.services.size;
-      namespace.oversized = (namespace.cost > this.#maxMembers ? [...namespace.services] : [])
-        .filter(([, slices]) => [...slices].reduce((sum, slice) => sum + sliceCost(slice), 0) > share)
-        .map(([service]) => service);
+      namespace.oversized = namespace.cost > this.#maxMembers ? this.#findOversized(namespace) : [];
       for (const service of before.symmetricDifference(new Set(namespace.oversized))) {
         if (!this.oversized.delete(service)) this.oversized.add(service);
         this.#dirtyServices.add(service);
@@ -95,7 +107,7 @@ export class ServiceIndex {
     for (const service of this.#dirtyServices) {
       const sets = this.#sets.get(service);
       if (sets === undefined) continue;
-      const slices = this.#namespaces.get(service.slice(0, service.indexOf("/")))?.services.get(service);
+      const slices = this.#namespaces.get(namespaceOf(service))?.services.get(service);
       for (const [set, old] of sets) {
         const withPorts = set.type === "IP_AND_PORT";
         const next = new Set(withPorts && this.oversized.has(service) ? [] : slices);
@@ -105,6 +117,17 @@ export class ServiceIndex {
       }
     }
     this.#dirtyServices.clear();
+  }
+
+  #findOversized({ services }: Namespace): string[] {
+    const costs = [...services]
+      .filter(([service]) => this.#references.has(service))
+      .map(([service, slices]) => ({
+        service,
+        cost: slices.values().reduce((sum, slice) => sum + sliceCost(slice), 0),
+      }));
+    if (costs.reduce((sum, { cost }) => sum + cost, 0) <= this.#maxMembers) return [];
+    return costs.filter(({ cost }) => cost > this.#maxMembers / costs.length).map(({ service }) => service);
   }
 
   #count(slice: Slice, sign: 1 | -1): void {
@@ -128,6 +151,10 @@ function serviceOf({ spec }: ActiveIpSet): string {
   return spec.service;
 }
 
+function namespaceOf(service: string): string {
+  return service.slice(0, service.indexOf("/"));
+}
+
 function sliceCost({ addresses, ports }: Slice): number {
   return addresses.length * ports.length;
 }
@@ -145,9 +172,8 @@ function* expand(slice: Slice, withPorts: boolean): Iterable<string> {
 
 /** Extracts the addresses and ports of an EndpointSlice. Returns `undefined` if the slice has no service name label. */
 function readSlice(resource: EndpointSliceResource): Slice | undefined {
-  const { labels, namespace = "" } = resource.metadata;
-  const name = labels?.[SERVICE_NAME_LABEL];
-  if (!name) return undefined;
+  const service = serviceOfSlice(resource);
+  if (service === undefined) return undefined;
   const ports = new Set<string>();
   for (const port of resource.ports ?? []) {
     const protocol = (port.protocol ?? "TCP").toLowerCase();
@@ -155,5 +181,5 @@ function readSlice(resource: EndpointSliceResource): Slice | undefined {
     if (protocol === "tcp" || protocol === "udp" || protocol === "sctp") ports.add(`${protocol}:${port.port}`);
   }
   const addresses = (resource.endpoints ?? []).flatMap((endpoint) => endpoint.addresses ?? []);
-  return { namespace, service: `${namespace}/${name}`, addresses, ports: [...ports] };
+  return { namespace: namespaceOf(service), service, addresses, ports: [...ports] };
 }

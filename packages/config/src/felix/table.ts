@@ -83,7 +83,7 @@ const STARTUP = settings(
       type: felix.positive(1_000_000_000),
       default: 50_000,
       critical: false,
-      doc: "Maximum number of pairs of an address and a port in one namespace's EndpointSlices.",
+      doc: "Maximum number of pairs of an address and a port in the EndpointSlices of one namespace's Services that rules name.",
     },
     HandOverOnStop: {
       type: bool(),

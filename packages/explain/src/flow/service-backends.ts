@@ -1,5 +1,5 @@
 import { nearestName } from "@bulrush/base";
-import { type EndpointSliceResource, SERVICE_NAME_LABEL, type ServiceResource, type Update } from "@bulrush/model";
+import { type EndpointSliceResource, serviceOfSlice, type ServiceResource, type Update } from "@bulrush/model";
 import type { FlowText } from "./parse-flow.ts";
 
 /** The flows to evaluate after expanding a service destination, or an error message. */
@@ -41,7 +41,7 @@ function backendFlows(updates: readonly Update[], service: string, flow: FlowTex
   }
   const flows = new Map<string, FlowText>();
   for (const slice of values("KubernetesEndpointSlice") as EndpointSliceResource[]) {
-    if (`${slice.metadata.namespace ?? ""}/${slice.metadata.labels?.[SERVICE_NAME_LABEL] ?? ""}` !== service) continue;
+    if (serviceOfSlice(slice) !== service) continue;
     for (const target of slice.ports ?? []) {
       if ((target.name ?? "") !== (port.name ?? "") || (target.protocol ?? "TCP") !== protocol) continue;
       for (const { addresses } of slice.endpoints ?? [])

@@ -1,0 +1,57 @@
+import type { EndpointSliceResource } from "../v3/kubernetes-core.ts";
+import type { ProfileRules } from "./value.ts";
+import { SERVICE_NAME_LABEL } from "./well-known.ts";
+
+/** Returns the Service of an EndpointSlice as `namespace/name`, or undefined if the slice has no service name label. */
+export function serviceOfSlice({ metadata }: EndpointSliceResource): string | undefined {
+  const name = metadata.labels?.[SERVICE_NAME_LABEL];
+  return name ? `${metadata.namespace ?? ""}/${name}` : undefined;
+}
+
+/** Returns the distinct Services, as `namespace/name`, that the rules of a policy or profile name. */
+export function servicesNamedBy(rules: Partial<ProfileRules> | undefined): readonly string[] {
+  let services: Set<string> | undefined;
+  for (const list of [rules?.inbound_rules, rules?.outbound_rules])
+    for (const rule of list ?? []) {
+      if (rule.src_service) (services ??= new Set()).add(`${rule.src_service_ns ?? ""}/${rule.src_service}`);
+      if (rule.dst_service) (services ??= new Set()).add(`${rule.dst_service_ns ?? ""}/${rule.dst_service}`);
+    }
+  return [...(services ?? [])];
+}
+
+/**
+ * Tracks the Services that any policy or profile names. Only their EndpointSlices may affect the calculation graph's
+ * output, because Typha streams no others.
+ */
+export class ServiceReferences {
+  readonly #byPath = new Map<string, readonly string[]>();
+  readonly #counts = new Map<string, number>();
+
+  has(service: string): boolean {
+    return this.#counts.has(service);
+  }
+
+  /** Returns the Services that the policy or profile with this key path names. */
+  of(path: string): readonly string[] {
+    return this.#byPath.get(path) ?? [];
+  }
+
+  /**
+   * Replaces the Services that the policy or profile with this key path names. Returns the Services that gained their
+   * first reference, and those that lost their last.
+   */
+  set(path: string, services: readonly string[]): { readonly added: string[]; readonly removed: string[] } {
+    const added = services.filter((service) => this.#count(service, 1) === 1);
+    const removed = this.of(path).filter((service) => this.#count(service, -1) === 0);
+    if (services.length === 0) this.#byPath.delete(path);
+    else this.#byPath.set(path, services);
+    return { added, removed };
+  }
+
+  #count(service: string, change: 1 | -1): number {
+    const count = (this.#counts.get(service) ?? 0) + change;
+    if (count === 0) this.#counts.delete(service);
+    else this.#counts.set(service, count);
+    return count;
+  }
+}
