@@ -14,6 +14,7 @@ import {
   sync,
   skipBackoff,
   welcome,
+  RESYNC,
   snapshotOf,
 } from "./testing/fixture.ts";
 import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
@@ -85,7 +86,7 @@ test("delivers only the differences in another server's snapshot, and defers del
   first.socket.destroy();
   const second = await acceptReconnect(fixture, server);
   await second.next("hello");
-  second.send(welcome({ epoch: "e2", sequence: 5 }), ...snapshotOf(5, [kv("a"), kv("c")]));
+  second.send(welcome({ epoch: "e2", sequence: 5 }), ...snapshotOf(5, [kv("a"), kv("c")]), RESYNC);
   await waitFor("the snapshot is delivered", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["resync", "+c", "#"]);
   client.ack(oldSequence);
@@ -123,15 +124,16 @@ test("deletes no keys while the server is not in sync", async (t) => {
   );
 });
 
-test("does not resume an interrupted snapshot", async (t) => {
+test("neither delivers nor resumes an interrupted snapshot", async (t) => {
   const fixture = await startFixture(t);
-  const { recorder, server } = fixture;
+  const { client, recorder, server } = fixture;
   const first = await sync(fixture, server);
   first.socket.destroy();
   const second = await acceptReconnect(fixture, server);
   await second.next("hello");
   second.send(welcome({ epoch: "e2" }), { type: "snapshot", kvs: [kv("a", "9")] });
-  await waitFor("part of the snapshot is delivered", () => recorder.calls.includes("~a"));
+  await waitFor("part of the snapshot is received", () => client.state().counts.receivedKVs === 3);
+  assert.deepEqual(recorder.take(), ["resync"]);
   second.socket.destroy();
   const third = await acceptReconnect(fixture, server);
   assert.equal((await third.next("hello")).resume, undefined);
@@ -475,4 +477,18 @@ test("applies backpressure for a slow consumer and delivers the latest value of 
     const value = recorder.state.get(`/calico/v1/config/k${key}`) as string;
     assert.equal(value.split(" ")[0], String(55 + Math.floor(key / 400)));
   }
+});
+
+test("keeps reading a held snapshot that exceeds the pending update limit", async (t) => {
+  const fixture = await startFixture(t, { maxPendingUpdates: 2 });
+  const { client, recorder, server } = fixture;
+  (await sync(fixture, server)).socket.destroy();
+  const peer = await acceptReconnect(fixture, server);
+  await peer.next("hello");
+  peer.send(welcome({ epoch: "e2" }), { type: "snapshot", kvs: [kv("c"), kv("d"), kv("e")] });
+  await waitFor("the chunk is received", () => client.state().counts.receivedKVs === 5);
+  assert.deepEqual(recorder.take(), ["resync"]);
+  peer.send({ type: "snapshot-end", sequence: 10, count: 3 }, IN_SYNC);
+  await waitFor("the client is in sync", () => recorder.calls.includes("#"));
+  assert.deepEqual(recorder.take(), ["+c", "+d", "+e", "-a", "-b", "in-sync", "#"]);
 });

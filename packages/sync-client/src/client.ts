@@ -316,7 +316,9 @@ class Client implements SyncClient {
       onReceived: (message) => {
         this.#state.recordMessage(message);
         this.#delivery.kick();
-        if (this.#stream.buffer.pendingKVs > this.#maxPending) link.pause();
+        // A held snapshot cannot drain until the rest of it has been read.
+        const { isHolding, pendingKVs } = this.#stream.buffer;
+        if (!isHolding && pendingKVs > this.#maxPending) link.pause();
       },
       onLost: (error) => {
         if (this.#link === link) this.#onLost(link, error);
@@ -423,7 +425,8 @@ class Client implements SyncClient {
 
   /** Releases backpressure once the buffer has drained to half of its limit. */
   #resumeIfDrained(): void {
-    if (this.#stream.buffer.pendingKVs <= this.#maxPending / 2) this.#link?.resume();
+    const { isHolding, pendingKVs } = this.#stream.buffer;
+    if (isHolding || pendingKVs <= this.#maxPending / 2) this.#link?.resume();
   }
 
   #wrapCallbacks(): SyncClientCallbacks {

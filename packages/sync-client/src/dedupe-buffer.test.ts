@@ -94,7 +94,7 @@ const CASES: readonly (readonly [string, readonly Action[], readonly string[]])[
   [
     "delivers only the differences in a new snapshot",
     [snapshot, set(["b", 3], ["c", 4]), mark(2), status("in-sync")],
-    ["resync", "~b=3", "+c=4", "#2", "-a", "in-sync"],
+    ["resync", "~b=3", "+c=4", "-a", "in-sync", "#2"],
   ],
   [
     "keeps keys missing from a snapshot until in-sync",
@@ -119,7 +119,7 @@ const CASES: readonly (readonly [string, readonly Action[], readonly string[]])[
   [
     "delivers deferred deletions at in-sync",
     [snapshot, set(["a", DELETED], ["b", 5], ["b", DELETED]), mark(2), status("in-sync")],
-    ["resync", "-b", "#2", "-a", "in-sync"],
+    ["resync", "-b", "-a", "in-sync", "#2"],
   ],
   [
     "keeps a key that is recreated before in-sync",
@@ -283,7 +283,7 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
         const step = buffer.take(max);
         if (step === undefined) return false;
         if (step.type === "updates") {
-          assert.ok(step.updates.length > 0 && step.updates.length <= max);
+          assert.ok(step.updates.length > 0 && (step.updates.length <= max || buffer.pendingKVs === 0));
           assert.notEqual(consumerStatus, "wait-for-ready");
           for (const { path, value, type } of step.updates) {
             assert.notEqual(consumer.get(path), value, `${path} delivered without a change`);
@@ -325,6 +325,8 @@ test("DedupeBuffer converges to the latest state and delivers only real changes 
         } else take(action.max);
         assert.ok(buffer.size <= 2 * buffer.pendingKVs + 1);
       }
+      // A status ends the snapshot, if one is in progress.
+      buffer.onStatus("resync");
       while (take(3));
       assert.deepEqual(consumer, oracle.expected);
       assert.equal(lastMark, nextMark - 1);
@@ -408,4 +410,51 @@ test("delays the first in-sync when a later deletion has overtaken it in the que
   // The server adds new-deny before it deletes old-deny, so the pod always has a deny policy.
   buffer.onKVs([kv("new-deny", 1), kv("old-deny", DELETED)]);
   assert.deepEqual(drain(buffer), ["resync", "+pod=1", "+new-deny=1", "in-sync"]);
+});
+
+/** Takes steps with a batch size of 1 until none is available, and returns one string per step. */
+function steps(buffer: DedupeBuffer): string[] {
+  const out: string[] = [];
+  for (let step = buffer.take(1); step !== undefined; step = buffer.take(1)) out.push(describe(step).join(" "));
+  return out;
+}
+
+test("delivers a reordered queue as one batch, and later updates in batches of the requested size", () => {
+  const buffer = createSyncedBuffer();
+  for (const action of [set(["pod", 1]), mark(2), set(["policy", 1], ["pod", 2]), mark(3)]) action(buffer);
+  assert.deepEqual(steps(buffer), ["+pod=2 +policy=1", "#3"]);
+  buffer.onKVs([kv("c", 1), kv("d", 1)]);
+  assert.deepEqual(steps(buffer), ["+c=1", "+d=1"]);
+});
+
+test("holds a snapshot for a consumer with restored state, then delivers it with its deletions as one batch", () => {
+  const buffer = new DedupeBuffer();
+  buffer.restore("a", 1);
+  for (const action of [snapshot, set(["b", 1], ["c", 1]), mark(1)]) action(buffer);
+  assert.deepEqual(steps(buffer), ["resync"]);
+  buffer.onStatus("in-sync");
+  assert.deepEqual(steps(buffer), ["+b=1 +c=1 -a", "in-sync #1"]);
+});
+
+test("delivers deferred deletions as one batch", () => {
+  const buffer = createSyncedBuffer();
+  for (const action of [snapshot, status("resync")]) action(buffer);
+  assert.deepEqual(steps(buffer), ["resync"]);
+  buffer.onStatus("in-sync");
+  assert.deepEqual(steps(buffer), ["-a -b", "in-sync"]);
+});
+
+test("does not hold the first snapshot of a consumer without state", () => {
+  const buffer = new DedupeBuffer();
+  for (const action of [snapshot, set(["a", 1], ["b", 1])]) action(buffer);
+  assert.deepEqual(steps(buffer), ["resync", "+a=1", "+b=1"]);
+});
+
+test("delivers marks although the queue is reordered before every step", () => {
+  const buffer = createSyncedBuffer();
+  const delivered = [2, 3, 4, 5].map((n) => {
+    for (const action of [set(["a", -n], ["a", n]), mark(n)]) action(buffer);
+    return describe(buffer.take(1) as BufferedStep).join(" ");
+  });
+  assert.deepEqual(delivered, ["~a=2", "#2", "~a=4", "#4"]);
 });

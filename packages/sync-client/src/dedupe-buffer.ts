@@ -62,6 +62,10 @@ interface Control {
  *                ^ latest value, original position                ^ adjacent controls merge
  * ```
  *
+ * A live consumer, which has received in-sync or has restored state, acts on every batch. It is therefore given only
+ * states that the server had: a queue that is not in the server's order is delivered as one batch, and a snapshot is
+ * held until the status that follows it. The exception is the deferred deletions of a server that is not in sync.
+ *
  * Memory: the buffer stores the path and a 16-byte hash of every key, and values only while they are queued. Comparing
  * by value would require a second copy of every endpoint in the cluster.
  *
@@ -77,8 +81,8 @@ export class DedupeBuffer {
   #keyCount = 0;
   /** An iterator over `#queue`. It is reused because a new iterator would have to skip all deleted entries again. */
   #cursor: MapIterator<[string, PendingKV | Control]> | undefined;
-  /** A status change or progress mark that the queue iterator has returned but that has not been delivered yet. */
-  #peekedControl: Control | undefined;
+  /** The entry that the queue iterator has returned but that has not been delivered yet. */
+  #peeked: PendingKV | Control | undefined;
   #pendingKVs = 0;
   #controlNumber = 0;
   /** The last control entry (status change or progress mark) in the queue. */
@@ -92,11 +96,14 @@ export class DedupeBuffer {
    */
   #unseen: Set<string> | undefined;
   /**
-   * True if a queued KV was replaced or canceled. Delivering only part of the queue could then produce a state that the
-   * server never had.
+   * True if a queued KV was replaced or canceled, or came from a snapshot. Delivering only part of the queue could then
+   * produce a state that the server never had.
    */
   #isReordered = false;
-  #hasDeliveredInSync = false;
+  /** True from the start of a snapshot until the next status, which determines whether missing keys are deleted. */
+  #isInSnapshot = false;
+  #hasReceivedInSync = false;
+  #isLive = false;
 
   suppressedUpdates = 0;
   synthesizedDeletes = 0;
@@ -104,6 +111,11 @@ export class DedupeBuffer {
   /** The number of keys waiting for delivery. */
   get pendingKVs(): number {
     return this.#pendingKVs;
+  }
+
+  /** True while the queued KVs cannot be delivered until more messages arrive from the server. */
+  get isHolding(): boolean {
+    return this.#isLive && this.#isInSnapshot;
   }
 
   /** The number of queue entries, counting KVs, status changes and progress markers. At most `2 * pendingKVs + 1`. */
@@ -126,6 +138,7 @@ export class DedupeBuffer {
     const hash = hashValue(path, value);
     this.#updateDigests(path, hash);
     this.#delivered.set(copyString(path), hash);
+    this.#isLive = true;
   }
 
   /**
@@ -142,6 +155,7 @@ export class DedupeBuffer {
       for (const [path, item] of this.#queue) if (item.kind === "kv" && isInScope(path)) unseen.add(path);
     }
     this.#unseen = unseen;
+    this.#isInSnapshot = true;
     // Skip the resync status if the snapshot covers no hash buckets, which means that the client's state already
     // matches the server's.
     if (this.#status === "in-sync" && scopeBuckets?.size !== 0) this.#queueStatus("resync");
@@ -166,6 +180,10 @@ export class DedupeBuffer {
    */
   onStatus(status: SyncStatus): void {
     if (status === "in-sync") this.#removeUnseen();
+    // A first snapshot needs no single batch, because its consumer waits for the in-sync status that follows it.
+    if (this.#isInSnapshot && (this.#isLive || this.#hasReceivedInSync)) this.#isReordered = true;
+    this.#isInSnapshot = false;
+    this.#hasReceivedInSync ||= status === "in-sync";
     // If the consumer already has data, report the `wait-for-ready` status as `resync`, so that it keeps the data.
     const hasData = this.#delivered.size > 0 || this.#pendingKVs > 0;
     const effective = status === "wait-for-ready" && hasData ? "resync" : status;
@@ -182,11 +200,16 @@ export class DedupeBuffer {
 
   /**
    * Dequeues up to `maxUpdates` updates, or one entry with a status or progress mark, and records the result as
-   * delivered. Returns undefined if the queue is empty.
+   * delivered. Exceeds `maxUpdates` if a live consumer needs the updates as one batch. Returns undefined if the queue is
+   * empty or held.
    */
   take(maxUpdates: number): BufferedStep | undefined {
+    if (this.#pendingKVs === 0) this.#isReordered = false;
     const updates: BufferedUpdate[] = [];
     while (updates.length < maxUpdates) {
+      // A status or mark at the head of the queue goes first, so that continuous updates cannot starve it.
+      if (this.#isLive && (this.#isReordered || this.#isInSnapshot) && this.#head()?.kind === "kv")
+        return this.#isInSnapshot ? undefined : this.#takeAll();
       const item = this.#next();
       if (item === undefined) break;
       if (item.kind === "kv") {
@@ -194,16 +217,16 @@ export class DedupeBuffer {
         continue;
       }
       if (updates.length > 0) {
-        this.#peekedControl = item;
+        this.#peeked = item;
         break;
       }
-      if (item.status === "in-sync" && !this.#hasDeliveredInSync) {
+      if (item.status === "in-sync" && !this.#isLive) {
         // The consumer starts enforcing policy at the first in-sync status. If deduplication reordered the updates,
         // postpone that status until the queued updates are delivered, so that the enforced state is consistent.
         if (this.#isReordered && this.#pendingKVs > 0) {
           item.status = "resync";
           this.#queueStatus(this.#status);
-        } else this.#hasDeliveredInSync = true;
+        } else this.#isLive = true;
       }
       this.#unlink(item);
       const status = item.status === this.#deliveredStatus ? undefined : item.status;
@@ -211,6 +234,25 @@ export class DedupeBuffer {
       if (status !== undefined || item.mark !== undefined) return { type: "control", status, mark: item.mark };
     }
     return updates.length === 0 ? undefined : { type: "updates", updates };
+  }
+
+  /** Dequeues all KVs as one batch, and merges the control entries into one that follows it. */
+  #takeAll(): BufferedStep {
+    const updates: BufferedUpdate[] = [];
+    let status: SyncStatus | undefined;
+    let mark: number | undefined;
+    for (let item = this.#next(); item !== undefined; item = this.#next()) {
+      if (item.kind === "kv") updates.push(this.#deliver(item));
+      else {
+        status = item.status ?? status;
+        mark = item.mark ?? mark;
+        this.#unlink(item);
+      }
+    }
+    this.#isReordered = false;
+    if (status !== undefined) this.#queueStatus(status);
+    if (mark !== undefined) this.onMark(mark);
+    return { type: "updates", updates };
   }
 
   #set(path: string, value: unknown, revision: string): void {
@@ -247,7 +289,10 @@ export class DedupeBuffer {
     if (unseen === undefined) return;
     this.#unseen = undefined;
     for (const path of unseen) {
-      if (this.#delivered.has(path)) this.synthesizedDeletes++;
+      if (this.#delivered.has(path)) {
+        this.synthesizedDeletes++;
+        this.#isReordered = true;
+      }
       this.#remove(path, "");
     }
   }
@@ -275,6 +320,7 @@ export class DedupeBuffer {
     if (queued?.kind !== "kv") return;
     this.#isReordered = true;
     this.#queue.delete(path);
+    if (this.#peeked === queued) this.#peeked = undefined;
     this.#pendingKVs--;
     const control = queued.after;
     if (control === undefined || control.isUnlinked) return;
@@ -322,15 +368,21 @@ export class DedupeBuffer {
     if (previous !== undefined) previous.next = next;
     if (next !== undefined) next.previous = previous;
     else this.#lastControl = previous;
-    if (this.#peekedControl === control) this.#peekedControl = undefined;
+    if (this.#peeked === control) this.#peeked = undefined;
+  }
+
+  /** Returns the first queue entry without consuming it. */
+  #head(): PendingKV | Control | undefined {
+    this.#peeked = this.#next();
+    return this.#peeked;
   }
 
   /** Returns the first queue entry and advances the iterator past it. */
   #next(): PendingKV | Control | undefined {
-    if (this.#peekedControl !== undefined) {
-      const control = this.#peekedControl;
-      this.#peekedControl = undefined;
-      return control;
+    if (this.#peeked !== undefined) {
+      const item = this.#peeked;
+      this.#peeked = undefined;
+      return item;
     }
     if (this.#queue.size === 0) {
       this.#cursor = undefined;

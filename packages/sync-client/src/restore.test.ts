@@ -3,7 +3,7 @@ import { test, type TestContext } from "node:test";
 import { BucketDigests, bucketCountFor, hashValue } from "@bulrush/proto";
 import { waitFor } from "@bulrush/testkit";
 import type { RestoredState } from "./options.ts";
-import { type Fixture, IN_SYNC, kv, snapshotOf, startClient, skipBackoff, welcome } from "./testing/fixture.ts";
+import { type Fixture, IN_SYNC, kv, RESYNC, snapshotOf, startClient, skipBackoff, welcome } from "./testing/fixture.ts";
 import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
 
 const RESTORED: RestoredState = { kvs: [kv("a"), { ...kv("b"), revision: "77" }], atMs: 900_000 };
@@ -37,7 +37,7 @@ test("restore() includes the restored state in the first hello and does not rede
 test("deletes restored keys that the server lacks only once the server is in sync", async (t) => {
   const { peer, recorder } = await startRestoredClient(t);
   await peer.next("hello");
-  peer.send(welcome(), ...snapshotOf(10, [kv("a", "2")]));
+  peer.send(welcome(), ...snapshotOf(10, [kv("a", "2")]), RESYNC);
   await waitFor("the snapshot is delivered", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["resync", "~a", "#"]);
   peer.send(IN_SYNC);

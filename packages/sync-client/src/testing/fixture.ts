@@ -91,6 +91,7 @@ export function deltaOf(fromSequence: number, sequence: number, ...kvs: readonly
 }
 
 export const IN_SYNC: ServerMessage = { type: "status", sequence: 0, status: "in-sync" };
+export const RESYNC: ServerMessage = { type: "status", sequence: 0, status: "resync" };
 
 /** Brings a fresh connection to in-sync at sequence 10 with a=1 and b=1. */
 export async function sync(fixture: Fixture, server: ScriptedServer): Promise<Peer> {

@@ -2,6 +2,10 @@ import { systemClock } from "@bulrush/base";
 import { testRandom } from "@bulrush/testkit";
 import { createSyncClient, type SyncClient, type SyncClientOptions } from "../index.ts";
 
+export { AckTracker } from "../ack-tracker.ts";
+export { DedupeBuffer } from "../dedupe-buffer.ts";
+export { Session, type SessionStream } from "../session.ts";
+
 type Options = Partial<Omit<SyncClientOptions, "callbacks">> & Pick<SyncClientOptions, "servers">;
 
 /** Starts a client of the felix stream. By default, it discards updates and acknowledges them. The caller stops it. */
