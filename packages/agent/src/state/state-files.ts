@@ -1,6 +1,6 @@
 import { readdir, rename, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { hasCode } from "@bulrush/base";
+import { hasCode, pushAll } from "@bulrush/base";
 import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
@@ -16,7 +16,8 @@ import { encodeRecord, readRecords } from "./record.ts";
  * ```
  *
  * Headers are JSON; the other records are sync protocol frames (proto/README.md). Generations order the files. Deltas
- * are numbered consecutively across journals, so that a gap is detected.
+ * are numbered consecutively across journals, so that a gap is detected. If a batch of updates needs several records,
+ * only the last one advances the sequence number, and the batch is restored only if that record is complete.
  */
 const STATE_VERSION = 1;
 const MAGIC = "bulrush agent state";
@@ -77,11 +78,18 @@ export function endRecord(count: number): Buffer {
   return encodeRecord(encodeMessage({ type: "snapshot-end", sequence: 0, count }));
 }
 
-/** Encodes updates as a journal record. Sequence numbers start at 1. */
-export function deltaRecord(sequence: number, updates: readonly Update[], atMs: number): Buffer {
-  const kvs = updates.map(toKV);
-  const message = { type: "delta", fromSequence: sequence - 1, sequence, kvs, seenAtMs: atMs } as const;
-  return encodeRecord(encodeMessage(message, { compressFromBytes: COMPRESS_FROM_BYTES }));
+/** Encodes a batch of updates as journal records. Sequence numbers start at 1. Throws if one update is too large. */
+export function deltaRecords(sequence: number, updates: readonly Update[], atMs: number): Buffer[] {
+  const fromSequence = sequence - 1;
+  let remaining = updates.length;
+  return recordsOf(updates, (part) => {
+    const reached = part.length === remaining ? sequence : fromSequence;
+    const message = { type: "delta", fromSequence, sequence: reached, kvs: part.map(toKV), seenAtMs: atMs } as const;
+    const record = encodeRecord(encodeMessage(message, { compressFromBytes: COMPRESS_FROM_BYTES }));
+    // Count the part only after encoding succeeds, because an oversized part is split and retried.
+    remaining -= part.length;
+    return record;
+  });
 }
 
 /** Returns the generation numbers of the journals in `directory`, in ascending order. */
@@ -190,6 +198,7 @@ export async function readJournals(
     if (generation < base.generation) continue;
     end.generation = generation;
     let header: StateHeader | undefined;
+    const batch: Update[] = [];
     for await (const body of readRecords(join(directory, journalName(generation)))) {
       if (header === undefined) {
         header = parseHeader(body);
@@ -200,9 +209,11 @@ export async function readJournals(
         end.gaps.push(journalName(generation));
         break;
       }
+      pushAll(batch, message.kvs.flatMap(toUpdate));
+      if (message.sequence === end.sequence) continue;
       end.sequence = message.sequence;
       end.atMs = message.seenAtMs;
-      await onUpdates(message.kvs.flatMap(toUpdate));
+      await onUpdates(batch.splice(0));
     }
   }
   return end;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { appendFileSync, mkdtempSync, readdirSync, truncateSync, unlinkSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readdirSync, statSync, truncateSync, unlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -8,7 +8,7 @@ import type { Update } from "@bulrush/model";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import { SnapshotBuffer } from "../pipeline/snapshot-buffer.ts";
 import { setting } from "../testing/agent-rig.ts";
-import { deltaRecord, readState } from "./state-files.ts";
+import { deltaRecords, readState } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";
 
 const root = tempDirectory();
@@ -132,7 +132,7 @@ test("restores a journal up to a gap with a warning, and a truncated journal wit
   store.append([setting("A", "1")]);
   await store.close();
   const [journal = ""] = journals(directory);
-  appendFileSync(journal, deltaRecord(2, [setting("A", "2")], 1000).subarray(0, 20));
+  appendFileSync(journal, Buffer.concat(deltaRecords(2, [setting("A", "2")], 1000)).subarray(0, 20));
   const cutOff = rig(directory);
   assert.notEqual(await cutOff.store.restore(() => {}), undefined);
   await cutOff.store.close();
@@ -141,7 +141,7 @@ test("restores a journal up to a gap with a warning, and a truncated journal wit
   const other = newDirectory();
   await (await createSavedStore(other, [setting("A", "1")])).close();
   const [name = ""] = journals(other);
-  appendFileSync(name, deltaRecord(2, [setting("A", "3")], 1000));
+  appendFileSync(name, Buffer.concat(deltaRecords(2, [setting("A", "3")], 1000)));
   const gap = rig(other);
   assert.notEqual(await gap.store.restore(() => {}), undefined);
   await gap.store.close();
@@ -282,4 +282,21 @@ test("does not leak writes queued before a failure into the next base snapshot",
   assert.equal(store.report().saving, true);
   await store.close();
   assert.deepEqual(await readSaved(directory), { A: "3", B: "1" });
+});
+
+test("restores a batch that spans several records completely or not at all", async () => {
+  const directory = newDirectory();
+  const batch = Array.from({ length: 1200 }, (_, i) => setting(`K${i}`, "1"));
+  const store = await createSavedStore(directory, [setting("A", "1")]);
+  store.append(batch);
+  await store.close();
+  assert.equal(Object.keys((await readSaved(directory)) ?? {}).length, 1201);
+
+  const [journal = ""] = journals(directory);
+  truncateSync(journal, statSync(journal).size - 1);
+  assert.deepEqual(await readSaved(directory), { A: "1" });
+  const next = await restoreStore(directory);
+  next.append([setting("B", "1")]);
+  await next.close();
+  assert.deepEqual(await readSaved(directory), { A: "1", B: "1" });
 });

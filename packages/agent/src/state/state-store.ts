@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type CancelTimer, hasCode, messageOf, pushAll } from "@bulrush/base";
+import { type CancelTimer, hasCode, messageOf } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import type { Logger } from "@bulrush/service";
 import { AgentError } from "../errors.ts";
@@ -9,11 +9,10 @@ import { SerialQueue } from "../serial-queue.ts";
 import { bytesOf } from "./record.ts";
 import {
   BASE_FILE,
-  deltaRecord,
+  deltaRecords,
   journalName,
   listJournals,
   readState,
-  recordsOf,
   setStateAside,
   STARTING_FILE,
   type StatePosition,
@@ -55,7 +54,7 @@ interface Saving {
   /**
    * The encoded updates of the most recently queued disk write. Further updates join this batch until the write starts.
    */
-  batch?: Buffer[] | undefined;
+  batch?: Buffer[][] | undefined;
   cancelSync?: CancelTimer | undefined;
 }
 
@@ -66,7 +65,7 @@ interface Saving {
  * No method throws. On the first failure, the store logs it, removes the saved state and stops saving until the next
  * `begin`. If several agents use one state directory, the agent that started last owns it.
  *
- * Invariant: the files hold a prefix of the updates passed to `begin` and `append`.
+ * Invariant: the files hold a prefix of the updates passed to `begin` and `append`, and never part of one `append`.
  */
 export class StateStore {
   readonly #options: StateStoreOptions;
@@ -200,17 +199,12 @@ export class StateStore {
     const state = this.#state;
     if (state.phase !== "saving" || updates.length === 0) return;
     try {
-      const records = recordsOf(updates, (part) => {
-        const record = deltaRecord(state.sequence + 1, part, this.#options.clock.nowMs());
-        // Advance the sequence only after encoding succeeds, because an oversized batch is split and retried.
-        state.sequence++;
-        return record;
-      });
+      const records = deltaRecords(++state.sequence, updates, this.#options.clock.nowMs());
       state.pendingBytes += bytesOf(records);
       if (state.pendingBytes > MAX_PENDING_BYTES)
         throw new Error(`The state write queue is full: ${state.pendingBytes} bytes are waiting for the disk`);
       state.batch ??= this.#queueBatch(state);
-      pushAll(state.batch, records);
+      state.batch.push(records);
     } catch (error) {
       // Record the failure immediately instead of queuing it, because a hung disk may be blocking the write queue.
       this.#fail(state, error);
@@ -238,12 +232,12 @@ export class StateStore {
     this.#state = { phase: "saving", writer, sequence: position.sequence, pendingBytes: 0 };
   }
 
-  #queueBatch(state: Saving): Buffer[] {
-    const batch: Buffer[] = [];
+  #queueBatch(state: Saving): Buffer[][] {
+    const batch: Buffer[][] = [];
     void this.#run(async (writer) => {
       if (state.batch === batch) state.batch = undefined;
       await writer.append(batch);
-      state.pendingBytes -= bytesOf(batch);
+      state.pendingBytes -= bytesOf(batch.flat());
     });
     state.cancelSync ??= this.#options.clock.after(SYNC_INTERVAL_MS, () => {
       state.cancelSync = undefined;

@@ -111,13 +111,14 @@ export class StateWriter {
     await writeRecords(this.#file.handle, [header]);
   }
 
-  /** Appends updates to the journal of the agent's saved state, and compacts the journal if it has grown too large. */
-  async append(records: readonly Buffer[]): Promise<void> {
+  /** Appends deltas, each a list of records, to the journal. Compacts the journal if it has grown too large. */
+  async append(deltas: readonly (readonly Buffer[])[]): Promise<void> {
+    const records = deltas.flat();
     const file = this.#file;
     assert(file?.kind === "journal", "no journal is open");
     await writeRecords(file.handle, records);
     file.bytes += bytesOf(records);
-    this.#position = { ...this.#position, sequence: this.#position.sequence + records.length };
+    this.#position = { ...this.#position, sequence: this.#position.sequence + deltas.length };
     const { minJournalBytes = DEFAULT_MIN_JOURNAL_BYTES } = this.#options;
     if (file.bytes > Math.max(minJournalBytes, this.#position.baseBytes / 2)) await this.#compact();
   }
