@@ -681,6 +681,9 @@ importers:
         specifier: 8.23.0
         version: 8.23.0
     devDependencies:
+      '@bulrush/calc':
+        specifier: workspace:*
+        version: link:../calc
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client

@@ -8,8 +8,8 @@ import { systemClock } from "@bulrush/base";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
-import { type RecordingLogger, recordingLogger, tempDirectory, testRandom } from "@bulrush/testkit";
-import type { CachesView, ClientsView, StatusView } from "@bulrush/proto/admin";
+import { type RecordingLogger, recordingLogger, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
+import type { CachesView, ClientsView, CompareResponse, StatusView } from "@bulrush/proto/admin";
 import { loadTyphaConfig, RANDOM_PORT } from "./config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "./create-typha.ts";
 import { certificateFile, clientTls, dial, testHello } from "./testing/websocket-client.ts";
@@ -272,3 +272,31 @@ function sliceOf({ port, ready }: SliceOptions): object {
     endpoints: [{ addresses: ["127.0.0.1"], conditions: { ready }, targetRef: { kind: "Pod", name: `p-${port}` } }],
   };
 }
+
+test("the admin API's snapshot and comparison include an EndpointSlice that agents do not receive", async (t) => {
+  const { directory, port, adminPort } = await start(t);
+  const path = "/calico/resources/v3/projectcalico.org/kubernetesendpointslices/default/s-80";
+  const slice = {
+    ...sliceOf({ port: 80, ready: true }),
+    addressType: "IPv4",
+    endpoints: [{ addresses: ["10.0.0.1"] }],
+  };
+  writeFileSync(join(directory, "slice.yaml"), JSON.stringify(slice));
+  const api = `http://127.0.0.1:${adminPort}/api/v1`;
+  const body = JSON.stringify({ syncer: "felix", kvs: [{ path, includes: { addressType: "IPv4" } }] });
+  await waitFor("the comparison matches", async () => {
+    const response = await fetch(`${api}/compare`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body,
+    });
+    const { status, differing } = (await response.json()) as CompareResponse;
+    return status === "in-sync" && differing.length === 0;
+  });
+  assert.match(await (await fetch(`${api}/snapshot/felix`)).text(), /endpointslices\/default\/s-80/);
+
+  const client = dial(port, clientTls("client-cn"), testHello("node-1"));
+  await client.when((message) => message.type === "status" && message.status === "in-sync");
+  assert.ok(!client.messages.some((message) => "kvs" in message && message.kvs.some((kv) => kv.path === path)));
+  client.socket.terminate();
+});

@@ -55,7 +55,8 @@ export const ROUTES = {
     schema: {
       tags: ["admin"],
       summary: "Download a snapshot",
-      description: "The x-bulrush-epoch, x-bulrush-sequence and x-bulrush-keys headers identify the snapshot.",
+      description:
+        "The x-bulrush-epoch, x-bulrush-sequence and x-bulrush-keys headers identify the snapshot. The felix snapshot also has the EndpointSlices that agents do not receive.",
       params: v.object({ syncer: v.string() }),
       produces: ["application/octet-stream", "application/json"],
       response: {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { must } from "@bulrush/base";
-import type { Update } from "@bulrush/model";
+import { type ProfileRules, type Resource, SERVICE_NAME_LABEL, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { startTestClient } from "@bulrush/sync-client/testing";
@@ -19,6 +19,24 @@ export interface SyncObserverOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: TlsFiles;
+}
+
+/** Removes the EndpointSlices of the Services that no rule names. Independent of Typha's own filter. */
+function withoutUnusedSlices(updates: readonly Update[]): Update[] {
+  const named = new Set(
+    updates
+      .flatMap(({ key, value }) =>
+        key.type === "Policy" || key.type === "ProfileRules" ? [value as ProfileRules] : [],
+      )
+      .flatMap((rules) => [...(rules.inbound_rules ?? []), ...(rules.outbound_rules ?? [])])
+      .flatMap((rule) => [`${rule.src_service_ns}/${rule.src_service}`, `${rule.dst_service_ns}/${rule.dst_service}`]),
+  );
+  return updates.filter(
+    ({ key, value }) =>
+      key.type !== "Resource" ||
+      key.kind !== "KubernetesEndpointSlice" ||
+      named.has(`${key.namespace}/${(value as Resource).metadata.labels?.[SERVICE_NAME_LABEL]}`),
+  );
 }
 
 function contentsHash(path: string, value: unknown): string {
@@ -55,11 +73,11 @@ export class SyncObserver {
   }
 
   /**
-   * Waits until Typha serves exactly `updates`, and returns a sequence number at or after that state. Rejects with the
+   * Waits until Typha serves exactly `updates`, without the EndpointSlices that no rule needs, and returns a sequence number at or after that state. Rejects with the
    * first differences after `timeoutMs`.
    */
   async waitForState(updates: readonly Update[], timeoutMs: number): Promise<number> {
-    const expected = new Map(updates.map(({ path, value }) => [path, contentsHash(path, value)]));
+    const expected = new Map(withoutUnusedSlices(updates).map(({ path, value }) => [path, contentsHash(path, value)]));
     const assertState = (): number => {
       const { phase, serverSequence, lastError } = this.#client.state();
       // After a disconnect the client still reports the old server's sequence, which a new server may never reach.

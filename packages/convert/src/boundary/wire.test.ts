@@ -32,6 +32,11 @@ test("keeps the last good policy until it is deleted", () => {
   });
 });
 
+test("replaces a policy that names a Service with the fallback, because Typha may withdraw the Service's slices", () => {
+  const named = { ...GOOD, inbound_rules: [{ action: "deny", src_service: "s", src_service_ns: "n" }] };
+  assert.deepEqual(send(POLICY, named, BAD), { values: [named, FAIL_CLOSED], outcomes: ["fallback"] });
+});
+
 test("replaces one fallback with the next", () => {
   const selector = "has(c)";
   assert.deepEqual(send(POLICY, BAD, { ...BAD, selector }).values, [FAIL_CLOSED, { ...FAIL_CLOSED, selector }]);

@@ -12,6 +12,8 @@ import {
   namespaceTerm,
   type Policy,
   type PolicyKey,
+  type ProfileRules,
+  servicesNamedBy,
   type Update,
   validateV1,
   type Value,
@@ -43,7 +45,11 @@ export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Up
     const kind = kindOf(key);
     const issues = validateV1(key, value).slice(0, MAX_REPORTED_ISSUES);
     if (issues.length === 0) {
-      if (RECOVERY[kind]?.keepLastGood) forwarded.set(path, "valid");
+      // Rules that name a Service must yield to a later fallback, because Typha withdraws the Service's EndpointSlices
+      // when the version that it serves no longer names it.
+      const hasRules = key.type === "Policy" || key.type === "ProfileRules";
+      const namesService = hasRules && servicesNamedBy(value as ProfileRules).length > 0;
+      if (RECOVERY[kind]?.keepLastGood) forwarded.set(path, namesService ? "fallback" : "valid");
       return update;
     }
     const fallback = fallbackOf(key, value);

@@ -1,4 +1,4 @@
-/** Services and EndpointSlices reach every agent, so they are reduced to the fields that policy uses. */
+/** Services and EndpointSlices can reach every agent, so they are reduced to the fields that policy uses. */
 import {
   type EndpointSliceResource,
   OVER_BUDGET_LABEL,

@@ -3,17 +3,24 @@ import { hashValue } from "@bulrush/proto";
 import type { ComparedKV, CompareRequest, CompareResponse } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
-/** Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's cache. */
-export function compareWith(cache: SnapshotCache, { kvs }: CompareRequest): CompareResponse {
-  const differing = kvs.filter((kv) => !matchesCache(cache, kv)).map(({ path }) => path);
+/**
+ * Handles the admin API's compare request: lists the submitted keys whose values differ from Typha's.
+ *
+ * @param valueAt Returns Typha's value of a key. Defaults to the value in the cache.
+ */
+export function compareWith(
+  cache: SnapshotCache,
+  { kvs }: CompareRequest,
+  valueAt = (path: string): unknown => cache.head.snapshot.get(path)?.value,
+): CompareResponse {
+  const differing = kvs.filter((kv) => !matches(kv, valueAt(kv.path))).map(({ path }) => path);
   const { sequence, status } = cache.head;
   return { epoch: cache.epoch, sequence, status, differing };
 }
 
-function matchesCache(cache: SnapshotCache, kv: ComparedKV): boolean {
-  const cached = cache.head.snapshot.get(kv.path);
-  if ("includes" in kv) return cached !== undefined && isSubset(kv.includes, plainValue(cached.value as Value));
-  const hash = cached === undefined ? null : Buffer.from(hashValue(kv.path, cached.value), "latin1").toString("base64");
+function matches(kv: ComparedKV, cached: unknown): boolean {
+  if ("includes" in kv) return cached !== undefined && isSubset(kv.includes, plainValue(cached as Value));
+  const hash = cached === undefined ? null : Buffer.from(hashValue(kv.path, cached), "latin1").toString("base64");
   return hash === kv.hash;
 }
 

@@ -30,7 +30,7 @@ interface Components {
 export function adminViews(components: Components): AdminViews {
   const { clock, pipelines, server, nodes } = components;
   const startedAt = new Date(clock.nowMs()).toISOString();
-  const findCache = (syncer: string) => pipelines.find(({ type }) => type === syncer)?.cache;
+  const findPipeline = (syncer: string) => pipelines.find(({ type }) => type === syncer);
   return {
     status: () => statusView(components, startedAt),
     clients: () => clientsView(server, pipelines),
@@ -39,14 +39,14 @@ export function adminViews(components: Components): AdminViews {
     }),
     nodes: () => ({ nodes: nodes.agentNodes() ?? null }),
     compare(request) {
-      const cache = findCache(request.syncer);
-      return cache && compareWith(cache, request);
+      const pipeline = findPipeline(request.syncer);
+      return pipeline && compareWith(pipeline.cache, request, (path) => pipeline.valueAt(path));
     },
     snapshot(syncer) {
-      const cache = findCache(syncer);
-      if (cache === undefined) return undefined;
-      const { sequence, status } = cache.head;
-      return { epoch: cache.epoch, sequence, status, kvs: cache.head.snapshot.kvs() };
+      const pipeline = findPipeline(syncer);
+      if (pipeline === undefined) return undefined;
+      const { epoch, head } = pipeline.cache;
+      return { epoch, sequence: head.sequence, status: head.status, kvs: pipeline.contents() };
     },
   };
 }

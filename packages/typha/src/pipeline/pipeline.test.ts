@@ -1,24 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMetrics, silentLogger } from "@bulrush/service";
 import { ManualClock } from "@bulrush/testkit";
+import { testPipeline } from "../testing/pipeline.ts";
 import { settingUpdate } from "../testing/updates.ts";
-import { createPipelineMetrics } from "./pipeline-metrics.ts";
-import { Pipeline } from "./pipeline.ts";
 
 test("Pipeline flushes pending updates before it reports its datastore revision", async () => {
   const clock = new ManualClock(1_000_000);
-  const pipeline = new Pipeline({
-    type: "felix",
-    clock,
-    logger: silentLogger,
-    metrics: createPipelineMetrics(createMetrics()).cache("felix"),
-    epoch: "e",
-    yieldToEventLoop: () => Promise.resolve(),
-    clients: () => 0,
-    maxBatch: 100,
-    retainBytes: 1 << 20,
-  });
+  const pipeline = testPipeline({ clock });
   const source = pipeline.consumer.callbacks;
   // Report that sending to the clients takes longer than the interval between updates, so that updates are batched.
   for (let i = 0; i < 20; i++) {

@@ -2,7 +2,7 @@ import type { Clock } from "@bulrush/base";
 import type { KindReport, Syncer, SyncerConsumer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
 import { formatKey, type SyncStatus } from "@bulrush/model";
-import type { SyncerType } from "@bulrush/proto";
+import type { KV, SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -11,6 +11,7 @@ import { CacheFeeder } from "./cache-feeder.ts";
 import { formatKindProblems } from "./kind-status.ts";
 import type { CacheMetrics } from "./pipeline-metrics.ts";
 import { RevisionTracker } from "./revision-tracker.ts";
+import { SliceFilter } from "./slice-filter.ts";
 
 export interface PipelineOptions {
   readonly type: SyncerType;
@@ -34,9 +35,9 @@ export interface PipelineOptions {
  * Feeds the updates of one syncer type into its snapshot cache.
  *
  * ```
- *  syncer --> feeder (flush window) --> snapshot cache --> sync server
- *                ^                                             |
- *                +------------- fan-out duration --------------+
+ *  syncer --> slice filter --> feeder (flush window) --> snapshot cache --> sync server
+ *                                 ^                                             |
+ *                                 +------------- fan-out duration --------------+
  * ```
  * Every stage preserves order, and the feeder applies backpressure to the syncer through promises. The cache is served
  * before the syncer starts; early clients wait for the in-sync status.
@@ -49,6 +50,7 @@ export class Pipeline {
   readonly consumer: SyncerConsumer;
   readonly #options: PipelineOptions;
   readonly #feeder: CacheFeeder;
+  readonly #slices = new SliceFilter((update) => this.cache.canSend(update));
   readonly #startedAtMs: number;
   readonly #revisions: RevisionTracker;
   #syncer: Syncer | undefined = undefined;
@@ -79,7 +81,15 @@ export class Pipeline {
       maxBatch: options.maxBatch,
       onPublished: (result) => metrics.onPublished(result),
     });
-    this.consumer = { type, logger, callbacks: this.#feeder, observe: (driver) => this.#revisions.observe(driver) };
+    this.consumer = {
+      type,
+      logger,
+      callbacks: {
+        onUpdates: (updates) => this.#feeder.onUpdates(this.#slices.filter(updates)),
+        onStatusUpdated: (status) => this.#feeder.onStatusUpdated(status),
+      },
+      observe: (driver) => this.#revisions.observe(driver),
+    };
     this.stream = {
       cache: this.cache,
       upstreamAgeMs: () => this.upstreamAgeMs(),
@@ -104,6 +114,21 @@ export class Pipeline {
   async stop(): Promise<void> {
     this.#feeder.close();
     await this.#syncer?.stop();
+  }
+
+  /** Returns the KVs of the cache, followed by the EndpointSlices that it lacks because no rule names their Service. */
+  contents(): KV[] {
+    const { snapshot } = this.cache.head;
+    const omitted = this.#slices.slices().filter(({ path }) => snapshot.get(path) === undefined);
+    return [
+      ...snapshot.kvs(),
+      ...omitted.map(({ path, value, revision }): KV => ({ path, value, revision, updateType: "new" })),
+    ];
+  }
+
+  /** Returns the value of a key in the cache, or of an EndpointSlice that is not streamed. */
+  valueAt(path: string): unknown {
+    return (this.cache.head.snapshot.get(path) ?? this.#slices.omittedSlice(path))?.value;
   }
 
   get status(): SyncStatus {

@@ -106,7 +106,7 @@ export class FakeTransport implements Transport {
 }
 
 /** Returns the payloads of concatenated unmasked WebSocket frames (RFC 6455 section 5.2). */
-function splitFrames(bytes: Buffer): Buffer[] {
+export function splitFrames(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
   for (let offset = 0; offset < bytes.length; ) {
     const shortLength = bytes.readUInt8(offset + 1);

@@ -1,0 +1,22 @@
+import { createMetrics, silentLogger } from "@bulrush/service";
+import { ManualClock } from "@bulrush/testkit";
+import { createPipelineMetrics } from "../pipeline/pipeline-metrics.ts";
+import { Pipeline, type PipelineOptions } from "../pipeline/pipeline.ts";
+
+const METRICS = createPipelineMetrics(createMetrics()).cache("felix");
+
+/** Creates a felix pipeline without a syncer. Feed it through `consumer.callbacks`. */
+export function testPipeline(overrides: Partial<PipelineOptions> = {}): Pipeline {
+  return new Pipeline({
+    type: "felix",
+    clock: new ManualClock(1_000_000),
+    logger: silentLogger,
+    metrics: METRICS,
+    epoch: "e",
+    yieldToEventLoop: () => Promise.resolve(),
+    clients: () => 0,
+    maxBatch: 100,
+    retainBytes: 1 << 20,
+    ...overrides,
+  });
+}
