@@ -4,12 +4,13 @@ import { agentMemoryBench } from "./agent-memory/bench.ts";
 import { calcBench } from "./calc.ts";
 import { datastoreBench } from "./datastore.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
-import { processesBench } from "./processes/bench.ts";
+import { processesBench, scaleBench } from "./processes/bench.ts";
 import type { Bench } from "./row.ts";
 import { TYPHA_BENCHES } from "./typha.ts";
 
 const BENCHES: readonly Bench[] = [
   processesBench,
+  scaleBench,
   ...TYPHA_BENCHES,
   calcBench,
   datastoreBench,

@@ -1,11 +1,11 @@
 import { seededRandom, systemClock } from "@bulrush/base";
 import { Transaction } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
-import { digits } from "@bulrush/testkit/bench";
+import { digits, quantile } from "@bulrush/testkit/bench";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
 import { testConfig } from "../src/testing/config.ts";
-import { type BenchOptions, percentile } from "./timing.ts";
+import type { BenchOptions } from "./timing.ts";
 import { endpoint, member, policy, createFixture } from "./fixture.ts";
 
 const SIZES = { sets: 1000, members: 100, policies: 1000 } as const;
@@ -74,8 +74,8 @@ export async function churn({ print, quick }: BenchOptions): Promise<void> {
   kernel.close();
   const base = { bench: "churn", case: { changes: `${CHANGES_PER_SECOND}/s`, seconds } } as const;
   print({ ...base, metric: "CPU share", value: digits((user + system) / 1000 / wallMs), unit: "cores" });
-  print({ ...base, metric: "change to commit, median", value: digits(percentile(latenciesMs, 0.5)), unit: "ms" });
-  print({ ...base, metric: "change to commit, p99", value: digits(percentile(latenciesMs, 0.99)), unit: "ms" });
+  print({ ...base, metric: "change to commit, median", value: digits(quantile(latenciesMs, 0.5)), unit: "ms" });
+  print({ ...base, metric: "change to commit, p99", value: digits(quantile(latenciesMs, 0.99)), unit: "ms" });
   print({ ...base, metric: "most changes in one send", value: maxBatchSize, unit: "changes" });
 }
 

@@ -13,7 +13,7 @@ import {
 import { encodeTransaction } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
-import { type BenchRow, digits, median } from "@bulrush/testkit/bench";
+import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { zeroCounters } from "../src/api/status.ts";
 import { WorkloadEndpoints } from "../src/core/workload-endpoints.ts";
 import { RulesetManagers } from "../src/features/policy/managers/ruleset-managers.ts";
@@ -23,7 +23,7 @@ import { Interfaces } from "../src/kernel/interfaces.ts";
 import { RulesetProgrammer } from "../src/kernel/nftables/ruleset-programmer.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
 import { testConfig } from "../src/testing/config.ts";
-import { type BenchOptions, percentile, type Timing, measureTime } from "./timing.ts";
+import { type BenchOptions, type Timing, measureTime } from "./timing.ts";
 import { runTool } from "./tool.ts";
 import { endpoint, member, policy, RULES_PER_POLICY, type Sizes, createFixture } from "./fixture.ts";
 
@@ -228,7 +228,7 @@ export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
   kernel.close();
   const base = { bench: BENCH, case: { rules: sizes.policies * RULES_PER_POLICY }, unit: "ms" } as const;
   print({ ...base, metric: "one change, median", value: digits(median(latenciesMs)) });
-  print({ ...base, metric: "one change, p99", value: digits(percentile(latenciesMs, 0.99)), limit: LIMIT.changeP99Ms });
+  print({ ...base, metric: "one change, p99", value: digits(quantile(latenciesMs, 0.99)), limit: LIMIT.changeP99Ms });
 }
 
 /** Measures the conversion of messages to netlink bytes, without kernel access. */

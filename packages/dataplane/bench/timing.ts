@@ -11,11 +11,6 @@ export interface Timing {
   readonly cpuMs: number;
 }
 
-export function percentile(values: readonly number[], fraction: number): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))] ?? Number.NaN;
-}
-
 export async function measureTime(work: () => Promise<void> | void): Promise<Timing> {
   const cpu = process.cpuUsage();
   const startMs = performance.now();

@@ -26,6 +26,11 @@ export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }
 
+/** Returns the nearest-rank quantile, such as the 99th percentile for 0.99, or NaN for an empty list. */
+export function quantile(values: readonly number[], fraction: number): number {
+  return values.toSorted((a, b) => a - b)[Math.ceil(fraction * values.length) - 1] ?? Number.NaN;
+}
+
 /** Rounds to four significant digits. */
 export function digits(value: number): number {
   return Number(value.toPrecision(4));

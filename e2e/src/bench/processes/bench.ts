@@ -1,3 +1,4 @@
+import { availableParallelism, cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
 import type { BenchRow } from "@bulrush/testkit/bench";
 import { execa } from "execa";
@@ -6,21 +7,62 @@ import { PID_NAMESPACE } from "../../harness/lab/enter.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 import { unshareCommand } from "../in-namespace.ts";
 import type { Bench } from "../row.ts";
+import type { SizeName } from "./workload.ts";
 
-const MAIN: string = join(REPOSITORY, "e2e/src/bench/processes/main.ts");
+/** Returns a run's first row. Its `case` records when, where and on which commits the run took place. */
+async function machineRow(bench: string, quick: boolean): Promise<BenchRow> {
+  const commit = await execa({ cwd: REPOSITORY, reject: false })`git rev-parse --short HEAD`;
+  const hasCalico = bench === "processes" && Boolean(process.env["BULRUSH_CALICO_BIN"]);
+  const conditions = {
+    date: new Date().toISOString().slice(0, 10),
+    form: quick ? "quick" : "full",
+    cpu: cpus()[0]?.model ?? "unknown",
+    memoryGiB: Math.round(totalmem() / 2 ** 30),
+    kernel: release(),
+    node: process.versions.node,
+    bulrush: commit.stdout || "unknown",
+    // Calico's binaries do not know their commit unless the linker sets it.
+    ...(hasCalico && { calico: process.env["BULRUSH_CALICO_COMMIT"] ?? "unknown" }),
+  };
+  return { bench, case: conditions, metric: "machine", value: availableParallelism(), unit: "cores" };
+}
 
-export const processesBench: Bench = {
-  name: "processes",
-  summary: "CPU time, memory and bytes of the shipped Typha and agent, beside Calico's if BULRUSH_CALICO_BIN is set",
-  async run({ quick, progress }, print) {
-    const run = execa({ stderr: "inherit" });
-    await run({ cwd: REPOSITORY })`npm run --silent setup:kube`;
-    progress("Building the bundles");
-    const bundle = await buildBundle();
-    for (const size of quick ? ["small"] : ["small", "large"]) {
-      const node = [process.execPath, "--conditions=bulrush-source", MAIN, size, bundle, ...(quick ? ["--quick"] : [])];
-      for await (const line of run`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`)
-        print(JSON.parse(line) as BenchRow);
-    }
-  },
-};
+/** Defines a benchmark that runs `NAME/main.ts` on the bundles, in new namespaces for each size. */
+function onTestbed(name: string, sizes: readonly SizeName[], summary: string): Bench {
+  return {
+    name,
+    summary,
+    async run({ quick, progress }, print) {
+      const run = execa({ stderr: "inherit" });
+      await run({ cwd: REPOSITORY })`npm run --silent setup:kube`;
+      progress("Building the bundles");
+      const bundle = await buildBundle();
+      print(await machineRow(name, quick));
+      const main = join(import.meta.dirname, "..", name, "main.ts");
+      for (const size of quick ? ["small"] : sizes) {
+        const node = [
+          process.execPath,
+          "--conditions=bulrush-source",
+          main,
+          size,
+          bundle,
+          ...(quick ? ["--quick"] : []),
+        ];
+        for await (const line of run`${unshareCommand()} ${PID_NAMESPACE} --mount-proc ${node}`)
+          print(JSON.parse(line) as BenchRow);
+      }
+    },
+  };
+}
+
+export const processesBench: Bench = onTestbed(
+  "processes",
+  ["small", "large"],
+  "CPU time, memory, bytes and latency of the shipped Typha and agent, beside Calico's if BULRUSH_CALICO_BIN is set",
+);
+
+export const scaleBench: Bench = onTestbed(
+  "scale",
+  ["tenth", "third", "full"],
+  "memory, CPU and latency of the shipped Typha and agent with up to 5,000 nodes and 150,000 pods",
+);

@@ -9,10 +9,12 @@ import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
 import { AGENT_IMAGE_ENV, type Env, Program } from "../../harness/program.ts";
-import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
+import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 import { nodeAddress, nodeName, type Pod } from "./workload.ts";
 
 export type Role = "typha" | "agent";
+/** In the order in which they start. */
+export const ROLES: readonly Role[] = ["typha", "agent"];
 
 const START = { timeoutMs: 300_000, intervalMs: 100 } as const;
 /** The length of a clock tick in /proc, which is fixed on Linux. */
@@ -24,6 +26,13 @@ export function cpuMsOf(pid: number): number {
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * TICK_MS;
 }
 
+/** Returns the time that the machine's cores have been busy, in milliseconds. */
+export function machineCpuMs(): number {
+  // The fields are user, nice, system, idle, iowait, irq and softirq.
+  const ticks = readFileSync("/proc/stat", "utf8").split(/\s+/).slice(1, 8).toSpliced(3, 2);
+  return ticks.reduce((sum, count) => sum + Number(count), 0) * TICK_MS;
+}
+
 /** Starts counting the bytes that are sent from a TCP port, including headers. Returns a function that reads the count. */
 export function countBytesFrom(port: number): () => number {
   const table = `inet port-${port}`;
@@ -33,13 +42,25 @@ export function countBytesFrom(port: number): () => number {
   return () => Number(/bytes (\d+)/.exec(execFileSync("nft", [`list table ${table}`], { encoding: "utf8" }))?.[1]);
 }
 
+/** Returns the name that Calico's CNI plugin gives to the host side of a pod's veth pair. */
+function deviceOf({ namespace, name }: Pick<Pod, "namespace" | "name">): string {
+  return `cali${createHash("sha1").update(`${namespace}.${name}`).digest("hex").slice(0, 11)}`;
+}
+
+function ip(namespace: NetNamespace, commands: readonly string[]): void {
+  execFileSync("ip", ["-netns", namespace.name, "-batch", "-"], { input: commands.join("\n") });
+}
+
 export class Stack {
   readonly name: string;
+  /** The agent's network namespace. */
+  readonly host: NetNamespace;
+  readonly syncPort: number;
+  readonly tls: SyncTls = issueSyncTls();
   /** Returns the number of bytes that Typha has sent to the agent. */
   readonly syncBytes: () => number;
   readonly #programs: Readonly<Record<Role, string>>;
   readonly #env: Readonly<Record<Role, Env>>;
-  readonly #host: NetNamespace;
   readonly #typhaHealthPort: number;
   readonly #running = new Map<Role, Program>();
 
@@ -53,25 +74,24 @@ export class Stack {
   ) {
     this.name = name;
     this.#programs = programs;
-    this.#host = NetNamespace.create(name);
+    this.host = NetNamespace.create(name);
     this.#typhaHealthPort = 9100 + number;
     const [gateway, syncPort] = [`10.250.${number}.1`, 5500 + number];
+    this.syncPort = syncPort;
     this.syncBytes = countBytesFrom(syncPort);
     execFileSync("ip", ["-batch", "-"], {
       input: `link add ${name} up type veth peer name eth0 netns ${name}\naddress add ${gateway}/24 dev ${name}`,
     });
-    const commands = [
+    ip(this.host, [
       "link set lo up",
       "link set eth0 up",
       `address add 10.250.${number}.2/24 dev eth0`,
       `address add ${nodeAddress(0)}/16 dev eth0`,
-      ...pods.flatMap(({ namespace, object }, i) => {
-        // Calico's CNI plugin names the host side of a pod's veth pair this way.
-        const device = `cali${createHash("sha1").update(`${namespace}.${object.metadata.name}`).digest("hex").slice(0, 11)}`;
+      ...pods.flatMap((pod, i) => {
+        const device = deviceOf(pod);
         return [`link add pod${i} up type veth peer name ${device}`, `link set ${device} up`];
       }),
-    ];
-    execFileSync("ip", ["-netns", name, "-batch", "-"], { input: commands.join("\n") });
+    ]);
 
     // Felix reads its settings from the API server, which it reaches by an address that the certificate does not have.
     const kubeconfig = `/run/${name}.kubeconfig`;
@@ -82,10 +102,9 @@ export class Stack {
       contexts: [{ name, context: { cluster: name, user: name } }],
     };
     writeFileSync(kubeconfig, JSON.stringify({ apiVersion: "v1", kind: "Config", "current-context": name, ...config }));
-    const tls = issueSyncTls();
     this.#env = {
       typha: {
-        ...typhaTlsEnv(tls.server),
+        ...typhaTlsEnv(this.tls.server),
         DATASTORE_TYPE: "kubernetes",
         KUBERNETES_SERVICE_HOST: "127.0.0.1",
         KUBERNETES_SERVICE_PORT: String(kube.port),
@@ -97,7 +116,7 @@ export class Stack {
         TYPHA_LOGSEVERITYSYS: "none",
       },
       agent: {
-        ...agentTlsEnv(tls.client),
+        ...agentTlsEnv(this.tls.client),
         ...AGENT_IMAGE_ENV,
         DATASTORE_TYPE: "kubernetes",
         KUBECONFIG: kubeconfig,
@@ -128,12 +147,12 @@ export class Stack {
     }
     const program = new Program(this.#programs[role], {
       ...options,
-      ...(role === "agent" && { namespace: this.#host }),
+      ...(role === "agent" && { namespace: this.host }),
     });
     this.#running.set(role, program);
     const readiness = (): Promise<{ readonly status: number }> =>
       role === "agent"
-        ? getInside(this.#host, 9099, "/readiness")
+        ? getInside(this.host, 9099, "/readiness")
         : fetch(`http://localhost:${this.#typhaHealthPort}/readiness`);
     await waitFor(`${this.name}'s ${role} is ready`, async () => (await readiness()).status === 200, {
       ...program.whileRunning,
@@ -145,8 +164,32 @@ export class Stack {
     return cpuMsOf(this.#pid(role));
   }
 
-  residentMiB(role: Role): number {
-    return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${this.#pid(role)}/status`, "utf8"))?.[1]) / 1024;
+  /** Returns the current (`VmRSS`) or peak (`VmHWM`) resident memory of a process. */
+  residentBytes(role: Role, field: "VmRSS" | "VmHWM" = "VmRSS"): number {
+    const status = readFileSync(`/proc/${this.#pid(role)}/status`, "utf8");
+    return Number(new RegExp(String.raw`${field}:\s*(\d+)`).exec(status)?.[1]) * 1024;
+  }
+
+  /** Sends a signal to both processes. */
+  signal(signal: NodeJS.Signals): void {
+    for (const program of this.#running.values()) program.child.kill(signal);
+  }
+
+  /** Creates the network namespace of a local pod, as a CNI plugin does. Static neighbors keep ARP out of the results. */
+  addPod(pod: Pick<Pod, "namespace" | "name" | "address">): NetNamespace {
+    const namespace = NetNamespace.create(`${this.name}-${pod.name}`);
+    const [device, gateway, hostMac, podMac] = [deviceOf(pod), "169.254.1.1", "ee:ee:ee:ee:ee:ee", "02:00:00:00:00:01"];
+    ip(this.host, [
+      `link add ${device} up address ${hostMac} type veth peer name eth0 address ${podMac} netns ${namespace.name}`,
+      `neighbor add ${pod.address} lladdr ${podMac} dev ${device}`,
+    ]);
+    ip(namespace, [
+      "link set eth0 up",
+      `address add ${pod.address}/32 dev eth0`,
+      `neighbor add ${gateway} lladdr ${hostMac} dev eth0`,
+      `route add default via ${gateway} dev eth0 onlink`,
+    ]);
+    return namespace;
   }
 
   /** True if an nftables set on the agent's host has the address. */
@@ -165,6 +208,6 @@ export class Stack {
   }
 
   #nft(command: string): string {
-    return this.#host.run(() => execFileSync("nft", [command], { encoding: "utf8", maxBuffer: 1 << 26 }));
+    return this.host.run(() => execFileSync("nft", [command], { encoding: "utf8", maxBuffer: 1 << 26 }));
   }
 }

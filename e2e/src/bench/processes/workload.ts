@@ -1,4 +1,4 @@
-/** The synthetic clusters of the `processes` benchmark, as the objects that an API server stores in etcd. */
+/** The synthetic clusters of the `processes` and `scale` benchmarks, as the objects that an API server stores in etcd. */
 import { createHash } from "node:crypto";
 import { must, seededRandom } from "@bulrush/base";
 import { pod as podObject, podAddress } from "@bulrush/datastore/bench";
@@ -10,21 +10,33 @@ export interface ClusterSize {
   readonly localPods: number;
 }
 
-export const SIZES: Readonly<Record<"small" | "large", ClusterSize>> = {
+export type SizeName = "small" | "large" | "tenth" | "third" | "full";
+
+/** `full` is the largest cluster that Kubernetes supports: 5,000 nodes and 150,000 pods. */
+export const SIZES: Readonly<Record<SizeName, ClusterSize>> = {
   small: { namespaces: 2, nodes: 5, localPods: 30 },
   large: { namespaces: 200, nodes: 250, localPods: 100 },
+  tenth: { namespaces: 200, nodes: 500, localPods: 100 },
+  third: { namespaces: 667, nodes: 1667, localPods: 100 },
+  full: { namespaces: 2000, nodes: 5000, localPods: 100 },
 };
 
 const APPS = 5;
 const PODS_PER_APP = 15;
+const POLICIES_PER_NAMESPACE = 5;
 const BLOCK_ADDRESSES = 64;
 /** Each node has room for two IPAM blocks. The first address is its tunnel address. */
-const NODE_ADDRESSES = 2 * BLOCK_ADDRESSES;
+export const NODE_ADDRESSES = 2 * BLOCK_ADDRESSES;
 const CALICO = "crd.projectcalico.org/v1";
 
 /** The measured node is node number 0. */
 export const nodeName = (node: number): string => `node-${node}`;
 export const nodeAddress = (node: number): string => `192.168.${node >> 7}.${1 + (node & 127)}`;
+
+/** Returns the numbers of objects in a cluster. */
+export function countsOf({ nodes, namespaces }: ClusterSize): Readonly<Record<"nodes" | "pods" | "policies", number>> {
+  return { nodes, pods: namespaces * APPS * PODS_PER_APP, policies: namespaces * POLICIES_PER_NAMESPACE };
+}
 
 /** An etcd key with its object, or with undefined to delete it. */
 export type Write = readonly [key: string, object: object | undefined];
@@ -36,7 +48,9 @@ export interface Pod {
   readonly node: number;
   readonly namespace: string;
   readonly app: string;
-  readonly object: { readonly metadata: { readonly name: string } };
+  /** The number of the app in the whole cluster. */
+  readonly appNumber: number;
+  readonly name: string;
 }
 
 /**
@@ -53,7 +67,7 @@ export class Workload {
   constructor(size: ClusterSize) {
     this.#size = size;
     const random = seededRandom(1);
-    const order = Array.from({ length: size.namespaces * APPS * PODS_PER_APP }, (_, n) => ({ n, rank: random() }));
+    const order = Array.from({ length: countsOf(size).pods }, (_, n) => ({ n, rank: random() }));
     const used = new Map<number, number>();
     this.pods = order
       .sort((a, b) => a.rank - b.rank)
@@ -63,23 +77,16 @@ export class Workload {
         const offset = node * NODE_ADDRESSES + (used.get(node) ?? 0);
         const appNumber = Math.floor(n / PODS_PER_APP);
         const [namespace, app] = [`team-${Math.floor(appNumber / APPS)}`, `app-${appNumber % APPS}`];
-        const placement = { namespace, app, appNumber, node: nodeName(node), nodeNumber: node, revision: 0 };
-        const { metadata, ...rest } = podObject(offset, placement) as Pod["object"];
-        const object = {
-          apiVersion: "v1",
-          kind: "Pod",
-          metadata: { ...metadata, resourceVersion: undefined },
-          ...rest,
-        };
-        return { offset, address: podAddress(offset), node, namespace, app, object };
+        const pod = { offset, address: podAddress(offset), node, namespace, app, appNumber };
+        return { ...pod, name: objectOf(pod).metadata.name };
       });
     this.#byService = Map.groupBy(this.pods, ({ namespace, app }) => `${namespace}/${app}`);
     this.#byBlock = Map.groupBy(this.pods, blockOf);
   }
 
   /** Returns every object of the cluster. */
-  *all(): Iterable<Write> {
-    const spec = { cidr: "10.64.0.0/16", blockSize: 26, vxlanMode: "Always", ipipMode: "Never", nodeSelector: "all()" };
+  *all(): Generator<Write, undefined> {
+    const spec = { cidr: "10.64.0.0/12", blockSize: 26, vxlanMode: "Always", ipipMode: "Never", nodeSelector: "all()" };
     yield stored("crd.projectcalico.org/ippools", CALICO, "IPPool", { name: "default" }, { spec });
     for (let node = 0; node < this.#size.nodes; node++) yield nodeObject(node);
     for (let team = 0; team < this.#size.namespaces; team++) yield* namespaceObjects(`team-${team}`);
@@ -99,18 +106,15 @@ export class Workload {
   }
 
   #pod(pod: Pod): Write {
-    return [
-      `/registry/pods/${pod.namespace}/${pod.object.metadata.name}`,
-      this.#deleted.has(pod) ? undefined : pod.object,
-    ];
+    return [`/registry/pods/${pod.namespace}/${pod.name}`, this.#deleted.has(pod) ? undefined : objectOf(pod)];
   }
 
   #slice({ namespace, app }: Pod): Write {
-    const endpoints = this.#running(this.#byService.get(`${namespace}/${app}`)).map(({ address, node, object }) => ({
+    const endpoints = this.#running(this.#byService.get(`${namespace}/${app}`)).map(({ address, node, name }) => ({
       addresses: [address],
       conditions: { ready: true, serving: true, terminating: false },
       nodeName: nodeName(node),
-      targetRef: { kind: "Pod", namespace, name: object.metadata.name },
+      targetRef: { kind: "Pod", namespace, name },
     }));
     const metadata = { namespace, name: app, labels: { "kubernetes.io/service-name": app } };
     const ports = [{ name: "http", protocol: "TCP", port: 8080 }];
@@ -124,14 +128,14 @@ export class Workload {
   #block(first: number): Write {
     const node = nodeName(Math.floor(first / NODE_ADDRESSES));
     const owners = new Map<number, object>(
-      this.#running(this.#byBlock.get(first)).map(({ offset, namespace, object }) => [
+      this.#running(this.#byBlock.get(first)).map(({ offset, namespace, name }) => [
         offset - first,
         {
-          handle_id: `k8s-pod-network.${digest("sha256", object.metadata.name)}`,
+          handle_id: `k8s-pod-network.${digest("sha256", name)}`,
           secondary: {
             namespace,
             node,
-            pod: object.metadata.name,
+            pod: name,
             timestamp: "2026-10-01 00:00:00.000000000 +0000 UTC",
           },
         },
@@ -159,6 +163,13 @@ export class Workload {
   }
 }
 
+/** Builds a pod's object. The workload does not keep these objects, because 150,000 of them need gigabytes. */
+function objectOf({ offset, node, namespace, app, appNumber }: Omit<Pod, "name">) {
+  const placement = { namespace, app, appNumber, node: nodeName(node), nodeNumber: node, revision: 0 };
+  const { metadata, ...rest } = podObject(offset, placement) as { readonly metadata: { readonly name: string } };
+  return { apiVersion: "v1", kind: "Pod", metadata: { ...metadata, resourceVersion: undefined }, ...rest };
+}
+
 function blockOf({ offset }: Pod): number {
   return offset - (offset % BLOCK_ADDRESSES);
 }
@@ -174,7 +185,14 @@ interface Metadata {
   readonly annotations?: object;
 }
 
-function stored(directory: string, apiVersion: string, kind: string, metadata: Metadata, fields: object = {}): Write {
+/** Returns the write that stores an object under `/registry/DIRECTORY`. */
+export function stored(
+  directory: string,
+  apiVersion: string,
+  kind: string,
+  metadata: Metadata,
+  fields: object = {},
+): Write {
   const key = ["/registry", directory, metadata.namespace ?? [], metadata.name].flat().join("/");
   const uid = digest("md5", key).replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-a$4-");
   return [
@@ -192,27 +210,39 @@ function nodeObject(node: number): Write {
   return stored("minions", "v1", "Node", { name: nodeName(node), annotations }, { status });
 }
 
-function* namespaceObjects(namespace: string): Iterable<Write> {
-  const nameLabel = (name: string) => ({ "kubernetes.io/metadata.name": name });
-  const app = (number: number) => ({ matchLabels: { app: `app-${number}` } });
-  const policy = (name: string, podSelector: object, ingress: readonly object[]): Write =>
-    stored(
-      "networkpolicies",
-      "networking.k8s.io/v1",
-      "NetworkPolicy",
-      { namespace, name },
-      { spec: { podSelector, policyTypes: ["Ingress"], ingress } },
-    );
-  const admit = (peer: object, port: number) => [{ from: [peer], ports: [{ protocol: "TCP", port }] }];
+const nameLabel = (name: string) => ({ "kubernetes.io/metadata.name": name });
 
+/** Returns the ingress rules that admit one peer to one port. */
+export function admit(peer: object, port: number, protocol = "TCP"): readonly object[] {
+  return [{ from: [peer], ports: [{ protocol, port }] }];
+}
+
+export function ingressPolicy(namespace: string, name: string, podSelector: object, ingress: readonly object[]): Write {
+  const spec = { podSelector, policyTypes: ["Ingress"], ingress };
+  return stored("networkpolicies", "networking.k8s.io/v1", "NetworkPolicy", { namespace, name }, { spec });
+}
+
+/** Returns a Namespace, its default ServiceAccount and a policy that denies ingress. */
+export function* isolatedNamespace(namespace: string): Iterable<Write> {
   yield stored("namespaces", "v1", "Namespace", { name: namespace, labels: nameLabel(namespace) });
   yield stored("serviceaccounts", "v1", "ServiceAccount", { namespace, name: "default" });
-  yield policy("deny", {}, []);
-  yield policy("metrics", {}, admit({ namespaceSelector: { matchLabels: nameLabel("team-0") } }, 9090));
+  yield ingressPolicy(namespace, "deny", {}, []);
+}
+
+function* namespaceObjects(namespace: string): Iterable<Write> {
+  const app = (number: number) => ({ matchLabels: { app: `app-${number}` } });
+  yield* isolatedNamespace(namespace);
+  yield ingressPolicy(
+    namespace,
+    "metrics",
+    {},
+    admit({ namespaceSelector: { matchLabels: nameLabel("team-0") } }, 9090),
+  );
   for (let number = 0; number < APPS; number++) {
     const metadata = { namespace, name: `app-${number}` };
     const spec = { clusterIP: "None", selector: app(number).matchLabels, ports: [{ name: "http", port: 8080 }] };
     yield stored("services/specs", "v1", "Service", metadata, { spec });
-    if (number < 3) yield policy(`from-app-${number}`, app(number + 1), admit({ podSelector: app(number) }, 8080));
+    if (number < POLICIES_PER_NAMESPACE - 2)
+      yield ingressPolicy(namespace, `from-app-${number}`, app(number + 1), admit({ podSelector: app(number) }, 8080));
   }
 }

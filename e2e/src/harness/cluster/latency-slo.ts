@@ -1,6 +1,7 @@
 import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
+import { quantile } from "@bulrush/testkit/bench";
 import { toKubeObject, putObject } from "../lab/kubernetes-store.ts";
 import { planLab } from "../lab/plan.ts";
 import { runningPod } from "../resources.ts";
@@ -19,10 +20,7 @@ export interface Percentiles {
 }
 
 function percentiles(samples: readonly number[]): Percentiles {
-  const sorted = samples.toSorted((a, b) => a - b);
-  const quantile = (fraction: number): number =>
-    Math.round(sorted[Math.ceil(fraction * sorted.length) - 1] ?? Number.NaN);
-  return { p50: quantile(0.5), p99: quantile(0.99) };
+  return { p50: Math.round(quantile(samples, 0.5)), p99: Math.round(quantile(samples, 0.99)) };
 }
 
 function pod(name: string, node: string, ip: string): Resource {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { freePorts, tempDirectory } from "@bulrush/testkit";
 import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
-import { EtcdServer } from "./etcd-server.ts";
+import { type EtcdOptions, EtcdServer } from "./etcd-server.ts";
 import { KubeAdmin } from "./kube-admin.ts";
 import { ADMIN_TOKEN, type KubeFiles, writeKubeconfig, writeKubeFiles } from "./kube-files.ts";
 
@@ -16,6 +16,7 @@ export interface KubeOptions {
   /** API server feature gates. With `ListFromCacheSnapshot: false`, a compaction expires lists but not watches. */
   readonly featureGates?: Readonly<Record<string, boolean>>;
   readonly extraArgs?: readonly string[];
+  readonly etcd?: Pick<EtcdOptions, "extraArgs">;
 }
 
 /**
@@ -59,7 +60,7 @@ export class KubeServer {
     const program = kubeBinaries()["kube-apiserver"];
     const directory = tempDirectory();
     const files = writeKubeFiles(directory);
-    const etcd = await EtcdServer.start();
+    const etcd = await EtcdServer.start(options.etcd);
     const [port = 0] = await freePorts(1);
     const url = `https://127.0.0.1:${port}`;
     const admin = new KubeAdmin({ url, caPem: files.caPem, token: ADMIN_TOKEN });

@@ -1,0 +1,179 @@
+/** Measurements with real packets between two pods of the measured node. Results are in the order of the stacks. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "@bulrush/base";
+import { podAddress } from "@bulrush/datastore/bench";
+import { type Address, parseAddress } from "@bulrush/ip";
+import { waitFor } from "@bulrush/testkit";
+import { median } from "@bulrush/testkit/bench";
+import { FirstArrival } from "../../harness/cluster/first-arrival.ts";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import type { NetNamespace } from "../../harness/lab/namespace.ts";
+import {
+  accept,
+  bindAny,
+  closeSocket,
+  listen,
+  openSocket,
+  POLLIN,
+  pollSockets,
+  startConnect,
+} from "../../harness/lab/posix.ts";
+import { runningPod } from "../../harness/resources.ts";
+import type { Testbed } from "./testbed.ts";
+import { admit, ingressPolicy, isolatedNamespace, NODE_ADDRESSES, nodeName, stored, type Write } from "./workload.ts";
+
+const PORT = 8080;
+/** The time between two policy changes. It keeps Felix's rate limit on dataplane updates out of the latency. */
+const PAUSE_MS = 250;
+const CONNECTIONS_PER_ROUND = 300;
+const WAIT = { timeoutMs: 120_000, intervalMs: 200 } as const;
+
+interface TestPod {
+  readonly namespace: string;
+  readonly name: string;
+  readonly address: string;
+}
+
+/** The workload leaves the last addresses of the measured node unused. */
+let nextLocalOffset = NODE_ADDRESSES - 1;
+const localPod = (namespace: string, name: string): TestPod => ({
+  namespace,
+  name,
+  address: podAddress(nextLocalOffset--),
+});
+const addressOf = ({ address }: TestPod): Address => must(parseAddress(address), "a pod address");
+const select = ({ name }: TestPod) => ({ matchLabels: { pod: name } });
+
+function podWrite({ namespace, name, address }: TestPod, node = 0): Write {
+  const metadata = { namespace, name, labels: { pod: name } };
+  const { spec, status } = runningPod({ ...metadata, node: nodeName(node), ips: [address] });
+  return stored("pods", "v1", "Pod", metadata, { spec, status });
+}
+
+/**
+ * Returns the median time in milliseconds from the API call that creates a NetworkPolicy to the first datagram that the
+ * policy admits. The stacks take turns, and the other one is frozen so that it does not compete for the cores.
+ */
+export async function measurePolicyLatency(testbed: Testbed, samples: number): Promise<number[]> {
+  const { stacks, kube } = testbed;
+  const namespace = "latency";
+  const [client, server] = [localPod(namespace, "sender"), localPod(namespace, "receiver")];
+  const paths = stacks.map((stack) => ({ stack, from: stack.addPod(client), to: stack.addPod(server) }));
+  await testbed.write([...isolatedNamespace(namespace), podWrite(client), podWrite(server)]);
+
+  const medians = [];
+  for (const { stack, from, to } of paths) {
+    testbed.progress(`${stack.name}'s policy latency`);
+    const others = stacks.filter((other) => other !== stack);
+    for (const other of others) other.signal("SIGSTOP");
+    const latencies = [];
+    // The first sample is discarded, because it includes the setup of the pods.
+    for (let sample = 0; sample <= samples; sample++) {
+      // Each sample has its own port, because conntrack keeps an admitted flow open.
+      const port = PORT + sample;
+      const rules = admit({ podSelector: select(client) }, port, "UDP");
+      const policy = ingressPolicy(namespace, `${stack.name}-${sample}`, select(server), rules)[1] as KubeObject;
+      await sleep(PAUSE_MS);
+      const probe = new FirstArrival(from, to, addressOf(server), port);
+      if (sample > 0 && (await probe.isOpen(10))) throw new Error(`${stack.name} admits port ${port} without a policy`);
+      const startMs = performance.now();
+      const [arrivalMs] = await Promise.all([probe.waitForDatagram(), kube.admin.create(policy)]);
+      if (sample > 0) latencies.push(arrivalMs - startMs);
+      probe.close();
+      await kube.admin.delete(policy);
+    }
+    for (const other of others) other.signal("SIGCONT");
+    medians.push(median(latencies));
+  }
+  return medians;
+}
+
+/** Opens, accepts and resets one TCP connection from the current network namespace. Returns false if it is denied. */
+function connectOnce(listener: number, address: Address, port: number): boolean {
+  const client = openSocket(4, "stream");
+  startConnect(client, address, port);
+  // The kernel normally completes a handshake over veth pairs within connect().
+  let server = accept(listener);
+  if (server === undefined) {
+    pollSockets([{ fd: listener, events: POLLIN }], 200);
+    server = accept(listener);
+  }
+  closeSocket(client, { reset: true });
+  if (server !== undefined) closeSocket(server);
+  return server !== undefined;
+}
+
+/** Listens on a port of `to`. Returns a function that connects `count` times and returns whether all were admitted. */
+function openPath(from: NetNamespace, to: NetNamespace, address: Address, port: number): (count: number) => boolean {
+  const listener = to.run(() => openSocket(4, "stream"));
+  bindAny(listener, 4, port);
+  listen(listener, 16);
+  return (count) =>
+    from.run(() => {
+      for (let i = 0; i < count; i++) if (!connectOnce(listener, address, port)) return false;
+      return true;
+    });
+}
+
+/**
+ * Returns the CPU time in microseconds of a new TCP connection to a pod, for each number of policies that select the pod.
+ * Each policy admits another client pod to another port, and only the last one matches, which is the worst case.
+ *
+ * One thread runs both ends and the kernel's forwarding without blocking, so the elapsed time is CPU time. The thread's
+ * own CPU clock would omit the forwarding on kernels that account for interrupts separately. The median of many short,
+ * interleaved rounds excludes those in which the thread was preempted.
+ */
+export async function measureConnections(
+  testbed: Testbed,
+  policyCounts: readonly number[],
+  rounds: number,
+): Promise<ReadonlyMap<number, number[]>> {
+  testbed.progress("new connections");
+  const namespace = "connections";
+  const client = localPod(namespace, "client");
+  const remote = Array.from({ length: Math.max(...policyCounts) - 1 }, (_, i) => ({
+    namespace,
+    name: `client-${i}`,
+    // These addresses are above those of the workload. Gaps keep them from merging into ranges.
+    address: podAddress(15 * 2 ** 16 + 2 * i),
+  }));
+  const servers = policyCounts.map((policies) => ({ ...localPod(namespace, `server-${policies}`), policies }));
+  const paths = testbed.stacks.flatMap((stack) => {
+    const from = stack.addPod(client);
+    return servers.map((server) => {
+      const to = stack.addPod(server);
+      const [connect, connectDenied] = [PORT, PORT + 1].map((port) => openPath(from, to, addressOf(server), port));
+      return { stack, server, connect: must(connect, "a path"), connectDenied, samples: [] as number[] };
+    });
+  });
+  await testbed.write([
+    ...isolatedNamespace(namespace),
+    ...remote.map((pod) => podWrite(pod, 1)),
+    ...[client, ...servers].map((pod) => podWrite(pod)),
+    // Policies apply in the order of their names.
+    ...servers.flatMap((server) =>
+      [...remote.slice(0, server.policies - 1), client].map((peer, i) => {
+        const rules = admit({ podSelector: select(peer) }, PORT + server.policies - 1 - i);
+        return ingressPolicy(namespace, `${server.name}-${String(i).padStart(5, "0")}`, select(server), rules);
+      }),
+    ),
+  ]);
+  const { address } = must(remote.at(-1), "a remote client");
+  for (const { stack, connect, connectDenied } of paths) {
+    await waitFor(`${stack.name} enforces all policies`, () => stack.hasInSet(address) && connect(1), WAIT);
+    if (connectDenied?.(1) !== false) throw new Error(`${stack.name} admits a connection that no policy allows`);
+  }
+
+  for (let round = 0; round < rounds; round++)
+    for (const { stack, connect, samples } of paths) {
+      const startMs = performance.now();
+      if (!connect(CONNECTIONS_PER_ROUND)) throw new Error(`${stack.name} dropped an allowed connection`);
+      samples.push(((performance.now() - startMs) * 1000) / CONNECTIONS_PER_ROUND);
+    }
+  return new Map(
+    servers.map((server) => [
+      server.policies,
+      paths.filter((path) => path.server === server).map(({ samples }) => median(samples)),
+    ]),
+  );
+}

@@ -1,0 +1,135 @@
+/** The setup that the `processes` and `scale` benchmarks share: an API server with a workload, and the stacks. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "@bulrush/testkit";
+import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
+import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { prepareLab } from "../../harness/lab/enter.ts";
+import { mountTmpfs } from "../../harness/lab/posix.ts";
+import { CRDS } from "../../harness/paths.ts";
+import { Stack } from "./stack.ts";
+import { type Pod, type SizeName, SIZES, Workload, type Write } from "./workload.ts";
+
+/** Stays below etcd's default limits of 128 operations and 1.5 MB for a transaction. */
+const WRITES_PER_TRANSACTION = 50;
+/** While the workload is loaded, the API server falls behind etcd by at most this many objects. */
+const LOAD_STEP = 5000;
+const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
+/** The churn deletes this many pods, recreates them, and continues with the next ones. */
+export const CHURN_GROUP = 25;
+
+/** Yields the pods to toggle, without end. */
+export function* churnOrder(pods: readonly Pod[]): Generator<Pod, never> {
+  for (let first = 0; ; first = (first + CHURN_GROUP) % (pods.length - CHURN_GROUP)) {
+    const group = pods.slice(first, first + CHURN_GROUP);
+    yield* [...group, ...group];
+  }
+}
+
+/** Yields the numbers below `count` at an even pace, and catches up after a delay. */
+export async function* paced(count: number, perSecond: number): AsyncIterable<number> {
+  const startMs = performance.now();
+  for (let i = 0; i < count; i++) {
+    const waitMs = startMs + (i * 1000) / perSecond - performance.now();
+    if (waitMs > 0) await sleep(waitMs);
+    yield i;
+  }
+}
+
+export class Testbed {
+  readonly kube: KubeServer;
+  readonly workload: Workload;
+  /** Bulrush's stack, and then Calico's if it runs. The caller starts their processes. */
+  readonly stacks: readonly [Stack, ...Stack[]];
+  readonly #size: SizeName;
+
+  private constructor(size: SizeName, kube: KubeServer, bundle: string, calico: string | undefined) {
+    this.#size = size;
+    this.kube = kube;
+    this.workload = new Workload(SIZES[size]);
+    const local = this.workload.pods.filter(({ node }) => node === 0);
+    const programs = (directory: string, typha: string, agent: string) => ({
+      typha: join(directory, typha),
+      agent: join(directory, agent),
+    });
+    this.stacks = [
+      new Stack("bulrush", 0, programs(join(bundle, "bin"), "bulrush-typha", "bulrush-agent"), kube, local),
+      ...(calico ? [new Stack("calico", 1, programs(calico, "calico-typha", "calico-felix"), kube, local)] : []),
+    ];
+  }
+
+  /**
+   * Starts an API server and loads the workload. `bundle` and `calico` are the directories of the programs. This process
+   * must be root in new network, mount and PID namespaces.
+   */
+  static async start(size: SizeName, bundle: string, calico?: string): Promise<Testbed> {
+    prepareLab();
+    // Both agents write their MTU file here.
+    mountTmpfs("/var/lib");
+    execFileSync("ip", ["link", "set", "lo", "up"]);
+    const kube = await KubeServer.start({
+      // With PodSecurity, the API server would hold a second copy of every pod.
+      extraArgs: ["--bind-address=0.0.0.0", "--disable-admission-plugins=PodSecurity"],
+      etcd: { extraArgs: [`--quota-backend-bytes=${8 * 2 ** 30}`] },
+    });
+    // Both Typhas authenticate as they do in a pod.
+    mkdirSync(SERVICE_ACCOUNT, { recursive: true });
+    writeFileSync(join(SERVICE_ACCOUNT, "token"), ADMIN_TOKEN);
+    writeFileSync(join(SERVICE_ACCOUNT, "ca.crt"), kube.files.caPem);
+    for (const group of ["crd.projectcalico.org", "policy.networking.k8s.io"])
+      await kube.admin.installCrds(join(CRDS, group));
+    execFileSync(join(bundle, "bin/bulrushctl"), ["initialize"], {
+      env: { ...process.env, DATASTORE_TYPE: "kubernetes", KUBECONFIG: kube.kubeconfig },
+    });
+    const testbed = new Testbed(size, kube, bundle, calico);
+    await testbed.#load();
+    return testbed;
+  }
+
+  progress(text: string): void {
+    process.stderr.write(`${this.#size}, ${process.uptime().toFixed(0)} s: ${text}\n`);
+  }
+
+  /** Writes objects straight to etcd, which spares the API server's write path and the two cores that it shares. */
+  async write(writes: Iterable<Write>): Promise<void> {
+    const base64 = (text: string): string => Buffer.from(text).toString("base64");
+    const operations = [...writes].map(([key, object]) =>
+      object === undefined
+        ? { requestDeleteRange: { key: base64(key) } }
+        : { requestPut: { key: base64(key), value: base64(JSON.stringify(object)) } },
+    );
+    while (operations.length > 0) {
+      const body = JSON.stringify({ success: operations.splice(0, WRITES_PER_TRANSACTION) });
+      const response = await fetch(`${this.kube.etcd.endpoint}/v3/kv/txn`, { method: "POST", body });
+      const text = await response.text();
+      if (!response.ok) throw new Error(`Failed to write to etcd: ${text}`);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.stacks.map((stack) => stack.stop()));
+    await this.kube.stop();
+  }
+
+  async #load(): Promise<void> {
+    const objects = this.workload.all();
+    let count = 0;
+    for (;;) {
+      // Unlike Iterator.take(), next() leaves the generator open.
+      const step = Array.from({ length: LOAD_STEP }, () => objects.next().value).filter((write) => write !== undefined);
+      if (step.length === 0) return;
+      await this.write(step);
+      // A consistent list waits until the API server's watch cache is current.
+      for (const path of ["/api/v1/pods", "/apis/crd.projectcalico.org/v1/ipamblocks"])
+        await waitFor(
+          `the API server has all of ${path}`,
+          async () => (await this.kube.admin.request("GET", `${path}?labelSelector=none`)).status === 200,
+          { timeoutMs: 300_000 },
+        );
+      count += step.length;
+      this.progress(`wrote ${count} objects of a cluster with ${this.workload.pods.length} pods`);
+    }
+  }
+}
