@@ -94,9 +94,10 @@ typha:
   # Extra tolerations for Typha. The chart always adds the tolerations needed to start on a new cluster.
   tolerations: []
   resources:
+    # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
     requests:
-      cpu: 250m
-      memory: 256Mi
+      cpu: 200m
+      memory: 352Mi
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
@@ -123,9 +124,10 @@ agent:
   tolerations:
     - operator: Exists
   resources:
+    # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
     requests:
       cpu: 100m
-      memory: 192Mi
+      memory: 288Mi
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi

@@ -29,6 +29,8 @@ Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?
   ratio         value / reference, or value / floor
   limit         Upper bound on ratio if present, otherwise on value
 
+processes records BULRUSH_CALICO_COMMIT in its first row. See "Publish benchmark results" in e2e/README.md.
+
 ${BENCHES.map(({ name, summary }) => `  ${name.padEnd(14)}${summary}`).join("\n")}
 `;
 

@@ -26,7 +26,7 @@ const PODS_PER_APP = 15;
 const POLICIES_PER_NAMESPACE = 5;
 const BLOCK_ADDRESSES = 64;
 /** Each node has room for two IPAM blocks. The first address is its tunnel address. */
-export const NODE_ADDRESSES = 2 * BLOCK_ADDRESSES;
+export const NODE_ADDRESSES: number = 2 * BLOCK_ADDRESSES;
 const CALICO = "crd.projectcalico.org/v1";
 
 /** The measured node is node number 0. */

@@ -1,0 +1,47 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { REPOSITORY } from "../../harness/paths.ts";
+import { comparisonSummary, comparisonTable, highlightsTable } from "./comparison.ts";
+import { fillBlocks } from "./markdown.ts";
+import { ratioPlot, scalePlot } from "./plots.ts";
+import { readResults, type Results, RESULTS_DIRECTORY } from "./results.ts";
+import { scaleTable, sizingGuide, withRequests } from "./sizing.ts";
+
+/** Describes when, where and on which commits a benchmark ran. */
+function describeRun({ machine: { case: run, value: cores } }: Results): string {
+  const calico = run["calico"] === undefined ? "" : ` and Calico \`${run["calico"]}\``;
+  return [
+    ...(run["form"] === "quick"
+      ? ["**These results are from a `--quick` run, which uses only the small cluster.**"]
+      : []),
+    `Measured on ${run["date"]} with Bulrush \`${run["bulrush"]}\`${calico}, on ${cores} cores (${run["cpu"]}) with ${run["memoryGiB"]} GiB of memory,`,
+    `Linux ${run["kernel"]} and Node.js ${run["node"]}.`,
+  ].join("\n");
+}
+
+/** Returns the contents of every file that depends on the stored benchmark results, keyed by repository path. */
+export async function performanceFiles(): Promise<ReadonlyMap<string, string>> {
+  const [processes, scale] = [readResults("processes"), readResults("scale")];
+  const edit = (path: string, change: (text: string) => string): [string, string] => [
+    path,
+    change(readFileSync(join(REPOSITORY, path), "utf8")),
+  ];
+  const fill = (path: string, blocks: Readonly<Record<string, string>>) =>
+    edit(path, (text) => fillBlocks(text, blocks));
+  return new Map([
+    fill("docs/performance.md", {
+      "processes-summary": comparisonSummary(processes),
+      "processes-run": describeRun(processes),
+      typha: comparisonTable(processes, "Typha"),
+      agent: comparisonTable(processes, "Agent"),
+      enforcement: comparisonTable(processes, "Enforcement"),
+      "scale-run": describeRun(scale),
+      scale: scaleTable(scale),
+    }),
+    fill("README.md", { highlights: highlightsTable(processes) }),
+    fill("docs/how-to/scale-typha.md", { requests: sizingGuide(scale) }),
+    edit("deploy/helm/bulrush/values.yaml", (text) => withRequests(text, scale)),
+    [`${RESULTS_DIRECTORY}/processes.svg`, await ratioPlot(processes)],
+    [`${RESULTS_DIRECTORY}/scale.svg`, await scalePlot(scale)],
+  ]);
+}

@@ -1,0 +1,10 @@
+/** `npm run generate:performance`: writes the tables, plots and resource requests that follow from the stored results. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { REPOSITORY } from "../../harness/paths.ts";
+import { performanceFiles } from "./files.ts";
+
+for (const [path, text] of await performanceFiles()) {
+  writeFileSync(join(REPOSITORY, path), text);
+  process.stdout.write(`Wrote ${path}\n`);
+}
