@@ -1,7 +1,10 @@
 /** The setup that the `processes` and `scale` benchmarks share: an API server with a workload, and the stacks. */
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "@bulrush/testkit";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
@@ -88,13 +91,13 @@ export class Testbed {
     return testbed;
   }
 
-  progress(text: string): void {
-    process.stderr.write(`${this.#size}, ${process.uptime().toFixed(0)} s: ${text}\n`);
+  progress(message: string): void {
+    process.stderr.write(`${this.#size}, ${process.uptime().toFixed(0)} s: ${message}\n`);
   }
 
   /** Writes objects straight to etcd, which spares the API server's write path and the two cores that it shares. */
   async write(writes: Iterable<Write>): Promise<void> {
-    const base64 = (text: string): string => Buffer.from(text).toString("base64");
+    const base64 = (plain: string): string => Buffer.from(plain).toString("base64");
     const operations = [...writes].map(([key, object]) =>
       object === undefined
         ? { requestDeleteRange: { key: base64(key) } }
@@ -102,9 +105,11 @@ export class Testbed {
     );
     while (operations.length > 0) {
       const body = JSON.stringify({ success: operations.splice(0, WRITES_PER_TRANSACTION) });
-      const response = await fetch(`${this.kube.etcd.endpoint}/v3/kv/txn`, { method: "POST", body });
-      const text = await response.text();
-      if (!response.ok) throw new Error(`Failed to write to etcd: ${text}`);
+      // fetch() needs more CPU time, which the measured processes would lack.
+      const sent = request(`${this.kube.etcd.endpoint}/v3/kv/txn`, { method: "POST" }).end(body);
+      const [response] = (await once(sent, "response")) as [IncomingMessage];
+      const answer = await text(response);
+      if (response.statusCode !== 200) throw new Error(`Failed to write to etcd: ${answer}`);
     }
   }
 

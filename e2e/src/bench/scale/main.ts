@@ -3,6 +3,7 @@
  * Prints benchmark rows as JSON lines.
  */
 import { join } from "node:path";
+import { seededRandom } from "@bulrush/base";
 import { waitFor } from "@bulrush/testkit";
 import { type BenchRow, digits, median, quantile } from "@bulrush/testkit/bench";
 import { REPOSITORY } from "../../harness/paths.ts";
@@ -73,7 +74,8 @@ async function churn(seconds: number, everySecond = (): void => {}): Promise<num
   for await (const event of paced(seconds * EVENTS_PER_SECOND, EVENTS_PER_SECOND)) {
     if (event % EVENTS_PER_SECOND === 0) everySecond();
     if (event % (10 * EVENTS_PER_SECOND) === 0) testbed.progress(`churn, ${event / EVENTS_PER_SECOND} of ${seconds} s`);
-    const isSample = event % EVENTS_PER_SAMPLE === 0;
+    // Evenly spaced samples would always meet the dataplane's rate limit in the same phase.
+    const isSample = random() < 1 / EVENTS_PER_SAMPLE;
     const pod: Pod = (isSample ? sampled : unsampled).next().value;
     // A second change would cancel one that is still on its way.
     if (latency.pending.includes(pod.address))
@@ -94,6 +96,7 @@ await using testbed = await Testbed.start(size, process.argv[3] ?? "");
 const { kube, workload } = testbed;
 const [stack] = testbed.stacks;
 const remote = workload.pods.filter(({ node }) => node !== 0);
+const random = seededRandom(1);
 // Every local pod admits the first namespace.
 const sampled = churnOrder(remote.filter(({ namespace }) => namespace === "team-0"));
 const unsampled = churnOrder(remote.filter(({ namespace }) => namespace !== "team-0"));
