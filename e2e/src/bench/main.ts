@@ -4,12 +4,13 @@ import { agentMemoryBench } from "./agent-memory/bench.ts";
 import { calcBench } from "./calc.ts";
 import { datastoreBench } from "./datastore.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
-import { processesBench } from "./processes/bench.ts";
+import { processesBench, scaleBench } from "./processes/bench.ts";
 import type { Bench } from "./row.ts";
 import { TYPHA_BENCHES } from "./typha.ts";
 
 const BENCHES: readonly Bench[] = [
   processesBench,
+  scaleBench,
   ...TYPHA_BENCHES,
   calcBench,
   datastoreBench,
@@ -27,6 +28,8 @@ Prints JSON lines: {"bench","case","metric","value","unit","floor"?,"reference"?
   floor         A baseline measured in the same run
   ratio         value / reference, or value / floor
   limit         Upper bound on ratio if present, otherwise on value
+
+processes records BULRUSH_CALICO_COMMIT in its first row. See "Publish benchmark results" in e2e/README.md.
 
 ${BENCHES.map(({ name, summary }) => `  ${name.padEnd(14)}${summary}`).join("\n")}
 `;
