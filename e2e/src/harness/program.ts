@@ -7,9 +7,6 @@ import { REPOSITORY } from "./paths.ts";
 
 export type Env = Readonly<Record<string, string>>;
 
-/** The Node.js options of the agent image, from deploy/docker/Dockerfile. */
-export const AGENT_IMAGE_ENV: Env = { NODE_OPTIONS: "--max-semi-space-size=2" };
-
 /**
  * Entry points and default settings of Typha and the agent. The defaults keep tests out of the machine's system logs.
  */

@@ -4,7 +4,7 @@ import { openRouteConnection } from "@bulrush/netlink";
 import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { startTestTypha } from "@bulrush/typha/testing";
 import { fetchReadiness } from "../../harness/endpoints.ts";
-import { AGENT_IMAGE_ENV, Program } from "../../harness/program.ts";
+import { Program } from "../../harness/program.ts";
 import { customerStore, interfaceOf, LOCAL_HOST, LOCAL_PODS } from "./customer-store.ts";
 
 /**
@@ -34,7 +34,6 @@ const agent = new Program(process.execPath, {
   args: [AGENT],
   logFile: join(folder, "agent.log"),
   env: {
-    ...AGENT_IMAGE_ENV,
     FELIX_FELIXHOSTNAME: LOCAL_HOST,
     FELIX_TYPHAADDR: `127.0.0.1:${port}`,
     FELIX_HEALTHENABLED: "true",

@@ -8,7 +8,7 @@ import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { ADMIN_TOKEN } from "../../harness/kube/kube-files.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import { NetNamespace } from "../../harness/lab/namespace.ts";
-import { AGENT_IMAGE_ENV, type Env, Program } from "../../harness/program.ts";
+import { type Env, Program } from "../../harness/program.ts";
 import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 import { nodeAddress, nodeName, type Pod } from "./workload.ts";
 
@@ -117,7 +117,6 @@ export class Stack {
       },
       agent: {
         ...agentTlsEnv(this.tls.client),
-        ...AGENT_IMAGE_ENV,
         DATASTORE_TYPE: "kubernetes",
         KUBECONFIG: kubeconfig,
         FELIX_DATASTORETYPE: "kubernetes",

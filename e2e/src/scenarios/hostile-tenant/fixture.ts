@@ -10,7 +10,6 @@ import { LabCluster } from "../../harness/lab/cluster.ts";
 import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { AGENT_IMAGE_ENV } from "../../harness/program.ts";
 import type { Attack } from "./attacks.ts";
 import type { Growth } from "./memory.ts";
 import { Monitor } from "./monitor.ts";
@@ -70,7 +69,7 @@ export class Fixture {
     assert.deepEqual(problems, []);
     cluster.reconcile(WORKLOADS, updates);
     cluster.startTypha();
-    for (const host of HOSTS) cluster.startAgent(host, AGENT_IMAGE_ENV);
+    for (const host of HOSTS) cluster.startAgent(host);
 
     const server = cluster.store instanceof KubernetesStore ? cluster.store.server : undefined;
     if (mode === "admission") await installAdmissionPolicies(must(server, "an API server").admin);
