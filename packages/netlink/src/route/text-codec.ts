@@ -55,5 +55,8 @@ export function macBytes(text: string): Uint8Array {
 
 export function macText(bytes: Uint8Array): string | undefined {
   if (bytes.length !== 6) return undefined;
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(":");
+  const hex = (index: number): string | undefined => HEX_BYTES[bytes[index] ?? 0];
+  return [hex(0), hex(1), hex(2), hex(3), hex(4), hex(5)].join(":");
 }
+
+const HEX_BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));

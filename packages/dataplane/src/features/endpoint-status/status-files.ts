@@ -13,9 +13,15 @@ export function statusDirectory(prefix: string): string {
 const RESYNC_INTERVAL_MS = 10_000;
 const RETRY = { initialMs: 50, maxMs: 5000 } as const;
 
+/** Every apply needs the name of every endpoint's file. */
+const fileNames = new WeakMap<WorkloadEndpointID, string>();
+
 /** Returns the name of an endpoint's status file, such as "k8s default%2Fpod1 eth0". */
-function statusFileName({ endpoint, orchestrator, workload }: WorkloadEndpointID): string {
-  return [orchestrator, workload, endpoint].map(escapeSegment).join(" ");
+function statusFileName(id: WorkloadEndpointID): string {
+  let name = fileNames.get(id);
+  if (name === undefined)
+    fileNames.set(id, (name = [id.orchestrator, id.workload, id.endpoint].map(escapeSegment).join(" ")));
+  return name;
 }
 
 /**

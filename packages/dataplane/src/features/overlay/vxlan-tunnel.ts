@@ -17,8 +17,13 @@ import { planPeers, type VxlanPeer } from "./vxlan-peers.ts";
 /** Name of the loopback device. Multihomed nodes often have their node address on it. */
 export const LOOPBACK = "lo";
 
-/** Interval between resyncs of the VXLAN device and its peer entries. */
+/** Interval between resyncs of the VXLAN device. */
 const RESYNC_INTERVAL_MS = 10_000;
+/**
+ * Reading the entries of 5,000 peers blocks the dataplane for about 200 ms, so the interval between their resyncs grows
+ * with their number: every resync of the device up to 500 peers, and at the latest with each route refresh.
+ */
+const PEER_RESYNC_MS_PER_PEER = 20;
 const RETRY_MS = 1000;
 
 /**
@@ -37,6 +42,7 @@ export class VxlanTunnel implements Reconciler {
   #enabled: boolean | undefined;
   #isDirty = true;
   #nextCheckMs = 0;
+  #nextPeerCheckMs = 0;
   #deviceFault: TunnelFault | undefined;
 
   constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces) {
@@ -111,8 +117,10 @@ export class VxlanTunnel implements Reconciler {
   #sync(context: ApplyContext): void {
     const access = context.kernel.routes;
     this.#deviceFault = undefined;
+    const checksPeers = this.#isDirty || context.nowMs >= this.#nextPeerCheckMs;
+    if (checksPeers) this.#nextPeerCheckMs = context.nowMs + this.#peers.size * PEER_RESYNC_MS_PER_PEER;
     try {
-      for (const operations of this.#planBatches(access)) {
+      for (const operations of this.#planBatches(access, checksPeers)) {
         context.counters.routeWrites += operations.length;
         if (!this.#isDirty) context.repaired(deviceDrift(this.deviceName, operations));
         const rejected = write(access, operations);
@@ -131,7 +139,7 @@ export class VxlanTunnel implements Reconciler {
   inspect({ routes: access }: Kernel): DriftItem[] {
     if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return [];
     const items: DriftItem[] = [];
-    for (const operations of this.#planBatches(access)) {
+    for (const operations of this.#planBatches(access, true)) {
       pushAll(items, deviceDrift(this.deviceName, operations));
       // Stop at a batch that creates or deletes the VXLAN device. Later batches assume that it was applied.
       if (operations.some(({ kind }) => kind === "add-vxlan" || kind === "delete-link")) break;
@@ -139,8 +147,11 @@ export class VxlanTunnel implements Reconciler {
     return items;
   }
 
-  /** Yields batches of netlink operations. The caller must apply each batch before requesting the next. */
-  *#planBatches(access: RouteAccess): Generator<readonly RouteOperation[]> {
+  /**
+   * Yields batches of netlink operations. The caller must apply each batch before requesting the next. Without
+   * `checksPeers`, the peers' entries are read only if the device changes, which can flush them.
+   */
+  *#planBatches(access: RouteAccess, checksPeers: boolean): Generator<readonly RouteOperation[]> {
     const find = () => access.links().find(({ name }) => name === this.deviceName);
     // Also delete the VXLAN device if this node has no tunnel endpoint. Its address may now belong to another node.
     if (!this.isEnabled || this.#localEndpoint === undefined) {
@@ -151,6 +162,7 @@ export class VxlanTunnel implements Reconciler {
     if (desired === undefined) return;
     let plan = planVxlanDevice(desired, find(), access.addresses(), this.#family);
     yield plan.operations;
+    if (!checksPeers && plan.operations.length === 0) return;
     if (plan.kind === "create") {
       plan = planVxlanDevice(desired, find(), access.addresses(), this.#family);
       if (plan.kind === "create")
