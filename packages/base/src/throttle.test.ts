@@ -12,7 +12,7 @@ it("Throttle.take() grants one permit initially, then one every 100 ms", () => {
 });
 
 it("Throttle.take() accumulates at most ten permits while idle", () => {
-  const throttle = new Throttle(0);
+  const throttle = new Throttle(0, 10, 100);
   const permits = Array.from({ length: 12 }, () => throttle.take(60_000)).filter((waitMs) => waitMs === 0);
   assert.equal(permits.length, 10);
 });

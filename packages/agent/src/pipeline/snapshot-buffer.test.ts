@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatKey, type Update } from "@bulrush/model";
+import { formatKey, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { SnapshotBuffer } from "./snapshot-buffer.ts";
 
 function kv(name: string, value: string | undefined): Update {
@@ -18,4 +18,20 @@ test("SnapshotBuffer keeps the newest value of each existing key and drains in b
   );
   assert.deepEqual(slices, [['/calico/v1/config/a="2"', '/calico/v1/config/c="1"'], ['/calico/v1/config/d="1"']]);
   assert.equal(buffer.size, 0);
+});
+
+test("SnapshotBuffer shares the equal fields of a controller's pods and keeps the fields that differ", () => {
+  const pod = (workload: string, version: string): Update => {
+    const key = { type: "WorkloadEndpoint", hostname: "a", orchestrator: "k8s", workload, endpoint: "eth0" } as const;
+    const labels = new Map([["version", version]]);
+    const value = { state: "active", name: workload, generate_name: "web-", profile_ids: ["kns.shop"], labels };
+    return { key, path: formatKey(key), value: value as unknown as WorkloadEndpoint, revision: "", type: "new" };
+  };
+  const pods = (): Update[] => [pod("a", "1"), pod("b", "1"), pod("c", "2")];
+  const buffer = new SnapshotBuffer();
+  buffer.add(pods());
+  assert.deepEqual([...buffer.values()], pods());
+  const [a, b, c] = Array.from(buffer.values(), ({ value }) => value as WorkloadEndpoint);
+  assert.equal(a?.labels, b?.labels);
+  assert.equal(a?.profile_ids, c?.profile_ids);
 });

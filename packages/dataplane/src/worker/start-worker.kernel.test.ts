@@ -45,6 +45,26 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send([ipSetDelta("s:x", [])]);
   });
 
+  it("startDataplaneWorker() acknowledges a mark at once only if the kernel has every earlier message", async (t) => {
+    const dataplane = await start();
+    t.after(() => dataplane.stop());
+    const applied: number[] = [];
+    onApplied = (sequence) => applied.push(sequence);
+    await dataplane.send(INITIAL_MESSAGES);
+    dataplane.mark(1);
+    await waitFor("the first mark is applied", () => applied.includes(1));
+    dataplane.mark(2);
+    assert.deepEqual(applied, [1, 2]);
+
+    void dataplane.send([workload("b", { tiers: [tier("default", [P])] })]);
+    dataplane.mark(3);
+    assert.deepEqual(applied, [1, 2]);
+    await waitFor("the third mark is applied", () => applied.includes(3));
+    const nft = openNftConnection();
+    t.after(() => nft.close());
+    assert.ok(nft.readTable("ip", "calico")?.chains.has("filter-cali-tw-calib"));
+  });
+
   it("startDataplaneWorker() reports a fatal loop error, after which send() still resolves", async (t) => {
     const dataplane = await start();
     t.after(() => dataplane.stop());

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Update } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { encodeText } from "../testing/text-frames.ts";
@@ -103,4 +104,37 @@ test("CacheFeeder splits a large batch and applies backpressure to the syncer", 
   assert.equal(fixture.turns, 3);
   assert.ok(feeder.onUpdates(updates.slice(0, 2)) instanceof Promise, "a full batch yields to the event loop");
   assert.equal(cache.head.snapshot.size, 2);
+});
+
+function podUpdate(workload: string): Update {
+  const key = { type: "WorkloadEndpoint", hostname: "a", orchestrator: "k8s", workload, endpoint: "eth0" } as const;
+  return { ...settingUpdate(`${workload}=1@1`), key };
+}
+
+test("CacheFeeder publishes a burst of pod changes at once, and sustained churn every 50 ms", async () => {
+  const { feeder, clock, cache } = createFixture();
+  await clock.advance(1000);
+  for (let i = 0; i < 12; i++) feeder.onUpdates([podUpdate(`burst${i}`)]);
+  assert.equal(cache.head.snapshot.size, 10);
+  for (let i = 0; i < 100; i++) {
+    feeder.onUpdates([podUpdate(`churn${i}`)]);
+    await clock.advance(10);
+  }
+  assert.equal(cache.head.snapshot.size, 112);
+  assert.equal(cache.head.sequence, 10 + 1000 / 50);
+  assert.equal(clock.pending, 0);
+});
+
+test("CacheFeeder ends the wait of pod churn for another change or a status, but not for a no-op", () => {
+  const { feeder, frames, clock } = createFixture();
+  feeder.onUpdates([podUpdate("first")]);
+  feeder.onUpdates([podUpdate("second")]);
+  feeder.onUpdates([settingUpdate("a=1@1")]);
+  assert.equal(frames().at(-1), 'delta 1 to 2: new:second="1"@1 new:a="1"@1');
+  feeder.onUpdates([podUpdate("third")]);
+  feeder.onUpdates([settingUpdate("a=1@2")]);
+  assert.equal(frames().length, 2);
+  feeder.onStatusUpdated("in-sync");
+  assert.equal(frames().at(-1), 'delta 2 to 3: new:third="1"@1 (in-sync)');
+  assert.equal(clock.pending, 0);
 });

@@ -278,6 +278,21 @@ describe("VXLAN", () => {
       assert.deepEqual(host.routes.writes, []);
     });
 
+    it("are checked every 20 s instead of every 10 s when there are 1,000 peers", async () => {
+      const peers = Array.from({ length: 998 }, (_, i) => {
+        const [high, low] = [10 + Math.floor(i / 90), 10 + (i % 90)];
+        return tunnelEndpoint(`node-${i}`, `10.70.${high}.${low}, 66:00:00:00:${high}:${low}, 172.17.${high}.${low}`);
+      });
+      await host.send(dataplane, ...peers);
+      await host.advance(1000);
+      const hasStray = (): boolean => host.routes.neighborListing().some((line) => line.startsWith("10.9.9.4"));
+      host.routes.putNeighbor({ device: device()?.index ?? 0, address: "10.9.9.4", mac: MAC_B, state: 0x80 });
+      await host.advance(11_000);
+      assert.equal(hasStray(), true);
+      await host.advance(10_000);
+      assert.equal(hasStray(), false);
+    });
+
     it("are cleaned up only if permanent, with a MAC address and on the VXLAN device", async () => {
       const index = device()?.index ?? 0;
       host.routes.putNeighbor({ device: index, address: "10.9.9.1", mac: MAC_B, state: 2 });
