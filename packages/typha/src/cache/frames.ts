@@ -8,13 +8,14 @@ export const MAX_FRAME_BYTES: number = 1024 * 1024;
 
 /**
  * Creates the encoder for frames that clients share. Compression has a fixed cost of about 50 µs per frame, so small
- * frames are compressed only when many clients receive them, and the deltas of the initial sync, which no client
- * receives, are not compressed.
+ * frames are compressed only when many clients receive them.
+ *
+ * @param retainsDeltas Returns false during the initial sync. Without clients, its deltas are never read.
  */
-export function createFrameEncoder(clientCount: () => number): FrameEncoder {
+export function createFrameEncoder(clientCount: () => number, retainsDeltas = (): boolean => true): FrameEncoder {
   return (message) => {
     const clients = clientCount();
-    if (clients === 0 && message.type === "delta") return frameMessage(message);
+    if (message.type === "delta" && clients === 0 && !retainsDeltas()) return frameMessage(message);
     return frameMessage(message, { compressFromBytes: clients >= 100 ? 400 : 4096 });
   };
 }

@@ -64,7 +64,7 @@ export class Pipeline {
     this.cache = new SnapshotCache({
       syncer: type,
       epoch: options.epoch,
-      encodeFrame: createFrameEncoder(options.clients),
+      encodeFrame: createFrameEncoder(options.clients, () => this.cache.wasInSync),
       yieldToEventLoop,
       nowMs: clock.nowMs(),
       maxBatch: options.maxBatch,
