@@ -37,6 +37,17 @@ test("replaces a policy that names a Service with the fallback, because Typha ma
   assert.deepEqual(send(POLICY, named, BAD), { values: [named, FAIL_CLOSED], outcomes: ["fallback"] });
 });
 
+test("removes an invalid profile whose last good version names a Service", () => {
+  const key: Key = { type: "ProfileRules", name: "p" };
+  const allow = { inbound_rules: [{ action: "allow" }], outbound_rules: [] };
+  const deny = { action: "deny", src_service: "s", src_service_ns: "n" };
+  const named = { ...allow, inbound_rules: [deny, ...allow.inbound_rules] };
+  const invalid = { ...allow, inbound_rules: BAD.inbound_rules };
+  assert.deepEqual(send(key, named, invalid), { values: [named, undefined], outcomes: ["removed"] });
+  assert.deepEqual(send(key, allow, named, invalid).values, [allow, named, undefined]);
+  assert.deepEqual(send(key, named, allow, invalid), { values: [named, allow], outcomes: ["kept-last-good"] });
+});
+
 test("replaces one fallback with the next", () => {
   const selector = "has(c)";
   assert.deepEqual(send(POLICY, BAD, { ...BAD, selector }).values, [FAIL_CLOSED, { ...FAIL_CLOSED, selector }]);

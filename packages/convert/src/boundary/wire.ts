@@ -45,11 +45,11 @@ export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Up
     const kind = kindOf(key);
     const issues = validateV1(key, value).slice(0, MAX_REPORTED_ISSUES);
     if (issues.length === 0) {
-      // Rules that name a Service must yield to a later fallback, because Typha withdraws the Service's EndpointSlices
-      // when the version that it serves no longer names it.
+      // Rules that name a Service cannot serve as the last good version, because Typha withdraws the Service's
+      // EndpointSlices when the version that it serves no longer names it.
       const hasRules = key.type === "Policy" || key.type === "ProfileRules";
       const namesService = hasRules && servicesNamedBy(value as ProfileRules).length > 0;
-      if (RECOVERY[kind]?.keepLastGood) forwarded.set(path, namesService ? "fallback" : "valid");
+      if (RECOVERY[kind]?.keepLastGood) forwarded.set(path, namesService ? "unusable" : "valid");
       return update;
     }
     const fallback = fallbackOf(key, value);
