@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
@@ -11,8 +11,13 @@ const SERVICES = { apiVersion: "v1", plural: "services" };
 /** Eight objects of 1.5 MB, then small ones. */
 const OBJECTS = Array.from({ length: 100 }, (_, i) => `<${i}>`.repeat(i < 8 ? 500_000 : 1));
 
-async function serve(t: TestContext, respond: (query: URLSearchParams) => string): Promise<KubeTransport> {
-  const server = createServer(({ url = "" }, response) => response.end(respond(new URL(url, "http://x").searchParams)));
+async function serve(
+  t: TestContext,
+  respond: (query: URLSearchParams, response: ServerResponse) => string,
+): Promise<KubeTransport> {
+  const server = createServer(({ url = "" }, response) =>
+    response.end(respond(new URL(url, "http://x").searchParams, response)),
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   const credentials = { server: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, headers: {} };
   const transport = new KubeTransport({ current: () => Promise.resolve(credentials) }, new ManualClock());
@@ -38,6 +43,18 @@ test("list pages shrink for large objects and grow again after them", async (t) 
   assert.deepEqual(pages.flat(), OBJECTS);
   assert.ok(pages.every((page) => JSON.stringify(page).length <= 8 * 1024 * 1024));
   assert.equal(pages.at(-2)?.length, 16);
+});
+
+test("a failed list reports its HTTP status even if the body is not valid gzip", async (t) => {
+  for (const body of ["", "Forbidden"]) {
+    const transport = await serve(t, (_query, response) => {
+      response.writeHead(403, { "content-encoding": "gzip" });
+      return body;
+    });
+    await assert.rejects(listPages(transport, SERVICES, { pageSize: 16, signal: t.signal }).next(), {
+      code: "KUBE_UNAUTHORIZED",
+    });
+  }
 });
 
 test("a watch reassembles a burst of events that span many chunks", async (t) => {

@@ -102,7 +102,11 @@ export class KubeTransport {
     const response = await this.send(request);
     const { status, codec, retryAfter } = response;
     if (status >= 200 && status < 300) return response;
-    const bytes = await readBody(request.op, response);
+    const bytes = await readBody(request.op, response).catch((error: unknown) => {
+      // Callers act on the status, so report it even if the body cannot be decompressed.
+      if (hasCode(error, "KUBE_MALFORMED")) return Buffer.alloc(0);
+      throw error;
+    });
     let body: unknown;
     try {
       body = codec.decode(bytes);
