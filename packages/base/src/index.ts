@@ -10,5 +10,6 @@ export { parseDurationNs } from "./duration.ts";
 export { nearestName } from "./nearest-name.ts";
 export { printable, truncate } from "./printable.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
+export { copyString } from "./copy-string.ts";
 export { Throttle } from "./throttle.ts";
 export { base64Url, sha1, sha224 } from "./hash.ts";

@@ -1,4 +1,4 @@
-import { must } from "@bulrush/base";
+import { copyString, must } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
 import { BucketDigests, bucketCountFor, bucketOf, hashValue, type KV } from "@bulrush/proto";
 
@@ -409,12 +409,4 @@ export class DedupeBuffer {
     this.#delivered.set(path, hash);
     return { path, value, revision, type };
   }
-}
-
-/**
- * Returns an independent copy of a string. Decoded paths can be V8 slices of a much larger string, which a long-lived
- * path would keep in memory.
- */
-function copyString(path: string): string {
-  return Buffer.from(path, "utf8").toString("utf8");
 }

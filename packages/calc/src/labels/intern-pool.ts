@@ -6,20 +6,24 @@
 export class InternPool<T> {
   readonly #slots: (T | undefined)[];
   readonly #equals: (a: T, b: T) => boolean;
+  readonly #copy: (value: T) => T;
 
-  /** @param size The number of slots, a power of two. */
-  constructor(size: number, equals: (a: T, b: T) => boolean) {
+  /**
+   * @param size The number of slots, a power of two.
+   * @param copy Returns the instance to cache for a new value. Defaults to the value itself.
+   */
+  constructor(size: number, equals: (a: T, b: T) => boolean, copy: (value: T) => T = (value) => value) {
     this.#slots = Array.from({ length: size }, () => undefined);
     this.#equals = equals;
+    this.#copy = copy;
   }
 
-  /** Returns the cached value that equals `value`, or caches and returns `value`. Equal values must have equal hashes. */
+  /** Returns the cached value that equals `value`, caching it first if necessary. Equal values must have equal hashes. */
   intern(hash: number, value: T): T {
     const slot = (hash ^ (hash >>> 15)) & (this.#slots.length - 1);
     const cached = this.#slots[slot];
     if (cached !== undefined && this.#equals(cached, value)) return cached;
-    this.#slots[slot] = value;
-    return value;
+    return (this.#slots[slot] = this.#copy(value));
   }
 }
 

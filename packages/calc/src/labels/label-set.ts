@@ -1,3 +1,4 @@
+import { copyString } from "@bulrush/base";
 import type { LabelMap } from "@bulrush/model";
 import { hashSuffix, InternPool } from "./intern-pool.ts";
 
@@ -24,7 +25,7 @@ const MAX_INTERNED_LABELS = 16;
  */
 export class LabelKeys {
   readonly #ids = new Map<string, number>();
-  readonly #values = new InternPool<string>(1 << 13, Object.is);
+  readonly #values = new InternPool<string>(1 << 13, Object.is, copyString);
   readonly #sets = new InternPool<LabelSet>(1 << 15, sameLabels);
   readonly #scratch: (number | string)[] = [];
 
