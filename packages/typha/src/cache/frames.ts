@@ -8,8 +8,8 @@ export const MAX_FRAME_BYTES: number = 1024 * 1024;
 
 /**
  * Creates the encoder for frames that clients share. Compression has a fixed cost of about 50 µs per frame, so small
- * frames are compressed only when many clients receive them, and the deltas of the initial sync, which no client
- * receives, are not compressed.
+ * frames are compressed only when many clients receive them. Deltas are not compressed while no client is
+ * connected, as during the initial sync.
  */
 export function createFrameEncoder(clientCount: () => number): FrameEncoder {
   return (message) => {

@@ -21,7 +21,7 @@ export const LOOPBACK = "lo";
 const RESYNC_INTERVAL_MS = 10_000;
 /**
  * Reading the entries of 5,000 peers blocks the dataplane for about 200 ms, so the interval between their resyncs grows
- * with their number: every resync of the device up to 500 peers, and at the latest with each route refresh.
+ * with their number. Up to 500 peers are resynced together with the device. Each route refresh also resyncs them.
  */
 const PEER_RESYNC_MS_PER_PEER = 20;
 const RETRY_MS = 1000;
