@@ -13,7 +13,8 @@ import { CHURN_GROUP, churnOrder, paced, Testbed } from "./testbed.ts";
 const size = process.argv[2] as "small" | "large";
 const quick = process.argv.includes("--quick");
 
-const STARTS = quick ? 1 : 3;
+/** A garbage collection in the API server can double its CPU time for one start. */
+const STARTS = quick ? 1 : 7;
 const EVENTS_PER_SECOND = 50;
 const CHURN_EVENTS = 2 * CHURN_GROUP * (quick ? 4 : 16);
 const IDLE_SECONDS = quick ? 5 : 30;
