@@ -380,8 +380,8 @@ spec:
             limits:
               memory: 2Gi
             requests:
-              cpu: 200m
-              memory: 352Mi
+              cpu: 350m
+              memory: 288Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
             - {name: token, mountPath: /etc/bulrush/token, readOnly: true}
@@ -521,7 +521,7 @@ spec:
               memory: 2Gi
             requests:
               cpu: 100m
-              memory: 288Mi
+              memory: 256Mi
           env:
             - name: DATASTORE_TYPE
               value: kubernetes

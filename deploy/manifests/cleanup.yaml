@@ -104,7 +104,7 @@ data:
                   memory: 2Gi
                 requests:
                   cpu: 100m
-                  memory: 288Mi
+                  memory: 256Mi
               env:
                 - name: DATASTORE_TYPE
                   value: kubernetes
@@ -162,7 +162,7 @@ data:
                   memory: 2Gi
                 requests:
                   cpu: 100m
-                  memory: 288Mi
+                  memory: 256Mi
           volumes:
             - name: state
               hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}

@@ -96,8 +96,8 @@ typha:
   resources:
     # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
     requests:
-      cpu: 200m
-      memory: 352Mi
+      cpu: 350m
+      memory: 288Mi
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
@@ -127,7 +127,7 @@ agent:
     # Generated from benchmark results. For larger clusters, see docs/how-to/scale-typha.md#sizing.
     requests:
       cpu: 100m
-      memory: 288Mi
+      memory: 256Mi
     # The heap limits follow this limit. See docs/reference/limits.md#memory.
     limits:
       memory: 2Gi
