@@ -22,7 +22,11 @@ test("resourcesRead() lists exactly the resources that Typha needs", () => {
   assert.deepEqual(resources.get(""), ["namespaces", "nodes", "pods", "serviceaccounts", "services"]);
   assert.deepEqual(resources.get("networking.k8s.io"), ["networkpolicies"]);
   assert.deepEqual(resources.get("discovery.k8s.io"), ["endpointslices"]);
-  assert.deepEqual(resources.get("policy.networking.k8s.io"), ["clusternetworkpolicies"]);
+  assert.deepEqual(resources.get("policy.networking.k8s.io"), [
+    "adminnetworkpolicies",
+    "baselineadminnetworkpolicies",
+    "clusternetworkpolicies",
+  ]);
   assert.deepEqual(resources.get("kubevirt.io"), ["virtualmachineinstancemigrations"]);
   // Typha also reads globalconfigs, to distinguish Calico v1 data from an empty datastore.
   assert.deepEqual(

@@ -103,6 +103,8 @@ rules:
   - apiGroups:
     - policy.networking.k8s.io
     resources:
+    - adminnetworkpolicies
+    - baselineadminnetworkpolicies
     - clusternetworkpolicies
     verbs:
     - get

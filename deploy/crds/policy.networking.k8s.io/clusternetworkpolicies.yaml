@@ -617,6 +617,700 @@ spec:
                                         x-kubernetes-preserve-unknown-fields: true
                                   x-kubernetes-preserve-unknown-fields: true
                               x-kubernetes-preserve-unknown-fields: true
+                            nodes:
+                              type: object
+                              properties:
+                                matchLabels:
+                                  type: object
+                                  additionalProperties:
+                                    type: string
+                                matchExpressions:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        enum:
+                                          - In
+                                          - NotIn
+                                          - Exists
+                                          - DoesNotExist
+                                        type: string
+                                      values:
+                                        type: array
+                                        items:
+                                          type: string
+                                    required:
+                                      - key
+                                      - operator
+                                    x-kubernetes-preserve-unknown-fields: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            networks:
+                              type: array
+                              items:
+                                type: string
+                                anyOf:
+                                  - format: cidr
+                              minItems: 1
+                              maxItems: 100
+                          x-kubernetes-preserve-unknown-fields: true
+                        minItems: 1
+                        maxItems: 100
+                    required:
+                      - action
+                      - to
+                    x-kubernetes-preserve-unknown-fields: true
+                  maxItems: 100
+              required:
+                - tier
+                - priority
+                - subject
+              x-kubernetes-preserve-unknown-fields: true
+            status:
+              type: object
+              x-kubernetes-preserve-unknown-fields: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Tier
+          type: string
+          jsonPath: .spec.tier
+        - name: Priority
+          type: integer
+          jsonPath: .spec.priority
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+    - name: v1beta1
+      served: true
+      storage: false
+      schema:
+        openAPIV3Schema:
+          description: A cluster administrator's policy for pods in any namespace.
+          type: object
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+            spec:
+              type: object
+              properties:
+                tier:
+                  enum:
+                    - Admin
+                    - Baseline
+                  type: string
+                priority:
+                  type: integer
+                  format: int64
+                  minimum: 0
+                  maximum: 1000
+                subject:
+                  type: object
+                  properties:
+                    namespaces:
+                      type: object
+                      properties:
+                        matchLabels:
+                          type: object
+                          additionalProperties:
+                            type: string
+                        matchExpressions:
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              key:
+                                type: string
+                              operator:
+                                enum:
+                                  - In
+                                  - NotIn
+                                  - Exists
+                                  - DoesNotExist
+                                type: string
+                              values:
+                                type: array
+                                items:
+                                  type: string
+                            required:
+                              - key
+                              - operator
+                            x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-preserve-unknown-fields: true
+                    pods:
+                      type: object
+                      properties:
+                        namespaceSelector:
+                          type: object
+                          properties:
+                            matchLabels:
+                              type: object
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              items:
+                                type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    enum:
+                                      - In
+                                      - NotIn
+                                      - Exists
+                                      - DoesNotExist
+                                    type: string
+                                  values:
+                                    type: array
+                                    items:
+                                      type: string
+                                required:
+                                  - key
+                                  - operator
+                                x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        podSelector:
+                          type: object
+                          properties:
+                            matchLabels:
+                              type: object
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              items:
+                                type: object
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    enum:
+                                      - In
+                                      - NotIn
+                                      - Exists
+                                      - DoesNotExist
+                                    type: string
+                                  values:
+                                    type: array
+                                    items:
+                                      type: string
+                                required:
+                                  - key
+                                  - operator
+                                x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-preserve-unknown-fields: true
+                      x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-preserve-unknown-fields: true
+                  x-kubernetes-validations:
+                    - rule: has(self.namespaces) != has(self.pods)
+                      message: expected either namespaces or pods
+                ingress:
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 100
+                      action:
+                        enum:
+                          - Accept
+                          - Deny
+                          - Pass
+                        type: string
+                      protocols:
+                        type: array
+                        items:
+                          type: object
+                          properties:
+                            tcp:
+                              type: object
+                              properties:
+                                destinationPort:
+                                  type: object
+                                  properties:
+                                    number:
+                                      type: integer
+                                      format: int64
+                                      minimum: 1
+                                      maximum: 65535
+                                    range:
+                                      type: object
+                                      properties:
+                                        start:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                        end:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                      required:
+                                        - start
+                                        - end
+                                      x-kubernetes-preserve-unknown-fields: true
+                                      x-kubernetes-validations:
+                                        - rule: self.start <= self.end
+                                          message: start must not be greater than end
+                                  x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-validations:
+                                    - rule: has(self.number) != has(self.range)
+                                      message: expected either number or range
+                              x-kubernetes-preserve-unknown-fields: true
+                            udp:
+                              type: object
+                              properties:
+                                destinationPort:
+                                  type: object
+                                  properties:
+                                    number:
+                                      type: integer
+                                      format: int64
+                                      minimum: 1
+                                      maximum: 65535
+                                    range:
+                                      type: object
+                                      properties:
+                                        start:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                        end:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                      required:
+                                        - start
+                                        - end
+                                      x-kubernetes-preserve-unknown-fields: true
+                                      x-kubernetes-validations:
+                                        - rule: self.start <= self.end
+                                          message: start must not be greater than end
+                                  x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-validations:
+                                    - rule: has(self.number) != has(self.range)
+                                      message: expected either number or range
+                              x-kubernetes-preserve-unknown-fields: true
+                            sctp:
+                              type: object
+                              properties:
+                                destinationPort:
+                                  type: object
+                                  properties:
+                                    number:
+                                      type: integer
+                                      format: int64
+                                      minimum: 1
+                                      maximum: 65535
+                                    range:
+                                      type: object
+                                      properties:
+                                        start:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                        end:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                      required:
+                                        - start
+                                        - end
+                                      x-kubernetes-preserve-unknown-fields: true
+                                      x-kubernetes-validations:
+                                        - rule: self.start <= self.end
+                                          message: start must not be greater than end
+                                  x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-validations:
+                                    - rule: has(self.number) != has(self.range)
+                                      message: expected either number or range
+                              x-kubernetes-preserve-unknown-fields: true
+                            destinationNamedPort:
+                              type: string
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 100
+                      from:
+                        type: array
+                        items:
+                          type: object
+                          properties:
+                            namespaces:
+                              type: object
+                              properties:
+                                matchLabels:
+                                  type: object
+                                  additionalProperties:
+                                    type: string
+                                matchExpressions:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        enum:
+                                          - In
+                                          - NotIn
+                                          - Exists
+                                          - DoesNotExist
+                                        type: string
+                                      values:
+                                        type: array
+                                        items:
+                                          type: string
+                                    required:
+                                      - key
+                                      - operator
+                                    x-kubernetes-preserve-unknown-fields: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            pods:
+                              type: object
+                              properties:
+                                namespaceSelector:
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                    matchExpressions:
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            type: string
+                                          operator:
+                                            enum:
+                                              - In
+                                              - NotIn
+                                              - Exists
+                                              - DoesNotExist
+                                            type: string
+                                          values:
+                                            type: array
+                                            items:
+                                              type: string
+                                        required:
+                                          - key
+                                          - operator
+                                        x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                podSelector:
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                    matchExpressions:
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            type: string
+                                          operator:
+                                            enum:
+                                              - In
+                                              - NotIn
+                                              - Exists
+                                              - DoesNotExist
+                                            type: string
+                                          values:
+                                            type: array
+                                            items:
+                                              type: string
+                                        required:
+                                          - key
+                                          - operator
+                                        x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              x-kubernetes-preserve-unknown-fields: true
+                          x-kubernetes-preserve-unknown-fields: true
+                        minItems: 1
+                        maxItems: 100
+                    required:
+                      - action
+                      - from
+                    x-kubernetes-preserve-unknown-fields: true
+                  maxItems: 100
+                egress:
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 100
+                      action:
+                        enum:
+                          - Accept
+                          - Deny
+                          - Pass
+                        type: string
+                      protocols:
+                        type: array
+                        items:
+                          type: object
+                          properties:
+                            tcp:
+                              type: object
+                              properties:
+                                destinationPort:
+                                  type: object
+                                  properties:
+                                    number:
+                                      type: integer
+                                      format: int64
+                                      minimum: 1
+                                      maximum: 65535
+                                    range:
+                                      type: object
+                                      properties:
+                                        start:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                        end:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                      required:
+                                        - start
+                                        - end
+                                      x-kubernetes-preserve-unknown-fields: true
+                                      x-kubernetes-validations:
+                                        - rule: self.start <= self.end
+                                          message: start must not be greater than end
+                                  x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-validations:
+                                    - rule: has(self.number) != has(self.range)
+                                      message: expected either number or range
+                              x-kubernetes-preserve-unknown-fields: true
+                            udp:
+                              type: object
+                              properties:
+                                destinationPort:
+                                  type: object
+                                  properties:
+                                    number:
+                                      type: integer
+                                      format: int64
+                                      minimum: 1
+                                      maximum: 65535
+                                    range:
+                                      type: object
+                                      properties:
+                                        start:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                        end:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                      required:
+                                        - start
+                                        - end
+                                      x-kubernetes-preserve-unknown-fields: true
+                                      x-kubernetes-validations:
+                                        - rule: self.start <= self.end
+                                          message: start must not be greater than end
+                                  x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-validations:
+                                    - rule: has(self.number) != has(self.range)
+                                      message: expected either number or range
+                              x-kubernetes-preserve-unknown-fields: true
+                            sctp:
+                              type: object
+                              properties:
+                                destinationPort:
+                                  type: object
+                                  properties:
+                                    number:
+                                      type: integer
+                                      format: int64
+                                      minimum: 1
+                                      maximum: 65535
+                                    range:
+                                      type: object
+                                      properties:
+                                        start:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                        end:
+                                          type: integer
+                                          format: int64
+                                          minimum: 1
+                                          maximum: 65535
+                                      required:
+                                        - start
+                                        - end
+                                      x-kubernetes-preserve-unknown-fields: true
+                                      x-kubernetes-validations:
+                                        - rule: self.start <= self.end
+                                          message: start must not be greater than end
+                                  x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-validations:
+                                    - rule: has(self.number) != has(self.range)
+                                      message: expected either number or range
+                              x-kubernetes-preserve-unknown-fields: true
+                            destinationNamedPort:
+                              type: string
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 100
+                      to:
+                        type: array
+                        items:
+                          type: object
+                          properties:
+                            namespaces:
+                              type: object
+                              properties:
+                                matchLabels:
+                                  type: object
+                                  additionalProperties:
+                                    type: string
+                                matchExpressions:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        enum:
+                                          - In
+                                          - NotIn
+                                          - Exists
+                                          - DoesNotExist
+                                        type: string
+                                      values:
+                                        type: array
+                                        items:
+                                          type: string
+                                    required:
+                                      - key
+                                      - operator
+                                    x-kubernetes-preserve-unknown-fields: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            pods:
+                              type: object
+                              properties:
+                                namespaceSelector:
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                    matchExpressions:
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            type: string
+                                          operator:
+                                            enum:
+                                              - In
+                                              - NotIn
+                                              - Exists
+                                              - DoesNotExist
+                                            type: string
+                                          values:
+                                            type: array
+                                            items:
+                                              type: string
+                                        required:
+                                          - key
+                                          - operator
+                                        x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                podSelector:
+                                  type: object
+                                  properties:
+                                    matchLabels:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                    matchExpressions:
+                                      type: array
+                                      items:
+                                        type: object
+                                        properties:
+                                          key:
+                                            type: string
+                                          operator:
+                                            enum:
+                                              - In
+                                              - NotIn
+                                              - Exists
+                                              - DoesNotExist
+                                            type: string
+                                          values:
+                                            type: array
+                                            items:
+                                              type: string
+                                        required:
+                                          - key
+                                          - operator
+                                        x-kubernetes-preserve-unknown-fields: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            nodes:
+                              type: object
+                              properties:
+                                matchLabels:
+                                  type: object
+                                  additionalProperties:
+                                    type: string
+                                matchExpressions:
+                                  type: array
+                                  items:
+                                    type: object
+                                    properties:
+                                      key:
+                                        type: string
+                                      operator:
+                                        enum:
+                                          - In
+                                          - NotIn
+                                          - Exists
+                                          - DoesNotExist
+                                        type: string
+                                      values:
+                                        type: array
+                                        items:
+                                          type: string
+                                    required:
+                                      - key
+                                      - operator
+                                    x-kubernetes-preserve-unknown-fields: true
+                              x-kubernetes-preserve-unknown-fields: true
                             networks:
                               type: array
                               items:

@@ -12,11 +12,11 @@ spec:
       to: [{domainNames: [example.org]}]
     - name: denied
       action: Deny
-      to: [{nodes: {matchLabels: {kubernetes.io/os: linux}}}]
+      to: [{services: {matchLabels: {kubernetes.io/os: linux}}}]
       protocols: [{tcp: {destinationPort: {number: 81}}}]
     - name: passed
       action: Pass
-      to: [{nodes: {matchLabels: {kubernetes.io/os: linux}}}]
+      to: [{services: {matchLabels: {kubernetes.io/os: linux}}}]
       protocols: [{udp: {destinationPort: {number: 81}}}]
     - name: known
       action: Deny

@@ -10,3 +10,4 @@ export { type PodNetwork, podNetworks } from "./routes/pod-cidr-pools.ts";
 export { Dispatcher } from "./graph/dispatcher.ts";
 export type { EndpointConflict } from "./graph/endpoint-claims.ts";
 export type { Rejection } from "./policy/policy-state.ts";
+export { nodeNets } from "./sets/nets.ts";

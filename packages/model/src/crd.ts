@@ -53,7 +53,7 @@ export function customResourceDefinitions() {
 
 function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInfo["crd"]>) {
   const { kind, plural, status, name, checks = [] } = info;
-  const [group = "", version = ""] = apiVersion.split("/");
+  const [group = ""] = apiVersion.split("/");
   const spec = (apiVersion === CALICO_CRD_V1 ? crd.legacySpec : undefined) ?? info.spec ?? object({});
   const rules = checks.flatMap(({ cel }) => cel ?? []);
   const openAPIV3Schema = {
@@ -91,19 +91,17 @@ function manifestOf(apiVersion: string, info: KindInfo, crd: NonNullable<KindInf
       },
       scope: info.namespaced ? "Namespaced" : "Cluster",
       preserveUnknownFields: false,
-      versions: [
-        {
-          name: version,
-          served: true,
-          storage: true,
-          schema: { openAPIV3Schema },
-          ...(status && { subresources: { status: {} } }),
-          additionalPrinterColumns: [
-            ...(crd.columns ?? []),
-            { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },
-          ],
-        },
-      ],
+      versions: (info.apiVersions?.toReversed() ?? [apiVersion]).map((served) => ({
+        name: served.slice(group.length + 1),
+        served: true,
+        storage: served === apiVersion,
+        schema: { openAPIV3Schema },
+        ...(status && { subresources: { status: {} } }),
+        additionalPrinterColumns: [
+          ...(crd.columns ?? []),
+          { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },
+        ],
+      })),
     },
   };
 }

@@ -102,6 +102,8 @@ export type {
   ServiceResource,
 } from "./v3/kubernetes-core.ts";
 export type {
+  AdminNetworkPolicySpec,
+  AdminPolicyPort,
   ClusterNetworkPolicySpec,
   ClusterPolicyPeer,
   ClusterPolicyProtocol,

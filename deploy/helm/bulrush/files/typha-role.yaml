@@ -69,6 +69,8 @@ rules:
   - apiGroups:
       - policy.networking.k8s.io
     resources:
+      - adminnetworkpolicies
+      - baselineadminnetworkpolicies
       - clusternetworkpolicies
     verbs:
       - get

@@ -139,7 +139,7 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
     );
   });
 
-  test("reports stored objects whose verdicts differ, including admin policies", async () => {
+  test("reports stored objects whose verdicts differ, including invalid admin policies", async () => {
     const annotations = { "api-approved.kubernetes.io": "unapproved, for a test" };
     const schema = { openAPIV3Schema: { type: "object" } };
     const crd = {
@@ -165,7 +165,7 @@ describe("bulrushctl preflight on Kubernetes", { skip: skipWithoutKube() }, () =
     );
     const { code, of } = await preflight();
     assert.equal(code, 1);
-    assert.match(of("verdicts"), /^fail AdminNetworkPolicy admin: .*not enforced/m);
+    assert.match(of("verdicts"), /^fail AdminNetworkPolicy admin: spec/m);
     assert.match(of("verdicts"), /^fail GlobalNetworkPolicy broken: spec\.selector/m);
     assert.match(of("http-rules"), /^warn GlobalNetworkPolicy broken: /);
   });

@@ -31,7 +31,7 @@ import { VxlanResolver } from "../routes/vxlan-resolver.ts";
 import { EventSequencer } from "../sequencer/event-sequencer.ts";
 import { IpSetRegistry } from "../sets/ip-set-registry.ts";
 import { MemberIndex, NO_PORTS } from "../sets/member-index.ts";
-import { hostNets, maskedNets } from "../sets/nets.ts";
+import { hostNets, maskedNets, nodeNets } from "../sets/nets.ts";
 import { ServiceIndex } from "../sets/service-index.ts";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./config.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -60,6 +60,7 @@ export interface CalcGraphOptions {
 /** A human-readable definition of an IP set. */
 export type IpSetDescription =
   | { readonly kind: "selector"; readonly selector: string }
+  | { readonly kind: "node"; readonly selector: string }
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
   | { readonly kind: "service"; readonly service: string; readonly withPorts: boolean };
 
@@ -101,7 +102,7 @@ const EMPTY_MAP: LabelMap = new Map();
  *       |                      v          (gated)                 |            |
  *       |                  IpSetRegistry                             |            |
  *       |  endpoints,       |      |                              |            |
- *       |  network sets     v      v                              |            |
+ *       |  sets, Nodes      v      v                              |            |
  *       +------------> MemberIndex ServiceIndex <-- slices        |            |
  *       |                   |      |                              |            |
  *       |          members  v      v  rules, profiles   endpoints v            |
@@ -135,6 +136,8 @@ export class CalcGraph {
   readonly #profileLabels = new ProfileLabels();
   readonly #sequencer: EventSequencer;
   readonly #members: MemberIndex;
+  /** Nodes have their own index, so that endpoint selectors cannot match them. They inherit no labels. */
+  readonly #nodes = new MemberIndex(this.#keys, new ProfileLabels());
   readonly #services: ServiceIndex;
   /** Updates whose processing threw an error, by key path. */
   readonly #failures = new Map<string, Rejection>();
@@ -161,7 +164,8 @@ export class CalcGraph {
     this.#sequencer = new EventSequencer(options.sink);
     this.#members = new MemberIndex(this.#keys, this.#profileLabels);
     this.#services = new ServiceIndex(config.limits.serviceMembers);
-    this.#sets = new IpSetRegistry(this.#sequencer.ipSets, this.#members, this.#services, config.suppressOverlaps);
+    const indexes = { members: this.#members, nodes: this.#nodes, services: this.#services };
+    this.#sets = new IpSetRegistry(this.#sequencer.ipSets, indexes, config.suppressOverlaps);
     this.#resolver = new PolicyResolver(this.#sequencer, options.hostname === "*");
     this.#rules = new ActiveRules(
       this.#keys,
@@ -263,7 +267,8 @@ export class CalcGraph {
     if (spec === undefined) return undefined;
     switch (spec.kind) {
       case "selector":
-        return { kind: "selector", selector: spec.selector.text };
+      case "node":
+        return { kind: spec.kind, selector: spec.selector.text };
       case "named-port":
         return {
           kind: "named-port",
@@ -312,7 +317,7 @@ export class CalcGraph {
    * messages are still sent only by `flush`.
    */
   #limitPending(): void {
-    if (!this.#members.isFull) return;
+    if (!this.#members.isFull && !this.#nodes.isFull) return;
     this.#rules.flush();
     this.#sets.flush();
   }
@@ -383,6 +388,14 @@ export class CalcGraph {
     this.#endpointData.onEndpointsChanged();
   }
 
+  #indexNode(path: string, node: NodeResource | undefined): void {
+    if (node === undefined) this.#nodes.removeItem(path);
+    else {
+      const labels = this.#keys.makeSet(new Map(Object.entries(node.metadata.labels ?? {})));
+      this.#nodes.setItem(path, labels, NO_PROFILES, nodeNets(node), NO_PORTS);
+    }
+  }
+
   #onResource(key: ResourceKey, value: Resource | undefined, path: string): void {
     const { kind, namespace, name } = key;
     switch (kind) {
@@ -403,6 +416,7 @@ export class CalcGraph {
         this.#passthrough.setService(namespace, name, value as ServiceResource | undefined);
         return;
       case "Node":
+        this.#indexNode(path, value as NodeResource | undefined);
         this.#passthrough.setNode(name, value as NodeResource | undefined);
         this.#stats.setNode(name, value !== undefined);
         this.#pools.setNode(name, value as NodeResource | undefined);

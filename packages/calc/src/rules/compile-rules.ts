@@ -83,7 +83,7 @@ function omitNamespace(scanned: ScannedRule, namespace: string, cache: SpecCache
   const replaced = new Set<string>();
   const narrow = (id: string): string => {
     const spec = sets.get(id);
-    if (spec === undefined || spec.kind === "service") return id;
+    if (spec === undefined || spec.kind === "service" || spec.kind === "node") return id;
     if (spec.selector.restrictions.get(NAMESPACE_LABEL)?.mustHaveOneOfValues?.includes(namespace) === false) return id;
     const addresses = cache.selectorSet(`${NAMESPACE_LABEL} != "${namespace}" && (${spec.selector.text})`);
     const next =

@@ -1,6 +1,6 @@
 import type { Port, Protocol, Rule } from "@bulrush/model";
 import type { DataplaneRule, IcmpMatch, IPVersion, PortRange, RuleProtocol } from "@bulrush/proto";
-import { ALL_SELECTOR, type IpSetSpec, type NamedPortProtocol } from "../sets/ip-set-spec.ts";
+import { ALL_SELECTOR, type IpSetSpec, type NamedPortProtocol, nodeSet } from "../sets/ip-set-spec.ts";
 import type { SpecCache } from "./spec-cache.ts";
 
 /**
@@ -74,6 +74,11 @@ export function scanRule(rule: Rule, cache: SpecCache): ScannedRule {
     draft.dst_ip_port_set_ids = [spec.id];
     draft.original_dst_service = rule.dst_service;
     if (rule.dst_service_ns) draft.original_dst_service_namespace = rule.dst_service_ns;
+  }
+  if (rule.dst_node_selector) {
+    const spec = nodeSet(cache.selector(rule.dst_node_selector));
+    sets.push(spec);
+    destination.setIds = [...(destination.setIds ?? []), spec.id];
   }
   if (destination.nets) draft.dst_net = destination.nets;
   if (destination.ranges) draft.dst_ports = destination.ranges;

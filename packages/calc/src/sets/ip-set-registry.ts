@@ -5,6 +5,13 @@ import type { IpSetSpec } from "./ip-set-spec.ts";
 import type { MemberIndex } from "./member-index.ts";
 import type { ServiceIndex } from "./service-index.ts";
 
+/** The indexes that populate IP sets. */
+interface Indexes {
+  readonly members: MemberIndex;
+  readonly nodes: MemberIndex;
+  readonly services: ServiceIndex;
+}
+
 interface Entry {
   readonly spec: IpSetSpec;
   count: number;
@@ -22,12 +29,14 @@ export class IpSetRegistry {
   readonly #dirty = new Set<Entry>();
   readonly #pending: PendingIpSets;
   readonly #members: MemberIndex;
+  readonly #nodes: MemberIndex;
   readonly #services: ServiceIndex;
   readonly #suppressOverlaps: boolean;
 
-  constructor(pending: PendingIpSets, members: MemberIndex, services: ServiceIndex, suppressOverlaps: boolean) {
+  constructor(pending: PendingIpSets, { members, nodes, services }: Indexes, suppressOverlaps: boolean) {
     this.#pending = pending;
     this.#members = members;
+    this.#nodes = nodes;
     this.#services = services;
     this.#suppressOverlaps = suppressOverlaps;
   }
@@ -56,6 +65,7 @@ export class IpSetRegistry {
   /** Creates newly referenced IP sets, removes unreferenced sets and updates the members of the others. */
   flush(): void {
     const fromSelectors: ActiveIpSet[] = [];
+    const fromNodes: ActiveIpSet[] = [];
     for (const entry of this.#dirty) {
       const { spec } = entry;
       if (entry.count > 0 && entry.set === undefined) {
@@ -63,17 +73,20 @@ export class IpSetRegistry {
         entry.set = set;
         this.#pending.onSetAdded(set);
         if (spec.kind === "service") this.#services.addSet(set);
+        else if (spec.kind === "node") fromNodes.push(set);
         else fromSelectors.push(set);
       } else if (entry.count === 0) {
         this.#entries.delete(spec.id);
         if (entry.set === undefined) continue;
         if (spec.kind === "service") this.#services.removeSet(entry.set);
+        else if (spec.kind === "node") this.#nodes.removeSet(entry.set);
         else this.#members.removeSet(entry.set);
         this.#pending.onSetRemoved(entry.set);
       }
     }
     this.#dirty.clear();
     this.#members.flush(fromSelectors);
+    this.#nodes.flush(fromNodes);
     this.#services.flush();
   }
 }

@@ -6,7 +6,7 @@ import { parseSelector, type Selector } from "@bulrush/selector";
 export type NamedPortProtocol = "tcp" | "udp" | "sctp" | "any";
 
 /** The definition of an IP set. The ID is a hash of the definition, so equal definitions share one set. */
-export type IpSetSpec = SelectorSetSpec | NamedPortSetSpec | ServiceSetSpec;
+export type IpSetSpec = SelectorSetSpec | NamedPortSetSpec | ServiceSetSpec | NodeSetSpec;
 
 /** An IP set of the addresses and CIDRs of all endpoints and network sets that match a selector. */
 export interface SelectorSetSpec {
@@ -37,6 +37,13 @@ export interface ServiceSetSpec {
   readonly withPorts: boolean;
 }
 
+/** An IP set of the addresses of the Nodes that match a selector. */
+export interface NodeSetSpec {
+  readonly kind: "node";
+  readonly id: string;
+  readonly selector: Selector;
+}
+
 /** Returns an IP set ID of the form `<prefix>:<hash>`, where the hash is a 38-character base64url SHA-224. */
 function setId(prefix: string, content: string): string {
   return `${prefix}:${base64Url(sha224(`${prefix}:${content}`))}`;
@@ -60,8 +67,13 @@ export function serviceSet(service: string, withPorts: boolean): ServiceSetSpec 
   return { kind: "service", id: setId(withPorts ? "svc" : "svcnoport", service), service, withPorts };
 }
 
+export function nodeSet(selector: Selector): NodeSetSpec {
+  return { kind: "node", id: setId("node", selector.id), selector };
+}
+
 export function ipSetType(spec: IpSetSpec): IPSetType {
   if (spec.kind === "selector") return spec.type ?? "NET";
+  if (spec.kind === "node") return "NET";
   if (spec.kind === "named-port") return "IP_AND_PORT";
   return spec.withPorts ? "IP_AND_PORT" : "NET";
 }

@@ -1,4 +1,5 @@
 import { cidrOf, formatCidr, maskCidr, parseAddress, parseCidr } from "@bulrush/ip";
+import type { NodeResource } from "@bulrush/model";
 
 /**
  * The two /1 CIDRs that replace a /0 member of an IP set, as in Calico. Calico splits a /0 because a `hash:net` ipset
@@ -41,4 +42,12 @@ export function maskedNets(list: readonly string[]): readonly string[] {
     else out.add(formatCidr(maskCidr(cidr)));
   }
   return out.size === 0 ? NO_NETS : [...out];
+}
+
+/**
+ * Returns the addresses by which a `nodes` peer matches a Node: those of Kubernetes' `status.addresses`. It omits the
+ * addresses that come from Calico's annotations.
+ */
+export function nodeNets({ spec }: NodeResource): readonly string[] {
+  return hostNets((spec?.addresses ?? []).filter(({ type }) => type !== "CalicoNodeIP").map(({ address }) => address));
 }

@@ -21,7 +21,7 @@ export function formatRule(rule: Rule): string {
   const to = formatPeer({
     nets: mergeNets(rule.dst_net, rule.dst_nets),
     notNets: mergeNets(rule["!dst_net"], rule["!dst_nets"]),
-    selector: rule.dst_selector,
+    selector: rule.dst_node_selector ? `nodes ${rule.dst_node_selector}` : rule.dst_selector,
     notSelector: rule["!dst_selector"],
     ports: rule.dst_ports,
     notPorts: rule["!dst_ports"],

@@ -23,6 +23,7 @@ import { failClosedPolicy } from "../fail-closed/policy.ts";
 import { dropInvalidFields, RECOVERY, withoutRules } from "../fail-closed/recovery.ts";
 import { failClosedTier } from "../fail-closed/tier.ts";
 import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { convertAdminNetworkPolicy } from "../kubernetes/admin-network-policy.ts";
 import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertKubernetesNode } from "../kubernetes/node.ts";
@@ -74,6 +75,8 @@ const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
   ClusterNetworkPolicy: {
     toV3: (policy) => ({ resource: convertClusterNetworkPolicy(policy) }),
   },
+  AdminNetworkPolicy: { toV3: (policy) => ({ resource: convertAdminNetworkPolicy(policy) }) },
+  BaselineAdminNetworkPolicy: { toV3: (policy) => ({ resource: convertAdminNetworkPolicy(policy) }) },
 };
 
 /**
@@ -216,5 +219,6 @@ export function unparsableFallback({ kind, name }: ItemKey): Resource | undefine
   if (kind === "KubernetesClusterNetworkPolicy")
     return convertClusterNetworkPolicy({ ...resource, spec: failClosedPolicy(syntax, undefined, () => [["tier"]]) });
   const policy = { ...resource, spec: failClosedPolicy(syntax, undefined, () => []) };
+  if (kind.endsWith("AdminNetworkPolicy")) return convertAdminNetworkPolicy(policy);
   return kind === "KubernetesNetworkPolicy" ? convertKubernetesPolicy(policy) : policy;
 }

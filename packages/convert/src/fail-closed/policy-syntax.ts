@@ -67,6 +67,18 @@ export const CLUSTER_SYNTAX: PolicySyntax = {
   conditionsOf: (path) => (path[0] === "protocols" ? [["protocols"], ["from"], ["to"]] : [path.slice(0, 1)]),
 };
 
+/** The spec of a Kubernetes BaselineAdminNetworkPolicy. */
+export const BASELINE_SYNTAX: PolicySyntax = {
+  rules: CLUSTER_SYNTAX.rules,
+  selectors: CLUSTER_SYNTAX.selectors,
+  hints: [],
+  deny: "Deny",
+  conditionsOf: (path) => (path[0] === "ports" ? [["ports"], ["from"], ["to"]] : [path.slice(0, 1)]),
+};
+
+/** The spec of a Kubernetes AdminNetworkPolicy. */
+export const ADMIN_SYNTAX: PolicySyntax = { ...BASELINE_SYNTAX, order: "priority" };
+
 /** A v1 policy value. */
 export const V1_SYNTAX: PolicySyntax = {
   rules: ["inbound_rules", "outbound_rules"],

@@ -115,6 +115,22 @@ const CLUSTER = {
   ],
 };
 
+const BASELINE = {
+  subject: CLUSTER.subject,
+  ingress: [
+    {
+      action: "Deny",
+      from: [{ namespaces: { matchLabels: { team: "b" } } }],
+      ports: [{ portNumber: { port: 80 } }, { portRange: { start: 81, end: 99 } }, { namedPort: "http" }],
+    },
+    { action: "Allow", from: PEERS, ports: [{ portNumber: { port: 81 } }] },
+  ],
+  egress: [
+    { action: "Deny", to: [{ networks: ["10.1.0.0/16"] }] },
+    { action: "Allow", to: [{ networks: ["10.2.0.0/16"] }] },
+  ],
+};
+
 const VALID_POLICIES: readonly Resource[] = [
   policy(V3, "NetworkPolicy", { ...CALICO, serviceAccountSelector: "role == 'r'" }, "shop"),
   policy(V3, "GlobalNetworkPolicy", { ...CALICO, namespaceSelector: "team == 'a'" }),
@@ -122,6 +138,11 @@ const VALID_POLICIES: readonly Resource[] = [
   policy(V3, "StagedKubernetesNetworkPolicy", { ...KUBERNETES, stagedAction: "Set" }, "shop"),
   policy("networking.k8s.io/v1", "NetworkPolicy", KUBERNETES, "shop"),
   policy("policy.networking.k8s.io/v1alpha2", "ClusterNetworkPolicy", CLUSTER),
+  policy("policy.networking.k8s.io/v1alpha1", "AdminNetworkPolicy", { ...BASELINE, priority: 7 }),
+  {
+    ...policy("policy.networking.k8s.io/v1alpha1", "BaselineAdminNetworkPolicy", BASELINE),
+    metadata: { name: "default" },
+  },
 ];
 
 /**
@@ -260,7 +281,7 @@ test("a policy with one invalid field allows nothing that the original denied", 
         );
         // ClusterNetworkPolicy tiers default to Pass, so a policy that does not apply equals a policy with no matching
         // rule.
-        const equivalentToContinue = original.kind === "ClusterNetworkPolicy" ? "inapplicable" : undefined;
+        const equivalentToContinue = original.apiVersion.startsWith("policy.") ? "inapplicable" : undefined;
         for (const sample of packets) {
           const [actualVerdict, expectedVerdict] = [
             verdictOf(actual, sample, direction),

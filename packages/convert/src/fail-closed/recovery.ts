@@ -1,5 +1,12 @@
 import { applyDefaults, type DatastoreKind, type FieldPath, type Resource } from "@bulrush/model";
-import { CALICO_SYNTAX, CLUSTER_SYNTAX, KUBERNETES_SYNTAX, type PolicySyntax } from "./policy-syntax.ts";
+import {
+  ADMIN_SYNTAX,
+  BASELINE_SYNTAX,
+  CALICO_SYNTAX,
+  CLUSTER_SYNTAX,
+  KUBERNETES_SYNTAX,
+  type PolicySyntax,
+} from "./policy-syntax.ts";
 import { type FindInvalid, prune } from "./prune.ts";
 
 interface Recovery {
@@ -26,6 +33,8 @@ export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
   KubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
   StagedKubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
   KubernetesClusterNetworkPolicy: { keepLastGood: true, policy: CLUSTER_SYNTAX },
+  KubernetesAdminNetworkPolicy: { keepLastGood: true, policy: ADMIN_SYNTAX },
+  KubernetesBaselineAdminNetworkPolicy: { keepLastGood: true, policy: BASELINE_SYNTAX },
   Tier: { keepLastGood: true },
   NetworkSet: { keepLastGood: true, droppable: "any" },
   GlobalNetworkSet: { keepLastGood: true, droppable: "any" },

@@ -164,3 +164,15 @@ test("fails closed on a policy with an invalid subject", () => {
     ["Deny"],
   );
 });
+
+test("keeps nodes peers apart from pod peers when it merges a large rule", () => {
+  const nodes = ["a", "b"].map((zone) => ({ nodes: { matchLabels: { zone } } }));
+  const { spec, fields } = convert({
+    egress: [{ action: "Deny", to: [...nodes, ...Array.from({ length: 7 }, () => ({ namespaces: {} }))] }],
+  });
+  assert.deepEqual(fields, []);
+  assert.deepEqual(
+    spec?.egress?.map(({ destination }) => destination),
+    [{ namespaceSelector: "all()", selector: `(${PODS})` }, { nodeSelector: "(zone == 'a') || (zone == 'b')" }],
+  );
+});

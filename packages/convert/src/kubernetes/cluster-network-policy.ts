@@ -13,6 +13,7 @@ import { normalizeCidr } from "../item/addresses.ts";
 import { derivedMetadata } from "../item/resource.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
 import { type Direction, expandRule, type PortMatch } from "./expand-rule.ts";
+import type { Peer } from "./merge-peers.ts";
 
 const TIERS = { Admin: "kube-admin", Baseline: "kube-baseline" } as const;
 const ACTIONS = { Accept: "Allow", Deny: "Deny", Pass: "Pass" } as const;
@@ -59,10 +60,15 @@ function convertRule(
     { action: ACTIONS[action ?? "Deny"], ...(name && { metadata: { annotations: { name } } }) },
     direction,
     {
-      peers: peers.map((peer) => (peer.networks ? { nets: peer.networks.map(normalizeCidr) } : podSelectors(peer))),
+      peers: peers.map(convertPeer),
       matches: (protocols ?? []).map(convertProtocol),
     },
   );
+}
+
+function convertPeer(peer: ClusterPolicyPeer): Peer {
+  if (peer.nodes) return { nodeSelector: namespaceSelectorText(peer.nodes) };
+  return peer.networks ? { nets: peer.networks.map(normalizeCidr) } : podSelectors(peer);
 }
 
 function convertProtocol(entry: ClusterPolicyProtocol): PortMatch {

@@ -2,6 +2,9 @@ import { type Cidr, compareCidrs, containsCidr, formatCidr, parseCidr } from "@b
 import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
 
+/** The peer of a converted rule. Only conversion sets `nodeSelector`: the schemas of Calico policies reject it. */
+export type Peer = EntityRule & { readonly nodeSelector?: string };
+
 /**
  * Maximum length of a selector that merges several policy peers: half of the selector parser's limit. Peers that would
  * need a longer selector stay separate.
@@ -13,9 +16,15 @@ const MAX_UNION_LENGTH = 524_288;
  * and selector terms is linear in the input.
  * @param namespace The policy's namespace. Empty for cluster-scoped policies.
  */
-export function mergePeers(peers: readonly EntityRule[], namespace: string): EntityRule[] {
-  const { blocks = [], pods = [] } = Object.groupBy(peers, ({ nets }) => (nets ? "blocks" : "pods"));
-  return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace)];
+export function mergePeers(peers: readonly Peer[], namespace: string): Peer[] {
+  const { nodes = [], others = [] } = Object.groupBy(peers, ({ nodeSelector }) => (nodeSelector ? "nodes" : "others"));
+  const { blocks = [], pods = [] } = Object.groupBy(others, ({ nets }) => (nets ? "blocks" : "pods"));
+  return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace), ...mergeNodes(nodes)];
+}
+
+function mergeNodes(peers: readonly Peer[]): readonly Peer[] {
+  const nodeSelector = [...new Set(peers.map((peer) => `(${peer.nodeSelector})`))].join(" || ");
+  return peers.length < 2 || nodeSelector.length > MAX_UNION_LENGTH ? peers : [{ nodeSelector }];
 }
 
 function mergeSelectors(peers: readonly EntityRule[], namespace: string): readonly EntityRule[] {

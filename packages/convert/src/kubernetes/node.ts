@@ -147,12 +147,8 @@ function addressesOf(node: KubernetesNodeResource, bgp: readonly (string | undef
     .filter((address) => address !== undefined)
     .map((address) => ({ address, type: "CalicoNodeIP" }));
   for (const { type, address } of node.status?.addresses ?? []) {
-    if (
-      (type === "InternalIP" || type === "ExternalIP") &&
-      address !== undefined &&
-      parseAddress(address) !== undefined
-    )
-      out.push({ address, type });
+    // A `nodes` peer matches every IP address in the list, even one that is reported as a Hostname.
+    if (type && address !== undefined && parseAddress(address) !== undefined) out.push({ address, type });
   }
   return out;
 }

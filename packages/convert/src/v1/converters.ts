@@ -23,6 +23,8 @@ export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName 
     StagedGlobalNetworkPolicy: convertPolicy,
     KubernetesNetworkPolicy: convertPolicy,
     KubernetesClusterNetworkPolicy: convertPolicy,
+    KubernetesAdminNetworkPolicy: convertPolicy,
+    KubernetesBaselineAdminNetworkPolicy: convertPolicy,
     StagedKubernetesNetworkPolicy: (policy, item) => convertPolicy(convertKubernetesPolicy(policy), item),
     Tier: convertTier,
     Profile: convertProfile,

@@ -10,6 +10,7 @@ import {
   type RuleSpec,
 } from "@bulrush/model";
 import { normalizeCidr } from "../item/addresses.ts";
+import type { Peer } from "../kubernetes/merge-peers.ts";
 import { sortedMap } from "./sorted-map.ts";
 import { entitySelector } from "../item/selector.ts";
 
@@ -112,6 +113,8 @@ function convertRule(rule: RuleSpec, namespace: string): Rule {
   if (typeof notICMP?.code === "number") out["!icmp_code"] = notICMP.code;
   if (source) convertSide(out, SOURCE, source, namespace);
   if (destination) convertSide(out, DESTINATION, destination, namespace);
+  const nodeSelector = (destination as Peer | undefined)?.nodeSelector;
+  if (nodeSelector) out.dst_node_selector = nodeSelector;
   if (http) out.http = convertHttp(http);
   const annotations = rule.metadata?.annotations;
   if (annotations && Object.keys(annotations).length > 0) out.metadata = { annotations: sortedMap(annotations) };

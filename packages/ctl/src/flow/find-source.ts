@@ -2,6 +2,7 @@ import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/explain";
 import type { ProtectionProblem } from "@bulrush/dataplane";
 import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";
+import { lookupKind } from "@bulrush/model";
 import type { CommandIo } from "../cli/io.ts";
 import { policyIdOf } from "../input/policy-kinds.ts";
 import type { ClusterState } from "../input/cluster-state.ts";
@@ -30,7 +31,7 @@ export function manifestReader({ resources }: Pick<ClusterState, "resources">): 
   return (id) => {
     const found = resources.find(
       ({ resource: { apiVersion, kind, metadata } }) =>
-        apiVersion === id.apiVersion &&
+        lookupKind(apiVersion, kind)?.apiVersion === id.apiVersion &&
         kind === id.kind &&
         metadata.name === id.name &&
         (metadata.namespace ?? "") === id.namespace,

@@ -10,6 +10,11 @@ export function isCalicoKind(kind: PolicyKind): boolean {
   return !kind.includes("Kubernetes");
 }
 
+/** Returns whether a policy kind is ClusterNetworkPolicy or one of its predecessors, which all have a `subject`. */
+export function isClusterKind(kind: PolicyKind): boolean {
+  return !isCalicoKind(kind) && !POLICY_KINDS[kind].namespaced;
+}
+
 /** Returns the v1 key of a policy, or undefined if the resource is not a policy. */
 export function policyKeyOf({ apiVersion, kind: resourceKind, metadata }: Resource): PolicyKey | undefined {
   const kind = lookupKind(apiVersion, resourceKind)?.listedAs;

@@ -43,13 +43,16 @@ export async function installCrds(io: CommandIo): Promise<void> {
 
   const applied: { readonly apiVersion: string; readonly plural: string }[] = [];
   for (const definition of customResourceDefinitions().filter(({ apiVersion }) => apiVersion !== unused)) {
-    const { group, version } = parseApiVersion(definition.apiVersion);
+    const { group } = parseApiVersion(definition.apiVersion);
     const name = `${definition.plural}.${group}`;
     const existing = await readCrd(api, name);
     if (existing !== undefined && !isManagedByBulrush(existing)) {
       await io.out.write(`CRD ${name} kept (not managed by Bulrush)\n`);
-      if (!existing.spec.versions.some((crdVersion) => crdVersion.served && crdVersion.name === version))
-        await io.err.write(`warning: CRD ${name} does not serve ${version}, so Bulrush ignores its objects\n`);
+      const versions = definition.manifest.spec.versions.map((version) => version.name);
+      if (!existing.spec.versions.some((version) => version.served && versions.includes(version.name)))
+        await io.err.write(
+          `warning: CRD ${name} does not serve ${versions.join(" or ")}, so Bulrush ignores its objects\n`,
+        );
       continue;
     }
     const patch = { ...CRDS, name, body: definition.manifest, fieldManager: FIELD_MANAGER };

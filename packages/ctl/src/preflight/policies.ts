@@ -61,9 +61,7 @@ export function checkVerdicts(
   return orPass(findings, `No known difference from Felix affects the ${input.resources.length} resources`);
 }
 
-function invalidRemedy({ kind = "", enforceable }: Problem): string {
-  if (kind.endsWith("AdminNetworkPolicy"))
-    return "Create the ClusterNetworkPolicy in the tier Admin or Baseline, then delete this object";
+function invalidRemedy({ enforceable }: Problem): string {
   return enforceable
     ? "Correct the object: Bulrush enforces it as written, whereas Felix may ignore it"
     : "Correct or delete the object: Bulrush fails closed, whereas Felix ignores it or its invalid parts";

@@ -15,11 +15,11 @@ async function run(items: readonly object[], env: Record<string, string> = {}) {
 }
 
 const GET = { ...allow, http: { methods: ["GET"] } };
-const NODES = cnp({
+const UNKNOWN_PEER = cnp({
   tier: "Admin",
   priority: 1,
   subject: { namespaces: {} },
-  egress: [{ action: "Deny", to: [{ nodes: {} }] }],
+  egress: [{ action: "Deny", to: [{ services: {} }] }],
 });
 const ADMIN = { apiVersion: "policy.networking.k8s.io/v1alpha1", kind: "AdminNetworkPolicy", metadata: { name: "a" } };
 const manyRules = Array.from({ length: 500 }, (_, i) => ({ ...allow, source: { selector: `a == '${i}'` } }));
@@ -68,8 +68,8 @@ const cases: readonly [
     /^warn .*nets\[0\]/,
   ],
   ["malformed rules", [gnp("p", { ingress: [null, 5, { http: 1 }] }), cnp({ ingress: 1 })], "verdicts", /^fail /],
-  ["an unsupported peer", [NODES], "verdicts", /^fail .*"nodes" are not supported/],
-  ["an AdminNetworkPolicy", [ADMIN], "verdicts", /^fail .*AdminNetworkPolicy is not enforced/],
+  ["an unsupported peer", [UNKNOWN_PEER], "verdicts", /^fail .*"services" are not supported/],
+  ["an invalid AdminNetworkPolicy", [ADMIN], "verdicts", /^fail .*AdminNetworkPolicy a: spec/],
   ["a reserved label", [set([], { "pcns.a": "b" })], "verdicts", /^warn .*reserved label/],
   [
     "an object over its budget",

@@ -9,17 +9,11 @@ import { convertManifests, type ManifestInput, readManifests } from "../input/ma
 import { listResources } from "../store/list-resources.ts";
 import { withWriterOf } from "../store/with-writer.ts";
 
-/** Timeout of each list of DaemonSets, ConfigMaps or admin policies. */
+/** Timeout of each list of DaemonSets or ConfigMaps. */
 const LIST_TIMEOUT_MS = 60_000;
 
 /** Kinds that no check reads. A cluster has an IPAM handle for each pod. */
 const UNUSED_KINDS = /^(IPAM|BlockAffinity|BGPFilter|CalicoNodeStatus|KubeControllersConfiguration|LiveMigration)/;
-
-/** Policy kinds that older versions of Calico enforce, and that the datastore drivers do not know. */
-const ADMIN_POLICIES = [
-  { kind: "AdminNetworkPolicy", plural: "adminnetworkpolicies" },
-  { kind: "BaselineAdminNetworkPolicy", plural: "baselineadminnetworkpolicies" },
-].map((type) => ({ ...type, apiVersion: "policy.networking.k8s.io/v1alpha1" }));
 
 /** The converted resources of a datastore or of manifests. */
 export interface PolicyInput extends ManifestInput {
@@ -33,16 +27,9 @@ export async function readDatastore(config: DatastoreConfig, io: CommandIo): Pro
   if (io.err.terminal) await io.err.write("Reading the datastore...\n").then(() => io.err.flush());
   const kinds = KINDS.filter(({ kind }) => !UNUSED_KINDS.test(kind));
   const malformed = new Set<string>();
-  const stored = [
-    ...(await withWriterOf(config, (writer, signal) =>
-      listResources(writer, kinds, undefined, signal, true, malformed),
-    )),
-  ];
-  if (config.type === "kubernetes") {
-    for (const { apiVersion, kind, plural } of ADMIN_POLICIES)
-      for (const { metadata } of await list<Resource>(config, { apiVersion, plural }))
-        stored.push({ apiVersion, kind, metadata });
-  }
+  const stored = await withWriterOf(config, (writer, signal) =>
+    listResources(writer, kinds, undefined, signal, true, malformed),
+  );
   const source = { file: "", document: 0, line: 0 };
   const resources = stored.map((resource) => ({ resource: applyDefaults(resource), source }));
   const problems = [...malformed].map((message) => ({ severity: "error" as const, message }));

@@ -1,6 +1,6 @@
 import { nearestName } from "@bulrush/base";
 import type { ResourceType } from "@bulrush/convert";
-import { CALICO_V3, type KindInfo, KINDS } from "@bulrush/model";
+import { CALICO_V3, type KindInfo, KINDS, lookupKind } from "@bulrush/model";
 import { usageError } from "../errors.ts";
 
 const SHORT_NAMES: ReadonlyMap<string, KindInfo> = new Map(
@@ -17,7 +17,7 @@ function groupOf({ apiVersion }: ResourceType): string {
 
 /** Returns a kind's unambiguous plural name, qualified with the API group if a Calico kind has the same plural. */
 export function typeName(type: ResourceType): string {
-  const facts = KINDS.find(({ apiVersion, kind }) => apiVersion === type.apiVersion && kind === type.kind);
+  const facts = lookupKind(type.apiVersion, type.kind);
   if (facts === undefined) return type.kind.toLowerCase();
   const first = KINDS.find(({ plural }) => plural === facts.plural);
   return first === facts ? facts.plural : `${facts.plural}.${groupOf(facts)}`;

@@ -8,7 +8,8 @@ const FELIX = `ClusterInformation FelixConfiguration GlobalNetworkPolicy StagedG
 StagedNetworkPolicy StagedKubernetesNetworkPolicy Tier GlobalNetworkSet NetworkSet IPPool HostEndpoint Node Profile
 WorkloadEndpoint BGPConfiguration BGPPeer LiveMigration`;
 /** Kubernetes kinds, which are not synced from etcd. With etcd, a controller copies their data into Calico kinds. */
-const NATIVE = "KubernetesNetworkPolicy KubernetesClusterNetworkPolicy KubernetesEndpointSlice KubernetesService";
+const NATIVE =
+  "KubernetesNetworkPolicy KubernetesClusterNetworkPolicy KubernetesAdminNetworkPolicy KubernetesBaselineAdminNetworkPolicy KubernetesEndpointSlice KubernetesService";
 const BGP = "IPPool BGPConfiguration Node BGPPeer BGPFilter";
 
 interface Row {

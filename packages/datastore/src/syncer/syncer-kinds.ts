@@ -38,6 +38,8 @@ const FELIX: readonly DatastoreKind[] = [
 const FELIX_KUBERNETES: readonly DatastoreKind[] = [
   "KubernetesNetworkPolicy",
   "KubernetesClusterNetworkPolicy",
+  "KubernetesAdminNetworkPolicy",
+  "KubernetesBaselineAdminNetworkPolicy",
   "KubernetesEndpointSlice",
   "KubernetesService",
 ];

@@ -1,9 +1,17 @@
 import { compareStrings } from "@bulrush/base";
-import { type IpSetDescription, Dispatcher, type StateWorkload, policyIdText, workloadIdText } from "@bulrush/calc";
+import {
+  type IpSetDescription,
+  Dispatcher,
+  nodeNets,
+  type StateWorkload,
+  policyIdText,
+  workloadIdText,
+} from "@bulrush/calc";
 import { type Address, type Cidr, cidrOf, containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import {
   type LabelMap,
   NAMESPACE_LABEL,
+  type NodeResource,
   type Policy,
   type PolicyKey,
   type ProfileResource,
@@ -19,7 +27,7 @@ const MAX_UNSELECTED = 50;
 /** Maximum number of endpoints and network sets listed for one address. */
 const MAX_OWNERS = 3;
 
-/** A workload endpoint, host endpoint or network set that selectors can match. */
+/** A workload endpoint, host endpoint, network set or Node that selectors can match. */
 interface LabeledItem {
   /** Display name: "namespace/pod", "host endpoint node/name" or "network set name". */
   readonly name: string;
@@ -36,6 +44,7 @@ export class LabelDirectory {
   readonly #dispatcher = new Dispatcher();
   /** Endpoints and network sets, keyed by datastore path, or by `workloadKey()` for workloads. */
   readonly #items = new Map<string, LabeledItem>();
+  readonly #nodes = new Map<string, LabeledItem>();
   /** Policies, keyed by datastore path. */
   readonly #policies = new Map<string, { readonly key: PolicyKey; readonly value: Policy }>();
   readonly #profiles = new Map<string, ReadonlyMap<string, string>>();
@@ -57,6 +66,7 @@ export class LabelDirectory {
       this.#setItem(path, value && labeledItem(`network set ${key.name}`, value, value.nets ?? [])),
     );
     this.#dispatcher.on("Resource", (key, value) => {
+      if (key.kind === "Node") this.#setNode(key.name, value as NodeResource | undefined);
       if (key.kind !== "Profile") return;
       const labels = (value as ProfileResource | undefined)?.spec?.labelsToApply;
       if (labels === undefined) this.#profiles.delete(key.name);
@@ -78,13 +88,14 @@ export class LabelDirectory {
   }
 
   /**
-   * Explains whether an IP set's selector matches the endpoints and network sets that have `address`. Returns "" for a
+   * Explains whether an IP set's selector matches the endpoints, network sets or Nodes that have `address`. Returns "" for a
    * Service's IP set.
    */
   describeMember(set: IpSetDescription, address: Address): string {
     if (set.kind === "service") return "";
-    const owners = this.#ownersOf(address);
-    if (owners.length === 0) return "no endpoint or network set has this address";
+    const [items, noun] = set.kind === "node" ? [this.#nodes, "node"] : [this.#items, "endpoint or network set"];
+    const owners = [...items.values()].filter(({ nets }) => nets.some((net) => containsAddress(net, address)));
+    if (owners.length === 0) return `no ${noun} has this address`;
     const selector = this.#selector(set.selector);
     if (selector === undefined) return "";
     const parts = owners.slice(0, MAX_OWNERS).map((owner) => {
@@ -136,9 +147,10 @@ export class LabelDirectory {
     };
   }
 
-  /** Returns the endpoints and network sets that contain the address. */
-  #ownersOf(address: Address): readonly LabeledItem[] {
-    return [...this.#items.values()].filter(({ nets }) => nets.some((net) => containsAddress(net, address)));
+  #setNode(name: string, node: NodeResource | undefined): void {
+    const labels = new Map(Object.entries(node?.metadata.labels ?? {}));
+    if (node === undefined) this.#nodes.delete(name);
+    else this.#nodes.set(name, labeledItem(`node ${name}`, { labels }, nodeNets(node)));
   }
 
   #selector(text: string): Selector | undefined {

@@ -219,6 +219,8 @@ function setText(id: string, context: MatchContext): string {
       return `IP set ${id}`;
     case "selector":
       return `the set of ${description.selector}`;
+    case "node":
+      return `the addresses of the nodes that match ${description.selector}`;
     case "named-port":
       return `the ${description.protocol === "any" ? "" : `${description.protocol} `}ports named "${description.port}" of ${description.selector}`;
     case "service":

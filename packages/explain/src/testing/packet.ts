@@ -4,6 +4,7 @@ import {
   ipVersionOf,
   sideOf,
   netsOf,
+  nodeMembers,
   portMembers,
   serviceNets,
   servicePorts,
@@ -64,7 +65,8 @@ function failedCondition(contents: Contents, rule: Rule, packet: Packet): string
     const inSet = (spec: SetSpec): boolean => isMember(contents, spec, packet.protocol, address, port);
     if (side.nets.length > 0 && !side.nets.some(inNet)) return `${end}_nets`;
     if (side.notNets.some(inNet)) return `!${end}_nets`;
-    if (!side.sets.every(inSet)) return `${end}_selector`;
+    const unmatched = side.sets.find((spec) => !inSet(spec));
+    if (unmatched) return unmatched.kind === "node" ? "dst_node_selector" : `${end}_selector`;
     if (side.notSets.some(inSet)) return `!${end}_selector`;
     if (!side.services.every(inSet)) return `${end}_service`;
     const hasPortMatch = side.ports.length + side.namedPorts.length > 0;
@@ -102,6 +104,8 @@ function isMember(
       return spec.withPorts
         ? servicePorts(contents, spec.service).includes(endpoint)
         : serviceNets(contents, spec.service).includes(formatCidr(cidrOf(address)));
+    case "node":
+      return nodeMembers(contents, spec.selector).includes(formatCidr(cidrOf(address)));
     case "ambient":
       return false;
   }

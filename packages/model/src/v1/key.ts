@@ -48,6 +48,8 @@ export type PolicyKind =
   | "GlobalNetworkPolicy"
   | "KubernetesNetworkPolicy"
   | "KubernetesClusterNetworkPolicy"
+  | "KubernetesAdminNetworkPolicy"
+  | "KubernetesBaselineAdminNetworkPolicy"
   | "StagedNetworkPolicy"
   | "StagedGlobalNetworkPolicy"
   | "StagedKubernetesNetworkPolicy";

@@ -26,6 +26,8 @@ export const POLICY_KINDS: Readonly<Record<PolicyKind, { readonly namespaced: bo
   GlobalNetworkPolicy: { namespaced: false, staged: false },
   KubernetesNetworkPolicy: { namespaced: true, staged: false },
   KubernetesClusterNetworkPolicy: { namespaced: false, staged: false },
+  KubernetesAdminNetworkPolicy: { namespaced: false, staged: false },
+  KubernetesBaselineAdminNetworkPolicy: { namespaced: false, staged: false },
   StagedNetworkPolicy: { namespaced: true, staged: true },
   StagedGlobalNetworkPolicy: { namespaced: false, staged: true },
   StagedKubernetesNetworkPolicy: { namespaced: true, staged: true },

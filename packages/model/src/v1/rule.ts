@@ -82,6 +82,8 @@ export const rule = strictObject(
     dst_ports: ports,
     dst_service: string(),
     dst_service_ns: string(),
+    /** Matches the addresses of the Nodes that have these labels. No other selector matches a Node. */
+    dst_node_selector: v1Selector,
     "!src_net": singleNet,
     "!src_nets": nets,
     "!src_selector": v1Selector,

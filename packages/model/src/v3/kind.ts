@@ -40,6 +40,9 @@ import {
   serviceStatus,
 } from "./kubernetes-core.ts";
 import {
+  adminNetworkPolicySpec,
+  baselineAdminNetworkPolicySpec,
+  baselinePolicyName,
   clusterNetworkPolicySpec,
   kubernetesNetworkPolicySpec,
   stagedKubernetesNetworkPolicySpec,
@@ -68,6 +71,11 @@ export const CALICO_CRD_V1 = "crd.projectcalico.org/v1";
 interface Declaration {
   /** The API version of the kind. Defaults to {@link CALICO_V3}. */
   readonly apiVersion?: string;
+  /**
+   * All API versions of a kind that has several with one schema, most preferred first. `apiVersion` is one of them: it
+   * identifies the kind within Bulrush, and is the storage version of the CRD that Bulrush ships.
+   */
+  readonly apiVersions?: readonly string[];
   readonly plural: string;
   /** Names that bulrushctl accepts in addition to the CRD's short names. */
   readonly aliases?: readonly string[];
@@ -401,6 +409,7 @@ const DECLARATIONS = declare({
     plural: "clusternetworkpolicies",
     optional: true,
     apiVersion: "policy.networking.k8s.io/v1alpha2",
+    apiVersions: ["policy.networking.k8s.io/v1beta1", "policy.networking.k8s.io/v1alpha2"],
     strict: true,
     spec: required(clusterNetworkPolicySpec),
     status: CONTROLLER_STATUS,
@@ -409,6 +418,23 @@ const DECLARATIONS = declare({
       shortNames: ["cnp"],
       columns: [column("Tier", "tier"), column("Priority", "priority", "integer")],
     },
+  },
+  KubernetesAdminNetworkPolicy: {
+    plural: "adminnetworkpolicies",
+    aliases: ["anp"],
+    optional: true,
+    apiVersion: "policy.networking.k8s.io/v1alpha1",
+    strict: true,
+    spec: required(adminNetworkPolicySpec),
+  },
+  KubernetesBaselineAdminNetworkPolicy: {
+    plural: "baselineadminnetworkpolicies",
+    aliases: ["banp"],
+    optional: true,
+    apiVersion: "policy.networking.k8s.io/v1alpha1",
+    strict: true,
+    name: baselinePolicyName,
+    spec: required(baselineAdminNetworkPolicySpec),
   },
 });
 
@@ -463,7 +489,9 @@ const BY_KIND = Map.groupBy(KINDS, ({ kind }) => kind);
 /** Looks up a kind by the `apiVersion` and `kind` of a manifest. Calico's kinds are found under both API groups. */
 export function lookupKind(apiVersion: string, kind: string): KindInfo | undefined {
   const normalizedVersion = apiVersion === CALICO_CRD_V1 ? CALICO_V3 : apiVersion;
-  return BY_KIND.get(kind)?.find((info) => info.apiVersion === normalizedVersion);
+  return BY_KIND.get(kind)?.find(
+    (info) => info.apiVersions?.includes(apiVersion) ?? info.apiVersion === normalizedVersion,
+  );
 }
 
 function groupOf(apiVersion: string): string {

@@ -1,4 +1,4 @@
-/** NetworkPolicy of networking.k8s.io and ClusterNetworkPolicy of policy.networking.k8s.io. */
+/** NetworkPolicy of networking.k8s.io and the cluster-scoped policies of policy.networking.k8s.io. */
 import { containsCidr, parseCidr } from "@bulrush/ip";
 import {
   constraint,
@@ -118,14 +118,13 @@ export const stagedKubernetesNetworkPolicySpec = strictObject(
   emptyOnDelete(policyFields),
 );
 
-const portRange = strictObject(
-  { start: required(portNumber), end: required(portNumber) },
-  constraint({
-    message: "start must not be greater than end",
-    violated: ({ start, end }) => start > end,
-    cel: "self.start <= self.end",
-  }),
-);
+const rangeFields = { start: required(portNumber), end: required(portNumber) };
+const ascending = constraint<{ readonly start: number; readonly end: number }>({
+  message: "start must not be greater than end",
+  violated: ({ start, end }) => start > end,
+  cel: "self.start <= self.end",
+});
+const portRange = strictObject(rangeFields, ascending);
 
 const transport = strictObject({
   destinationPort: strictObject(
@@ -159,7 +158,7 @@ export type ClusterPolicySubject = Infer<typeof subject>;
 const hasEntries = expect<readonly unknown[]>("at least one entry", (items) => items.length > 0, { minItems: 1 });
 
 /**
- * Returns the schema of a ClusterNetworkPolicy peer. Unsupported peer types, such as `nodes` and `domainNames`, are
+ * Returns the schema of a ClusterNetworkPolicy peer. Unsupported peer types, such as `domainNames`, are
  * blocking errors.
  */
 function clusterPeer<F extends Fields>(kinds: F) {
@@ -172,6 +171,7 @@ function clusterPeer<F extends Fields>(kinds: F) {
 
 const egressPeer = clusterPeer({
   ...workloads,
+  nodes: labelSelector,
   networks: list(string(net, enforceable(cidr)), hasEntries, maxItems(100)),
 });
 export type ClusterPolicyPeer = Infer<typeof egressPeer>;
@@ -198,3 +198,39 @@ export const clusterNetworkPolicySpec = strictObject({
   egress: list(egressRule, maxItems(100)),
 });
 export type ClusterNetworkPolicySpec = Infer<typeof clusterNetworkPolicySpec>;
+
+const adminPort = strictObject(
+  {
+    portNumber: strictObject({ protocol: kubernetesProtocol, port: required(portNumber) }),
+    portRange: strictObject({ protocol: kubernetesProtocol, ...rangeFields }, ascending),
+    namedPort: string(portName),
+  },
+  exactlyOne("Must specify exactly one of portNumber, portRange, namedPort"),
+);
+export type AdminPolicyPort = Infer<typeof adminPort>;
+
+/** Returns the fields that AdminNetworkPolicy and BaselineAdminNetworkPolicy share. Their rules differ in actions. */
+function adminPolicyFields(...actions: ("Allow" | "Deny" | "Pass")[]) {
+  const rule = {
+    name: clusterRuleFields.name,
+    action: required(oneOf(...actions)),
+    ports: list(adminPort, hasEntries, maxItems(100)),
+  };
+  const from = required(list(clusterPeer(workloads), hasEntries, maxItems(100)));
+  const to = required(list(egressPeer, hasEntries, maxItems(100)));
+  return {
+    subject: required(subject),
+    ingress: list(strictObject({ ...rule, from }), maxItems(100)),
+    egress: list(strictObject({ ...rule, to }), maxItems(100)),
+  };
+}
+
+export const adminNetworkPolicySpec = strictObject({
+  priority: required(integer(0, 1000)),
+  ...adminPolicyFields("Allow", "Deny", "Pass"),
+});
+export type AdminNetworkPolicySpec = Infer<typeof adminNetworkPolicySpec>;
+
+export const baselineAdminNetworkPolicySpec = strictObject(adminPolicyFields("Allow", "Deny"));
+
+export const baselinePolicyName = enforceable(expect<string>('the name "default"', (name) => name === "default"));

@@ -35,7 +35,7 @@ export type NodeBgpSpec = Infer<typeof bgp>;
 
 const nodeAddress = object({
   address: required(string(nonEmpty)),
-  /** The address type: "CalicoNodeIP", "InternalIP" or "ExternalIP". */
+  /** The address type: "CalicoNodeIP", or a Kubernetes type such as "InternalIP". */
   type: string(),
 });
 export type NodeAddressSpec = Infer<typeof nodeAddress>;

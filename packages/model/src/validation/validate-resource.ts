@@ -17,8 +17,6 @@ function unknownKind(apiVersion: string, kind: string): Issue {
     return errorAt(["items"], "Expected a list");
   if (apiVersion === "v1" && LEGACY_KINDS.has(kind))
     return errorAt(["kind"], `"${kind}" belongs to Calico's v1 API, which is not supported; run "calicoctl convert"`);
-  if (apiVersion.startsWith("policy.networking.k8s.io/") && /^(Baseline)?AdminNetworkPolicy$/.test(kind))
-    return errorAt(["kind"], `${kind} is not enforced; rewrite it as a ClusterNetworkPolicy`);
   const issueAt = isLikelyTypo(apiVersion, kind) ? errorAt : warningAt;
   return issueAt(["kind"], `Unknown kind "${kind}" of ${apiVersion}`);
 }

@@ -14,6 +14,8 @@ export const KINDS: readonly (readonly [PolicyKind, namespaced: boolean])[] = [
   ["GlobalNetworkPolicy", false],
   ["KubernetesNetworkPolicy", true],
   ["KubernetesClusterNetworkPolicy", false],
+  ["KubernetesAdminNetworkPolicy", false],
+  ["KubernetesBaselineAdminNetworkPolicy", false],
   ["StagedNetworkPolicy", true],
   ["StagedGlobalNetworkPolicy", false],
   ["StagedKubernetesNetworkPolicy", true],

@@ -42,6 +42,7 @@ export function randomRule(d: Choices, p = 0.15): Rule {
     }
     randomOrigin(d, p / 4, rule, side);
   }
+  if (d.chance(p)) rule.dst_node_selector = randomSelector(d, 1);
   if (d.chance(p / 3))
     rule.http = {
       ...(d.chance(0.7) && { methods: d.subset(["GET", "PUT"]) }),

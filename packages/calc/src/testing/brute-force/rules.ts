@@ -42,12 +42,16 @@ export function sideOf(rule: Rule, side: "src" | "dst"): Side {
     service: `${rule[`${side}_service_ns`] ?? ""}/${service}`,
     withPorts: side === "dst",
   };
+  const nodes = side === "dst" ? (rule.dst_node_selector ?? "") : "";
   return {
     nets: combineNets(rule[`${side}_nets`], rule[`${side}_net`]),
     notNets: combineNets(rule[`!${side}_nets`], rule[`!${side}_net`]),
     ports,
     notPorts: numeric(rule[`!${side}_ports`]),
-    sets: hasSet ? [{ kind: "selector", selector }] : [],
+    sets: [
+      ...(hasSet ? [{ kind: "selector", selector } as const] : []),
+      ...(nodes === "" ? [] : [{ kind: "node", selector: nodes } as const]),
+    ],
     notSets: positive === "" && negative !== "" ? [{ kind: "selector", selector: negative }] : [],
     namedPorts,
     notNamedPorts: named(rule[`!${side}_ports`]),

@@ -55,12 +55,12 @@ const POLICY_KINDS: readonly (readonly [number, KVGenerator])[] = [
   [3, randomProfile],
   [1, randomProfileLabels],
   [3, randomSlice],
+  [3, randomNode],
 ];
 
 const ALL_KINDS: readonly (readonly [number, KVGenerator])[] = [
   ...POLICY_KINDS,
   [1, randomService],
-  [3, randomNode],
   [2, randomPool],
   [2, randomBlock],
   [1, randomWireguard],

@@ -1,6 +1,6 @@
 import { base64Url, sha224 } from "@bulrush/base";
 import { type Cidr, cidrOf, compareCidrs, containsCidr, formatAddress, formatCidr, parseAddress } from "@bulrush/ip";
-import type { EndpointSliceResource } from "@bulrush/model";
+import type { EndpointSliceResource, NodeResource } from "@bulrush/model";
 import { parseSelector } from "@bulrush/selector";
 import { type Contents, resourcesOf, type View } from "./contents.ts";
 import { itemsOf } from "./items.ts";
@@ -11,6 +11,7 @@ export type SetSpec =
   | { readonly kind: "selector"; readonly selector: string }
   | { readonly kind: "named-port"; readonly selector: string; readonly protocol: string; readonly port: string }
   | { readonly kind: "service"; readonly service: string; readonly withPorts: boolean }
+  | { readonly kind: "node"; readonly selector: string }
   | { readonly kind: "ambient" };
 
 const AMBIENT_ID = "all-istio-weps";
@@ -27,6 +28,8 @@ export function setId(spec: SetSpec): string {
       return hashed("n", [setId({ kind: "selector", selector: spec.selector }), spec.protocol, spec.port].join());
     case "service":
       return hashed(spec.withPorts ? "svc" : "svcnoport", spec.service);
+    case "node":
+      return hashed("node", setId({ kind: "selector", selector: spec.selector }));
     case "ambient":
       return AMBIENT_ID;
   }
@@ -49,6 +52,8 @@ export function expectedSet(view: View, spec: SetSpec): ExpectedSet {
       return spec.withPorts
         ? { type: "IP_AND_PORT", members: sortedUnique(servicePorts(view.contents, spec.service)) }
         : { type: "NET", members: sortedUnique(serviceNets(view.contents, spec.service)) };
+    case "node":
+      return { type: "NET", members: sortedUnique(nodeMembers(view.contents, spec.selector)) };
     case "ambient":
       return { type: "IP", members: netMembers(view, netsOf(view.contents, AMBIENT_SELECTOR)) };
   }
@@ -66,6 +71,16 @@ export function netsOf(contents: Contents, selector: string): Cidr[] {
   return itemsOf(contents)
     .filter((item) => naiveMatch(selector, item.labels))
     .flatMap((item) => item.nets);
+}
+
+/** Returns the Kubernetes addresses, as CIDRs, of the Nodes whose own labels match a selector. */
+export function nodeMembers(contents: Contents, selector: string): string[] {
+  return resourcesOf(contents, "Node")
+    .map(([, value]) => value as NodeResource)
+    .filter(({ metadata }) => naiveMatch(selector, new Map(Object.entries(metadata.labels ?? {}))))
+    .flatMap(({ spec }) => spec?.addresses ?? [])
+    .flatMap(({ type, address }) => (type === "CalicoNodeIP" ? [] : (parseAddress(address) ?? [])))
+    .map((address) => formatCidr(cidrOf(address)));
 }
 
 function netMembers(view: View, nets: readonly Cidr[]): readonly string[] {

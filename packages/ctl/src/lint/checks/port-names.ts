@@ -1,4 +1,5 @@
 import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
+import { isClusterKind } from "../../input/policy-kinds.ts";
 import type { LintContext } from "../context.ts";
 import type { PolicyView, RuleView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -37,9 +38,11 @@ function namedPorts({ key, isCalico }: PolicyView, { path, original }: RuleView)
       listOf(original[side], "ports").flatMap((port, i) => named([...path, side, "ports", i], port, protocol)),
     );
   }
-  if (key.kind === "KubernetesClusterNetworkPolicy") {
-    return listOf(original, "protocols").flatMap((item, i) =>
-      isObject(item) ? named([...path, "protocols", i, "destinationNamedPort"], item["destinationNamedPort"], "") : [],
+  if (isClusterKind(key.kind)) {
+    const [list, field] =
+      key.kind === "KubernetesClusterNetworkPolicy" ? ["protocols", "destinationNamedPort"] : ["ports", "namedPort"];
+    return listOf(original, list).flatMap((item, i) =>
+      isObject(item) ? named([...path, list, i, field], item[field], "") : [],
     );
   }
   return listOf(original, "ports").flatMap((item, i) => {

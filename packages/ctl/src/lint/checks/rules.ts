@@ -1,4 +1,5 @@
 import { type FieldPath, isObject } from "@bulrush/model";
+import { isClusterKind } from "../../input/policy-kinds.ts";
 import type { LintContext } from "../context.ts";
 import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -41,7 +42,7 @@ function typesField({ isCalico }: PolicyView): FieldPath {
  * whose types follow from its rules, or in a tier whose default action is Pass.
  */
 function deniesWithoutRules({ key, spec, isCalico }: PolicyView, endsInDeny: boolean): boolean {
-  if (key.kind === "KubernetesClusterNetworkPolicy" || !endsInDeny) return false;
+  if (isClusterKind(key.kind) || !endsInDeny) return false;
   return Array.isArray(spec[isCalico ? "types" : "policyTypes"]);
 }
 

@@ -7,6 +7,7 @@ import {
   NAMESPACE_LABEL_PREFIX,
   namespaceTerm,
 } from "@bulrush/model";
+import { isClusterKind } from "../../input/policy-kinds.ts";
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
 import type { PolicyView } from "../policy-view.ts";
@@ -89,7 +90,7 @@ function selectingField({ spec, key, isCalico }: PolicyView): FieldPath | undefi
     const name = ["selector", "namespaceSelector", "serviceAccountSelector"].find((field) => isSet(spec[field]));
     return name === undefined ? undefined : ["spec", name];
   }
-  if (key.kind === "KubernetesClusterNetworkPolicy") return ["spec", "subject"];
+  if (isClusterKind(key.kind)) return ["spec", "subject"];
   return isObject(spec["podSelector"]) && Object.keys(spec["podSelector"]).length > 0
     ? ["spec", "podSelector"]
     : undefined;

@@ -1,5 +1,6 @@
 import { type FieldPath, isObject, isWithin, NAMESPACE_LABEL } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
+import { isClusterKind } from "../../input/policy-kinds.ts";
 import type { LintContext } from "../context.ts";
 import { MemberIndex } from "../member-index.ts";
 import { peerSelectors } from "../peer-selectors.ts";
@@ -99,7 +100,7 @@ function numericPorts(
   { key, isCalico }: PolicyView,
   { path, original }: RuleView,
 ): readonly { path: FieldPath; port: number }[] {
-  if (key.kind === "KubernetesClusterNetworkPolicy") return [];
+  if (isClusterKind(key.kind)) return [];
   const portsPath = isCalico ? [...path, "destination", "ports"] : [...path, "ports"];
   const ports = isCalico ? listOf(original["destination"], "ports") : listOf(original, "ports");
   return ports.flatMap((item, i) => {

@@ -1,5 +1,5 @@
 import { abortable, type Clock, hasCode } from "@bulrush/base";
-import type { Collection } from "@bulrush/kube";
+import { type Collection, collectionPath, operationName } from "@bulrush/kube";
 import type { KubeClient } from "@bulrush/kube/client";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { toDatastoreError } from "./errors.ts";
@@ -47,9 +47,43 @@ export class Discovery {
     return plurals?.includes(plural);
   }
 
+  /**
+   * Returns the first of `apiVersions` in which the API server serves a resource, or undefined if there is none. The
+   * versions are cached together, so that answers from before and after a CRD upgrade are not mixed.
+   */
+  servedVersion(apiVersions: readonly string[], plural: string, signal: AbortSignal): Promise<string | undefined> {
+    return this.#cached<string | undefined>(plural, undefined, signal, async (closed) => {
+      for (const apiVersion of apiVersions) if (await this.#isServed({ apiVersion, plural }, closed)) return apiVersion;
+      return undefined;
+    });
+  }
+
+  /** Makes the next {@link servedVersion} call for a resource ask the API server again. */
+  resetVersion(plural: string): void {
+    this.#cache.delete(plural);
+  }
+
   /** Cancels the requests in flight. */
   close(): void {
     this.#closed.abort(new Error("Closed"));
+  }
+
+  /** If discovery is forbidden, asks for the collection itself. Only a 404 means that it is not served. */
+  async #isServed(collection: Collection, signal: AbortSignal): Promise<boolean> {
+    try {
+      return (await this.#client.apiResources(collection.apiVersion, signal)).includes(collection.plural);
+    } catch (error) {
+      if (hasCode(error, "KUBE_NOT_FOUND")) return false;
+      if (!hasCode(error, "KUBE_UNAUTHORIZED")) throw error;
+    }
+    const request = { op: operationName("Probe", collection), path: collectionPath(collection), query: { limit: "1" } };
+    try {
+      await this.#client.transport.fetch({ ...request, signal });
+    } catch (error) {
+      if (hasCode(error, "KUBE_NOT_FOUND")) return false;
+      if (!hasCode(error, "KUBE_UNAUTHORIZED")) throw error;
+    }
+    return true;
   }
 
   #cached<T>(

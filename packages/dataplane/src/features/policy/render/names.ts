@@ -19,6 +19,8 @@ export const SHORT_KINDS: Readonly<Record<PolicyKind, string>> = {
   GlobalNetworkPolicy: "gnp",
   KubernetesNetworkPolicy: "knp",
   KubernetesClusterNetworkPolicy: "kcnp",
+  KubernetesAdminNetworkPolicy: "kanp",
+  KubernetesBaselineAdminNetworkPolicy: "kbanp",
   StagedNetworkPolicy: "snp",
   StagedGlobalNetworkPolicy: "sgnp",
   StagedKubernetesNetworkPolicy: "sknp",

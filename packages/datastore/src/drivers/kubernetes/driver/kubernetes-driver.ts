@@ -180,7 +180,13 @@ export class KubernetesDriver implements DatastoreDriver {
 
   async #sourcesOf(kind: DatastoreKind, signal: AbortSignal): Promise<readonly Source[]> {
     const group = isCalicoKind(kind) ? await this.#discovery.calicoGroup(signal) : CALICO_CRD_V1;
-    return sourcesOf(kind, group);
+    return Promise.all(
+      sourcesOf(kind, group).map(async (source) => {
+        const { apiVersions, plural } = source;
+        const apiVersion = apiVersions && (await this.#discovery.servedVersion(apiVersions, plural, signal));
+        return apiVersion === undefined ? source : { ...source, apiVersion };
+      }),
+    );
   }
 
   async *#pages(request: ListRequest, selections: readonly Selection[]): AsyncGenerator<ListPage, void, undefined> {

@@ -35,7 +35,7 @@ export class ListReader {
     const collection = collectionOf(selection);
     const path = collectionPath(collection);
     const lastFailure = this.#lastFailure.get(path);
-    if (lastFailure === "not-served" && (await this.#discovery.serves(collection, signal)) === false)
+    if (lastFailure === "not-served" && (await this.#isServed(selection, signal)) === false)
       throw notServed(collection);
     const pageSize = lastFailure === "expired" ? LARGE_PAGE_SIZE : undefined;
     let hasPages = false;
@@ -49,7 +49,7 @@ export class ListReader {
       if (hasPages && hasCode(cause, "KUBE_EXPIRED")) this.#lastFailure.set(path, "expired");
       if (!hasCode(cause, "KUBE_NOT_FOUND")) throw toDatastoreError(cause);
       // Confirm a 404 through API discovery, because treating a kind as absent deletes all of its objects downstream.
-      if (hasPages || (await this.#discovery.serves(collection, signal))) {
+      if (hasPages || (await this.#isServed(selection, signal))) {
         const message = `${operationName("List", collection)}: 404 Not Found, although discovery lists the resource`;
         throw new DatastoreError(message, { code: "DATASTORE_FAILED", cause });
       }
@@ -57,5 +57,16 @@ export class ListReader {
       if (selection.source.isCalico) this.#discovery.resetGroup();
       throw notServed(collection);
     }
+  }
+
+  /**
+   * A type counts as served in any of its versions. A cached answer is not used for that, because a CRD upgrade that
+   * replaces a version must not look like the deletion of all its objects.
+   */
+  async #isServed(selection: Selection, signal: AbortSignal): Promise<boolean | undefined> {
+    const { apiVersions, plural } = selection.source;
+    if (apiVersions === undefined) return this.#discovery.serves(collectionOf(selection), signal);
+    this.#discovery.resetVersion(plural);
+    return (await this.#discovery.servedVersion(apiVersions, plural, signal)) !== undefined;
   }
 }

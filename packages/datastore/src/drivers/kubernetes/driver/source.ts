@@ -13,6 +13,8 @@ import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 /** A Kubernetes resource type from which a datastore kind derives. */
 export interface Source {
   readonly apiVersion: string;
+  /** The versions among which discovery chooses `apiVersion`, if the type has several. */
+  readonly apiVersions?: readonly string[] | undefined;
   readonly kind: string;
   /** The lowercase plural resource name used in API paths. */
   readonly plural: string;
@@ -61,7 +63,7 @@ export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): reado
   return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): Source[] => {
     const { apiVersion, plural, namespaced, crd } = facts;
     const source = { kind: facts.kind, plural, namespaced, convert: toItem };
-    if (apiVersion !== CALICO_V3) return [{ ...source, apiVersion, isCalico: false }];
+    if (apiVersion !== CALICO_V3) return [{ ...source, apiVersion, apiVersions: facts.apiVersions, isCalico: false }];
     const isStored = crd !== undefined && (crd.only ?? group) === group;
     return isStored ? [{ ...source, apiVersion: group, isCalico: true }] : [];
   });

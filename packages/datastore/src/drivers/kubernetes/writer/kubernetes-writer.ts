@@ -13,6 +13,7 @@ import {
   isObject,
   type JsonObject,
   type KubernetesNodeResource,
+  lookupKind,
   type NodeResource,
   type Resource,
 } from "@bulrush/model";
@@ -173,7 +174,13 @@ export class KubernetesWriter implements DatastoreWriter {
 
   async #targetOf(type: ResourceType, signal: AbortSignal): Promise<WriteTarget> {
     const isCalico = type.apiVersion === CALICO_V3;
-    return writeTargetOf(type, isCalico ? await this.#discovery.calicoGroup(signal) : "crd.projectcalico.org/v1");
+    const target = writeTargetOf(
+      type,
+      isCalico ? await this.#discovery.calicoGroup(signal) : "crd.projectcalico.org/v1",
+    );
+    const versions = lookupKind(type.apiVersion, type.kind)?.apiVersions;
+    const served = versions && (await this.#discovery.servedVersion(versions, target.plural, signal));
+    return { ...target, apiVersion: served ?? target.apiVersion };
   }
 
   /** Finds a stored object by name. For a policy, also tries the `default.` prefix. */
@@ -245,7 +252,9 @@ export class KubernetesWriter implements DatastoreWriter {
     const fields = Object.fromEntries(Object.entries(object).filter(([, value]) => value !== null));
     const stored = { ...fields, apiVersion: object["apiVersion"] ?? apiVersion, metadata } as unknown as Resource;
     const resource = isCrd ? readCrd(stored) : stored;
-    return { resource: { ...resource, apiVersion, kind }, revision };
+    // Report the version that the server uses, so that kubectl can apply the result.
+    const hasVersions = lookupKind(stored.apiVersion, kind)?.apiVersions !== undefined;
+    return { resource: { ...resource, apiVersion: hasVersions ? stored.apiVersion : apiVersion, kind }, revision };
   }
 }
 

@@ -26,6 +26,8 @@ const WITH_STATUS: ReadonlySet<string> = new Set([
   "v1 Pod",
   "v1 Service",
   "policy.networking.k8s.io/v1alpha2 ClusterNetworkPolicy",
+  "policy.networking.k8s.io/v1alpha1 AdminNetworkPolicy",
+  "policy.networking.k8s.io/v1alpha1 BaselineAdminNetworkPolicy",
 ]);
 
 /** Returns true for the Calico v3 Node, which is a view of the Kubernetes Node. */
