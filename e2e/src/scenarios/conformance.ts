@@ -4,9 +4,14 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { progress } from "../harness/real-cluster/cache.ts";
 import type { Cluster } from "../harness/real-cluster/cluster.ts";
+import {
+  buildClusterPolicySuite,
+  installUpstreamCrd,
+  runClusterPolicySuite,
+} from "../harness/real-cluster/cluster-policy-suite.ts";
 import { buildAgnhostArchive } from "../harness/real-cluster/images.ts";
 import { addNodes, install, type Network, skipWithoutRoot } from "../harness/real-cluster/install.ts";
-import { conformanceTools, installClusterTools } from "../harness/real-cluster/tools.ts";
+import { agnhostBinary, conformanceTools, installClusterTools } from "../harness/real-cluster/tools.ts";
 import { withCluster } from "../harness/real-cluster/with-cluster.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -15,6 +20,8 @@ import type { Scenario } from "./scenario.ts";
  * count detects a test filter that selects too few specs.
  */
 const EXPECTED_SPECS = 47;
+/** Number of ClusterNetworkPolicy tests that must pass: all 30, minus 4 that only open SCTP sockets. */
+const EXPECTED_TESTS = 26;
 /** Number of specs run in parallel. It can exceed the core count because specs mostly wait for connection timeouts. */
 const PARALLEL_SPECS = 4;
 
@@ -39,27 +46,43 @@ async function runSuite({ controlPlane }: Cluster, tools: string): Promise<numbe
 
 export const conformance: Scenario = {
   name: "conformance",
-  summary:
-    "Kubernetes' own NetworkPolicy suite on a real cluster, with the bridge plugin and with Bulrush's networking",
+  summary: "The upstream NetworkPolicy and ClusterNetworkPolicy suites on a real cluster, on two pod networks",
   outsideLab: true,
   skip: skipWithoutRoot,
-  async run({ network: selected }) {
+  async run({ network: selected, suite }) {
     await installClusterTools();
-    const tools = await conformanceTools();
-    const agnhost = await buildAgnhostArchive(join(tools, "agnhost"));
+    const tools = suite === "cluster-network-policy" ? undefined : await conformanceTools();
+    const agnhost = await buildAgnhostArchive(await agnhostBinary());
+    const clusterSuite = suite === "network-policy" ? undefined : await buildClusterPolicySuite();
     const networks: Network[] = selected === undefined ? ["bridge", "bulrush"] : [selected];
     const figures: Record<string, number> = {};
     for (const network of networks) {
       progress(`Network: ${network}`);
-      const passed = await withCluster(async (cluster) => {
+      await withCluster(async (cluster) => {
         await addNodes(cluster, network, 2);
         for (const node of cluster.nodes)
           await node.sandbox.run(["ctr", "--namespace=k8s.io", "images", "import", agnhost]);
+        await installUpstreamCrd(cluster);
         await install(cluster, network);
-        return await runSuite(cluster, tools);
+        if (tools !== undefined) {
+          const specs = await runSuite(cluster, tools);
+          assert.equal(
+            specs,
+            EXPECTED_SPECS,
+            `Expected ${EXPECTED_SPECS} specs to run on ${network}, but ${specs} did`,
+          );
+          figures[`${network}.specs`] = specs;
+        }
+        if (clusterSuite === undefined) return;
+        const { passed, skippedProbes } = await runClusterPolicySuite(cluster, clusterSuite);
+        assert.equal(
+          passed,
+          EXPECTED_TESTS,
+          `Expected ${EXPECTED_TESTS} tests to run on ${network}, but ${passed} did`,
+        );
+        figures[`${network}.clusterPolicyTests`] = passed;
+        figures[`${network}.skippedSctpProbes`] = skippedProbes;
       });
-      assert.equal(passed, EXPECTED_SPECS, `Expected ${EXPECTED_SPECS} specs to run on ${network}, but ${passed} did`);
-      figures[`${network}.specs`] = passed;
     }
     return figures;
   },

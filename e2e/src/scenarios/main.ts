@@ -3,11 +3,12 @@ import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab
 import { NETWORKS } from "../harness/real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
 import { type Scenario, skipReason } from "./scenario.ts";
+import { SUITES } from "./scenario.ts";
 
 /** Exit code of a skipped test, as in Automake and Meson. */
 const EXIT_SKIPPED = 77;
 
-const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--network X] [--seed N]
+const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--network X] [--suite X] [--seed N]
        npm run e2e -- --list
 
 Runs one scenario with real processes, network namespaces and packets. The last line of output is the result as JSON.
@@ -16,6 +17,7 @@ Runs one scenario with real processes, network namespaces and packets. The last 
   --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
   --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8, hostile-tenant: 500)
   --network X  Run real-cluster or conformance on one pod network: ${NETWORKS.join(", ")}
+  --suite X    Run one conformance suite: ${SUITES.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
 
 Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 skipped because a prerequisite is missing.
@@ -34,12 +36,14 @@ const { values, positionals } = parseArgs({
     minutes: { type: "string" },
     network: { type: "string" },
     seed: { type: "string", default: process.env["BULRUSH_SEED"] ?? "1" },
+    suite: { type: "string" },
     steps: { type: "string" },
     help: { type: "boolean", short: "h", default: false },
   },
 });
 const scenario = SCENARIOS.find(({ name }) => name === positionals[0]);
 const network = NETWORKS.find((name) => name === values.network);
+const suite = SUITES.find((name) => name === values.suite);
 if (values.list || values.help) {
   process.stdout.write(values.list ? list() : HELP);
 } else if (scenario === undefined) {
@@ -58,6 +62,9 @@ if (values.list || values.help) {
   process.exitCode = 2;
 } else if (values.network !== network) {
   process.stderr.write(`--network is '${values.network}', expected one of ${NETWORKS.join(", ")}\n`);
+  process.exitCode = 2;
+} else if (values.suite !== suite) {
+  process.stderr.write(`--suite is '${values.suite}', expected one of ${SUITES.join(", ")}\n`);
   process.exitCode = 2;
 } else if (isInsideLab()) {
   prepareLab();
@@ -84,6 +91,7 @@ async function run(scenario: Scenario): Promise<number> {
       ...(values.steps !== undefined && { steps: Number(values.steps) }),
       ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
       ...(network !== undefined && { network }),
+      ...(suite !== undefined && { suite }),
       progress: (text) => process.stderr.write(`${text}\n`),
     });
     const seconds = Math.round((performance.now() - startedMs) / 100) / 10;

@@ -14,9 +14,15 @@ export interface ScenarioOptions {
   readonly minutes?: number;
   /** Limits a real-cluster scenario to one pod network. */
   readonly network?: Network;
+  /** Limits the conformance scenario to one suite. */
+  readonly suite?: Suite;
   /** Prints a progress line to standard error. */
   readonly progress: (text: string) => void;
 }
+
+/** The suites of the conformance scenario. */
+export const SUITES = ["network-policy", "cluster-network-policy"] as const;
+type Suite = (typeof SUITES)[number];
 
 /** Measurements from a successful run, included in the JSON result on the last line of output. */
 export type ScenarioFigures = Readonly<Record<string, number | string>>;

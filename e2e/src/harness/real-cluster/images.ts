@@ -28,7 +28,7 @@ export const UPGRADE_TAG = "upgraded";
 /** An image of Debian's static BusyBox, named as in the user guide. Also serves as the pause image. */
 export const BUSYBOX_IMAGE = "docker.io/library/busybox:1.37";
 /** The image name that the Kubernetes NetworkPolicy suite uses. */
-const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
+export const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 
 const DOCKERFILE = join(REPOSITORY, "deploy/docker/Dockerfile");
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";

@@ -127,14 +127,26 @@ export async function installClusterTools(): Promise<string[]> {
   ];
 }
 
-/** Builds Kubernetes' NetworkPolicy suite (`netpol.test`), `ginkgo` and `agnhost`, and returns their directory. */
-export function conformanceTools(): Promise<string> {
+/** Runs `go` commands in the module e2e/tools/conformance, and returns the cache directory that they write to. */
+function buildConformanceTools(name: string, commands: (directory: string) => string[][]): Promise<string> {
   const cwd = join(TOOLS_DIRECTORY, "conformance");
   const sources = readdirSync(cwd).map((file) => readFileSync(join(cwd, file)));
-  return cached("conformance", sources, async (directory) => {
-    const go = install({ cwd, env: goEnvironment() });
-    const flags = ["-trimpath", "-ldflags=-s -w"];
-    await go`go build ${flags} -o ${directory}/ tool`;
-    await go`go test ${flags} -vet=off -c -o ${directory}/netpol.test .`;
+  return cached(name, sources, async (directory) => {
+    for (const [verb = "", ...args] of commands(directory))
+      await install({ cwd, env: goEnvironment() })`go ${verb} -trimpath ${"-ldflags=-s -w"} ${args}`;
   });
+}
+
+/** Builds Kubernetes' NetworkPolicy suite (`netpol.test`) and `ginkgo`, and returns their directory. */
+export function conformanceTools(): Promise<string> {
+  return buildConformanceTools("conformance", (directory) => [
+    ["build", "-o", `${directory}/`, "github.com/onsi/ginkgo/v2/ginkgo"],
+    ["test", "-vet=off", "-c", "-o", `${directory}/netpol.test`, "."],
+  ]);
+}
+
+/** Builds `agnhost`, which runs in the pods of both conformance suites, and returns its path. */
+export async function agnhostBinary(): Promise<string> {
+  const build = (directory: string) => [["build", "-o", `${directory}/`, "k8s.io/kubernetes/test/images/agnhost"]];
+  return join(await buildConformanceTools("agnhost-binary", build), "agnhost");
 }
