@@ -20,19 +20,22 @@ import { CRDS } from "../../harness/paths.ts";
 const READ_VERBS = ["get", "list", "watch"];
 
 /** Returns a minimal schemaless CRD for a third-party kind that Typha reads. */
-function minimalCrd(group: string, kind: string, scope: "Namespaced" | "Cluster"): KubeObject {
-  const plural = `${kind.toLowerCase()}s`;
+function minimalCrd(group: string, kind: string, scope: "Namespaced" | "Cluster", version = "v1"): KubeObject {
+  const plural = `${kind.toLowerCase().replace(/y$/, "ie")}s`;
   const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
-  const versions = [{ name: "v1", served: true, storage: true, schema }];
+  const versions = [{ name: version, served: true, storage: true, schema }];
   return {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
-    metadata: { name: `${plural}.${group}` },
+    metadata: { name: `${plural}.${group}`, annotations: { "api-approved.kubernetes.io": "unapproved, for a test" } },
     spec: { group, scope, names: { plural, kind }, versions },
   };
 }
 
 const MIGRATION_CRD = minimalCrd("kubevirt.io", "VirtualMachineInstanceMigration", "Namespaced");
+const ADMIN_POLICY_CRDS = ["AdminNetworkPolicy", "BaselineAdminNetworkPolicy"].map((kind) =>
+  minimalCrd("policy.networking.k8s.io", kind, "Cluster", "v1alpha1"),
+);
 const GLOBAL_CONFIG_CRD = minimalCrd("crd.projectcalico.org", "GlobalConfig", "Cluster");
 
 /** Returns one sample object per kind that Typha watches, with its expected sync path, or "" to skip that check. */
@@ -56,7 +59,14 @@ function sampleObjects(apiVersion: string): readonly (readonly [object: KubeObje
     status: { podIP: "10.65.0.8", podIPs: [{ ip: "10.65.0.8" }] },
   };
   const service = { spec: { clusterIP: "None", ports: [{ port: 80 }] } };
-  const slice = { addressType: "IPv4", endpoints: [{ addresses: ["10.65.0.9"] }], ports: [] };
+  // Typha serves a slice only while a rule names its Service.
+  const toService = { egress: [{ action: "Allow", destination: { services: { name: "s", namespace: ns } } }] };
+  const slice = {
+    metadata: { name: "e", namespace: ns, labels: { "kubernetes.io/service-name": "s" } },
+    addressType: "IPv4",
+    endpoints: [{ addresses: ["10.65.0.9"] }],
+    ports: [],
+  };
   const migration = {
     spec: { vmiName: "vm" },
     status: { phase: "Running", migrationState: { migrationUid: "u", targetPod: "p" } },
@@ -92,7 +102,7 @@ function sampleObjects(apiVersion: string): readonly (readonly [object: KubeObje
     [native("VirtualMachineInstanceMigration", "m", migration, ns, "kubevirt.io/v1"), ""],
     [calico("ClusterInformation", "default", { calicoVersion: "v3.32.0" }), "/calico/v1/config/CalicoVersion"],
     [calico("FelixConfiguration", "default", { logSeverityScreen: "Info" }), "/calico/v1/config/LogSeverityScreen"],
-    [calico("GlobalNetworkPolicy", "g", { selector: "all()" }), "/calico/v1/policy/GlobalNetworkPolicy//g"],
+    [calico("GlobalNetworkPolicy", "g", toService), "/calico/v1/policy/GlobalNetworkPolicy//g"],
     [calico("NetworkPolicy", "n", { selector: "all()" }, ns), `/calico/v1/policy/NetworkPolicy/${ns}/n`],
     [calico("StagedGlobalNetworkPolicy", "g", { selector: "all()" }), "/calico/v1/policy/StagedGlobalNetworkPolicy//g"],
     [calico("StagedNetworkPolicy", "n", { selector: "all()" }, ns), `/calico/v1/policy/StagedNetworkPolicy/${ns}/n`],
@@ -133,6 +143,7 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
       await kube.admin.installCrds(join(CRDS, apiVersion.split("/")[0] ?? ""));
       await kube.admin.installCrds(join(CRDS, "policy.networking.k8s.io"));
       await kube.admin.create(MIGRATION_CRD);
+      for (const crd of ADMIN_POLICY_CRDS) await kube.admin.create(crd);
       role = await ShippedRole.install(kube.admin);
       kubeconfig = kube.kubeconfigFor("typha", role.token);
     });
