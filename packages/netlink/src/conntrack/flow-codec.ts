@@ -9,7 +9,7 @@ import { AF_INET, AF_INET6 } from "../route/constants.ts";
 import { addressText } from "../route/text-codec.ts";
 
 /** Conntrack attribute types (linux/netfilter/nfnetlink_conntrack.h). */
-export const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, MARK: 8, ZONE: 18, FILTER: 25 } as const;
+export const CTA = { TUPLE_ORIG: 1, TUPLE_REPLY: 2, STATUS: 3, PROTOINFO: 4, MARK: 8, ZONE: 18, FILTER: 25 } as const;
 const CTA_TUPLE = { IP: 1, PROTO: 2 } as const;
 const CTA_IP = { V4_SRC: 1, V4_DST: 2, V6_SRC: 3, V6_DST: 4 } as const;
 const CTA_PROTO = {
@@ -21,6 +21,12 @@ const CTA_PROTO = {
   ICMPV6_TYPE: 8,
   ICMPV6_CODE: 9,
 } as const;
+const CTA_PROTOINFO_TCP = 1;
+const CTA_TCP = { STATE: 1, FLAGS_ORIGINAL: 4 } as const;
+/** Values of enum tcp_conntrack (linux/netfilter/nf_conntrack_tcp.h). */
+const TCP_STATE = { TIME_WAIT: 7, CLOSE: 8 } as const;
+/** IP_CT_TCP_FLAG_* bits of the same header. */
+const TCP_FLAG = { WINDOW_SCALE: 0x01, BE_LIBERAL: 0x08 } as const;
 const CTA_FILTER = { ORIG_FLAGS: 1, REPLY_FLAGS: 2 } as const;
 const FILTER_SOURCE = 1;
 const FILTER_DESTINATION = 2;
@@ -111,6 +117,7 @@ export function decodeFlow(message: MessageReader): Flow | undefined {
   let status = 0;
   let mark = 0;
   let zone = 0;
+  let tcp: Flow["tcp"];
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next()) {
     if (attributes.type === CTA.TUPLE_ORIG) original = decodeTuple(attributes.nested());
@@ -118,9 +125,10 @@ export function decodeFlow(message: MessageReader): Flow | undefined {
     else if (attributes.type === CTA.STATUS) status = attributes.u32be();
     else if (attributes.type === CTA.MARK) mark = attributes.u32be();
     else if (attributes.type === CTA.ZONE) zone = attributes.u16be();
+    else if (attributes.type === CTA.PROTOINFO) tcp = decodeTcp(attributes.nested());
   }
   if (original === undefined || reply === undefined) return undefined;
-  return {
+  const flow: { -readonly [K in keyof Flow]: Flow[K] } = {
     family: family === AF_INET ? 4 : 6,
     protocol: original.protocol,
     original: original.tuple,
@@ -128,6 +136,25 @@ export function decodeFlow(message: MessageReader): Flow | undefined {
     status,
     mark,
     zone,
+  };
+  if (tcp !== undefined) flow.tcp = tcp;
+  return flow;
+}
+
+function decodeTcp(protocolInfo: AttributeReader): Flow["tcp"] {
+  if (!protocolInfo.next() || protocolInfo.type !== CTA_PROTOINFO_TCP) return undefined;
+  let state = 0;
+  let flags: number = TCP_FLAG.BE_LIBERAL;
+  const attributes = protocolInfo.nested();
+  while (attributes.next()) {
+    if (attributes.type === CTA_TCP.STATE) state = attributes.u8();
+    else if (attributes.type === CTA_TCP.FLAGS_ORIGINAL) flags = attributes.u8();
+  }
+  return {
+    // Conntrack sets BE_LIBERAL when it picks up a connection midway. Flow offload sets it too, but only a SYN can
+    // carry the window scale.
+    sawHandshake: (flags & TCP_FLAG.BE_LIBERAL) === 0 || (flags & TCP_FLAG.WINDOW_SCALE) !== 0,
+    isClosed: state === TCP_STATE.TIME_WAIT || state === TCP_STATE.CLOSE,
   };
 }
 

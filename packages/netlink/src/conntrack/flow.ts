@@ -20,6 +20,13 @@ export interface Flow {
   readonly status: number;
   readonly mark: number;
   readonly zone: number;
+  /** What conntrack knows about a TCP connection. Absent for other protocols. */
+  readonly tcp?: {
+    /** True if the entry certainly began with a SYN, so that the original direction is the client's. */
+    readonly sawHandshake: boolean;
+    /** True if the connection was reset, or closed by both ends. */
+    readonly isClosed: boolean;
+  };
 }
 
 /**
@@ -51,8 +58,11 @@ export interface ConntrackConnection {
    * @throws NetlinkError NETLINK_ARGUMENT if an address is invalid. Nothing is deleted in that case.
    */
   deleteFlowsOf(addresses: readonly string[]): void;
-  /** Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired. */
-  deleteFlowsWhere(matches: (flow: Flow) => boolean): number;
+  /**
+   * Deletes the flows that satisfy `matches`. Returns the number deleted, excluding flows that had already expired.
+   * For each IP family, `beforeDelete` runs after its flows have been matched and before any of them is deleted.
+   */
+  deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number;
   /** Closes the socket. The connection must not be used afterward. */
   close(): void;
 }

@@ -87,10 +87,17 @@ export function createConntrack(
   }
 
   /** Dumps the flows of one IP family, deletes each match and returns the count. `filter` can narrow the dump. */
-  function dumpAndDelete(family: 4 | 6, filter: ParsedFilter | undefined, matches: (flow: Flow) => boolean): number {
+  function dumpAndDelete(
+    family: 4 | 6,
+    filter: ParsedFilter | undefined,
+    matches: (flow: Flow) => boolean,
+    beforeDelete?: () => void,
+  ): number {
     let deleted = 0;
     let failure: unknown;
-    for (const flow of dump(kernelFamily(family), filter, (message) => decodeIdentity(message, matches))) {
+    const matched = dump(kernelFamily(family), filter, (message) => decodeIdentity(message, matches));
+    beforeDelete?.();
+    for (const flow of matched) {
       try {
         socket.request("Delete flow", CT_DELETE, 0, (writer) => {
           writeNfgen(writer, kernelFamily(family));
@@ -108,10 +115,10 @@ export function createConntrack(
     return deleted;
   }
 
-  function deleteFlowsWhere(matches: (flow: Flow) => boolean): number {
+  function deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
     let deleted = 0;
     const steps = ([4, 6] as const).map((family) => () => {
-      deleted += dumpAndDelete(family, undefined, matches);
+      deleted += dumpAndDelete(family, undefined, matches, beforeDelete);
     });
     runAll(steps);
     return deleted;
