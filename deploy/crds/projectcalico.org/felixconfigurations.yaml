@@ -110,6 +110,8 @@ spec:
                   type: string
                 interfaceExclude:
                   type: string
+                terminateDeniedConnections:
+                  type: boolean
                 ipv6Support:
                   type: boolean
                 ipForwarding:

@@ -111,6 +111,8 @@ agent:
   tunnelAddresses: false
   # Encrypt traffic between nodes with WireGuard.
   wireguard: false
+  # Terminate the established connections that a change of policy, labels or sets denies.
+  terminateDeniedConnections: false
   # Agents replaced at a time. A stopped agent leaves its rules in the kernel, so policy stays enforced.
   maxUnavailable: 10%
   logLevel: INFO

@@ -296,6 +296,8 @@ export class Agent {
       return this.dataplane ?? LiveDataplane.start(startDataplane, config, this.#dataplaneEvents());
     });
     if (dataplane === undefined) return undefined;
+    // The dataplane must know before its first apply whether it receives saved state.
+    dataplane.setInputStale(this.#isInputStale());
     const { graph, encapsulation } = probeGraphConfig(probe, values);
     this.#state = { phase: "running", dataplane, encapsulation };
     this.#startDeadlineMs = Math.min(this.#startDeadlineMs, this.#options.clock.monotonicMs() + HUNG_START_MS);
@@ -451,6 +453,10 @@ export class Agent {
     };
   }
 
+  #isInputStale(): boolean {
+    return !this.#source.report().connected || this.#driver.status !== "in-sync";
+  }
+
   #dataplaneEvents(): DataplaneEvents {
     const logger = this.#options.logger.child({ part: "dataplane" });
     return {
@@ -460,7 +466,7 @@ export class Agent {
         // The update source (Typha or the datastore) has no disconnect event, so check its connection whenever the
         // dataplane reports its status. While the dataplane depends on knowing whether the source is connected, it
         // reports twice a second.
-        this.dataplane?.setInputStale(!this.#source.report().connected || this.#driver.status !== "in-sync");
+        this.dataplane?.setInputStale(this.#isInputStale());
         this.#health.onDataplaneStatus(status);
         this.#protectionLog.update(protection.problems);
         const rejections = status.rejectedPolicies?.map((rejected) => ({ ...rejected.id, reason: rejected.reason }));

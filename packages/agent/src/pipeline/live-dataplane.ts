@@ -75,6 +75,7 @@ export class LiveDataplane implements DataplaneHandle {
   readonly #queue = new SerialQueue();
   /** Number of queued or running operations. */
   #pendingOperations = 0;
+  #isInputStale = false;
   #mark: number | undefined;
   #status: DataplaneStatus | undefined;
   #previousCounters: DataplaneCounters | undefined;
@@ -185,6 +186,7 @@ export class LiveDataplane implements DataplaneHandle {
   }
 
   setInputStale(isStale: boolean): void {
+    this.#isInputStale = isStale;
     this.#active.handle.setInputStale?.(isStale);
   }
 
@@ -246,6 +248,7 @@ export class LiveDataplane implements DataplaneHandle {
     this.#status = undefined;
     this.#reconfirmed = new Set();
     this.#active = next;
+    if (this.#isInputStale) next.handle.setInputStale?.(true);
     await previous.stop();
   }
 

@@ -168,6 +168,10 @@ const ENFORCEMENT = settings(
       default: "kube-ipvs0",
       doc: "Interfaces whose addresses are ignored when host endpoints are matched.",
     },
+    TerminateDeniedConnections: {
+      type: bool(),
+      doc: "Terminate the established connections that a change of policy, labels or sets denies. If false, changes affect only new connections.",
+    },
     Ipv6Support: { type: bool(), default: true, doc: "Program IPv6 rules and routes." },
     IPForwarding: {
       type: felix.strictToggle,

@@ -15,8 +15,8 @@ export interface DataplaneHandle {
    */
   send(messages: readonly ToDataplane[]): Promise<void>;
   /**
-   * Asks the dataplane to call `onApplied(sequence)` once it has applied all earlier messages. Sequence numbers must
-   * not decrease.
+   * Asks the dataplane to call `onApplied(sequence)` once it has applied all earlier messages and, with
+   * `TerminateDeniedConnections`, terminated the connections that they deny. Sequence numbers must not decrease.
    */
   mark(sequence: number): void;
   /** Makes the next apply read the kernel state and repair any drift. */
@@ -24,7 +24,8 @@ export interface DataplaneHandle {
   /**
    * Tells the dataplane whether the agent has lost its datastore connection (initially false). While disconnected, the
    * dataplane does not assign a new interface to an endpoint by IP address, because another pod may have reused the
-   * address. The call is cheap and does not trigger an apply.
+   * address. Revocation does not begin until the input has been current once. The call is cheap and does not trigger an
+   * apply.
    */
   setInputStale?(isStale: boolean): void;
   /** Stops the dataplane. Resolves after the last event callback has run. */

@@ -96,6 +96,11 @@ export class ApplyContext {
   readonly protection: { workloads: number; problems: readonly ProtectionProblem[] } = { workloads: 0, problems: [] };
   /** The policies that the dataplane rejected, which fail closed. Reconcilers must list them again in every apply. */
   readonly rejectedPolicies: RejectedPolicy[] = [];
+  /**
+   * Set to true if the messages so far have not taken full effect, so that no mark is acknowledged after this apply.
+   * The reconciler must also request another apply, with {@link requeueAt} or {@link fail}.
+   */
+  delaysMark = false;
   requeueAtMs: number | undefined;
 
   constructor({ counters, kernel, log }: Pick<Host, "counters" | "kernel" | "log">, nowMs: number) {

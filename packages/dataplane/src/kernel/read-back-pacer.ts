@@ -20,17 +20,24 @@ const ALLOWANCE_MS = 2_000;
 export class ReadBackPacer {
   #debtMs = 0;
   #lastEndMs = -Infinity;
+  readonly #idleRatio: number;
+  readonly #minPauseMs: number;
+
+  constructor({ idleRatio = IDLE_RATIO, minPauseMs = MIN_PAUSE_MS } = {}) {
+    this.#idleRatio = idleRatio;
+    this.#minPauseMs = minPauseMs;
+  }
 
   /** Returns the milliseconds until kernel state may be read again, or 0 if it may be read now. */
   waitMs(nowMs: number): number {
     const excessMs = this.#debtMs - ALLOWANCE_MS;
-    const readyAtMs = this.#lastEndMs + Math.max(MIN_PAUSE_MS, excessMs * IDLE_RATIO);
+    const readyAtMs = this.#lastEndMs + Math.max(this.#minPauseMs, excessMs * this.#idleRatio);
     return Math.max(0, readyAtMs - nowMs);
   }
 
   /** Records a completed read of kernel state. */
   record(startMs: number, endMs: number): void {
-    const paidMs = (startMs - this.#lastEndMs) / IDLE_RATIO;
+    const paidMs = (startMs - this.#lastEndMs) / this.#idleRatio;
     this.#debtMs = Math.max(0, this.#debtMs - paidMs) + (endMs - startMs);
     this.#lastEndMs = endMs;
   }

@@ -64,7 +64,8 @@ type Request =
  * - Nothing is written before `InSync` or removed on stop, so the previous rules protect the host across a restart.
  * - At most one pass runs at a time. Until the loop stops, `#draining` is set whenever the queue is not empty.
  * - `#dirty` is true from a change until the start of the apply that covers it. A mark is acknowledged only while it
- *   is false, so all rules sent before the mark are in the kernel. Failures that are retried do not delay a mark.
+ *   is false, so all rules sent before the mark are in the kernel. Failures that are retried do not delay a mark,
+ *   unless their reconciler sets `delaysMark`.
  * - `#timer` is set for the earliest time requested since the last apply began.
  * - Every `send` and `inspect` resolves, even if the loop stops.
  */
@@ -158,6 +159,7 @@ class DataplaneLoop implements InspectableDataplane {
     // it treats the update as applied.
     this.#publishStatus();
     if (this.#pendingMark === undefined || this.#dirty || this.#state.kind !== "ready") return;
+    if (this.#state.lastApply.delaysMark) return;
     this.#options.events.onApplied?.(this.#pendingMark);
     this.#pendingMark = undefined;
   }

@@ -34,6 +34,8 @@ export interface ApplyResult {
   readonly messages: readonly FromDataplane[];
   readonly protection: Protection;
   readonly rejectedPolicies: readonly RejectedPolicy[];
+  /** True if a reconciler has work left that must precede the acknowledgment of a mark. */
+  readonly delaysMark: boolean;
   /** Monotonic time by which the next apply must run; `Infinity` if none is needed. */
   readonly requeueAtMs: number;
 }
@@ -131,6 +133,7 @@ export class Pipeline {
         workloads: contexts.reduce((sum, { protection }) => sum + protection.workloads, 0),
         problems: contexts.flatMap(({ protection }) => protection.problems),
       },
+      delaysMark: contexts.some(({ delaysMark }) => delaysMark),
       requeueAtMs: minOf(contexts.map(({ requeueAtMs }) => requeueAtMs ?? Infinity)),
     };
   }

@@ -61,7 +61,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     onGap: () => recheck.noteEnforcementGap(),
     hasOtherEnforcer: () => hasFelixIptablesRules(host.kernel),
   });
-  const recheck = new FlowRecheck(host, policy.managers);
+  const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale);
   const pods = new PodAttachments(host, discovery, policy);
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations);

@@ -25,11 +25,13 @@ export class FakeFlows implements FlowAccess {
     this.routesAtDeletion.push(this.#routes.listing());
   }
 
-  deleteFlowsWhere(matches: (flow: Flow) => boolean): number {
+  deleteFlowsWhere(matches: (flow: Flow) => boolean, beforeDelete?: () => void): number {
     this.dumpCount++;
     if (this.failing === "*") throw new Error("EBUSY");
     const before = this.tracked.length;
-    this.tracked = this.tracked.filter((flow) => !matches(flow));
+    const kept = this.tracked.filter((flow) => !matches(flow));
+    beforeDelete?.();
+    this.tracked = kept;
     return before - this.tracked.length;
   }
 }

@@ -110,6 +110,9 @@ resources:
   valueFrom:
     secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
 {{- end }}
+{{- if .Values.agent.terminateDeniedConnections }}
+- {name: FELIX_TERMINATEDENIEDCONNECTIONS, value: "true"}
+{{- end }}
 - {name: FELIX_HEALTHENABLED, value: "true"}
 - {name: FELIX_HEALTHPORT, value: "9099"}
 {{- if .Values.migration.enabled }}

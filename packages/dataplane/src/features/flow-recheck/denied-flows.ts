@@ -2,10 +2,10 @@ import { CidrTrie, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import type { TableState } from "@bulrush/nftables";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { FlowAccess, RouteAccess } from "../../kernel/kernel.ts";
+import type { RouteAccess } from "../../kernel/kernel.ts";
 import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
-import { type FirstPacket, PacketEvaluator, type Trace } from "./packet-evaluator.ts";
+import { type FirstPacket, type Outcome, PacketEvaluator, type Trace } from "./packet-evaluator.ts";
 
 /** IPS_EXPECTED (enum ip_conntrack_status): the flow is RELATED to another connection. */
 const EXPECTED = 1;
@@ -13,13 +13,8 @@ const EXPECTED = 1;
 const TRANSLATED = 0x30;
 /** IANA protocol number of TCP. */
 const TCP = 6;
-
-/** A tracked flow that policy denies and that must be terminated. */
-interface DeniedFlow {
-  readonly flow: Flow;
-  /** True to block the flow's packets temporarily. If false, only its conntrack entry is deleted. */
-  readonly shouldBlock: boolean;
-}
+/** Maximum number of outcomes that one flow evaluator caches per IP family. */
+const MAX_CACHED_OUTCOMES = 20_000;
 
 /** Result of rechecking a flow. `delete` removes its conntrack entry; `block` also blocks its packets temporarily. */
 type FlowAction = "keep" | "delete" | "block";
@@ -27,7 +22,6 @@ type FlowAction = "keep" | "delete" | "block";
 /** Inputs for rechecking tracked flows against policy. They must not change during the recheck. */
 export interface RecheckInputs {
   readonly routes: Pick<RouteAccess, "routes">;
-  readonly conntrack: Pick<FlowAccess, "deleteFlowsWhere">;
   readonly interfaces: Interfaces;
   /** Returns true for an external interface or tunnel. A remote host's packets may arrive on any of these uplinks. */
   readonly isUplink: (interfaceName: string) => boolean;
@@ -37,54 +31,27 @@ export interface RecheckInputs {
 }
 
 /**
- * Returns the tracked flows that policy denies. The rules accept all established flows, so a flow that started while
- * the rules were missing would otherwise continue indefinitely.
+ * Returns a function that evaluates a flow against policy, valid until the inputs change. The rules accept all
+ * established flows, so a denied flow continues until it is terminated.
  *
  *     tracked flow ──> reconstructed first packet ──current rules──> dropped: terminate the flow
  *                                                                 └> accepted or unknown: keep the flow
  *
- * Allowed flows are never returned, because deleting their entries would lose their NAT state. RELATED flows and flows
- * in other conntrack zones are kept too. Throws if flows or routes cannot be listed.
+ * Allowed flows are always kept, because deleting their entries would lose their NAT state. RELATED flows and flows in
+ * other conntrack zones are kept too. Throws if routes cannot be listed.
  */
-export function findDeniedFlows(inputs: RecheckInputs): DeniedFlow[] {
-  const evaluate = createFlowEvaluator(inputs);
-  const denied: DeniedFlow[] = [];
-  // Use deleteFlowsWhere() only to stream the entries, so that a large conntrack table is never held in memory.
-  inputs.conntrack.deleteFlowsWhere((flow) => {
-    const action = evaluate(flow);
-    if (action !== "keep") denied.push({ flow, shouldBlock: action === "block" });
-    return false;
-  });
-  return denied;
-}
-
-/**
- * Returns a function that evaluates a flow against policy, valid until the inputs change. Throws if routes cannot be
- * listed.
- */
-export function createFlowEvaluator(inputs: Omit<RecheckInputs, "conntrack">): (flow: Flow) => FlowAction {
+export function createFlowEvaluator(inputs: RecheckInputs): (flow: Flow) => FlowAction {
   const { interfaces, isUplink, isWorkload, routes, tables } = inputs;
   const uplinks = [...interfaces.all()].flatMap(({ name, up }) => (up && isUplink(name) ? [name] : []));
-  const contexts = new Map<Family, EvaluationContext>();
+  const checks = new Map<Family, (flow: Flow) => boolean>();
   for (const [family, table] of tables) {
     const routeLookup = new RouteLookup(routes, family, interfaces);
-    contexts.set(family, { routeLookup, evaluator: new PacketEvaluator(table), uplinks, isWorkload });
+    checks.set(family, cachedDenialCheck({ routeLookup, evaluator: new PacketEvaluator(table), uplinks, isWorkload }));
   }
   return (flow) => {
-    const context = contexts.get(flow.family);
-    return context === undefined ? "keep" : decideAction(flow, context);
+    const isDenied = checks.get(flow.family);
+    return isDenied === undefined ? "keep" : decideAction(flow, isDenied);
   };
-}
-
-/** Deletes the conntrack entries of the denied flows. Returns the number of entries deleted. */
-export function deleteFlows(denied: readonly DeniedFlow[], conntrack: RecheckInputs["conntrack"]): number {
-  const keys = new Set(denied.map(({ flow }) => flowKey(flow)));
-  return keys.size === 0 ? 0 : conntrack.deleteFlowsWhere((flow) => keys.has(flowKey(flow)));
-}
-
-function flowKey({ original, protocol, zone }: Flow): string {
-  const { destination, destinationPort = "", source, sourcePort = "" } = original;
-  return `${zone} ${protocol} ${source} ${sourcePort} ${destination} ${destinationPort}`;
 }
 
 /** The routes, rules and interfaces used to evaluate flows of one IP family. */
@@ -98,35 +65,61 @@ export interface EvaluationContext {
 /**
  * Decides whether to keep, delete or block a flow. A denied flow is blocked unless conntrack may have recorded an
  * allowed connection in reverse, which happens when the first packet that it sees is a reply. That is assumed for a
- * flow without NAT whose source port does not exceed its destination port. Such a flow is kept if it is TCP. Otherwise
- * its entry is deleted, and the next packet in the allowed direction recreates it.
+ * flow without NAT or a tracked handshake whose source port does not exceed its destination port. Such a flow is kept
+ * if it is TCP. Otherwise its entry is deleted, and the next packet in the allowed direction recreates it.
  */
-function decideAction(flow: Flow, context: EvaluationContext): FlowAction {
-  if (!isDenied(flow, context)) return "keep";
-  const { original, protocol, reply, status } = flow;
+function decideAction(flow: Flow, isDenied: (flow: Flow) => boolean): FlowAction {
+  if (!isDenied(flow)) return "keep";
+  const { original, protocol, reply, status, tcp } = flow;
+  // Closed connections often outnumber open ones, and must not fill the blocklist.
+  if (tcp?.isClosed === true) return "delete";
+  if (tcp?.sawHandshake === true) return "block";
   const { destinationPort = 0, sourcePort = 0 } = original;
   if ((status & TRANSLATED) !== 0 || isIpvsFlow(flow) || sourcePort > destinationPort) return "block";
-  if (isDenied({ ...flow, original: reply, reply: original }, context)) return "block";
+  if (isDenied({ ...flow, original: reply, reply: original })) return "block";
   return protocol === TCP ? "keep" : "delete";
 }
 
 /**
- * Returns true if policy denies the flow on every interface that it could use. With asymmetric routing, packets can
+ * Returns a function that tests whether policy denies a flow. Flows that differ only in their source port share one
+ * evaluation, unless the outcome depends on that port.
+ */
+function cachedDenialCheck(context: EvaluationContext): (flow: Flow) => boolean {
+  const cache = new Map<string, Outcome>();
+  return (flow) => {
+    if (isExempt(flow)) return false;
+    const { original, protocol, reply, status } = flow;
+    const { destination, destinationPort, source } = original;
+    const key = `${protocol} ${status} ${source} ${destination} ${destinationPort} ${reply.source} ${reply.sourcePort}`;
+    let outcome = cache.get(key);
+    if (outcome === undefined) {
+      const anySourcePort = { source, destination, ...(destinationPort !== undefined && { destinationPort }) };
+      outcome = outcomeOf({ ...flow, original: anySourcePort }, context);
+      if (cache.size < MAX_CACHED_OUTCOMES) cache.set(key, outcome);
+    }
+    return (outcome === "unknown" ? outcomeOf(flow, context) : outcome) === "drop";
+  };
+}
+
+/**
+ * Returns `drop` if policy denies the flow on every interface that it could use. With asymmetric routing, packets can
  * arrive on any uplink, and each uplink can have a different host endpoint.
  */
-function isDenied(flow: Flow, context: EvaluationContext): boolean {
-  if (isExempt(flow)) return false;
+function outcomeOf(flow: Flow, context: EvaluationContext): Outcome {
   const { routeLookup, uplinks } = context;
   const { original, reply } = flow;
   // Policy sees the destination after DNAT and the source before SNAT. That includes the flows of IPVS, whose chain
   // gives the same verdicts as the forward chain.
   const from = routeLookup.interfaceFor(original.source);
   const to = routeLookup.interfaceFor(reply.source);
-  if (from === undefined || to === undefined || (from === LOCAL && to === LOCAL)) return false;
+  if (from === undefined || to === undefined || (from === LOCAL && to === LOCAL)) return "accept";
   const [inInterfaces = [], outInterfaces = []] = [from, to].map((name) => (uplinks.includes(name) ? uplinks : [name]));
-  return inInterfaces.every((start) =>
-    outInterfaces.every((end) => traceBetween(flow, start, end, context).outcome === "drop"),
-  );
+  for (const start of inInterfaces)
+    for (const end of outInterfaces) {
+      const { outcome } = traceBetween(flow, start, end, context);
+      if (outcome !== "drop") return outcome;
+    }
+  return "drop";
 }
 
 /** Returns true for a flow whose first packet policy does not see: a RELATED flow, or one in another conntrack zone. */

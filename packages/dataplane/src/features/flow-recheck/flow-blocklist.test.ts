@@ -45,7 +45,11 @@ it("FlowBlocklist blocks both directions of a flow, by post-DNAT address, for on
   blocklist.add([TCP], 0);
   blocklist.write(nft, clocksAt(0));
   assert.deepEqual(elements(nft), BOTH_DIRECTIONS);
-  assert.deepEqual([...(nft.readTable("ip", "calico-blocklist")?.chains.keys() ?? [])].sort(), ["forward", "input"]);
+  assert.deepEqual([...(nft.readTable("ip", "calico-blocklist")?.chains.keys() ?? [])].sort(), [
+    "forward",
+    "input",
+    "output",
+  ]);
   blocklist.write(nft, clocksAt(MINUTE_MS - 1));
   assert.deepEqual(elements(nft), BOTH_DIRECTIONS);
   assert.equal(blocklist.nextExpiryMs, MINUTE_MS);

@@ -2,7 +2,18 @@ import type { Family } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
-import { address, addressKey, COUNTER, DROP, equals, inSet, meta, port, verdict } from "../policy/render/statements.ts";
+import {
+  address,
+  addressKey,
+  COUNTER,
+  DROP,
+  equals,
+  inSet,
+  meta,
+  newFlow,
+  port,
+  verdict,
+} from "../policy/render/statements.ts";
 import { isIpvsFlow } from "./ipvs-flow.ts";
 
 /**
@@ -12,6 +23,13 @@ import { isIpvsFlow } from "./ipvs-flow.ts";
 const BLOCK_MS = 60_000;
 /** Maximum number of blocked flows per IP family. */
 const MAX_FLOWS = 10_000;
+/**
+ * How much longer a TCP flow stays blocked if idle connections are covered. An idle connection is reset only by its next
+ * packet, and Linux sends the first keepalive probe after two hours.
+ */
+const IDLE_BLOCK_MS = 3 * 3_600_000;
+/** Maximum number of TCP flows per IP family that stay blocked after {@link BLOCK_MS}. The oldest are released first. */
+const MAX_IDLE_FLOWS = 2_000;
 /** Set elements per transaction (two or three per flow), chosen to fit in the smallest netlink send buffer. */
 const BATCH_ELEMENTS = 2000;
 
@@ -29,7 +47,7 @@ const PRIORITY = -5;
  *
  * Deleting the conntrack entry is not enough. With nf_conntrack_tcp_loose, a packet from the peer that may open
  * connections would recreate the entry, and the denied peer's packets would pass as replies. Blocked TCP packets are
- * rejected with a reset. Packets from host processes are not blocked, but the replies to them are.
+ * rejected with a reset. Packets from host processes are dropped without one.
  *
  * The table also persists state across restarts: a rule comment stores the expiry time (Unix ms), and a marker chain
  * records that a flow recheck is pending.
@@ -39,13 +57,20 @@ const PRIORITY = -5;
  *
  * More than 1,000 flows take several transactions, so some flows are briefly unblocked during a write.
  * Invariants: `#expiries` maps each set element to its expiry time (monotonic ms). `#flows` maps the elements that this
- * process added to their flows.
+ * process added to their flows. `#extended` lists the elements that outlived their first minute, oldest first.
  */
 export class FlowBlocklist {
   readonly #expiries: Readonly<Record<Family, Map<string, number>>> = { 4: new Map(), 6: new Map() };
   readonly #flows = new Map<string, Flow>();
   readonly #changed = new Set<Family>();
+  readonly #extended: Readonly<Record<Family, Set<string>>> = { 4: new Set(), 6: new Set() };
+  readonly #coversIdle: boolean;
   #isRecheckDue = false;
+
+  /** With `coversIdle`, TCP flows that this process added stay blocked for {@link IDLE_BLOCK_MS} more. */
+  constructor({ coversIdle = false } = {}) {
+    this.#coversIdle = coversIdle;
+  }
 
   /** Monotonic time in milliseconds at which the next blocklist entry expires and {@link write} must be called. */
   get nextExpiryMs(): number | undefined {
@@ -112,13 +137,15 @@ export class FlowBlocklist {
         // IPVS translates the client's packets only after the blocklist has seen them.
         ...(isIpvsFlow(flow) ? [[name, ...client, original.destination, original.destinationPort]] : []),
       ].map((fields) => fields.join(" . "));
-      if (elements.size >= 2 * MAX_FLOWS && !tuples.every((element) => elements.has(element))) {
+      const isFull = elements.size - this.#extended[family].size >= 2 * MAX_FLOWS;
+      if (isFull && !tuples.every((element) => elements.has(element))) {
         overflow++;
         continue;
       }
       for (const element of tuples) {
         elements.set(element, nowMs + BLOCK_MS);
         this.#flows.set(element, flow);
+        this.#extended[family].delete(element);
       }
       this.#changed.add(family);
     }
@@ -132,27 +159,39 @@ export class FlowBlocklist {
 
   /** Unblocks flows that are no longer denied, as of the next {@link write}. Keeps entries from a previous run. */
   unblockAllowed(isDenied: (flow: Flow) => boolean): void {
-    for (const [element, flow] of this.#flows) {
-      if (isDenied(flow)) continue;
-      this.#flows.delete(element);
-      this.#expiries[flow.family].delete(element);
-      this.#changed.add(flow.family);
+    for (const [element, flow] of this.#flows) if (!isDenied(flow)) this.#remove(flow.family, element);
+  }
+
+  #remove(family: Family, element: string): void {
+    this.#flows.delete(element);
+    this.#expiries[family].delete(element);
+    this.#extended[family].delete(element);
+    this.#changed.add(family);
+  }
+
+  #expire(family: Family, nowMs: number): void {
+    const extended = this.#extended[family];
+    for (const [element, untilMs] of this.#expiries[family]) {
+      if (untilMs > nowMs) continue;
+      if (this.#coversIdle && element.startsWith("tcp ") && this.#flows.has(element) && !extended.has(element)) {
+        extended.add(element);
+        this.#expiries[family].set(element, nowMs + IDLE_BLOCK_MS);
+      } else this.#remove(family, element);
+    }
+    for (const element of extended) {
+      if (extended.size <= 2 * MAX_IDLE_FLOWS) break;
+      this.#remove(family, element);
     }
   }
 
   /** Removes expired entries and writes the changed blocklist tables to the kernel. Throws an NftError. */
   write(nft: NftConnection, now: ClockReading): void {
     for (const family of [4, 6] as const) {
+      this.#expire(family, now.monotonicMs);
+      if (!this.#changed.has(family)) continue;
       const elements = this.#expiries[family];
       let lastMs = now.monotonicMs;
-      for (const [element, untilMs] of elements) {
-        lastMs = Math.max(lastMs, untilMs);
-        if (untilMs > now.monotonicMs) continue;
-        elements.delete(element);
-        this.#flows.delete(element);
-        this.#changed.add(family);
-      }
-      if (!this.#changed.has(family)) continue;
+      for (const untilMs of elements.values()) lastMs = Math.max(lastMs, untilMs);
       const expiresAtMs = Math.ceil(now.unixMs + lastMs - now.monotonicMs);
       const all = [...elements.keys()];
       nft.run(replaceTable(family, all.slice(0, BATCH_ELEMENTS), expiresAtMs, this.#isRecheckDue && family === 4));
@@ -202,5 +241,9 @@ function replaceTable(family: Family, elements: readonly string[], expiresAtMs: 
       .addChain(table, hook, { type: "filter", hook, priority: PRIORITY, policy: "accept" })
       .addRule(table, hook, { statements: reset, comment })
       .addRule(table, hook, { statements: [isBlocked, COUNTER, verdict(DROP)], comment });
+  // The resets of the rules above also pass the output hook, but conntrack does not regard them as new.
+  transaction
+    .addChain(table, "output", { type: "filter", hook: "output", priority: PRIORITY, policy: "accept" })
+    .addRule(table, "output", { statements: [newFlow(), isBlocked, COUNTER, verdict(DROP)], comment });
   return transaction;
 }

@@ -1,36 +1,58 @@
+import type { Flow } from "@bulrush/netlink";
 import type { NftOperation } from "@bulrush/nftables";
+import type { ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
 import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
 import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
-import { deleteFlows, findDeniedFlows, createFlowEvaluator, type RecheckInputs } from "./denied-flows.ts";
+import { createFlowEvaluator, type RecheckInputs } from "./denied-flows.ts";
 import { FlowBlocklist } from "./flow-blocklist.ts";
+import { RevocationScope } from "./revocation-scope.ts";
 
 const MAX_ATTEMPTS = 4;
+/** Under sustained churn, revocation reads conntrack at most four times a second and takes a fifth of the time. */
+const REVOCATION_PACE = { idleRatio: 4, minPauseMs: 250 } as const;
+/** Interval at which a postponed revocation checks whether the agent has left its saved state. */
+const STALE_POLL_MS = 500;
 
 /**
  * Rechecks established connections after policy rules were missing from the kernel, and terminates those that policy
  * denies. The transaction that restores the rules also records that a recheck is due, so a restart does not lose it.
  * The longer a recheck takes, the longer the pause before the next one.
+ *
+ * With `TerminateDeniedConnections`, it also rechecks the flows that an update may have denied (revocation). Updates
+ * that arrive during a pause share one recheck, and are not acknowledged until it has succeeded.
  */
 export class FlowRecheck implements Reconciler {
   readonly #host: Host;
   readonly #ruleset: RulesetManagers;
   readonly #pacer = new ReadBackPacer();
-  readonly #blocklist = new FlowBlocklist();
+  readonly #blocklist: FlowBlocklist;
+  readonly #revocationPacer = new ReadBackPacer(REVOCATION_PACE);
+  /** Undefined unless revocation is enabled. */
+  readonly #scope: RevocationScope | undefined;
+  readonly #isInputStale: () => boolean;
+  #hasCurrentInput = false;
   #isAdopted = false;
   #isDue = false;
   #attempts = 0;
   /** The value of the nftables transaction counter when the blocked flows were last evaluated against policy. */
   #generation = -1;
 
-  constructor(host: Host, ruleset: RulesetManagers) {
+  constructor(host: Host, ruleset: RulesetManagers, isInputStale: () => boolean) {
     this.#host = host;
     this.#ruleset = ruleset;
+    this.#isInputStale = isInputStale;
+    this.#blocklist = new FlowBlocklist({ coversIdle: host.config.TerminateDeniedConnections });
+    this.#scope = host.config.TerminateDeniedConnections ? new RevocationScope() : undefined;
   }
 
   get hasPendingWork(): boolean {
-    return this.#isDue;
+    return this.#isDue || this.#scope?.isEmpty === false;
+  }
+
+  onUpdate(message: ToDataplane): void {
+    this.#scope?.onUpdate(message);
   }
 
   /**
@@ -46,28 +68,67 @@ export class FlowRecheck implements Reconciler {
   apply(context: ApplyContext): void {
     const { clock, counters } = this.#host;
     this.#writeBlocklist(context);
+    if (this.#scope?.isEmpty === false) {
+      this.#revoke(this.#scope, context);
+      context.delaysMark = !this.#scope.isEmpty;
+    }
     const isStale = this.#blocklist.hasBlockedFlows && this.#generation !== counters.nftTransactions;
     if (!this.#isDue && !isStale) return;
     const startMs = clock.monotonicMs();
     const waitMs = this.#pacer.waitMs(startMs);
     if (waitMs > 0) return context.requeueAt(startMs + waitMs);
     this.#generation = counters.nftTransactions;
-    if (this.#isDue) this.#terminateDenied(context);
+    if (this.#isDue) this.#recheckAfterGap(context);
     else this.#unblockAllowed(context);
     this.#pacer.record(startMs, clock.monotonicMs());
   }
 
-  #terminateDenied(context: ApplyContext): void {
-    const { kernel, log, nowMs } = context;
+  /** Terminates the denied flows in `scope` and clears it, unless it is too early or an operation fails. */
+  #revoke(scope: RevocationScope, context: ApplyContext): void {
+    const { clock, counters } = this.#host;
+    const startMs = clock.monotonicMs();
+    // Saved state can be older than the policy that admitted a connection, and termination cannot be undone.
+    this.#hasCurrentInput ||= !this.#isInputStale();
+    const waitMs = this.#hasCurrentInput ? this.#revocationPacer.waitMs(startMs) : STALE_POLL_MS;
+    if (waitMs > 0) return context.requeueAt(startMs + waitMs);
+    try {
+      const flows = this.#terminateDenied(context, scope.matcher());
+      if (flows > 0) context.log("info", "Terminated connections that policy no longer allows", { flows });
+      this.#generation = counters.nftTransactions;
+      if (!context.hasFailed) scope.clear();
+    } catch (error) {
+      context.fail("terminate denied connections", error);
+    }
+    this.#revocationPacer.record(startMs, clock.monotonicMs());
+  }
+
+  /**
+   * Terminates the denied flows that satisfy `isInScope`, and unblocks flows that are allowed again. Returns the number
+   * of conntrack entries deleted. Throws if flows or routes cannot be listed, or an entry cannot be deleted.
+   */
+  #terminateDenied(context: ApplyContext, isInScope: (flow: Flow) => boolean): number {
+    const evaluate = createFlowEvaluator(this.#inputs());
+    this.#blocklist.unblockAllowed((flow) => evaluate(flow) === "block");
+    let overflow = 0;
+    const deleted = context.kernel.conntrack.deleteFlowsWhere(
+      (flow) => {
+        const action = isInScope(flow) ? evaluate(flow) : "keep";
+        if (action === "block") overflow += this.#blocklist.add([flow], context.nowMs);
+        return action !== "keep";
+      },
+      // Block the denied flows before deleting their conntrack entries. Otherwise a packet could recreate an entry.
+      () => this.#writeBlocklist(context),
+    );
+    if (overflow > 0)
+      context.log("warn", "Too many denied flows to block them all; some may resume", { flows: overflow });
+    return deleted;
+  }
+
+  #recheckAfterGap(context: ApplyContext): void {
+    const { log } = context;
     try {
       this.#isDue = false;
-      const denied = findDeniedFlows(this.#inputs());
-      const blocked = denied.flatMap(({ flow, shouldBlock }) => (shouldBlock ? [flow] : []));
-      const overflow = this.#blocklist.add(blocked, nowMs);
-      if (overflow > 0) log("warn", "Too many denied flows to block them all; some may resume", { flows: overflow });
-      // Block the denied flows before deleting their conntrack entries. Otherwise a packet could recreate an entry.
-      this.#writeBlocklist(context);
-      const flows = deleteFlows(denied, kernel.conntrack);
+      const flows = this.#terminateDenied(context, () => true);
       if (flows > 0) log("warn", "Terminated denied flows after an enforcement gap", { flows });
       this.#blocklist.clearRecheckDue();
       this.#writeBlocklist(context);
@@ -94,7 +155,7 @@ export class FlowRecheck implements Reconciler {
     const { pods, tables } = this.#ruleset;
     const tunnels = tunnelDevices(config);
     return {
-      ...kernel,
+      routes: kernel.routes,
       interfaces,
       isUplink: (name) => !pods.isPodInterface(name) && (config.MTUIfacePattern.test(name) || tunnels.has(name)),
       isWorkload: (name) => isWorkloadInterface(name, config.InterfacePrefix) || pods.isPodInterface(name),
