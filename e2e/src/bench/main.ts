@@ -5,6 +5,7 @@ import { calcBench } from "./calc.ts";
 import { datastoreBench } from "./datastore.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
 import { processesBench, scaleBench } from "./processes/bench.ts";
+import { revocationBench } from "./revocation/bench.ts";
 import type { Bench } from "./row.ts";
 import { TYPHA_BENCHES } from "./typha.ts";
 
@@ -18,6 +19,7 @@ const BENCHES: readonly Bench[] = [
   routesBench,
   churnBench,
   largeHostBench,
+  revocationBench,
   agentMemoryBench,
 ];
 

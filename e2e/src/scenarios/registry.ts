@@ -19,6 +19,7 @@ import { policyOnly } from "./policy-only.ts";
 import { randomKernel } from "./random-kernel.ts";
 import { realCluster } from "./real-cluster.ts";
 import { restore } from "./restore.ts";
+import { revocation } from "./revocation/scenario.ts";
 import { rollingRestart } from "./rolling-restart.ts";
 import { semanticsKernel } from "./semantics-kernel.ts";
 import type { Scenario } from "./scenario.ts";
@@ -41,6 +42,7 @@ export const SCENARIOS: readonly Scenario[] = [
   restore,
   bareHost,
   liveConfig,
+  revocation,
   direct,
   policyOnly,
   tunnelAddress,

@@ -69,7 +69,7 @@ export function guardedResources(): Resource[] {
 }
 
 /** Starts a test cluster with `guardedResources()` and waits until every agent has applied them. */
-export async function startGuardedSession(): Promise<LabSession> {
+export async function startGuardedSession(agentEnv: Readonly<Record<string, string>> = {}): Promise<LabSession> {
   const manifestDir = join(WORK_DIR, "manifests");
   const file = join(manifestDir, "world.json");
   // Add the NetworkPolicy only after Typha has cached a snapshot. An agent that applies that snapshot without the later
@@ -78,7 +78,7 @@ export async function startGuardedSession(): Promise<LabSession> {
     file,
     guardedResources().filter(({ kind }) => kind !== "NetworkPolicy"),
   );
-  const session = await LabSession.start({ workDir: WORK_DIR, manifestDir });
+  const session = await LabSession.start({ workDir: WORK_DIR, manifestDir, agentEnv });
   await session.refresh();
   writeManifest(file, guardedResources());
   await session.refresh();

@@ -26,7 +26,10 @@ export const HELM_VERSIONS: ReadonlyMap<string, () => Promise<string>> = new Map
 export const VARIANTS: Readonly<Record<string, readonly string[]>> = {
   defaults: [],
   networking: ["--set=networking.enabled=true,networking.mtu=1400,monitoring.enabled=true,typha.replicas=3"],
-  "AWS VPC": ["--set=agent.policyOnly=true,agent.interfacePrefix=eni,cniGate.enabled=true,certs.from=existing"],
+  "AWS VPC": [
+    "--set=agent.policyOnly=true,agent.interfacePrefix=eni,cniGate.enabled=true,certs.from=existing",
+    "--set=agent.terminateDeniedConnections=true",
+  ],
   WireGuard: ["--set=agent.wireguard=true,typha.autoscaler.enabled=true,crds.apiGroup=crd.projectcalico.org/v1"],
 };
 

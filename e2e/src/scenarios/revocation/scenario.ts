@@ -1,0 +1,263 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { must } from "@bulrush/base";
+import { runCli } from "@bulrush/ctl/testing";
+import { loadManifests } from "@bulrush/datastore/manifests";
+import type { Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
+import { ADMIN_URL } from "../../harness/lab/cluster.ts";
+import { WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import type { NetNamespace } from "../../harness/lab/namespace.ts";
+import { LabSession } from "../../harness/lab/session.ts";
+import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { calico, runningPod } from "../../harness/resources.ts";
+import type { Scenario } from "../scenario.ts";
+import { Connection } from "./connection.ts";
+
+const MANIFESTS = join(WORK_DIR, "manifests");
+const FILE = join(MANIFESTS, "world.json");
+const HOSTS = ["host-a", "host-b"] as const;
+const SIDES = ["server", "client"] as const;
+/** The server runs on host-a, and `far` on host-b. Each name is also the pod's `app` label. */
+const PODS = { server: "1", near: "1", bystander: "1", far: "2" } as const;
+type PodName = keyof typeof PODS;
+const SERVICE = ["10.96.0.10", "fd96::10"] as const;
+const NODE_A = ["192.0.2.1", "fd00::1"] as const;
+/** The Service maps each port to the server's port that is this much higher. */
+const SERVICE_PORT_OFFSET = 10_000;
+const FIRST_PORT = 20_000;
+const MAX_CONNECTIONS = 500;
+
+function addressesOf(pod: PodName): readonly [string, string] {
+  const number = 10 + Object.keys(PODS).indexOf(pod);
+  return [`10.65.${PODS[pod]}.${number}`, `fd65:${PODS[pod]}::${number}`];
+}
+
+/** The differences from a world in which every client may reach the server and its node. */
+interface Change {
+  readonly untrusted?: readonly PodName[];
+  /** Pods whose objects are deleted while their sockets stay open. */
+  readonly deleted?: readonly PodName[];
+  readonly blockedNets?: readonly string[];
+  readonly extra?: readonly Resource[];
+}
+
+function world({ blockedNets = [], deleted = [], extra = [], untrusted = [] }: Change): Resource[] {
+  const pods = (Object.keys(PODS) as PodName[]).filter((name) => !deleted.includes(name));
+  return [
+    ...HOSTS.map((name, i) => ({
+      apiVersion: "v1",
+      kind: "Node",
+      metadata: { name },
+      status: { addresses: [`192.0.2.${i + 1}`, `fd00::${i + 1}`].map((address) => ({ type: "InternalIP", address })) },
+    })),
+    { apiVersion: "v1", kind: "Namespace", metadata: { name: "world" } },
+    ...pods.map((name) =>
+      runningPod({
+        namespace: "world",
+        name,
+        labels: { app: name, trusted: String(!untrusted.includes(name)) },
+        node: PODS[name] === "1" ? "host-a" : "host-b",
+        ips: addressesOf(name),
+      }),
+    ),
+    {
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: "trusted-only", namespace: "world" },
+      spec: {
+        podSelector: { matchLabels: { app: "server" } },
+        ingress: [{ from: [{ podSelector: { matchLabels: { trusted: "true" } } }] }],
+      },
+    },
+    calico("GlobalNetworkSet", "blocked", { nets: ["203.0.113.0/24", ...blockedNets] }, { blocked: "true" }),
+    calico("GlobalNetworkPolicy", "blocked", {
+      order: 1,
+      selector: "app == 'server'",
+      types: ["Ingress"],
+      ingress: [{ action: "Deny", source: { selector: "has(blocked)" } }],
+    }),
+    ...extra,
+  ];
+}
+
+function denyEgress(kind: string, selector: string): Resource {
+  return calico(kind, "deny-egress", { order: 1, selector, types: ["Egress"], egress: [{ action: "Deny" }] });
+}
+
+const GUARDED_NODE = [
+  calico("HostEndpoint", "host-a", { node: "host-a", interfaceName: "eth0" }, { guarded: "true" }),
+  calico("GlobalNetworkPolicy", "node", {
+    selector: "has(guarded)",
+    types: ["Ingress", "Egress"],
+    ingress: [{ action: "Deny", source: { selector: "app == 'far'" } }, { action: "Allow" }],
+    egress: [{ action: "Allow" }],
+  }),
+];
+
+interface Step {
+  readonly name: string;
+  readonly change: Change;
+  /** Matches the names of the connections that must end, such as "far to service tcp/6". All others must survive. */
+  readonly ends?: RegExp;
+  readonly whileAgentsAreDown?: boolean;
+}
+
+const STEPS: readonly Step[] = [
+  { name: "a staged policy", change: { extra: [denyEgress("StagedGlobalNetworkPolicy", "has(app)")] } },
+  {
+    name: "a new egress policy",
+    change: { extra: [denyEgress("GlobalNetworkPolicy", "app == 'near'")] },
+    ends: /^near/,
+  },
+  { name: "a label change", change: { untrusted: ["near", "far"] }, ends: /^(near|far) to serv/ },
+  { name: "a network set change", change: { blockedNets: ["10.65.2.0/24"] }, ends: /^far to serv.*4$/ },
+  { name: "a host endpoint", change: { extra: GUARDED_NODE }, ends: /^far to node/ },
+  {
+    name: "a change while the agents are down",
+    change: { untrusted: ["far"] },
+    ends: /^far to serv/,
+    whileAgentsAreDown: true,
+  },
+  { name: "a peer's deletion", change: { deleted: ["far"] }, ends: /^far/ },
+];
+
+class Run {
+  readonly #session: LabSession;
+  #serial = 0;
+  ended = 0;
+  survived = 0;
+
+  constructor(session: LabSession) {
+    this.#session = session;
+  }
+
+  /** Translates the Service's addresses on every node, as kube-proxy does. */
+  addService(): void {
+    const ports = Array.from({ length: MAX_CONNECTIONS }, (_, i) => FIRST_PORT + i);
+    for (const [i, family] of ["ip", "ip6"].entries()) {
+      const map = ports.map((port) => `${port - SERVICE_PORT_OFFSET} : ${addressesOf("server")[i]} . ${port}`);
+      const input = `table ${family} proxy { chain services { type nat hook prerouting priority dstnat;
+        ${family} daddr ${SERVICE[i]} meta l4proto { tcp, udp } dnat ${family} to th dport map { ${map.join(", ")} }; }; }`;
+      for (const host of HOSTS) this.#host(host).run(() => execFileSync("nft", [input]));
+    }
+  }
+
+  async step({ change, ends, name, whileAgentsAreDown }: Step): Promise<void> {
+    const { cluster } = this.#session;
+    writeManifest(FILE, world({}));
+    await this.#session.refresh();
+    const connections = await this.#open();
+    await exchange(connections, [], 1);
+    if (whileAgentsAreDown === true) await Promise.all(HOSTS.map((host) => cluster.agent(host).stop("SIGKILL")));
+    writeManifest(FILE, world(change));
+    if (whileAgentsAreDown === true) for (const host of HOSTS) cluster.startAgent(host);
+    if (change.deleted === undefined) {
+      const { code, err, out } = await runCli(["wait", "-f", FILE, "--nodes", HOSTS.join(), "--admin", ADMIN_URL]);
+      assert.equal(code, 0, `bulrushctl wait failed\n${out}${err}`);
+    } else {
+      // `wait -f` cannot see deletions, and `refresh()` would remove the deleted pod's network namespace.
+      const { resources } = await loadManifests(MANIFESTS);
+      await this.#session.waitForSync((await cluster.store.sync(resources.map(({ resource }) => resource))).updates);
+    }
+
+    // Nothing sent from here on may arrive, because the agents have acknowledged the change.
+    const denied = connections.filter(({ plan }) => ends?.test(plan.name) === true);
+    const allowed = connections.filter((connection) => !denied.includes(connection));
+    for (const round of [2, 3, 4]) await exchange(allowed, denied, round);
+    for (const connection of denied) {
+      const { plan } = connection;
+      for (const side of SIDES)
+        assert.equal(connection.received(side), 1, `After ${name}, ${plan.name} reached the ${side}`);
+      // No reset reaches a process on the node or a deleted pod.
+      if (plan.protocol === "udp" || (change.deleted !== undefined && plan.name.includes("node"))) continue;
+      await waitFor(`${plan.name} is reset after ${name}`, () => {
+        for (const side of SIDES) connection.received(side);
+        return connection.isReset;
+      });
+    }
+    for (const connection of connections) connection.close();
+    this.ended += denied.length;
+    this.survived += allowed.length;
+  }
+
+  async #open(): Promise<Connection[]> {
+    const server = this.#pod("server");
+    const targets = [
+      { to: "server", server, addresses: addressesOf("server"), offset: 0 },
+      { to: "service", server, addresses: SERVICE, offset: SERVICE_PORT_OFFSET },
+      { to: "node", server: this.#host("host-a"), addresses: NODE_A, offset: 0 },
+    ];
+    const opening: Promise<Connection>[] = [];
+    for (const from of ["near", "far", "bystander"] as const)
+      for (const { addresses, offset, server, to } of targets)
+        for (const protocol of ["tcp", "udp"] as const)
+          for (const address of addresses) {
+            const port = FIRST_PORT + this.#serial++;
+            const name = `${from} to ${to} ${protocol}/${address.includes(":") ? 6 : 4}`;
+            // A TCP client must not escape by using a port below the server's, which makes it look like the server.
+            const clientPort = port + (protocol === "tcp" ? -15_000 : 15_000);
+            const client = this.#pod(from);
+            opening.push(
+              Connection.open({
+                name,
+                protocol,
+                client,
+                server,
+                address,
+                port,
+                servicePort: port - offset,
+                clientPort,
+              }),
+            );
+          }
+    return Promise.all(opening);
+  }
+
+  #pod(name: PodName): NetNamespace {
+    return must(this.#session.cluster.network.pod(`world/${name}`), name).namespace;
+  }
+
+  #host(name: string): NetNamespace {
+    return must(this.#session.cluster.network.host(name), name).namespace;
+  }
+}
+
+/**
+ * Sends a round on all connections and waits until it has crossed the allowed ones. The server sends first, because
+ * its egress is open and its packet could make conntrack track a terminated connection again.
+ */
+async function exchange(allowed: readonly Connection[], denied: readonly Connection[], round: number): Promise<void> {
+  for (const from of SIDES) {
+    for (const connection of [...denied, ...allowed]) connection.send(from, round);
+    const to = from === "server" ? "client" : "server";
+    for (const connection of allowed)
+      await waitFor(
+        `round ${round} of ${connection.plan.name} reaches the ${to}`,
+        () => connection.received(to) === round,
+      );
+  }
+}
+
+export const revocation: Scenario = {
+  name: "revocation",
+  summary: "Changes of policy, labels and sets end the TCP and UDP connections that they deny, and no others",
+  async run({ progress }) {
+    writeManifest(FILE, world({}));
+    const agentEnv = { FELIX_TERMINATEDENIEDCONNECTIONS: "true", FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT" };
+    const session = await LabSession.start({ workDir: WORK_DIR, manifestDir: MANIFESTS, agentEnv });
+    try {
+      await session.refresh();
+      const run = new Run(session);
+      run.addService();
+      for (const step of STEPS) {
+        await run.step(step);
+        progress(`${step.name}: ${run.ended} connections ended and ${run.survived} survived so far`);
+      }
+      return { ended: run.ended, survived: run.survived };
+    } finally {
+      await session.stop();
+    }
+  },
+};
