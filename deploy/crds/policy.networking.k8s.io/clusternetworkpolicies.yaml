@@ -655,6 +655,13 @@ spec:
                                   - format: cidr
                               minItems: 1
                               maxItems: 100
+                            domainNames:
+                              type: array
+                              items:
+                                type: string
+                                pattern: "^(\\*\\.)?([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.?$"
+                              minItems: 1
+                              maxItems: 25
                           x-kubernetes-preserve-unknown-fields: true
                         minItems: 1
                         maxItems: 100
@@ -1319,6 +1326,13 @@ spec:
                                   - format: cidr
                               minItems: 1
                               maxItems: 100
+                            domainNames:
+                              type: array
+                              items:
+                                type: string
+                                pattern: "^(\\*\\.)?([a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.)+[a-zA-Z0-9]([-a-zA-Z0-9_]*[a-zA-Z0-9])?\\.?$"
+                              minItems: 1
+                              maxItems: 25
                           x-kubernetes-preserve-unknown-fields: true
                         minItems: 1
                         maxItems: 100

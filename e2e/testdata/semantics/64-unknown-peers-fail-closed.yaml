@@ -9,7 +9,7 @@ spec:
   egress:
     - name: accepted
       action: Accept
-      to: [{domainNames: [example.org]}]
+      to: [{futurePeer: [example.org]}]
     - name: denied
       action: Deny
       to: [{services: {matchLabels: {kubernetes.io/os: linux}}}]

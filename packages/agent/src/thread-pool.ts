@@ -1,6 +1,7 @@
 /**
  * Size of the libuv thread pool. Import this module first, because libuv reads the size on first use. Each kernel
- * monitor (routes, nftables, packet log) occupies a thread, and the default four are needed for files, DNS and TLS.
+ * monitor (routes, nftables, packet log, DNS queue) occupies a thread, and the default four are needed for
+ * files, DNS and TLS.
  */
 const THREADS = "8";
 

@@ -23,3 +23,4 @@ export { readTrackedFlows, type TrackedFlow } from "./features/flow-recheck/trac
 export type { DeniedConnection, ShadowReport } from "./api/shadow-report.ts";
 export { shadowConnections } from "./features/shadow/shadow-connections.ts";
 export { createShadowDataplane } from "./features/shadow/shadow-dataplane.ts";
+export { type LearnedAddress, readLearnedAddresses } from "./features/domain-names/learned-addresses.ts";

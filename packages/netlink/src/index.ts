@@ -40,3 +40,9 @@ export { errnoName } from "./system/errno.ts";
 export { type Ethtool, openEthtool } from "./system/ethtool.ts";
 export { type LegacyTable, readLegacyTable } from "./system/legacy-iptables.ts";
 export { trimNativeHeap } from "./system/native.ts";
+export {
+  openPacketQueue,
+  type PacketQueue,
+  type PacketQueueOptions,
+  type QueuedPacket,
+} from "./queue/open-packet-queue.ts";

@@ -1,5 +1,5 @@
 import type { TableRef } from "./operation.ts";
-import type { CountedRule, FlowtableReadback, TableReadback } from "./readback.ts";
+import type { CountedRule, FlowtableReadback, SetReadback, TableReadback } from "./readback.ts";
 import type { TableFamily } from "./state.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -35,6 +35,11 @@ export interface NftConnection {
    * Throws `NFT_READ_FAILED` if the dump fails.
    */
   flowtables(family: TableFamily, name: string): FlowtableReadback[];
+  /**
+   * Lists the sets with timeouts of a table. Unlike {@link readTable}, this tolerates concurrent changes, which are
+   * frequent for such sets. Returns an empty list if the table does not exist. Throws a NetlinkError if a dump fails.
+   */
+  timeoutSets(family: TableFamily, name: string): SetReadback[];
   /** Lists the tables of every supported family. Throws a NetlinkError if the listing fails. */
   tables(): TableRef[];
   /** Closes the netlink socket. The connection cannot be used afterward. */

@@ -15,6 +15,18 @@ export interface SetShape {
   readonly interval: boolean;
   /** The maximum number of elements. See {@link SetState.size}. */
   readonly size?: number;
+  /** Whether the set's elements expire. See {@link SetState.timeout}. */
+  readonly timeout?: true;
+}
+
+/** An element of a set with timeouts. */
+export interface ExpiringElement {
+  /** The element in canonical text. */
+  readonly element: string;
+  /** Milliseconds until the kernel removes the element. Must be at least 1. */
+  readonly timeoutMs: number;
+  /** A comment of at most 253 bytes, or "". */
+  readonly comment: string;
 }
 
 /** A verdict map without its elements. */
@@ -81,6 +93,13 @@ export type NftOperation =
       readonly elements: readonly string[];
       readonly exclusive?: boolean;
     }
+  /** Adds elements to a set with timeouts. Whether an existing element is renewed depends on the kernel version. */
+  | {
+      readonly kind: "add-expiring-elements";
+      readonly table: TableRef;
+      readonly set: SetShape;
+      readonly elements: readonly ExpiringElement[];
+    }
   /** Removes elements from a set. Fails with ENOENT if any element is missing. */
   | {
       readonly kind: "delete-elements";
@@ -134,6 +153,7 @@ export function describeOperation(operation: NftOperation): string {
     case "flush-set":
       return `${prefix} ${operation.set}`;
     case "add-elements":
+    case "add-expiring-elements":
     case "delete-elements":
       return `${prefix} ${operation.set.name} (${operation.elements.length})`;
     case "add-map":

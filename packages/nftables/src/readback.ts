@@ -1,4 +1,4 @@
-import type { RuleHandle } from "./operation.ts";
+import type { ExpiringElement, RuleHandle } from "./operation.ts";
 import type { BaseChain, KeyField, TableFamily } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -59,6 +59,9 @@ export interface SetReadback {
   readonly interval: boolean;
   /** The maximum number of elements. Absent if the set is unbounded. */
   readonly size?: number;
+  readonly timeout?: true;
+  /** The elements of a set with timeouts, each with its remaining time. `elements` is then empty. */
+  readonly expiring?: readonly ExpiringElement[];
   /** The elements in the canonical text of {@link SetState}. A range that is not a CIDR appears as "first-last". */
   readonly elements: ReadonlySet<string>;
 }

@@ -74,6 +74,11 @@ export interface SetState {
    * and rejects further elements with ENFILE. Changing the size recreates the set. If unset, the set grows as needed.
    */
   readonly size?: number;
+  /**
+   * Whether the set's elements expire. They are then written with `Transaction.addExpiringElements` and are not part of
+   * the desired state: `elements` is empty, and a plan leaves the kernel's elements alone.
+   */
+  readonly timeout?: true;
   readonly elements: ReadonlySet<string>;
 }
 

@@ -94,6 +94,11 @@ export type Statement =
    * manages: before version 1.8.8, iptables ignores a native port match when it lists or saves a rule.
    */
   | { readonly kind: "xt-udp"; readonly port: number }
+  /**
+   * Holds the packet in an NFQUEUE until the process that has bound the queue releases it. Without such a process, the
+   * packet is accepted. `xt` selects the iptables target, for kernels that lack the native statement.
+   */
+  | { readonly kind: "queue"; readonly queue: number; readonly xt: boolean }
   /** Counts packets and bytes. The counter resets when the rule is recreated. */
   | { readonly kind: "counter" }
   | { readonly kind: "verdict"; readonly verdict: Verdict }

@@ -1,4 +1,12 @@
-import type { FlowtableShape, MapShape, NftOperation, RuleHandle, SetShape, TableRef } from "./operation.ts";
+import type {
+  ExpiringElement,
+  FlowtableShape,
+  MapShape,
+  NftOperation,
+  RuleHandle,
+  SetShape,
+  TableRef,
+} from "./operation.ts";
 import type { BaseChain, RuleState } from "./state.ts";
 import type { Verdict } from "./statement.ts";
 
@@ -88,6 +96,11 @@ export class Transaction {
   /** Adds elements to a set. Does nothing if the list is empty. */
   addElements(table: TableRef, set: SetShape, elements: readonly string[]): this {
     return elements.length === 0 ? this : this.#add({ kind: "add-elements", table, set, elements });
+  }
+
+  /** Adds elements to a set with timeouts. Does nothing if the list is empty. */
+  addExpiringElements(table: TableRef, set: SetShape, elements: readonly ExpiringElement[]): this {
+    return elements.length === 0 ? this : this.#add({ kind: "add-expiring-elements", table, set, elements });
   }
 
   /** Removes elements from a set. Does nothing if the list is empty. */

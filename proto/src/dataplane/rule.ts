@@ -31,6 +31,11 @@ export interface DataplaneRule {
   readonly src_net?: readonly string[];
   readonly src_ports?: readonly PortRange[];
   readonly dst_net?: readonly string[];
+  /**
+   * Lowercase domain names without a final dot, each optionally prefixed with `*.`. Matches the addresses that the
+   * source pod has resolved for any of them. Only in Allow rules, and never empty.
+   */
+  readonly dst_domains?: readonly string[];
   readonly dst_ports?: readonly PortRange[];
   readonly icmp?: IcmpMatch;
   readonly src_ip_set_ids?: readonly string[];

@@ -65,7 +65,7 @@ function nameOf({ kind, metadata, apiVersion }: KubeObject): string {
 for (const object of UPSTREAM) {
   test(`validation reports only unsupported fields in ${nameOf(object)}`, () => {
     for (const { path, message } of validateResource(object as unknown as Resource))
-      assert.match(message, /^Unknown field|^Peers of kind "domainNames"/, path.join("."));
+      assert.match(message, /^Unknown field|^domainNames peers are supported only/, path.join("."));
   });
 }
 

@@ -59,6 +59,8 @@ export function encodeRule(
   writeField(writer, 131, rule.original_dst_service_namespace);
   writeField(writer, 132, rule.original_src_service);
   writeField(writer, 133, rule.original_src_service_namespace);
+  // Felix has no such field. It is appended so that the rule's ID depends on it.
+  writeField(writer, 1000, rule.dst_domains);
   return writer.finish(true);
 }
 

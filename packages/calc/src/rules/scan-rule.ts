@@ -81,6 +81,7 @@ export function scanRule(rule: Rule, cache: SpecCache): ScannedRule {
     destination.setIds = [...(destination.setIds ?? []), spec.id];
   }
   if (destination.nets) draft.dst_net = destination.nets;
+  if (rule.dst_domains?.length) draft.dst_domains = rule.dst_domains;
   if (destination.ranges) draft.dst_ports = destination.ranges;
   if (destination.setIds) draft.dst_ip_set_ids = destination.setIds;
   if (destination.namedIds) draft.dst_named_port_ip_set_ids = destination.namedIds;

@@ -45,6 +45,17 @@ const STARTUP = settings(
       critical: false,
       doc: "Maximum nftables cost of one namespace's policies on a node: at most about 8 per rule, 4 per selector, 1 per port or CIDR, and 80 per distinct list of ports or CIDRs.",
     },
+    DNSTrustedServers: {
+      type: listOf(felix.dnsServer),
+      default: "k8s-service:kube-system/kube-dns",
+      doc: "Resolvers whose replies on port 53 open addresses for `domainNames` rules, as the pods address them. See [Allow egress by domain name](../../docs/how-to/domain-names.md).",
+    },
+    DNSMinimumTTL: {
+      type: int({ min: 0, max: 86_400 }),
+      default: 30,
+      critical: false,
+      doc: "Minimum number of seconds for which an address learned from DNS accepts new connections.",
+    },
     StateDir: {
       type: text("path"),
       default: "/var/lib/bulrush",

@@ -13,7 +13,7 @@ import {
 } from "../field.ts";
 import { invalid } from "../invalid-value.ts";
 import type { SettingType } from "../setting.ts";
-import { int, listOf, matching, oneOf, optional, refine, stringType } from "../types.ts";
+import { int, listOf, matching, oneOf, optional, refine, stringType, text } from "../types.ts";
 
 const UINT32_MAX = 0xffff_ffff;
 const MAX_ROUTE_TABLES = 65_535;
@@ -207,3 +207,10 @@ const timeoutField = objectField(
 );
 
 export const timeoutOverrides = listOf(timeoutOverride, arrayField(timeoutField));
+
+/** A DNS resolver: an IP address, or a Service that stands for its cluster IPs. */
+export const dnsServer = refine(
+  text("IP address or k8s-service:NAMESPACE/NAME"),
+  (server) => parseAddress(server) !== undefined || /^k8s-service:[a-z0-9-]+\/[a-z0-9-]+$/.test(server),
+  "is neither an IP address nor k8s-service:NAMESPACE/NAME",
+);

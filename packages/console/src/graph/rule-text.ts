@@ -19,7 +19,7 @@ export function formatRule(rule: Rule): string {
     service: formatService(rule.src_service, rule.src_service_ns),
   });
   const to = formatPeer({
-    nets: mergeNets(rule.dst_net, rule.dst_nets),
+    nets: [...mergeNets(rule.dst_net, rule.dst_nets), ...(rule.dst_domains ?? [])],
     notNets: mergeNets(rule["!dst_net"], rule["!dst_nets"]),
     selector: rule.dst_node_selector ? `nodes ${rule.dst_node_selector}` : rule.dst_selector,
     notSelector: rule["!dst_selector"],

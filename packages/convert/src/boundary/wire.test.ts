@@ -88,6 +88,7 @@ const INVALID_CONDITIONS: readonly object[] = [
   { icmp_type: 256, icmp_code: 0 },
   { dst_service: "db", dst_service_ns: 7 },
   { domains: ["example.org"] },
+  { dst_domains: ["*"] },
 ];
 
 for (const condition of INVALID_CONDITIONS) {

@@ -136,17 +136,26 @@ test("fails closed on a rule with an unknown peer type", () => {
   assert.deepEqual(ingressOf({ action: "Pass", from, protocols }).fields, ["spec.ingress[0].from[1].nodes"]);
 });
 
-test("fails closed on a rule with domain names and keeps its ports", () => {
+test("fails closed on a Deny rule with domain names and keeps its ports", () => {
   const to = [{ domainNames: ["example.org"] }, { networks: ["10.0.0.0/8"] }];
   const protocols = [{ destinationNamedPort: "https" }];
   const { spec, fields } = convert({
     egress: [
-      { action: "Accept", to },
+      { action: "Accept", to: [{ domainNames: ["a.*.example.org"] }] },
       { action: "Deny", to, protocols },
     ],
   });
   assert.deepEqual(spec?.egress, [{ action: "Deny", destination: { ports: ["https"] } }]);
-  assert.deepEqual(fields, ["spec.egress[0].to[0].domainNames", "spec.egress[1].to[0].domainNames"]);
+  assert.deepEqual(fields, ["spec.egress[0].to[0].domainNames[0]", "spec.egress[1].to[0].domainNames"]);
+});
+
+test("keeps domain names apart from other peers when it merges a large rule", () => {
+  const domainNames = Array.from({ length: 9 }, (_, i) => `n${i}.example.org`);
+  const to = [...domainNames.map((name) => ({ domainNames: [name] })), { networks: ["10.0.0.0/8"] }];
+  assert.deepEqual(convert({ egress: [{ action: "Accept", to }] }).spec?.egress, [
+    { action: "Allow", destination: { nets: ["10.0.0.0/8"], notNets: [] } },
+    { action: "Allow", destination: { domainNames } },
+  ]);
 });
 
 test("fails closed on a policy with an invalid subject", () => {

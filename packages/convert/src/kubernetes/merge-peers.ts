@@ -2,8 +2,8 @@ import { type Cidr, compareCidrs, containsCidr, formatCidr, parseCidr } from "@b
 import type { EntityRule } from "@bulrush/model";
 import { entitySelector } from "../item/selector.ts";
 
-/** The peer of a converted rule. Only conversion sets `nodeSelector`: the schemas of Calico policies reject it. */
-export type Peer = EntityRule & { readonly nodeSelector?: string };
+/** The peer of a converted rule. Only conversion sets the extra fields: the schemas of Calico policies reject them. */
+export type Peer = EntityRule & { readonly nodeSelector?: string; readonly domainNames?: readonly string[] };
 
 /**
  * Maximum length of a selector that merges several policy peers: half of the selector parser's limit. Peers that would
@@ -17,9 +17,18 @@ const MAX_UNION_LENGTH = 524_288;
  * @param namespace The policy's namespace. Empty for cluster-scoped policies.
  */
 export function mergePeers(peers: readonly Peer[], namespace: string): Peer[] {
-  const { nodes = [], others = [] } = Object.groupBy(peers, ({ nodeSelector }) => (nodeSelector ? "nodes" : "others"));
-  const { blocks = [], pods = [] } = Object.groupBy(others, ({ nets }) => (nets ? "blocks" : "pods"));
-  return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace), ...mergeNodes(nodes)];
+  const { blocks = [], names = [], nodes = [], pods = [] } = Object.groupBy(peers, kindOf);
+  return [...mergeBlocks(blocks), ...mergeSelectors(pods, namespace), ...mergeNodes(nodes), ...mergeNames(names)];
+}
+
+function kindOf({ domainNames, nets, nodeSelector }: Peer): "blocks" | "names" | "nodes" | "pods" {
+  if (domainNames) return "names";
+  if (nodeSelector) return "nodes";
+  return nets ? "blocks" : "pods";
+}
+
+function mergeNames(peers: readonly Peer[]): readonly Peer[] {
+  return peers.length < 2 ? peers : [{ domainNames: peers.flatMap((peer) => peer.domainNames ?? []) }];
 }
 
 function mergeNodes(peers: readonly Peer[]): readonly Peer[] {

@@ -41,7 +41,7 @@ export const explain: Command = {
     {
       name: "to",
       value: "POD|IP",
-      doc: "Destination: any form accepted by --from, or service:NAMESPACE/NAME for all of its backends.",
+      doc: "Destination: any form accepted by --from, a domain name, or service:NAMESPACE/NAME for all of its backends.",
     },
     {
       name: "protocol",

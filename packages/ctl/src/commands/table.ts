@@ -98,6 +98,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./counters.ts")).counters,
   },
   {
+    name: "dns",
+    summary: "List the addresses that this node has learned from DNS",
+    load: async () => (await import("./dns.ts")).dns,
+  },
+  {
     name: "endpoints",
     summary: "List this node's endpoints and their policies",
     load: async () => (await import("../agent/endpoints.ts")).endpoints,

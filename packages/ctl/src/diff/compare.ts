@@ -106,6 +106,7 @@ export function compareStates(before: Explainer, after: Explainer, maxFlows: num
   }
   const reasons = [
     ...incomplete,
+    ...(rulesOf(relevantNames).some((rule) => rule.dst_domains) ? ["flows to domain names are not compared"] : []),
     ...(evaluatedFlows === total ? [] : [`${evaluatedFlows} of ${total} flows were evaluated: raise --max-flows`]),
   ];
   return {

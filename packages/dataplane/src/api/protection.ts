@@ -5,6 +5,7 @@ export const PROTECTION_PROBLEM_KINDS = [
   "StaleNodeAddress",
   "ForwardingBlocked",
   "LeftoverRules",
+  "DomainNamesUnavailable",
 ] as const;
 
 /** A condition on this node that leaves pod traffic unprotected or cut off. `kind` and `subject` identify it. */

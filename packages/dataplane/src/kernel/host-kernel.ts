@@ -5,6 +5,7 @@ import {
   openEthtool,
   openLogMonitor,
   openNeighborResponder,
+  openPacketQueue,
   openRouteConnection,
   openRouteMonitor,
   openWireguard,
@@ -54,6 +55,7 @@ export function openHostKernel(options: ConnectionOptions = {}): Kernel {
       openMonitor: (callbacks) => openRouteMonitor({ groups: ["links", "addresses", "routes"], ...callbacks }),
       openNftWatch,
       openLogMonitor,
+      openPacketQueue,
       close,
     };
   } catch (error) {

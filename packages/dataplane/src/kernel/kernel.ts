@@ -6,6 +6,8 @@ import type {
   LogMonitorOptions,
   NeighborResponder,
   NeighborResponderOptions,
+  PacketQueue,
+  PacketQueueOptions,
   RouteConnection,
   RouteMonitor,
   RouteMonitorOptions,
@@ -80,6 +82,8 @@ export interface Kernel {
   openNftWatch(callbacks: Pick<NftWatchOptions, "onChange" | "onLost" | "onError">): NftWatch;
   /** Binds NFLOG groups. Throws if another process has bound one of them. Callbacks never run from inside this call. */
   openLogMonitor(options: Pick<LogMonitorOptions, "groups" | "onPackets" | "onLost" | "onError">): LogMonitor;
+  /** Binds an NFQUEUE. Absent if unsupported. Throws on failure. Callbacks never run from inside this call. */
+  openPacketQueue?(options: PacketQueueOptions): PacketQueue;
   /** Closes the kernel connections. Callers must close the watches and monitors that they opened. */
   close(): void;
 }

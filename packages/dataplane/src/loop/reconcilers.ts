@@ -1,5 +1,6 @@
 import type { DataplaneEvents } from "../api/handle.ts";
 import type { Host, Reconciler } from "../core/reconciler.ts";
+import { DomainNames } from "../features/domain-names/domain-names.ts";
 import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
 import { FlowLog } from "../features/flow-log/flow-log.ts";
 import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts";
@@ -44,6 +45,7 @@ export interface Step {
  *
  *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
  *       └──> workload endpoints              ├─ tables, host endpoints ────> flow-offload
+ *                                            ├─ tables <──DNS queue, sets─> domain-names
  *                                            ├─ bridge table support ──────> pod-release
  *                                            └─ host endpoints ───┐
  *     bgp-peer-addresses ──lost routes───┐                        v
@@ -63,6 +65,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
   });
   const recheck = new FlowRecheck(host, policy.managers);
   const pods = new PodAttachments(host, discovery, policy);
+  const domainNames = new DomainNames(host, policy);
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
@@ -80,11 +83,13 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, routes.tables, vxlan) },
     { name: "bgp-peer-addresses", reconciler: peerAddresses },
     { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
+    { name: "domain-names", reconciler: domainNames },
 
     // The policy reconciler throws if it cannot program the nftables rules, so later reconcilers can assume that the
     // rules are in place.
     { name: "policy", reconciler: policy, refresh: "nftables" },
     { name: "pod-release", reconciler: { apply: (context) => pods.release(context) } },
+    { name: "domain-names-restore", reconciler: { apply: (context) => domainNames.restore(context) } },
     { name: "startup-block", reconciler: new StartupBlockRemoval() },
 
     // Forwarding sysctls, routes and devices let traffic in, so they are programmed after the policy rules. Established

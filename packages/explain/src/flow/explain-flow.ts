@@ -53,7 +53,7 @@ export function explainFlow(state: DataplaneState, flow: Flow, details: ExplainD
   const { verdicts: hosts, notes } = path;
   const workloads = [egress, ingress].filter((side) => side !== undefined);
   const verdicts = [...workloads, ...hosts].map(({ verdict }) => verdict);
-  const allNotes = [...serviceNotes(state, packet), ...notes];
+  const allNotes = [...serviceNotes(state, packet), ...domainNotes(packet), ...notes];
   return {
     verdict: combineVerdicts(verdicts),
     ipVersion: packet.ipVersion,
@@ -137,4 +137,11 @@ function serviceNotes(state: DataplaneState, packet: Packet): string[] {
         `${text} is an address of service ${namespace}/${name}: policy applies to the selected backend, not to the service IP`,
       ];
   return [];
+}
+
+function domainNotes({ domain }: Packet): string[] {
+  if (domain === undefined) return [];
+  return [
+    `${domain} is not resolved: the verdict assumes that the source looked it up at a trusted resolver, and that its address is in no selector and in no network other than /0`,
+  ];
 }

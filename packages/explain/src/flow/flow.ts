@@ -9,7 +9,9 @@ export type FlowEnd =
   | { readonly endpoint: WorkloadEndpointID }
   | { readonly host: string }
   | { readonly hostEndpoint: string }
-  | { readonly address: string };
+  | { readonly address: string }
+  /** A destination outside the cluster whose canonical domain name the source has just resolved. */
+  | { readonly domain: string };
 
 /** A flow to evaluate, described by the first packet of its connection. */
 export interface Flow {

@@ -29,7 +29,7 @@ import type { Packet } from "../testing/packet.ts";
 import { hasStagePolicy, evaluateNaively, type NaiveVerdict, type Stage } from "../testing/verdict.ts";
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
-const CLUSTERS = IS_LONG ? 3_000 : 150;
+const CLUSTERS = IS_LONG ? 3_000 : 300;
 const FLOWS = 30;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 const NO_FAILSAFE = { inbound: [], outbound: [] };

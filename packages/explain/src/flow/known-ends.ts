@@ -1,7 +1,7 @@
 import { nearestName } from "@bulrush/base";
 import type { DataplaneState } from "@bulrush/calc";
 import { formatAddress, parseAddress } from "@bulrush/ip";
-import type { PodResource, Update } from "@bulrush/model";
+import { canonicalDomain, isDomainPattern, type PodResource, type Update } from "@bulrush/model";
 import type { FlowEnd } from "./flow.ts";
 
 /** Resolves user-supplied names to flow sources and destinations. */
@@ -16,7 +16,8 @@ export interface KnownEnds {
 const END_FORMS = "namespace/pod nor an address";
 
 /**
- * Returns a resolver for `namespace/pod`, IP addresses, `node:NAME` and `hostendpoint:NODE/NAME`.
+ * Returns a resolver for `namespace/pod`, IP addresses, `node:NAME`, `hostendpoint:NODE/NAME` and, in the field
+ * "to", domain names.
  *
  * @param podResources Used to explain why an existing pod has no workload endpoint.
  */
@@ -48,6 +49,7 @@ export function knownEnds(
         return state.hostEndpoints.has(name)
           ? { hostEndpoint: name }
           : unknown("host endpoint", name, state.hostEndpoints.keys());
+      if (field === "to" && isDomainName(text)) return { domain: canonicalDomain(text) };
       if (!text.includes("/")) return { problem: `"${text}" (${field}) is neither ${END_FORMS}` };
       if (workloads.has(text)) return { workload: text };
       const pod = pods.get(text);
@@ -55,6 +57,11 @@ export function knownEnds(
       return unknown("pod", text, [...workloads, ...pods.keys()]);
     },
   };
+}
+
+/** Returns true for a domain name. A numeric last label indicates a mistyped address instead. */
+function isDomainName(text: string): boolean {
+  return isDomainPattern(text) && !/^\*|\.\d+\.?$/.test(text);
 }
 
 function missingEndpointReason(pod: PodResource): string {

@@ -1,5 +1,6 @@
 import type { IpSetDescription, DataplaneState } from "@bulrush/calc";
 import { type Address, containsAddress, formatAddress, parseCidr } from "@bulrush/ip";
+import { patternsMatching } from "@bulrush/model";
 import type { DataplaneRule, IcmpMatch, PortRange, RuleProtocol } from "@bulrush/proto";
 import { hasPorts, icmpProtocolFor, type Packet, protocolNumber, protocolText } from "./packet.ts";
 
@@ -28,6 +29,7 @@ export function matchRule(rule: DataplaneRule, context: MatchContext): RuleResul
     protocolMismatch(rule, context.packet) ??
     sideMismatch("source", sourceOf(rule, context.packet), context) ??
     sideMismatch("destination", destinationOf(rule, context.packet), context) ??
+    domainMismatch(rule, context.packet) ??
     servicePortMismatch(rule, context);
   return why === undefined ? MATCHED : { outcome: "not-matched", why };
 }
@@ -72,6 +74,8 @@ function protocolMismatch(rule: DataplaneRule, packet: Packet): string | undefin
 
 interface Side {
   readonly address: Address | undefined;
+  /** The domain name that stands for an unknown address. */
+  readonly domain?: string | undefined;
   readonly port: number | undefined;
   readonly nets: readonly string[] | undefined;
   readonly sets: readonly string[] | undefined;
@@ -101,6 +105,7 @@ function sourceOf(rule: DataplaneRule, packet: Packet): Side {
 function destinationOf(rule: DataplaneRule, packet: Packet): Side {
   return {
     address: packet.destination,
+    domain: packet.domain,
     port: packet.port,
     nets: rule.dst_net,
     sets: rule.dst_ip_set_ids,
@@ -114,9 +119,12 @@ function destinationOf(rule: DataplaneRule, packet: Packet): Side {
 }
 
 function sideMismatch(label: "source" | "destination", side: Side, context: MatchContext): string | undefined {
-  const text = side.address === undefined ? `unknown ${label}` : formatAddress(side.address);
+  const text = side.address === undefined ? (side.domain ?? `unknown ${label}`) : formatAddress(side.address);
   const port = side.port === undefined ? "none" : String(side.port);
-  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address))
+  // Whatever a name resolves to, its address is in a network that covers the whole IP family.
+  const coversName = (net: string): boolean =>
+    side.domain !== undefined && net.endsWith("/0") && net.includes(":") === (context.packet.ipVersion === 6);
+  if (isNonEmpty(side.nets) && !inNets(side.nets, side.address) && !side.nets.some(coversName))
     return `${label} ${text} is not in ${side.nets.join(", ")}`;
   for (const id of side.sets ?? [])
     if (!inSet(id, side.address, context))
@@ -144,6 +152,14 @@ function sideMismatch(label: "source" | "destination", side: Side, context: Matc
     if (inPortSet(id, side.address, side.port, context))
       return `${label} port ${port} of ${text} is in ${setText(id, context)}, which is excluded`;
   return undefined;
+}
+
+function domainMismatch({ dst_domains: patterns }: DataplaneRule, { domain }: Packet): string | undefined {
+  if (patterns === undefined) return undefined;
+  if (domain === undefined)
+    return `the rule matches only addresses that the source has resolved for ${patterns.join(", ")}`;
+  const isMatch = patternsMatching(domain).some((pattern) => patterns.includes(pattern));
+  return isMatch ? undefined : `destination ${domain} does not match ${patterns.join(", ")}`;
 }
 
 function servicePortMismatch(rule: DataplaneRule, context: MatchContext): string | undefined {

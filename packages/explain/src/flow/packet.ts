@@ -19,6 +19,8 @@ export interface Packet {
   /** The source address, or undefined if the endpoint has no address of this IP version. */
   readonly source: Address | undefined;
   readonly destination: Address | undefined;
+  /** The name that the source resolved. The destination address is then unknown. */
+  readonly domain?: string;
   readonly protocol: number;
   readonly sourcePort: number | undefined;
   readonly port: number | undefined;
@@ -70,6 +72,7 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
       ipVersion,
       source: from[ipVersion],
       destination: to[ipVersion],
+      ...("domain" in flow.destination && { domain: flow.destination.domain }),
       protocol: parseProtocol(flow.protocol, ipVersion),
       sourcePort: checkPort(flow.sourcePort, "source port"),
       port: checkPort(flow.port, "port"),
@@ -94,6 +97,7 @@ function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
     const workload = state.endpointsWithAddress(text)[0];
     return { address, workload, host: workload === undefined ? hostWithAddress(state, text) : undefined };
   }
+  if ("domain" in end) return { address: undefined, workload: undefined, host: undefined };
   if ("host" in end) {
     if (!state.hostMetadata.has(end.host) && hostEndpointsOf(state, end.host).length === 0)
       throw unknownEndpointError(`No node or host endpoint is known for ${end.host}`, end.host);

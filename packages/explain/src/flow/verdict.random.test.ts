@@ -21,7 +21,7 @@ import { randomFlow, type RandomFlow } from "../testing/random-flow.ts";
 import { evaluateNaively, type NaiveVerdict } from "../testing/verdict.ts";
 
 const IS_LONG = process.env["BULRUSH_LONG_TESTS"] === "1";
-const CLUSTERS = IS_LONG ? 5_000 : 200;
+const CLUSTERS = IS_LONG ? 5_000 : 400;
 const FLOWS = 40;
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
 
@@ -46,6 +46,7 @@ const REASONS = [
   "to itself",
   "omitted ip_version",
   "not-matched protocol",
+  "not-matched dst_domains",
   "not-matched !protocol",
   "not-matched icmp_type",
   "not-matched !icmp_type",

@@ -21,6 +21,8 @@ export interface Packet {
   readonly protocol: number;
   readonly src: { readonly address: Address; readonly port: number | undefined };
   readonly dst: { readonly address: Address; readonly port: number | undefined };
+  /** The name that the source resolved. The address of a name is in no set, and in no network but /0. */
+  readonly domain?: string;
   readonly icmp: { readonly type: number; readonly code: number } | undefined;
 }
 
@@ -60,9 +62,10 @@ function failedCondition(contents: Contents, rule: Rule, packet: Packet): string
   for (const end of ["src", "dst"] as const) {
     const side = sideOf(rule, end);
     const { address, port } = packet[end];
-    const inNet = (net: string): boolean => containsAddress(mustCidr(net), address);
+    const isName = end === "dst" && packet.domain !== undefined;
+    const inNet = (net: string): boolean => (!isName || net.endsWith("/0")) && containsAddress(mustCidr(net), address);
     const inRange = (range: PortRange): boolean => port !== undefined && port >= range.first && port <= range.last;
-    const inSet = (spec: SetSpec): boolean => isMember(contents, spec, packet.protocol, address, port);
+    const inSet = (spec: SetSpec): boolean => !isName && isMember(contents, spec, packet.protocol, address, port);
     if (side.nets.length > 0 && !side.nets.some(inNet)) return `${end}_nets`;
     if (side.notNets.some(inNet)) return `!${end}_nets`;
     const unmatched = side.sets.find((spec) => !inSet(spec));
@@ -75,6 +78,10 @@ function failedCondition(contents: Contents, rule: Rule, packet: Packet): string
     if (side.notPorts.some(inRange)) return `!${end}_ports`;
     if (side.notNamedPorts.some(inSet)) return `!${end}_ports, named`;
   }
+  const { domain = "" } = packet;
+  const matchesDomain = (pattern: string): boolean =>
+    pattern.startsWith("*.") ? domain.endsWith(pattern.slice(1)) : domain === pattern;
+  if (rule.dst_domains?.length && !rule.dst_domains.some(matchesDomain)) return "dst_domains";
   return undefined;
 }
 

@@ -30,13 +30,18 @@ export function randomFlow(choices: Choices, contents: Contents): RandomFlow | u
   if (workloads.length === 0) return undefined;
   const local = workloadEnd(choices.pick(workloads));
   const peer = choices.chance(0.7) ? workloadEnd(choices.pick(workloads)) : addressEnd(choices, workloads);
-  const [source, destination] = choices.chance(0.5) ? [local, peer] : [peer, local];
+  const [source, destination] = choices.chance(0.1)
+    ? [local, domainEnd(choices)]
+    : choices.chance(0.5)
+      ? [local, peer]
+      : [peer, local];
   const families = ([4, 6] as const).filter(
     (family) => source.addresses[family] !== undefined && destination.addresses[family] !== undefined,
   );
   const [first] = families;
   if (first === undefined) return undefined;
-  const isExplicit = choices.chance(0.4);
+  // A name has no IP version to default to.
+  const isExplicit = choices.chance(0.4) || "domain" in destination.flowEnd;
   const ipVersion = isExplicit ? choices.pick(families) : first;
   const transport = randomProtocol(choices, ipVersion);
   const addressOf = (end: End): Packet["src"]["address"] => {
@@ -57,6 +62,7 @@ export function randomFlow(choices: Choices, contents: Contents): RandomFlow | u
         typeof transport.protocol === "number" ? transport.protocol : (PROTOCOL_NUMBERS.get(transport.protocol) ?? 0),
       src: { address: addressOf(source), port: transport.sourcePort },
       dst: { address: addressOf(destination), port: transport.port },
+      ...("domain" in destination.flowEnd && destination.flowEnd),
       icmp: transport.icmp && { type: transport.icmp.type, code: transport.icmp.code ?? 0 },
     },
     source: source.workload,
@@ -92,6 +98,11 @@ function workloadEnd([key, value]: readonly [WorkloadEndpointKey, WorkloadEndpoi
     workload: value,
     addresses: { 4: value.ipv4_nets[0]?.split("/")[0], 6: value.ipv6_nets[0]?.split("/")[0] },
   };
+}
+
+function domainEnd(choices: Choices): End {
+  const domain = choices.pick(["example.com", "api.example.com", "a.b.example.com", "myexample.com", "example.org"]);
+  return { flowEnd: { domain }, workload: undefined, addresses: { 4: "8.8.8.8", 6: "2001:db8::1" } };
 }
 
 /** Picks an address that belongs to at most one workload, because a shared address is ambiguous. */

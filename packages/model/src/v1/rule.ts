@@ -14,6 +14,7 @@ import {
 } from "../schema/builders.ts";
 import { net, orEmpty, rulePort, v1Selector } from "../schema/formats.ts";
 import { isPresent } from "../v3/json-object.ts";
+import { domainPattern } from "./domain-name.ts";
 import { hasPorts, isNumericPort, PROTOCOL_NUMBERS, protocolNumber } from "./protocol.ts";
 
 /** Labels or annotations: a Map in memory and on the wire, an object in JSON. */
@@ -78,6 +79,8 @@ export const rule = strictObject(
     src_service_ns: string(),
     dst_net: singleNet,
     dst_nets: nets,
+    /** Matches the addresses that the source has resolved for these patterns. An extension of Calico's model. */
+    dst_domains: list(string(domainPattern)),
     dst_selector: v1Selector,
     dst_ports: ports,
     dst_service: string(),
@@ -114,6 +117,11 @@ export const rule = strictObject(
       if (value[field]?.some((port) => isPresent(value.protocol) || isNumericPort(port)))
         report("Ports need protocol tcp, udp or sctp", field);
     }
+  }),
+  inspect((value, report) => {
+    // Nothing obliges a pod to look a name up, so a name cannot deny traffic.
+    if (isPresent(value.dst_domains) && value.action !== "allow")
+      report("Domain names need action allow", "dst_domains");
   }),
   inspect((value, report) => {
     const message = "An ICMP code requires an ICMP type";

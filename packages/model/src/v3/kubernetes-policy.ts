@@ -32,6 +32,7 @@ import {
   portName,
   portNumber,
 } from "../schema/formats.ts";
+import { domainPattern } from "../v1/domain-name.ts";
 import { parsePort } from "../v1/protocol.ts";
 import { isPresent } from "./json-object.ts";
 import { emptyOnDelete, stagedAction } from "./policy.ts";
@@ -158,8 +159,7 @@ export type ClusterPolicySubject = Infer<typeof subject>;
 const hasEntries = expect<readonly unknown[]>("at least one entry", (items) => items.length > 0, { minItems: 1 });
 
 /**
- * Returns the schema of a ClusterNetworkPolicy peer. Unsupported peer types, such as `domainNames`, are
- * blocking errors.
+ * Returns the schema of a ClusterNetworkPolicy peer. Unknown peer types are blocking errors.
  */
 function clusterPeer<F extends Fields>(kinds: F) {
   const supported = inspect<object>((peer, report) => {
@@ -173,8 +173,18 @@ const egressPeer = clusterPeer({
   ...workloads,
   nodes: labelSelector,
   networks: list(string(net, enforceable(cidr)), hasEntries, maxItems(100)),
+  domainNames: list(string(domainPattern), hasEntries, maxItems(25)),
 });
 export type ClusterPolicyPeer = Infer<typeof egressPeer>;
+
+/** Rejects domain names in a rule with another action. Nothing obliges a pod to look a name up, so a name cannot deny. */
+function domainNamesOnlyIn(allowing: "Accept" | "Allow") {
+  return constraint<{ readonly action: string; readonly to: readonly ClusterPolicyPeer[] }>({
+    message: `domainNames peers are supported only in ${allowing} rules`,
+    violated: ({ action, to }) =>
+      action !== allowing && to.flatMap((peer, i) => (isPresent(peer.domainNames) ? [["to", i, "domainNames"]] : [])),
+  });
+}
 
 const clusterRuleFields = {
   name: string(maxLength(100)),
@@ -185,7 +195,10 @@ const ingressRule = strictObject({
   ...clusterRuleFields,
   from: required(list(clusterPeer(workloads), hasEntries, maxItems(100))),
 });
-const egressRule = strictObject({ ...clusterRuleFields, to: required(list(egressPeer, hasEntries, maxItems(100))) });
+const egressRule = strictObject(
+  { ...clusterRuleFields, to: required(list(egressPeer, hasEntries, maxItems(100))) },
+  domainNamesOnlyIn("Accept"),
+);
 /** An ingress or egress rule of a ClusterNetworkPolicy. */
 export type ClusterPolicyRule = Partial<Infer<typeof ingressRule> & Infer<typeof egressRule>>;
 
@@ -221,7 +234,7 @@ function adminPolicyFields(...actions: ("Allow" | "Deny" | "Pass")[]) {
   return {
     subject: required(subject),
     ingress: list(strictObject({ ...rule, from }), maxItems(100)),
-    egress: list(strictObject({ ...rule, to }), maxItems(100)),
+    egress: list(strictObject({ ...rule, to }, domainNamesOnlyIn("Allow")), maxItems(100)),
   };
 }
 

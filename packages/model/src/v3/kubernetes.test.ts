@@ -81,7 +81,7 @@ describeCases("cluster network policies", [
   cluster({ egress: [{ action: "Deny", to: [{ networks: ["0.0.0.0/0"] }] }] }),
   cluster({ egress: [{ action: "Deny", to: [{ networks: ["x"] }] }] }, "egress[0].to[0].networks[0]"),
   cluster({ egress: [{ action: "Deny", to: [{ networks: [] }] }] }, "egress[0].to[0].networks"),
-  cluster({ egress: [{ action: "Deny", to: [{ domainNames: ["a"] }] }] }, "egress[0].to[0].domainNames"),
+  cluster({ egress: [{ action: "Deny", to: [{ domainNames: ["example.org"] }] }] }, "egress[0].to[0].domainNames"),
   cluster(
     {
       egress: [

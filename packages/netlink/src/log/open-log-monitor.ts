@@ -1,11 +1,6 @@
-import { writeSync } from "node:fs";
-import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
-import { NETLINK_NETFILTER, NLMSG } from "../message/header.ts";
-import { decodeKernelAck, errorFromAck } from "../message/kernel-ack.ts";
-import { MessageReader } from "../message/message-reader.ts";
+import { NETLINK_NETFILTER } from "../message/header.ts";
 import { MessageWriter } from "../message/message-writer.ts";
-import { openMonitor } from "../socket/open-monitor.ts";
-import { receiveNonBlocking } from "../system/socket-fd.ts";
+import { openMonitor, sendSubscription } from "../socket/open-monitor.ts";
 import { decodeLogPacket, writeBindGroup } from "./log-codec.ts";
 import type { LogMonitor, LogMonitorOptions, LogPacket } from "./log-packet.ts";
 
@@ -44,23 +39,7 @@ export function openLogMonitor(options: LogMonitorOptions): LogMonitor {
 }
 
 function bindGroup(fd: number, group: number, snapBytes: number): void {
-  const op = `Bind NFLOG group ${group}`;
   const writer = new MessageWriter(64);
   writeBindGroup(writer, group, group, snapBytes);
-  writeSync(fd, writer.bytes);
-  const buffer = new Uint8Array(64 * 1024);
-  // The kernel has already queued its acknowledgment of the request. Packets from NFLOG groups that were bound earlier
-  // may precede the acknowledgment and are discarded.
-  for (;;) {
-    const length = receiveNonBlocking(fd, buffer);
-    if (length < 0)
-      throw new NetlinkError(`${op} failed: no response from the kernel`, { code: NETLINK_ERROR_CODES.noResponse, op });
-    const reader = new MessageReader(buffer, length);
-    while (reader.next()) {
-      if (reader.type !== NLMSG.ERROR) continue;
-      const ack = decodeKernelAck(reader);
-      if (ack.errno !== 0) throw errorFromAck(op, ack);
-      return;
-    }
-  }
+  sendSubscription(fd, `Bind NFLOG group ${group}`, writer.bytes);
 }

@@ -1,7 +1,8 @@
 import { read, writeSync } from "node:fs";
 import { hasCode } from "@bulrush/base";
-import { NETLINK_ERROR_CODES, type NetlinkError } from "../errors.ts";
+import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NLM_F, NLMSG } from "../message/header.ts";
+import { decodeKernelAck, errorFromAck } from "../message/kernel-ack.ts";
 import { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
@@ -175,5 +176,25 @@ function wake(fd: number): void {
     writeSync(fd, writer.bytes);
   } catch {
     // If the wake-up message cannot be sent, the blocked read ends at its timeout.
+  }
+}
+
+/** Sends a request from `MonitorOptions.subscribe` and throws a NetlinkError unless the kernel acknowledges it. */
+export function sendSubscription(fd: number, op: string, request: Uint8Array): void {
+  writeSync(fd, request);
+  const buffer = new Uint8Array(64 * 1024);
+  // The kernel has already queued its acknowledgment of the request. Packets that precede the acknowledgment are
+  // discarded.
+  for (;;) {
+    const length = receiveNonBlocking(fd, buffer);
+    if (length < 0)
+      throw new NetlinkError(`${op} failed: no response from the kernel`, { code: NETLINK_ERROR_CODES.noResponse, op });
+    const reader = new MessageReader(buffer, length);
+    while (reader.next()) {
+      if (reader.type !== NLMSG.ERROR) continue;
+      const ack = decodeKernelAck(reader);
+      if (ack.errno !== 0) throw errorFromAck(op, ack);
+      return;
+    }
   }
 }

@@ -3,6 +3,7 @@ import { addressBytes, parseAddress } from "@bulrush/ip";
 import type { Expression } from "../expression/expression.ts";
 import { NAT_FULLY_RANDOM } from "../expression/masq.ts";
 import { META_KEY } from "../expression/meta.ts";
+import { queueExpression } from "../expression/queue.ts";
 import { xtUdpExpression } from "../expression/xt-udp.ts";
 import { invalid } from "../invalid.ts";
 import type { RuleState, TableFamily } from "../state.ts";
@@ -60,6 +61,9 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
       compileMatch(builder, IS_UDP);
       out.push(xtUdpExpression(statement.port));
       builder.xtProtocol = protocolNumber("udp");
+      return;
+    case "queue":
+      out.push(queueExpression(statement.queue, statement.xt));
       return;
     case "counter":
       out.push({ name: "counter", packets: 0n, bytes: 0n });

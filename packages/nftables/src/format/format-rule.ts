@@ -21,6 +21,8 @@ function formatStatement(statement: Statement, family: TableFamily): string {
       return formatMatch(statement);
     case "xt-udp":
       return `udp dport ${statement.port}`;
+    case "queue":
+      return `queue num ${statement.queue} bypass`;
     case "counter":
       return "counter";
     case "verdict":

@@ -19,7 +19,7 @@ import type { TableFamily } from "../state.ts";
 import type { Transaction } from "../transaction.ts";
 import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
-import { listCountedRules, listFlowtables, listTables, readTableOnce } from "./read-table.ts";
+import { listCountedRules, listFlowtables, listTables, listTimeoutSets, readTableOnce } from "./read-table.ts";
 
 export interface NftConnectionOptions extends ConnectionOptions {
   /**
@@ -157,6 +157,7 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     readTable,
     rules,
     flowtables,
+    timeoutSets: (family, name) => listTimeoutSets(socket, { family, name }),
     tables: () => listTables(socket),
     close: () => socket.close(),
   };

@@ -1,7 +1,7 @@
 import { must } from "@bulrush/base";
 import { hasErrno, type MessageReader, type MessageWriter, type NetlinkSocket, writeNfgen } from "@bulrush/netlink";
 import { anonymousSetKey } from "../compile/anonymous-set.ts";
-import { keyFieldsOf, keyShape } from "../element/key-shape.ts";
+import { decodeKey, keyFieldsOf, keyShape } from "../element/key-shape.ts";
 import { decodeMapElements, decodeSetElements } from "../element/set-elements.ts";
 import { type Expression, expressionKey, type DecodedExpression } from "../expression/expression.ts";
 import { type DecodedChain, readChain } from "../object/chain-codec.ts";
@@ -25,7 +25,7 @@ import { DATATYPE } from "../wire/datatype.ts";
 import { FAMILY_NAME, FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
 /** The set flags that Bulrush writes, plus NFT_SET_CONCAT, which nft adds. Sets with other flags are unsupported. */
-const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | 0x80;
+const SUPPORTED_SET_FLAGS = SET_FLAG.interval | SET_FLAG.map | SET_FLAG.timeout | 0x80;
 
 /** Reads a table without checking for concurrent changes. Returns `undefined` if the table does not exist. */
 export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation: number): TableReadback | undefined {
@@ -72,6 +72,15 @@ export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation
     maps: new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)])),
     flowtables: new Map(listFlowtables(socket, table).map((flowtable) => [flowtable.name, flowtable])),
   };
+}
+
+/** Lists the sets with timeouts of a table. The list is empty if the table does not exist. */
+export function listTimeoutSets(socket: NetlinkSocket, table: TableRef): SetReadback[] {
+  const family = FAMILY_NUMBER[table.family];
+  if (isDormant(socket, family, table.name) === undefined) return [];
+  return list(socket, "List sets", NFT_MSG.GETSET, family, (writer) => writeSetRef(writer, table.name, ""), readSet)
+    .filter((set) => set.table === table.name && (set.flags & SET_FLAG.timeout) !== 0)
+    .map((set) => setReadback(set, new Map([[set.name, listElements(socket, family, set)]]), new Map()));
 }
 
 /** Lists the tables of every supported family. */
@@ -312,6 +321,13 @@ function setReadback(
   const size = set.size === undefined ? {} : { size: set.size };
   if (key === undefined || (interval && key.length > 1))
     return { name: set.name, key: undefined, interval, ...size, elements: new Set() };
+  if ((set.flags & SET_FLAG.timeout) !== 0) {
+    const shape = keyShape(key);
+    const expiring = (elements.get(set.name) ?? []).flatMap(({ comment = "", timeoutMs = Infinity, ...element }) =>
+      element.catchall === true ? [] : [{ element: decodeKey(shape, element.key), timeoutMs, comment }],
+    );
+    return { name: set.name, key, interval, ...size, timeout: true, expiring, elements: new Set() };
+  }
   const texts =
     addresses.get(set.name) ??
     decodeSetElements(keyShape(key), interval, must(elements.get(set.name), "the elements of a set"));

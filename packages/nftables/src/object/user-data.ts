@@ -24,7 +24,8 @@ export function ruleUserData(comment: string): Uint8Array {
   return data;
 }
 
-function encodeComment(comment: string): Uint8Array {
+/** Encodes the comment of a rule or set element as user data. */
+export function encodeComment(comment: string): Uint8Array {
   const text = Buffer.from(comment, "utf8");
   if (text.length > MAX_COMMENT_BYTES || text.includes(0)) throw invalid("comment", comment);
   const data = new Uint8Array(text.length + 3);

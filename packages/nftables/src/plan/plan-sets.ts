@@ -48,8 +48,8 @@ function planSet(desired: SetState, current: SetState | SetReadback | undefined)
 }
 
 function shapeOf(set: SetState): SetShape {
-  const { name, key, interval, size } = set;
-  return { name, key, interval, ...(size === undefined ? {} : { size }) };
+  const { name, key, interval, size, timeout } = set;
+  return { name, key, interval, ...(timeout && { timeout }), ...(size === undefined ? {} : { size }) };
 }
 
 function sameShape(desired: SetState, current: SetState | SetReadback): boolean {
@@ -57,6 +57,7 @@ function sameShape(desired: SetState, current: SetState | SetReadback): boolean 
     current.key !== undefined &&
     desired.interval === current.interval &&
     desired.size === current.size &&
+    desired.timeout === current.timeout &&
     desired.key.length === current.key.length &&
     desired.key.every((field, i) => field === current.key?.[i])
   );

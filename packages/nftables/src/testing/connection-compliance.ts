@@ -40,6 +40,7 @@ const KINDS: Readonly<Record<NftOperation["kind"], true>> = {
   "delete-set": true,
   "flush-set": true,
   "add-elements": true,
+  "add-expiring-elements": true,
   "delete-elements": true,
   "add-map": true,
   "delete-map": true,

@@ -125,6 +125,10 @@ export class FakeNft implements NftConnection {
     return table === undefined ? [] : flowtablesOf(table);
   }
 
+  timeoutSets(family: TableFamily, name: string): SetReadback[] {
+    return [...(this.readTable(family, name)?.sets.values() ?? [])].filter(({ timeout }) => timeout);
+  }
+
   /** Simulates deleting a network device, which removes it from all flowtables without changing the generation. */
   dropDevice(device: string): void {
     for (const { flowtables } of this.#tables.values())
@@ -211,7 +215,8 @@ function chainReadback(name: string, chain: FakeChain, family: TableFamily): Cha
 }
 
 function setReadback(set: FakeSet): SetReadback {
-  const { name, key, interval, size } = set.shape;
+  const { name, key, interval, size, timeout } = set.shape;
+  if (timeout) return { name, key, interval, timeout, elements: new Set() };
   const shape = setKeyShape(set.shape);
   const elements = new Set<string>();
   for (const { range } of set.elements.values())

@@ -186,6 +186,7 @@ const RULE: Fields<Omit<Rule, "log_prefix">> = {
   src_service_ns: true,
   dst_net: true,
   dst_nets: true,
+  dst_domains: true,
   dst_selector: true,
   dst_ports: true,
   dst_service: true,

@@ -85,6 +85,7 @@ const TEXT_FIELDS: readonly (readonly [keyof DataplaneRule, number])[] = [
   ["original_dst_service_namespace", 131],
   ["original_src_service", 132],
   ["original_src_service_namespace", 133],
+  ["dst_domains", 1000],
 ];
 
 function bytesOfRule(rule: DataplaneRule): number[] {

@@ -82,6 +82,7 @@ export function expectedRule(rule: Rule): object {
     src_net: src.nets,
     src_ports: src.ports,
     dst_net: dst.nets,
+    dst_domains: rule.dst_domains ?? [],
     dst_ports: dst.ports,
     ...icmpField("icmp", rule.icmp_type, rule.icmp_code),
     ...icmpField("not_icmp", rule["!icmp_type"], rule["!icmp_code"]),

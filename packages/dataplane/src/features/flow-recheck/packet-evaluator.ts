@@ -152,8 +152,9 @@ export class PacketEvaluator {
           break;
         case "nat":
         case "masquerade":
+        case "queue":
         case "xt-udp":
-          // The packet evaluator does not simulate NAT or iptables extensions, so it cannot determine the verdict.
+          // The packet evaluator does not simulate NAT, queues or iptables extensions, so the verdict is unknown.
           return "unknown";
         default:
           return unreachable(statement);

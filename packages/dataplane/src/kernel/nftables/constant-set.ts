@@ -4,7 +4,7 @@ import type { KeyField, Right, SetState } from "@bulrush/nftables";
 /** Maximum length of an element list that is spelled out in an nftables set's name, as in `cali-ports-80_443`. */
 const MAX_READABLE_NAME = 40;
 
-type ConstantSet = Extract<Right, { kind: "set" }> & { readonly contents: SetState };
+export type ConstantSet = Extract<Right, { kind: "set" }> & { readonly contents: SetState };
 
 /**
  * Returns a reference to an nftables set whose name is derived from its elements. The elements must be canonical,

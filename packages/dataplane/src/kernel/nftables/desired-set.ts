@@ -11,11 +11,13 @@ export class DesiredSet {
   readonly name: string;
   readonly key: readonly KeyField[];
   readonly interval: boolean;
+  readonly #flags: Pick<SetState, "timeout">;
   readonly #elements = new Set<string>();
   readonly #pending = new Map<string, boolean>();
   #applied = false;
 
-  constructor(name: string, key: readonly KeyField[], interval: boolean) {
+  constructor(name: string, key: readonly KeyField[], interval: boolean, timeout = false) {
+    this.#flags = timeout ? { timeout } : {};
     this.name = name;
     this.key = key;
     this.interval = interval;
@@ -62,7 +64,7 @@ export class DesiredSet {
 
   /** Returns the full desired set. `elements` is a live view, so read it before the next change. */
   state(): SetState {
-    return { name: this.name, key: this.key, interval: this.interval, elements: this.#elements };
+    return { name: this.name, key: this.key, interval: this.interval, ...this.#flags, elements: this.#elements };
   }
 
   /**

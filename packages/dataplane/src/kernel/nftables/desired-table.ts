@@ -163,16 +163,21 @@ export class DesiredTable {
   }
 
   /** Returns the named set, creating it if necessary. Call {@link markSetDirty} after changing its elements. */
-  set(name: string, key: readonly KeyField[], interval: boolean): DesiredSet {
+  set(name: string, key: readonly KeyField[], interval: boolean, timeout = false): DesiredSet {
     let set = this.#sets.get(setKey(name));
     if (set === undefined) {
       // Reuse a removed set that is still in the kernel, so that only its element changes are written.
-      set = this.#appliedSets.get(name) ?? new DesiredSet(name, key, interval);
+      set = this.#appliedSets.get(name) ?? new DesiredSet(name, key, interval, timeout);
       assert(set.interval === interval, () => `Cannot change the interval flag of set ${name}`);
       this.#sets.set(setKey(name), set);
       this.#dirty.add(setKey(name));
     }
     return set;
+  }
+
+  /** Returns true if the last successful write left the named set in the kernel. */
+  isSetApplied(name: string): boolean {
+    return this.#appliedSets.has(name);
   }
 
   /** Marks a set as changed, so that `difference()` includes it. Call it after each change to the set's elements. */
@@ -227,8 +232,8 @@ export class DesiredTable {
     for (const { statements } of rules)
       for (const statement of statements) {
         if (statement.kind !== "match" || !isConstantSet(statement.right)) continue;
-        const { elements, interval, key, name } = statement.right.contents;
-        if (!this.#constantSets.has(setKey(name))) this.set(name, key, interval).replace(elements);
+        const { elements, interval, key, name, timeout } = statement.right.contents;
+        if (!this.#constantSets.has(setKey(name))) this.set(name, key, interval, timeout).replace(elements);
         this.#constantSets.add(setKey(name));
       }
   }

@@ -63,6 +63,7 @@ function addReference(statement: Statement, keys: Set<ObjectKey>): void {
     case "nat":
     case "nflog":
     case "notrack":
+    case "queue":
     case "reject":
     case "set-dscp":
     case "set-mark":

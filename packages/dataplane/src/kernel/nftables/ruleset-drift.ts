@@ -137,6 +137,7 @@ function count(operation: NftOperation, tally: Tally): void {
       tally.rulesDeleted++;
       return;
     case "add-elements":
+    case "add-expiring-elements":
       tally.elementsAdded += operation.elements.length;
       return;
     case "delete-elements":
@@ -175,6 +176,7 @@ function objectOf(operation: NftOperation): DriftedObject | undefined {
       return { kind: "chain", name: `${family} ${operation.chain}` };
     case "add-set":
     case "add-elements":
+    case "add-expiring-elements":
     case "delete-elements":
       return { kind: "set", name: `${family} ${operation.set.name}` };
     case "delete-set":

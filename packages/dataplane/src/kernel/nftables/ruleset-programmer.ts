@@ -106,6 +106,7 @@ export class RulesetProgrammer {
   #budgetBytes: number | undefined;
   /** False once it is certain that no interrupted rebuild has left a temporary (standby) table in the kernel. */
   #mayHaveStandby = true;
+  #timeoutSetCreations = 0;
 
   constructor(options: ProgrammerOptions) {
     this.#options = options;
@@ -115,6 +116,11 @@ export class RulesetProgrammer {
   /** Returns false if the table was left out because the kernel does not support it. */
   isSupported(table: DesiredTable): boolean {
     return this.#tables.includes(table);
+  }
+
+  /** Increases whenever a set with timeouts is created. Such a set starts empty, even if it replaces a filled one. */
+  get timeoutSetCreations(): number {
+    return this.#timeoutSetCreations;
   }
 
   /** Makes the next {@link apply} also read the tables back from the kernel and repair any drift. */
@@ -429,6 +435,8 @@ export class RulesetProgrammer {
     if (watch === undefined) nft.run(transaction);
     else this.#runUnwatched(transaction, watch);
     this.#options.counters.nftTransactions++;
+    if (transaction.operations.some((operation) => operation.kind === "add-set" && operation.set.timeout))
+      this.#timeoutSetCreations++;
   }
 
   /**

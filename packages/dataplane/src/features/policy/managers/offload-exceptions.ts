@@ -2,6 +2,7 @@ import { pushAll } from "@bulrush/base";
 import { formatAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
+import { DomainPatterns } from "./domain-patterns.ts";
 import type { Manager } from "./manager.ts";
 import type { LocalWorkload, WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import { flowTable, offloadExceptions } from "../render/flow-offload.ts";
@@ -11,12 +12,14 @@ import { addressKey } from "../render/statements.ts";
 /**
  * Maintains the flowtables and the set of addresses that are excluded from flow offload. Endpoints with a DSCP, a
  * connection limit or a packet rate limit, and admin-down workloads, are excluded because their rules must see every
- * packet. Bandwidth limits need no exclusion, because offloaded packets still pass through the qdisc.
+ * packet. Bandwidth limits need no exclusion, because offloaded packets still pass through the qdisc. Pods with
+ * domain name rules are excluded too, because offloaded DNS packets would bypass the queue.
  */
 export class OffloadExceptions implements Manager {
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #hosts = new Map<string, DataplaneHostEndpoint>();
+  readonly #domains = new DomainPatterns();
   #isStale = true;
 
   constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
@@ -29,6 +32,7 @@ export class OffloadExceptions implements Manager {
   }
 
   onUpdate(message: ToDataplane): void {
+    if (this.#domains.onUpdate(message)) this.#isStale = true;
     if (message.msg === "HostEndpointUpdate") this.#hosts.set(message.id, message.endpoint);
     else if (message.msg !== "HostEndpointRemove" || !this.#hosts.delete(message.id)) return;
     this.#isStale = true;
@@ -51,7 +55,7 @@ export class OffloadExceptions implements Manager {
   #collect(): Set<string> {
     const nets: string[] = [];
     for (const workload of this.#endpoints.all())
-      if (needsPerPacketRules(workload))
+      if (needsPerPacketRules(workload) || this.#domains.of(workload.endpoint).size > 0)
         pushAll(nets, [...workload.endpoint.ipv4_nets, ...workload.endpoint.ipv6_nets]);
     for (const { expected_ipv4_addrs: v4, expected_ipv6_addrs: v6, qos_policies: policies } of this.#hosts.values())
       if (policies.length > 0) pushAll(nets, [...v4, ...v6]);

@@ -1,6 +1,6 @@
 import type { ToDataplane } from "@bulrush/proto";
 import type { Host } from "../../../core/reconciler.ts";
-import type { ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
+import { type ChainFailure, DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
@@ -33,6 +33,8 @@ export class RulesetManagers implements Manager {
   readonly ipSets: IpSetsManager;
   readonly hostEndpoints: HostEndpointsManager;
   readonly pods: PodNetworkManager;
+  /** The table that queues DNS packets. The `domain-names` feature fills it while a rule needs it. */
+  readonly dnsTable: DesiredTable = new DesiredTable("inet", "calico-dns", { onDemand: true });
   readonly #arp: ArpManager;
   readonly #managers: readonly Manager[];
 
@@ -78,9 +80,9 @@ export class RulesetManagers implements Manager {
     ];
   }
 
-  /** All desired nftables tables: one per IP family, the ARP table and the bridge table. */
+  /** All desired nftables tables: one per IP family, and the ARP, bridge and DNS tables. */
   get allTables(): readonly DesiredTable[] {
-    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable];
+    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable, this.dnsTable];
   }
 
   onUpdate(message: ToDataplane): void {

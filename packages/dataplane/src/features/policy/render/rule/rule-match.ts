@@ -3,6 +3,7 @@ import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { SetLookup } from "../set-shape.ts";
 import { address, addressAndPort, isProtocol, match, meta, type Side } from "../statements.ts";
+import { matchDomainNames } from "./domain-match.ts";
 import { matchIcmpFields } from "./icmp-match.ts";
 import { type FieldMatch, matchNets, matchNoNets } from "./net-match.ts";
 import { hasPorts, matchNoPorts, matchPorts } from "./port-match.ts";
@@ -58,6 +59,7 @@ function addFields(draft: Draft, rule: DataplaneRule, family: Family, sets: SetL
     add(draft, matchPorts("src", rule.src_ports, rule.src_named_port_ip_set_ids, family, sets)) &&
     add(draft, matchNets("dst", rule.dst_net, family)) &&
     addSets(draft, address("dst", family), rule.dst_ip_set_ids, sets) &&
+    (rule.dst_domains === undefined || add(draft, matchDomainNames(rule.dst_domains, family))) &&
     addSets(draft, addressAndPort("dst", family), rule.dst_ip_port_set_ids, sets) &&
     add(draft, matchPorts("dst", rule.dst_ports, rule.dst_named_port_ip_set_ids, family, sets)) &&
     matchIcmpFields(rule, family).every((field) => add(draft, field))

@@ -1,0 +1,199 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "@bulrush/base";
+import { type Answer, encode } from "dns-packet";
+import { FakeHost } from "../../testing/fake-host.ts";
+import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
+import { PacketEvaluator } from "../flow-recheck/packet-evaluator.ts";
+import { domainSet, matchDomainNames } from "../policy/render/rule/domain-match.ts";
+import { ACCEPT, DROP, equals, port, verdict } from "../policy/render/statements.ts";
+import { parseQuery, parseReply } from "./dns-message.ts";
+import type { LearnedAddress } from "./learned-addresses.ts";
+import { Lookups } from "./lookups.ts";
+import { MessageStream } from "./message-stream.ts";
+import { MAX_ADDRESSES, PodAddresses, type WriteAddresses } from "./pod-addresses.ts";
+import { parseSegment, type Segment } from "./segment.ts";
+
+const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
+const QUESTION = { name: "api.example.com", type: "A" } as const;
+const QUERY = encode({ type: "query", id: 1, questions: [QUESTION] });
+const replyWith = (...answers: Answer[]): Buffer => encode({ type: "response", id: 1, questions: [QUESTION], answers });
+const REPLY = replyWith({ type: "A", name: QUESTION.name, data: "192.0.2.1", ttl: 60 });
+const framed = (message: Buffer): Buffer => Buffer.concat([Buffer.of(message.length >> 8, message.length), message]);
+const outbound = (payload: Buffer): Segment => ({
+  source: "10.0.0.1",
+  sourcePort: 999,
+  destination: "10.96.0.10",
+  destinationPort: 53,
+  payload,
+});
+const inbound = (payload: Buffer): Segment => ({
+  source: "10.96.0.10",
+  sourcePort: 53,
+  destination: "10.0.0.1",
+  destinationPort: 999,
+  payload,
+});
+
+test("an address gets the lowest TTL of its CNAME chain, whatever the order and case of the records", () => {
+  const reply = replyWith(
+    { type: "A", name: "cdn.example.net", data: "192.0.2.1", ttl: 300 },
+    { type: "A", name: "cdn.example.net", data: "192.0.2.2", ttl: 2 ** 31 },
+    { type: "A", name: "other.example.net", data: "192.0.2.3", ttl: 300 },
+    { type: "CNAME", name: "API.example.com", data: "CDN.example.net", ttl: 20 },
+  );
+  assert.deepEqual(parseReply(reply, QUESTION), [
+    { address: "192.0.2.1", ttlSeconds: 20 },
+    { address: "192.0.2.2", ttlSeconds: 0 },
+  ]);
+});
+
+test("a label that contains a dot does not pass for two labels", () => {
+  assert.deepEqual(parseQuery(QUERY), QUESTION);
+  const oneLabel = Buffer.from(QUERY.toString("latin1").replace("\x03api\x07example", "\x0bapi.example"), "latin1");
+  assert.equal(parseQuery(oneLabel), undefined);
+});
+
+test("a query is answered once, on its own port, and not after 30 s", () => {
+  const lookups = new Lookups();
+  lookups.onQuery(outbound(QUERY), 0, () => true);
+  assert.deepEqual(lookups.onReply({ ...inbound(REPLY), destinationPort: 998 }, 0), []);
+  assert.deepEqual(lookups.onReply(inbound(REPLY), 30_001), []);
+  assert.equal(lookups.onReply(inbound(REPLY), 1).length, 1);
+  assert.deepEqual(lookups.onReply(inbound(REPLY), 1), []);
+});
+
+test("a TCP reply counts only if the stream was seen from its SYN", () => {
+  for (const sawSyn of [true, false]) {
+    const lookups = new Lookups();
+    const tcp = (isSyn: boolean): Pick<Segment, "tcp"> => ({ tcp: { sequence: 5, isSyn, isReset: false } });
+    lookups.onQuery({ ...outbound(Buffer.of()), ...tcp(true) }, 0, () => true);
+    if (sawSyn) lookups.onReply({ ...inbound(Buffer.of()), ...tcp(true) }, 0);
+    lookups.onQuery({ ...outbound(framed(QUERY)), ...tcp(false) }, 0, () => true);
+    assert.equal(lookups.onReply({ ...inbound(framed(REPLY)), ...tcp(false) }, 0).length, sawSyn ? 1 : 0);
+  }
+});
+
+test(`reassembles reordered, overlapping segments across a sequence wraparound (seed ${SEED})`, () => {
+  const random = seededRandom(SEED);
+  const messages = [QUERY, REPLY, QUERY];
+  const bytes = Buffer.concat(messages.map(framed));
+  const first = 2 ** 32 - 50;
+  for (let run = 0; run < 200; run++) {
+    const offsets = Array.from({ length: Math.ceil(bytes.length / 10) }, (_, i) => ({ at: i * 10, order: random() }));
+    const stream = new MessageStream(first, 1024);
+    const received = offsets
+      .sort((a, b) => a.order - b.order)
+      .flatMap(({ at }) => stream.push((first + at) >>> 0, bytes.subarray(at, at + 10 + Math.floor(random() * 20))));
+    assert.deepEqual(received, messages);
+  }
+});
+
+test("a stream that exceeds its limit yields nothing more", () => {
+  const stream = new MessageStream(0, 10);
+  const bytes = framed(REPLY);
+  assert.deepEqual([...stream.push(0, bytes.subarray(0, 20)), ...stream.push(20, bytes.subarray(20))], []);
+});
+
+test(`corrupt and truncated packets never throw (seed ${SEED})`, () => {
+  const random = seededRandom(SEED);
+  const pick = (bound: number): number => Math.floor(random() * bound);
+  const lookups = new Lookups();
+  let parsed = 0;
+  for (let run = 0; run < 20_000; run++) {
+    const message = run % 2 === 0 ? QUERY : REPLY;
+    const packet = Buffer.concat([
+      Buffer.from("4500000000000000401100000a0000010a0000010035003500000000", "hex"),
+      message,
+    ]);
+    packet.writeUInt16BE(packet.length, 2);
+    packet.writeUInt16BE(packet.length - 20, 24);
+    for (let i = pick(4); i > 0; i--) packet[pick(packet.length)] = [0, 6, 0x60, 0xc0, pick(256)][pick(5)] ?? 0;
+    const segment = parseSegment(random() < 0.1 ? packet.subarray(0, pick(packet.length)) : packet);
+    if (segment === undefined) continue;
+    lookups.onQuery(segment, 0, () => true);
+    parsed += lookups.onReply(segment, 0).length;
+  }
+  assert.ok(parsed > 100, `only ${parsed} lookups completed`);
+});
+
+function entry(n: number, expiresAtMs: number): LearnedAddress {
+  return {
+    set: "s",
+    pod: "a/b",
+    podAddress: "10.0.0.1",
+    name: "n",
+    address: `192.0.${n >> 8}.${n & 255}`,
+    expiresAtMs,
+  };
+}
+
+test("a full pod evicts expired addresses first, then the least recently resolved", () => {
+  const pod = new PodAddresses();
+  const removed: string[] = [];
+  const write: WriteAddresses = (change) => void removed.push(...change.removed.map(({ address }) => address));
+  for (let n = 0; n < MAX_ADDRESSES; n++) pod.learn([entry(n, n === 7 ? 1 : 60_000)], 0, write);
+  for (const n of [0, 2000, 2001]) pod.learn([entry(n, 60_000)], 10_000, write);
+  assert.deepEqual(removed, ["192.0.0.7", "192.0.0.1"]);
+  assert.equal(pod.entries.length, MAX_ADDRESSES);
+});
+
+test("an address is rewritten only to extend its life, and a failed write is not recorded", () => {
+  const pod = new PodAddresses();
+  const fail = (): never => assert.fail("written");
+  assert.throws(() => pod.learn([entry(1, 60_000)], 0, fail));
+  assert.deepEqual(pod.entries, []);
+  pod.learn([entry(1, 60_000)], 0, () => {});
+  pod.learn([entry(1, 30_000)], 0, fail);
+  assert.throws(() => pod.learn([entry(1, 90_000)], 0, fail));
+});
+
+test("the recheck keeps a flow whose address has expired, unless the rest of the rule excludes it", () => {
+  const match = matchDomainNames(["example.com"], 4);
+  assert.ok(match.kind === "all");
+  const set = { ...domainSet("example.com", 4), elements: new Set<string>() };
+  const rules = [
+    { statements: [...match.statements, equals(port("dst"), 443), verdict(ACCEPT)] },
+    { statements: [verdict(DROP)] },
+  ];
+  const chains = new Map([["c", { name: "c", rules }]]);
+  const evaluator = new PacketEvaluator({
+    family: "ip",
+    name: "t",
+    chains,
+    sets: new Map([[set.name, set]]),
+    maps: new Map(),
+  });
+  const flow = {
+    family: 4,
+    inInterface: "a",
+    outInterface: "b",
+    source: "10.0.0.1",
+    destination: "192.0.2.1",
+    protocol: 6,
+    sourcePort: 9,
+    status: 0,
+  } as const;
+  assert.equal(evaluator.evaluate({ ...flow, destinationPort: 443 }, [["c"]]), "accept");
+  assert.equal(evaluator.evaluate({ ...flow, destinationPort: 80 }, [["c"]]), "drop");
+});
+
+test("a kernel that cannot queue is reported while a rule selects a pod, and the rule keeps its empty set", async () => {
+  const host = new FakeHost({ missingStatements: new Set(["queue"]) });
+  const id = policyId("gnp/names");
+  const problems = (): unknown => host.status?.protection.problems.map(({ kind }) => kind);
+  host.routes.setLink(5, "calia");
+  const dataplane = host.start();
+  await host.send(
+    dataplane,
+    policy(id, [], [rule("allow", { dst_domains: ["example.com"] })]),
+    workload("a", { ipv4_nets: ["10.65.0.7/32"], tiers: [tier("default", [], [id])] }),
+    IN_SYNC,
+  );
+  assert.deepEqual(problems(), ["DomainNamesUnavailable"]);
+  assert.equal(host.nft.readTable("inet", "calico-dns"), undefined);
+  assert.equal(host.nft.timeoutSets("ip", "calico").length, 1);
+  await host.send(dataplane, workload("a", { ipv4_nets: ["10.65.0.7/32"] }));
+  await host.advance(1000);
+  assert.deepEqual(problems(), []);
+});

@@ -1,0 +1,78 @@
+import { keyOf, type LearnedAddress } from "./learned-addresses.ts";
+
+/** Maximum number of learned addresses for one pod. Beyond it, the least recently resolved ones are evicted. */
+export const MAX_ADDRESSES = 1000;
+/** Extra lifetime of an element. It spares a kernel write for each repeated lookup of a cached record. */
+const GRACE_MS = 2000;
+/** Maximum number of elements to write for one pod in one second. */
+const MAX_WRITES_PER_SECOND = 5000;
+
+/** Writes a change to the kernel atomically, or throws. */
+export type WriteAddresses = (change: { added: LearnedAddress[]; removed: LearnedAddress[] }) => void;
+
+/**
+ * The learned addresses of one pod.
+ *
+ * Invariant: `entries` includes every element that the kernel has for the pod, least recently resolved first.
+ */
+export class PodAddresses {
+  readonly #entries = new Map<string, LearnedAddress>();
+  #window = { startMs: -Infinity, writes: 0 };
+
+  get entries(): LearnedAddress[] {
+    return [...this.#entries.values()];
+  }
+
+  /** Records an element that is in the kernel. */
+  adopt(entry: LearnedAddress): void {
+    this.#entries.delete(keyOf(entry));
+    this.#entries.set(keyOf(entry), entry);
+  }
+
+  forget(entry: LearnedAddress): void {
+    this.#entries.delete(keyOf(entry));
+  }
+
+  /**
+   * Makes the addresses last at least until their expiry times. Returns false, and changes nothing, if the pod has
+   * exceeded its write rate.
+   */
+  learn(resolved: readonly LearnedAddress[], nowMs: number, write: WriteAddresses): boolean {
+    const wanted = new Map(resolved.slice(0, MAX_ADDRESSES).map((entry) => [keyOf(entry), entry]));
+    const added: LearnedAddress[] = [];
+    const removed: LearnedAddress[] = [];
+    let size = this.#entries.size;
+    for (const [key, entry] of wanted) {
+      const known = this.#entries.get(key);
+      if (known !== undefined && known.expiresAtMs >= entry.expiresAtMs) {
+        this.adopt(known);
+        continue;
+      }
+      added.push({ ...entry, expiresAtMs: entry.expiresAtMs + GRACE_MS });
+      if (known === undefined) size++;
+      // Older kernels do not renew an element that is added again, so it is replaced.
+      else removed.push(known);
+    }
+    if (added.length === 0) return true;
+    if (nowMs - this.#window.startMs >= 1000) this.#window = { startMs: nowMs, writes: 0 };
+    if (this.#window.writes >= MAX_WRITES_PER_SECOND) return false;
+    const evicted = this.#evict(size - MAX_ADDRESSES, wanted, nowMs);
+    this.#window.writes += added.length;
+    write({ added, removed: [...removed, ...evicted] });
+    for (const entry of evicted) this.forget(entry);
+    for (const entry of added) this.adopt(entry);
+    return true;
+  }
+
+  /** Chooses `count` entries to evict. Expired ones go first, so that they never displace a live address. */
+  #evict(count: number, keep: ReadonlyMap<string, unknown>, nowMs: number): LearnedAddress[] {
+    if (count <= 0) return [];
+    const expired: LearnedAddress[] = [];
+    const live: LearnedAddress[] = [];
+    for (const [key, entry] of this.#entries) {
+      const list = entry.expiresAtMs <= nowMs ? expired : live;
+      if (list.length < count && !keep.has(key)) list.push(entry);
+    }
+    return [...expired, ...live].slice(0, count);
+  }
+}

@@ -1,0 +1,118 @@
+import { writeSync } from "node:fs";
+import type { NetlinkError } from "../errors.ts";
+import { NETLINK_NETFILTER, NLM_F } from "../message/header.ts";
+import type { MessageReader } from "../message/message-reader.ts";
+import { MessageWriter } from "../message/message-writer.ts";
+import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
+import { openMonitor, sendSubscription } from "../socket/open-monitor.ts";
+import { errnoOf, systemError } from "../system/errno.ts";
+
+/** Message types, attributes and values from linux/netfilter/nfnetlink_queue.h. NFNL_SUBSYS_QUEUE is 3. */
+const NFQNL_MSG = { PACKET: 0x300, CONFIG: 0x302, VERDICT_BATCH: 0x303 } as const;
+const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, PAYLOAD: 10 } as const;
+const NFQA_CFG = { CMD: 1, PARAMS: 2, QUEUE_MAXLEN: 3, MASK: 4, FLAGS: 5 } as const;
+const NFQNL_CFG_CMD_BIND = 1;
+const NFQNL_COPY_PACKET = 2;
+const NFQA_CFG_F_FAIL_OPEN = 1;
+const NF_ACCEPT = 1;
+const NF_INET_PRE_ROUTING = 0;
+
+/** Bytes copied of each packet. With its attributes, a packet must fit in the monitor's 64 KiB buffer. */
+const COPY_BYTES = 60_000;
+const MAX_QUEUED_PACKETS = 4096;
+
+/** A packet that the kernel holds. */
+export interface QueuedPacket {
+  /** Whether the packet was queued from the prerouting hook. */
+  readonly isPrerouting: boolean;
+  /** The packet, from its IP header on. Valid only during the callback. */
+  readonly bytes: Uint8Array;
+}
+
+export interface PacketQueueOptions {
+  /** The NFQUEUE number, from 0 to 65535. */
+  readonly queue: number;
+  /** Inspects a packet. The packet continues unchanged when the callback returns. */
+  readonly onPacket: (packet: QueuedPacket) => void;
+  /** Called when an unrecoverable error has closed the queue. */
+  readonly onError: (error: NetlinkError) => void;
+}
+
+export interface PacketQueue {
+  /** Unbinds the queue. The kernel drops the packets that it still holds. */
+  close(): Promise<void>;
+}
+
+/**
+ * Binds an NFQUEUE in the current network namespace. If the queue is full, further packets continue without being
+ * inspected. Occupies one libuv thread pool thread until closed.
+ *
+ * @throws NetlinkError NETLINK_REFUSED if another process has bound the queue (EPERM) or the kernel lacks NFQUEUE.
+ */
+export function openPacketQueue({ onError, onPacket, queue }: PacketQueueOptions): PacketQueue {
+  const writer = new MessageWriter(128);
+  let socket = -1;
+
+  /** Accepts the packet and all earlier ones, so that a lost message cannot leave a packet in the queue. */
+  function accept(id: number): void {
+    writer.reset();
+    writer.message(NFQNL_MSG.VERDICT_BATCH, NLM_F.REQUEST, 0);
+    writeNfgen(writer, 0, queue);
+    const verdict = Buffer.alloc(8);
+    verdict.writeUInt32BE(NF_ACCEPT);
+    verdict.writeUInt32BE(id, 4);
+    writer.attrBytes(NFQA.VERDICT_HDR, verdict);
+    writer.endMessage();
+    try {
+      writeSync(socket, writer.bytes);
+    } catch (error) {
+      void monitor.close();
+      onError(systemError(`Release a packet from NFQUEUE ${queue}`, errnoOf(error)));
+    }
+  }
+
+  const monitor = openMonitor({
+    protocol: NETLINK_NETFILTER,
+    groups: 0,
+    subscribe(fd) {
+      socket = fd;
+      writeBind(writer, queue);
+      sendSubscription(fd, `Bind NFQUEUE ${queue}`, writer.bytes);
+    },
+    onDatagram(reader) {
+      while (!monitor.isClosing && reader.next()) {
+        const packet = decodePacket(reader);
+        if (packet === undefined) continue;
+        onPacket(packet);
+        accept(packet.id);
+      }
+    },
+    onBurst() {},
+    onError,
+  });
+  return { close: () => monitor.close() };
+}
+
+function writeBind(writer: MessageWriter, queue: number): void {
+  writer.message(NFQNL_MSG.CONFIG, NLM_F.REQUEST | NLM_F.ACK, 1);
+  writeNfgen(writer, 0, queue);
+  writer.attrBytes(NFQA_CFG.CMD, Uint8Array.of(NFQNL_CFG_CMD_BIND, 0, 0, 0));
+  // struct nfqnl_msg_config_params: be32 range, u8 mode.
+  writer.attrBytes(NFQA_CFG.PARAMS, Uint8Array.of(0, 0, COPY_BYTES >> 8, COPY_BYTES & 0xff, NFQNL_COPY_PACKET));
+  writer.attrU32be(NFQA_CFG.QUEUE_MAXLEN, MAX_QUEUED_PACKETS);
+  writer.attrU32be(NFQA_CFG.MASK, NFQA_CFG_F_FAIL_OPEN);
+  writer.attrU32be(NFQA_CFG.FLAGS, NFQA_CFG_F_FAIL_OPEN);
+  writer.endMessage();
+}
+
+function decodePacket(message: MessageReader): (QueuedPacket & { readonly id: number }) | undefined {
+  if (message.type !== NFQNL_MSG.PACKET) return undefined;
+  let header: Buffer | undefined;
+  let bytes: Uint8Array = new Uint8Array(0);
+  const attributes = message.attributes(NFGEN_BYTES);
+  while (attributes.next())
+    if (attributes.type === NFQA.PACKET_HDR) header = Buffer.from(attributes.bytes());
+    else if (attributes.type === NFQA.PAYLOAD) bytes = attributes.bytes();
+  // struct nfqnl_msg_packet_hdr: be32 packet_id, be16 hw_protocol, u8 hook.
+  return header && { id: header.readUInt32BE(0), isPrerouting: header[6] === NF_INET_PRE_ROUTING, bytes };
+}
