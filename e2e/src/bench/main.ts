@@ -3,6 +3,7 @@ import { messageOf } from "@bulrush/base";
 import { agentMemoryBench } from "./agent-memory/bench.ts";
 import { calcBench } from "./calc.ts";
 import { datastoreBench } from "./datastore.ts";
+import { dnsBench } from "./dns.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
 import { processesBench, scaleBench } from "./processes/bench.ts";
 import type { Bench } from "./row.ts";
@@ -19,6 +20,7 @@ const BENCHES: readonly Bench[] = [
   churnBench,
   largeHostBench,
   agentMemoryBench,
+  dnsBench,
 ];
 
 const HELP = `Usage: npm run bench -- NAME [--quick]

@@ -73,6 +73,7 @@ if (values.list || values.help) {
   process.exit(await run(scenario));
 } else {
   const skipped = skipReason(scenario);
+  if (skipped === false) await scenario.prepare?.();
   if (skipped === false) process.exit(await (scenario.outsideLab === true ? run(scenario) : runInsideLab()));
   process.stdout.write(`${JSON.stringify({ scenario: scenario.name, skipped })}\n`);
   process.exitCode = EXIT_SKIPPED;

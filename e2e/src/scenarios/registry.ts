@@ -8,6 +8,7 @@ import { datastoreChurn } from "./datastore-churn/scenario.ts";
 import { datastoreDegraded } from "./datastore-degraded/scenario.ts";
 import { datastoreSame } from "./datastore-same/scenario.ts";
 import { direct } from "./direct.ts";
+import { domainNames } from "./domain-names.ts";
 import { hostileTenant } from "./hostile-tenant/scenario.ts";
 import { limits } from "./limits/scenario.ts";
 import { liveConfig } from "./live-config.ts";
@@ -40,6 +41,7 @@ export const SCENARIOS: readonly Scenario[] = [
   coldStart,
   restore,
   bareHost,
+  domainNames,
   liveConfig,
   direct,
   policyOnly,

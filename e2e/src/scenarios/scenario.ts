@@ -40,6 +40,8 @@ export interface Scenario {
   readonly outsideLab?: boolean;
   /** Returns the reason why this machine cannot run the scenario, or false if it can. */
   skip?(): string | false;
+  /** Downloads the programs that the scenario needs. Runs before the scenario is cut off from the network. */
+  prepare?(): Promise<unknown>;
   run(options: ScenarioOptions): Promise<ScenarioFigures>;
 }
 

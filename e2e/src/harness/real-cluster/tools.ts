@@ -50,6 +50,11 @@ export async function kubectlBinary(): Promise<string> {
   return join(await condaPackage("kubernetes-client", KUBERNETES_VERSION), "kubectl");
 }
 
+/** Returns the path of `coredns`. Does not need root. */
+export async function corednsBinary(): Promise<string> {
+  return join(await condaPackage("coredns", "1.8.4"), "coredns");
+}
+
 /** Returns the paths of `prometheus` and `promtool`. Does not need root. */
 export async function prometheusBinaries(): Promise<{ prometheus: string; promtool: string }> {
   // Use Debian packages, because conda-forge has no promtool. Since Debian 13, promtool is packaged separately from

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { corednsBinary } from "../../harness/real-cluster/tools.ts";
 import type { Scenario } from "../scenario.ts";
 import { bulkAttacks, OWN_TIER, singleAttacks } from "./attacks.ts";
+import { dnsAttacks } from "./dns-attacks.ts";
 import { createLargest } from "./fit.ts";
 import { Fixture, type Measurement } from "./fixture.ts";
 import { generateTemplates } from "./generator.ts";
@@ -9,7 +11,7 @@ import { generateTemplates } from "./generator.ts";
 /**
  * Attacks three clusters in turn: Kubernetes without admission policies, Kubernetes with them, and a directory. Each
  * gets the hand-written attacks. The first gets the generated objects one at a time, and the others get them all at
- * once.
+ * once. Before that, a pod sends forged, malformed and flooding DNS traffic.
  *
  * Fails if a process exits, a denied flow opens, another namespace's allowed flow closes, or its policy change is not
  * enforced. Delay (goal: 2 s) and memory growth (goal: 200 MB) depend on the machine, so they are only reported.
@@ -19,6 +21,7 @@ export const hostileTenant: Scenario = {
   summary:
     "Oversized and forged objects in one namespace crash nothing, open nothing and do not block other namespaces",
   needsKube: true,
+  prepare: corednsBinary,
   async run({ seed, quick, steps = quick ? 12 : 500, progress }) {
     const generated: KubeObject[] = [];
     const results: Measurement[] = [];
@@ -37,6 +40,9 @@ export const hostileTenant: Scenario = {
       }
     };
 
+    const dns = await dnsAttacks(seed, quick ? 200 : 900);
+    progress(`DNS attacks: ${JSON.stringify(dns)}`);
+
     for (const mode of ["no admission", "admission", "directory"] as const) {
       await Fixture.use(mode, async (fixture) => {
         if (!quick || mode === "admission") await fixture.verifyLargePolicies();
@@ -50,6 +56,7 @@ export const hostileTenant: Scenario = {
     const slowest = results.reduce((a, b) => (b.delayMs > a.delayMs ? b : a));
     const largest = results.reduce((a, b) => (b.growthMB > a.growthMB ? b : a));
     return {
+      ...dns,
       attacks: results.length,
       generated: generated.length,
       generatedMB: Math.round(generated.reduce((sum, object) => sum + JSON.stringify(object).length, 0) / 1e6),

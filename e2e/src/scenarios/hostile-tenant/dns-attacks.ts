@@ -1,0 +1,131 @@
+import assert from "node:assert/strict";
+import type { RemoteInfo, Socket } from "node:dgram";
+import { once } from "node:events";
+import { setTimeout } from "node:timers/promises";
+import { seededRandom } from "@bulrush/base";
+import { readLearnedAddresses } from "@bulrush/dataplane";
+import { openNftConnection } from "@bulrush/nftables";
+import { type Answer, decode, encode, type Packet, TRUNCATED_RESPONSE } from "dns-packet";
+import { DNS_SERVICE, DnsLab, numbered } from "../../harness/lab/dns-lab.ts";
+import type { ScenarioFigures } from "../scenario.ts";
+
+const ATTACKER = "tenant/attacker";
+const VICTIM = "shop/client";
+/** Two resolvers that send whatever the test chooses. The agent trusts the first. */
+const TRUSTED = "198.19.2.1";
+const UNTRUSTED = "198.19.2.2";
+const NAME = "x.allowed.test";
+/** The documented limit of learned addresses for one pod. */
+const MAX_ADDRESSES = 1000;
+
+const record = (name: string, data: string): Answer => ({ type: "A", name, data, ttl: 600 });
+const query = (name: string, id: number): Buffer => encode({ type: "query", id, questions: [{ name, type: "A" }] });
+const reply = (address: string, changes: Packet = {}): Buffer =>
+  encode({
+    type: "response",
+    id: 1,
+    questions: [{ name: NAME, type: "A" }],
+    answers: [record(NAME, address)],
+    ...changes,
+  });
+
+/** Replies to `query(NAME, 1)` that must not open the address. */
+const FORGERIES: readonly ((address: string) => Buffer)[] = [
+  (address) => reply(address, { id: 2 }),
+  (address) =>
+    reply(address, {
+      questions: [{ name: "y.allowed.test", type: "A" }],
+      answers: [record("y.allowed.test", address)],
+    }),
+  (address) => reply(address, { answers: [record("y.allowed.test", address)] }),
+  (address) => reply(address, { answers: [], additionals: [record(NAME, address)] }),
+  (address) => reply(address, { flags: TRUNCATED_RESPONSE }),
+  (address) => reply(address, { flags: 3 }),
+  (address) => reply(address, { type: "query" }),
+  (address) => reply(address, { answers: [{ type: "CNAME", name: NAME, data: NAME }, record(NAME, address)] }),
+  (address) => reply(address, { answers: [record(NAME, address), record(NAME, address)] }).subarray(0, -1),
+];
+
+/** Sends forged, malformed and flooding DNS traffic from a pod that a domain name rule selects. */
+export function dnsAttacks(seed: number, lookups: number): Promise<ScenarioFigures> {
+  return DnsLab.use(
+    { env: { FELIX_DNSTRUSTEDSERVERS: `k8s-service:kube-system/kube-dns,${TRUSTED}` } },
+    async (dns) => {
+      const trusted = dns.udpSocket(dns.internet, TRUSTED, 53);
+      await forge(dns, trusted);
+      const figures = await flood(dns, trusted, seed, lookups);
+      dns.lab.agent.assertRunning();
+      return figures;
+    },
+  );
+}
+
+async function forge(dns: DnsLab, trusted: Socket): Promise<void> {
+  const exchange = async (server: Socket, request: Buffer, response: Buffer): Promise<void> => {
+    const signal = AbortSignal.timeout(30_000);
+    const client = dns.udpSocket(dns.pod(ATTACKER));
+    client.send(request, 53, server.address().address);
+    const [, { address, port }] = (await once(server, "message", { signal })) as [Buffer, RemoteInfo];
+    server.send(response, port, address);
+    await once(client, "message", { signal });
+  };
+  const targets = FORGERIES.map((_, i) => `198.19.3.${i + 10}`);
+  for (const [i, forgery] of FORGERIES.entries()) await exchange(trusted, query(NAME, 1), forgery(targets[i] ?? ""));
+  await exchange(dns.udpSocket(dns.internet, UNTRUSTED, 53), query(NAME, 1), reply("198.19.3.1"));
+  await exchange(trusted, Buffer.from("not a query"), reply("198.19.3.2"));
+  await exchange(trusted, query("x.unlisted.test", 1), reply("198.19.3.3"));
+  await dns.expect(ATTACKER, [...targets, "198.19.3.1", "198.19.3.2", "198.19.3.3"], false);
+  // The same exchange with a proper reply opens its address, so the forgeries failed for their own reasons.
+  await exchange(trusted, query(NAME, 1), reply("198.19.3.4"));
+  await dns.expect(ATTACKER, ["198.19.3.4"], true);
+  await dns.expect(VICTIM, ["198.19.3.4"], false);
+}
+
+/** Floods the queue with garbage, and with lookups that each return 30 new addresses, while the victim resolves names. */
+async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number): Promise<ScenarioFigures> {
+  const random = seededRandom(seed);
+  const corrupt = (message: Buffer): Buffer => {
+    const copy = Buffer.from(message);
+    for (let i = 0; i < 3; i++) copy[Math.floor(random() * copy.length)] = Math.floor(random() * 256);
+    return copy;
+  };
+  let serial = 0;
+  trusted.on("message", (message, { address, port }) => {
+    const id = message.readUInt16BE(0);
+    const answers = Array.from({ length: 30 }, () =>
+      record(NAME, `100.${64 + ((++serial >> 16) & 63)}.${(serial >> 8) & 255}.${serial & 255}`),
+    );
+    const response = reply("", { id, answers });
+    trusted.send(id % 2 === 0 ? response : corrupt(response), port, address);
+  });
+  const attacker = dns.udpSocket(dns.pod(ATTACKER));
+  const victim = dns.udpSocket(dns.pod(VICTIM));
+  const first = await dns.resolve(VICTIM, numbered("allowed", 0).name);
+  let sent = 0;
+  const delaysMs: number[] = [];
+  for (let n = 1; n <= lookups; n++) {
+    for (let i = 0; i < 20; i++, sent += 2) {
+      attacker.send(query(NAME, (sent / 2) & 0xffff), 53, TRUSTED);
+      attacker.send(corrupt(query(NAME, 0)), 53, TRUSTED);
+    }
+    // Yield, so that the flood is under way when the victim's query arrives.
+    await setTimeout(2);
+    const startMs = performance.now();
+    victim.send(query(numbered("allowed", n).name, n), 53, DNS_SERVICE[4]);
+    const [message] = (await once(victim, "message", { signal: AbortSignal.timeout(30_000) })) as [Buffer];
+    delaysMs.push(performance.now() - startMs);
+    assert.equal(decode(message).answers?.length, 1);
+    await dns.expect(VICTIM, [numbered("allowed", n).address], true);
+  }
+  trusted.removeAllListeners("message");
+  await dns.expect(VICTIM, first, true);
+  // The queue is first in, first out, so the flood's last reply has been handled after this lookup.
+  await dns.resolve(VICTIM, numbered("allowed", 0).name);
+  const nft = dns.node.run(openNftConnection);
+  const held = readLearnedAddresses(nft, 0).filter(({ pod }) => pod === ATTACKER).length;
+  nft.close();
+  assert.ok(held > MAX_ADDRESSES / 2 && held <= MAX_ADDRESSES, `the attacker holds ${held} addresses`);
+  delaysMs.sort((a, b) => a - b);
+  const [median = 0, worst = 0] = [delaysMs[delaysMs.length >> 1], delaysMs.at(-1)];
+  return { dnsFloodPackets: sent, dnsMedianLookupMs: Math.round(median), dnsWorstLookupMs: Math.round(worst) };
+}

@@ -1,0 +1,4 @@
+import { domainNames } from "../domain-names.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(domainNames);
