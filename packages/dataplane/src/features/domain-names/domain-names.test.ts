@@ -2,16 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import { type Answer, encode } from "dns-packet";
+import { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 import { PacketEvaluator } from "../flow-recheck/packet-evaluator.ts";
 import { domainSet, matchDomainNames } from "../policy/render/rule/domain-match.ts";
-import { ACCEPT, DROP, equals, port, verdict } from "../policy/render/statements.ts";
+import { ACCEPT, DROP, equals, meta, port, verdict } from "../policy/render/statements.ts";
 import { parseQuery, parseReply } from "./dns-message.ts";
 import type { LearnedAddress } from "./learned-addresses.ts";
 import { Lookups } from "./lookups.ts";
 import { MessageStream } from "./message-stream.ts";
 import { MAX_ADDRESSES, PodAddresses, type WriteAddresses } from "./pod-addresses.ts";
+import { QueueTable } from "./queue-table.ts";
 import { parseSegment, type Segment } from "./segment.ts";
 
 const SEED = Number(process.env["BULRUSH_SEED"] ?? 1);
@@ -72,6 +74,35 @@ test("a TCP reply counts only if the stream was seen from its SYN", () => {
     lookups.onQuery({ ...outbound(framed(QUERY)), ...tcp(false) }, 0, () => true);
     assert.equal(lookups.onReply({ ...inbound(framed(REPLY)), ...tcp(false) }, 0).length, sawSyn ? 1 : 0);
   }
+});
+
+test("a new TCP connection does not continue the reply stream of an earlier one on the same port", () => {
+  const lookups = new Lookups();
+  const tcp = (sequence: number, isSyn = false): Pick<Segment, "tcp"> => ({ tcp: { sequence, isSyn, isReset: false } });
+  lookups.onQuery({ ...outbound(Buffer.of()), ...tcp(5, true) }, 0, () => true);
+  lookups.onReply({ ...inbound(Buffer.of()), ...tcp(1000, true) }, 0);
+  lookups.onQuery({ ...outbound(framed(QUERY)), ...tcp(5) }, 0, () => true);
+  // The second SYN is not seen. The data of a record starts at the sequence number that the first stream expects.
+  const carrier = framed(
+    encode({ type: "response", answers: [{ type: "NULL", name: "evil.test", data: framed(REPLY) }] }),
+  );
+  const start = 1000 - carrier.indexOf(framed(REPLY));
+  lookups.onReply({ ...inbound(Buffer.of()), ...tcp(start, true) }, 0);
+  assert.deepEqual(lookups.onReply({ ...inbound(carrier), ...tcp(start) }, 0), []);
+});
+
+test("over a pod's packet limit, only the resolver's TCP segments are dropped", () => {
+  const table = new DesiredTable("inet", "t");
+  new QueueTable(table).update({ kind: "queue", queue: 1, xt: false }, ["10.0.0.1"], ["10.96.0.10"]);
+  table.renderPending();
+  const overLimit = (chain: string): unknown =>
+    table
+      .state()
+      .chains.get(chain)
+      ?.rules.slice(1)
+      .map(({ statements }) => statements);
+  assert.deepEqual(overLimit("queries-10.0.0.1"), []);
+  assert.deepEqual(overLimit("replies-10.0.0.1"), [[equals(meta("l4proto"), "tcp"), verdict(DROP)]]);
 });
 
 test(`reassembles reordered, overlapping segments across a sequence wraparound (seed ${SEED})`, () => {

@@ -47,7 +47,8 @@ export class Lookups {
     const { destination, destinationPort, payload, source, tcp } = segment;
     const flow = flowKey(segment, destination, destinationPort, source);
     const connection = this.#connections.get(flow);
-    if (tcp?.isSyn && connection !== undefined) connection.replies ??= new MessageStream(tcp.sequence, MAX_REPLY_BYTES);
+    // The pod can hide its own SYN by exceeding its packet limit, so each SYN-ACK may belong to a new connection.
+    if (tcp?.isSyn && connection !== undefined) connection.replies = new MessageStream(tcp.sequence, MAX_REPLY_BYTES);
     return messagesOf(payload, tcp, connection?.replies, MAX_REPLY_BYTES).flatMap((message) => {
       const key = queryKey(flow, message);
       const query = this.#queries.get(key);

@@ -3,12 +3,17 @@ import type { ChainState, NftConnection, Statement } from "@bulrush/nftables";
 import type { DesiredTable } from "../../kernel/nftables/desired-table.ts";
 import { constantSet } from "../../kernel/nftables/constant-set.ts";
 import { probe } from "../../kernel/nftables/probe.ts";
-import { address, addressKey, equals, match, meta, port } from "../policy/render/statements.ts";
+import { address, addressKey, DROP, equals, match, meta, port, verdict } from "../policy/render/statements.ts";
 
 /** The NFQUEUE number. It is arbitrary, and far from the low numbers that other programs use by default. */
 export const DNS_QUEUE = 25_353;
-/** Packets per second that one pod address can queue in each direction. Further packets pass without inspection. */
+/** Packets per second that one pod address can queue in each direction. Further packets are not inspected. */
 const POD_LIMIT: Statement = { kind: "limit", rate: 2000, unit: "second", burst: 200, over: false };
+/**
+ * Drops a resolver's TCP segments over the limit. If a SYN-ACK passed unseen, the bytes of its connection could continue
+ * the stream of an earlier one at an offset that the pod chooses, and record data would be parsed as a reply.
+ */
+const DROP_TCP = { statements: [equals(meta("l4proto"), "tcp"), verdict(DROP)] };
 
 /**
  * Queries are queued after the reverse path check, so that no pod can use up another's limit, and before conntrack,
@@ -54,7 +59,8 @@ export class QueueTable {
     const podChains: ChainState[] = [];
     for (const { hook, name, pod, priority, resolver } of DIRECTIONS) {
       const chainOf = (text: string): string => `${name}-${text.replaceAll(":", "_")}`;
-      for (const text of pods) podChains.push({ name: chainOf(text), rules: [{ statements: [POD_LIMIT, queue] }] });
+      const podRules = [{ statements: [POD_LIMIT, queue] }, ...(name === "replies" ? [DROP_TCP] : [])];
+      for (const text of pods) podChains.push({ name: chainOf(text), rules: podRules });
       const rules = ([4, 6] as const).flatMap((family) => {
         const ofFamily = (texts: readonly string[]): string[] =>
           texts.filter((text) => familyOf(text) === family).sort();
