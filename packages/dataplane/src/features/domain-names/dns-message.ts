@@ -18,8 +18,8 @@ export const HEADER_BYTES = 12;
 /** The QR, opcode, TC and RCODE bits of the header's flags (RFC 1035, section 4.1.1). */
 const STATUS_BITS = 0xfa0f;
 const STATUS = { query: 0, reply: 0x8000 } as const;
-/** Limits on the number of records to decode, which bound the cost of one message. */
-const MAX_RECORDS = { query: 2, reply: 512 } as const;
+/** Limits on the number of answer records to decode, which bound the cost of one message. */
+const MAX_ANSWERS = { query: 0, reply: 512 } as const;
 const MAX_CNAMES = 16;
 
 /** Returns the question of a standard A or AAAA query, or `undefined` for any other input. */
@@ -60,10 +60,10 @@ function resolved(text: string, ttlSeconds: number): ResolvedAddress[] {
 
 function parse(message: Buffer, kind: "query" | "reply"): { packet: DecodedPacket; question: Question } | undefined {
   if (message.length < HEADER_BYTES || (message.readUInt16BE(2) & STATUS_BITS) !== STATUS[kind]) return undefined;
-  const records = message.readUInt16BE(6) + message.readUInt16BE(8) + message.readUInt16BE(10);
-  if (message.readUInt16BE(4) !== 1 || records > MAX_RECORDS[kind]) return undefined;
+  if (message.readUInt16BE(4) !== 1 || message.readUInt16BE(6) > MAX_ANSWERS[kind]) return undefined;
   try {
-    const packet = decode(message);
+    // Zeroing NSCOUNT and ARCOUNT skips the unused sections. A crafted NSEC record there costs as much as 17 queries.
+    const packet = decode(Buffer.from(message).fill(0, 8, HEADER_BYTES));
     const [question] = packet.questions ?? [];
     if (question === undefined || decode.bytes > message.length) return undefined;
     const { name, type } = question;

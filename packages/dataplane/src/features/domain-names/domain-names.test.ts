@@ -56,6 +56,12 @@ test("a label that contains a dot does not pass for two labels", () => {
   assert.equal(parseQuery(oneLabel), undefined);
 });
 
+test("the authority and additional sections are not decoded", () => {
+  const withGarbage = (message: Buffer): Buffer => Buffer.concat([message, Buffer.alloc(20, 0xff)]).fill(1, 8, 12);
+  assert.deepEqual(parseQuery(withGarbage(QUERY)), QUESTION);
+  assert.deepEqual(parseReply(withGarbage(REPLY), QUESTION), [{ address: "192.0.2.1", ttlSeconds: 60 }]);
+});
+
 test("a query is answered once, on its own port, and not after 30 s", () => {
   const lookups = new Lookups();
   lookups.onQuery(outbound(QUERY), 0, () => true);
@@ -118,6 +124,12 @@ test(`reassembles reordered, overlapping segments across a sequence wraparound (
       .flatMap(({ at }) => stream.push((first + at) >>> 0, bytes.subarray(at, at + 10 + Math.floor(random() * 20))));
     assert.deepEqual(received, messages);
   }
+});
+
+test("a segment yields at most 8 messages, and the stream continues after the skipped ones", () => {
+  const stream = new MessageStream(0, 1024);
+  assert.equal(stream.push(0, Buffer.alloc(60_000)).length, 8);
+  assert.deepEqual(stream.push(60_000, framed(QUERY)), [QUERY]);
 });
 
 test("a stream that exceeds its limit yields nothing more", () => {

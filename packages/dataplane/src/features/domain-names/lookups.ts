@@ -7,8 +7,6 @@ const MAX_QUERIES = 512;
 const MAX_CONNECTIONS = 32;
 const MAX_QUERY_BYTES = 1024;
 const MAX_REPLY_BYTES = 16_384;
-/** Maximum number of pipelined messages to decode from one TCP segment. */
-const MAX_MESSAGES = 8;
 /** How long a query waits for its reply. */
 const QUERY_TIMEOUT_MS = 30_000;
 
@@ -76,7 +74,7 @@ function messagesOf(
   maxBytes: number,
 ): Buffer[] {
   const messages = tcp === undefined ? [payload] : (stream?.push(tcp.sequence, payload) ?? []);
-  return messages.slice(0, MAX_MESSAGES).filter(({ length }) => length >= HEADER_BYTES && length <= maxBytes);
+  return messages.filter(({ length }) => length >= HEADER_BYTES && length <= maxBytes);
 }
 
 /** Makes the entry the most recent one, and evicts the least recent one if the map exceeds `limit`. */

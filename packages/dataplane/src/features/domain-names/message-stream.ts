@@ -1,5 +1,7 @@
 /** Maximum number of segments that may wait for an earlier one. */
 const MAX_EARLY_SEGMENTS = 16;
+/** Maximum number of pipelined messages to return for one segment. Further ones are skipped. */
+const MAX_MESSAGES = 8;
 const EMPTY: Buffer = Buffer.alloc(0);
 
 /**
@@ -51,14 +53,16 @@ export class MessageStream {
 
   #takeMessages(): Buffer[] {
     const messages: Buffer[] = [];
-    let rest = this.#buffered;
-    while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE(0)) {
-      const end = 2 + rest.readUInt16BE(0);
-      messages.push(rest.subarray(2, end));
-      rest = rest.subarray(end);
+    const bytes = this.#buffered;
+    let start = 0;
+    while (start + 2 <= bytes.length) {
+      const end = start + 2 + bytes.readUInt16BE(start);
+      if (end > bytes.length) break;
+      if (messages.length < MAX_MESSAGES) messages.push(bytes.subarray(start + 2, end));
+      start = end;
     }
     // The copy releases the memory of the messages.
-    if (messages.length > 0) this.#buffered = Buffer.from(rest);
+    if (start > 0) this.#buffered = Buffer.from(bytes.subarray(start));
     return messages;
   }
 }
