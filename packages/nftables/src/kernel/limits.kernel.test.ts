@@ -95,7 +95,8 @@ kernelTests(import.meta.filename, () => {
     );
     const nft = openNftConnection();
     const table = nft.readTable("ip", "t");
-    for (const name of ["timed", "macs", "ranges"]) assert.equal(table?.sets.get(name)?.key, undefined, name);
+    for (const name of ["macs", "ranges"]) assert.equal(table?.sets.get(name)?.key, undefined, name);
+    assert.equal(table?.sets.get("timed")?.timeout, true);
     assert.deepEqual(table?.sets.get("nets")?.elements, new Set(["10.0.0.1-10.0.0.9", "192.0.2.0/24"]));
     assert.equal(table?.maps.get("marks")?.key, undefined);
     const chain = table?.chains.get("base");
