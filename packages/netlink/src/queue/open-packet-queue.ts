@@ -10,10 +10,9 @@ import { errnoOf, systemError } from "../system/errno.ts";
 /** Message types, attributes and values from linux/netfilter/nfnetlink_queue.h. NFNL_SUBSYS_QUEUE is 3. */
 const NFQNL_MSG = { PACKET: 0x300, CONFIG: 0x302, VERDICT_BATCH: 0x303 } as const;
 const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, PAYLOAD: 10 } as const;
-const NFQA_CFG = { CMD: 1, PARAMS: 2, QUEUE_MAXLEN: 3, MASK: 4, FLAGS: 5 } as const;
+const NFQA_CFG = { CMD: 1, PARAMS: 2, QUEUE_MAXLEN: 3 } as const;
 const NFQNL_CFG_CMD_BIND = 1;
 const NFQNL_COPY_PACKET = 2;
-const NFQA_CFG_F_FAIL_OPEN = 1;
 const NF_ACCEPT = 1;
 const NF_INET_PRE_ROUTING = 0;
 
@@ -44,8 +43,8 @@ export interface PacketQueue {
 }
 
 /**
- * Binds an NFQUEUE in the current network namespace. If the queue is full, further packets continue without being
- * inspected. Occupies one libuv thread pool thread until closed.
+ * Binds an NFQUEUE in the current network namespace. If the queue is full, the kernel drops further packets, so
+ * that none passes unseen. Occupies one libuv thread pool thread until closed.
  *
  * @throws NetlinkError NETLINK_REFUSED if another process has bound the queue (EPERM) or the kernel lacks NFQUEUE.
  */
@@ -100,8 +99,6 @@ function writeBind(writer: MessageWriter, queue: number): void {
   // struct nfqnl_msg_config_params: be32 range, u8 mode.
   writer.attrBytes(NFQA_CFG.PARAMS, Uint8Array.of(0, 0, COPY_BYTES >> 8, COPY_BYTES & 0xff, NFQNL_COPY_PACKET));
   writer.attrU32be(NFQA_CFG.QUEUE_MAXLEN, MAX_QUEUED_PACKETS);
-  writer.attrU32be(NFQA_CFG.MASK, NFQA_CFG_F_FAIL_OPEN);
-  writer.attrU32be(NFQA_CFG.FLAGS, NFQA_CFG_F_FAIL_OPEN);
   writer.endMessage();
 }
 

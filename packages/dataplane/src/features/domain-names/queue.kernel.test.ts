@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import { openPacketQueue } from "@bulrush/netlink";
+import { openNftConnection, Transaction } from "@bulrush/nftables";
+import { kernelTests } from "@bulrush/testkit";
+import { DNS_QUEUE, probeQueue } from "./queue-table.ts";
+
+kernelTests(import.meta.filename, () => {
+  test("no packet passes a full queue without being inspected", (t) => {
+    const nft = openNftConnection();
+    t.after(() => nft.close());
+    const statement = probeQueue(nft);
+    if (statement === undefined) return t.skip("this kernel cannot queue packets");
+    const table = { family: "inet", name: "queue" } as const;
+    nft.run(
+      new Transaction()
+        .addTable(table)
+        .addChain(table, "input", { type: "filter", hook: "input", priority: 0, policy: "accept" })
+        .addRule(table, "input", { statements: [statement] }),
+    );
+    const counter = (name: string, priority: number): string =>
+      `chain ${name} { type filter hook input priority ${priority}; udp dport 53 counter; }`;
+    execFileSync("nft", [`table inet count { ${counter("before", -1)}; ${counter("after", 1)}; }`]);
+    execFileSync("ip", ["link", "set", "lo", "up"]);
+    const queue = openPacketQueue({ queue: DNS_QUEUE, onPacket() {}, onError: (error) => assert.fail(error) });
+    t.after(() => queue.close());
+
+    // The synchronous calls keep this thread from reading the queue, which holds 4,096 packets.
+    execFileSync("bash", ["-c", "for ((i = 0; i < 5000; i++)); do echo > /dev/udp/127.0.0.1/53; done"]);
+    const listing = execFileSync("nft", ["list table inet count"], { encoding: "utf8" });
+    const packets = Array.from(listing.matchAll(/packets (\d+)/g), (match) => Number(match[1]));
+    assert.deepEqual(packets, [5000, 0]);
+  });
+});
