@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { copyString } from "@bulrush/base";
 import { CanonicalWriter } from "./canonical-writer.ts";
 import { isResourcePath } from "./resource-maps.ts";
 
@@ -18,9 +19,8 @@ let writer: CanonicalWriter | undefined;
 export function hashValue(path: string, value: unknown): string {
   const content = isResourcePath(path) ? withoutRevision(value) : value;
   writer ??= new CanonicalWriter();
-  // Copy the prefix. Clients keep a hash per key, and V8's `slice` would keep the whole digest in memory.
-  const digest = hash("sha256", writer.write([path, content]), "binary");
-  return [digest.slice(0, HASH_CHARACTERS / 2), digest.slice(HASH_CHARACTERS / 2, HASH_CHARACTERS)].join("");
+  // Clients keep a hash per key, and a slice would keep the whole digest in memory.
+  return copyString(hash("sha256", writer.write([path, content]), "binary").slice(0, HASH_CHARACTERS));
 }
 
 function withoutRevision(value: unknown): unknown {

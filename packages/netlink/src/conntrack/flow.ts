@@ -20,7 +20,7 @@ export interface Flow {
   readonly status: number;
   readonly mark: number;
   readonly zone: number;
-  /** What conntrack knows about a TCP connection. Absent for other protocols. */
+  /** The tracked state of a TCP connection. Absent for other protocols. */
   readonly tcp?: {
     /** True if the entry certainly began with a SYN, so that the original direction is the client's. */
     readonly sawHandshake: boolean;

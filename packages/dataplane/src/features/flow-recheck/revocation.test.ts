@@ -10,7 +10,7 @@ const ENABLED = { TerminateDeniedConnections: "true" };
 const [A, B] = ["10.65.0.2", "10.65.0.3"];
 const [FRIEND, OTHER] = ["192.168.7.2", "192.168.7.3"];
 const P = policyId("np/default/p");
-/** Pod a admits the members of a set, and pod b admits nobody. */
+/** Pod a allows ingress from the members of an IP set, and pod b denies all ingress. */
 const INITIAL_MESSAGES = [
   ipSet("friends", "NET", `${FRIEND}/32`, `${OTHER}/32`),
   policy(P, [rule("allow", { src_ip_set_ids: ["friends"] })]),
