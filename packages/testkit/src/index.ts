@@ -4,7 +4,13 @@ export { assertGolden, tempDirectory } from "./files.ts";
 export { freePorts } from "./free-ports.ts";
 export { tryLock } from "./lock.ts";
 export { ManualClock } from "./manual-clock.ts";
-export { kernelTests, otherNamespace, skipWithoutDscp, skipWithoutNamespaces } from "./namespaces.ts";
+export {
+  isInsideKernelTests,
+  kernelTests,
+  otherNamespace,
+  skipWithoutDscp,
+  skipWithoutNamespaces,
+} from "./namespaces.ts";
 export { Choices, testRandom } from "./random.ts";
 export { type RecordingLogger, recordingLogger } from "./recording-logger.ts";
 export { gobStructDefinition } from "./gob.ts";

@@ -69,6 +69,11 @@ export function kernelTests(file: string, define: () => void, options: KernelTes
   process.execve("/usr/bin/env", ["env", ...command], { ...process.env, [REEXEC_ENV]: file, PATH });
 }
 
+/** Returns true in the namespaces that {@link kernelTests} creates, including in the processes that a test starts. */
+export function isInsideKernelTests(): boolean {
+  return process.env[REEXEC_ENV] !== undefined;
+}
+
 /** Creates an additional network namespace that exists until `done` is called. Use only inside {@link kernelTests}. */
 export async function otherNamespace(): Promise<{ readonly path: string; readonly done: () => void }> {
   const child = spawn("unshare", ["-n", "sh", "-c", "echo ready; exec cat"], { stdio: ["pipe", "pipe", "inherit"] });

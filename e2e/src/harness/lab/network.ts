@@ -1,6 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { type Address, cidrOf, formatAddress, formatCidr } from "@bulrush/ip";
 import { openRouteConnection, type RouteConnection, type RouteOperation } from "@bulrush/netlink";
+import { isInsideKernelTests } from "@bulrush/testkit";
+import { isInsideLab } from "./enter.ts";
 import { NetNamespace } from "./namespace.ts";
 import type { HostPlan, PodPlan } from "./plan.ts";
 
@@ -70,7 +72,10 @@ export class LabNetwork {
   readonly #pods = new Map<string, LabPod>();
   #serial = 0;
 
+  /** Throws outside a private network namespace, because the fabric changes that namespace's devices and sysctls. */
   constructor() {
+    if (!isInsideLab() && !isInsideKernelTests())
+      throw new Error("Refusing to change this machine's network. Use runInsideLab() or kernelTests().");
     this.#fabric = openRouteConnection();
     prepareNamespace(true);
     this.#fabric.write({ kind: "change-link", link: "lo", change: { up: true } });
