@@ -3,9 +3,10 @@ import { join } from "node:path";
 import { waitFor } from "@bulrush/testkit";
 import { decode, encode } from "dns-packet";
 import { execaSync } from "execa";
-import { DNS_SERVICE, DnsLab, numbered } from "../harness/lab/dns-lab.ts";
+import { DNS_SERVICE, DnsLab, numbered, SPARE_PORTS } from "../harness/lab/dns-lab.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 import { corednsBinary } from "../harness/real-cluster/tools.ts";
+import { Connection } from "./revocation/connection.ts";
 import type { Scenario } from "./scenario.ts";
 
 const CLIENT = "shop/client";
@@ -25,15 +26,19 @@ const RECORDS = [
   "exact A 198.19.0.7",
   "www.exact A 198.19.0.8",
   "direct.allowed A 198.19.0.9",
+  "brief.allowed 1 A 198.19.0.10",
+  "removed A 198.19.0.11",
+  "www.widened A 198.19.0.12",
   ...MANY.map((address) => `many.allowed A ${address}`),
 ];
+const ENV = { FELIX_DNSMINIMUMTTL: "3", FELIX_TERMINATEDENIEDCONNECTIONS: "true" };
 
 export const domainNames: Scenario = {
   name: "domain-names",
   summary: "With CoreDNS behind a Service, a domainNames rule allows the first connection after a lookup, and no other",
   prepare: corednsBinary,
   run: ({ quick, progress }) =>
-    DnsLab.use({ records: RECORDS, env: { FELIX_DNSMINIMUMTTL: "3" } }, async (dns) => {
+    DnsLab.use({ records: RECORDS, env: ENV }, async (dns) => {
       for (const [name, check] of Object.entries(CHECKS)) {
         await check(dns);
         progress(`${name}: passed`);
@@ -111,6 +116,7 @@ const CHECKS: Readonly<Record<string, (dns: DnsLab) => Promise<void>>> = {
     await dns.expect(CLIENT, ["198.19.0.2"], true);
     await dns.expect(CLIENT, await dns.resolve(CLIENT, numbered("allowed", 1).name), true);
   },
+  revocation: checkRevocation,
   async "bulrushctl dns and explain"(dns) {
     const row = learned(dns).find(({ address }) => address === "198.19.0.4");
     assert.partialDeepStrictEqual(row, { pod: CLIENT, name: "alias.allowed.test" });
@@ -123,6 +129,62 @@ const CHECKS: Readonly<Record<string, (dns: DnsLab) => Promise<void>>> = {
     }
   },
 };
+
+/** Checks that revocation ends the connections that no name allows, and keeps those whose address has expired. */
+async function checkRevocation(dns: DnsLab): Promise<void> {
+  const connections: Connection[] = [];
+  const open = async (name: string, address = ""): Promise<Connection> => {
+    const port = SPARE_PORTS.start + connections.length;
+    const ends = { client: dns.pod(CLIENT), server: dns.internet };
+    const connection = await Connection.open({
+      name,
+      protocol: "tcp",
+      ...ends,
+      address,
+      port,
+      clientPort: 30_000 + port,
+    });
+    connections.push(connection);
+    return connection;
+  };
+  const lookUp = async (name: string): Promise<Connection> => open(name, (await dns.resolve(CLIENT, name))[0]);
+  let round = 0;
+  /** Waits until `ended` is reset. The same check would have ended the connections in `kept`. */
+  const expect = async (ended: Connection, kept: readonly Connection[]): Promise<void> => {
+    round++;
+    await waitFor(`${ended.plan.name} is terminated`, () => {
+      ended.send("client", round);
+      return ended.isReset;
+    });
+    for (const connection of kept) {
+      connection.send("client", round);
+      await waitFor(`${connection.plan.name} is kept`, () => connection.received("server") === round);
+    }
+  };
+  const names = ["*.allowed.test", "removed.test", "www.widened.test"];
+  const unlisted = "198.19.0.13";
+  const allowUnlisted = async (): Promise<void> => {
+    dns.write(names, undefined, [`${unlisted}/32`]);
+    await waitFor("the address is allowed", () => dns.expect(CLIENT, [unlisted], true));
+  };
+  try {
+    await allowUnlisted();
+    const expired = await lookUp("brief.allowed.test");
+    const removed = await lookUp("removed.test");
+    const widened = await lookUp("www.widened.test");
+    const neverResolved = await open("a connection to an address that no name has", unlisted);
+    await waitFor("the address expires", () => dns.expect(CLIENT, [expired.plan.address], false));
+    // After a restart, the agent no longer knows the expired address.
+    await dns.lab.agent.stop("SIGKILL");
+    dns.write(names);
+    dns.lab.start();
+    await expect(neverResolved, [expired, removed, widened]);
+    dns.write(["*.allowed.test", "*.widened.test"]);
+    await expect(removed, [expired, widened]);
+  } finally {
+    for (const connection of connections) connection.close();
+  }
+}
 
 async function killAndRestart(dns: DnsLab, round: number, addresses: readonly string[]): Promise<void> {
   await dns.lab.agent.stop("SIGKILL");

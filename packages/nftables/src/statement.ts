@@ -104,8 +104,11 @@ export type Statement =
   | { readonly kind: "verdict"; readonly verdict: Verdict }
   /** Looks up the operand in a verdict map of the same table. If the key is absent, the next rule runs. */
   | { readonly kind: "vmap"; readonly key: Operand; readonly map: string }
-  /** Sets the packet mark to `(mark & ~mask) | value`. `value` must have no bits outside `mask`. */
-  | { readonly kind: "set-mark"; readonly mask: number; readonly value: number }
+  /**
+   * Sets the packet mark, or with `of` the conntrack mark, to `(mark & ~mask) | value`. `value` must have no bits outside
+   * `mask`. For an untracked packet, changing part of the conntrack mark ends the rule.
+   */
+  | { readonly kind: "set-mark"; readonly of?: "ct"; readonly mask: number; readonly value: number }
   /** Logs the packet to the kernel log. The prefix is limited to 127 bytes. */
   | { readonly kind: "log"; readonly prefix: string; readonly level: "info" | "warn" }
   /**

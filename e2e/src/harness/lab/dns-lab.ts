@@ -19,6 +19,8 @@ import { StandaloneAgentLab } from "./standalone-agent.ts";
 /** The addresses of the Service kube-system/kube-dns. */
 export const DNS_SERVICE = { 4: "10.96.0.10", 6: "fd00:96::10" } as const;
 export const ALLOWED_PORT = 443;
+/** Ports that the rule also allows, and on which nothing listens. */
+export const SPARE_PORTS = { start: 4430, end: 4439 } as const;
 /** The zone has the names `n0` to `n9999` under both `allowed.test` and `unlisted.test`. */
 const NUMBERED_NAMES = 10_000;
 
@@ -30,7 +32,13 @@ const PODS = {
   "tenant/attacker": ["10.65.0.20", "fd00:65::20"],
   "other/unselected": ["10.65.0.30", "fd00:65::30"],
 } as const;
-export type PodName = keyof typeof PODS;
+/** More pods of the hostile tenant, for floods from many pods at once. */
+export const FLOODING_PODS: readonly PodName[] = Array.from({ length: 8 }, (_, i) => `tenant/flood-${i}` as const);
+export type PodName = keyof typeof PODS | `tenant/flood-${number}`;
+const ALL_PODS: readonly (readonly [string, readonly string[]])[] = [
+  ...Object.entries(PODS),
+  ...FLOODING_PODS.map((name, i) => [name, [`10.65.0.${100 + i}`]] as const),
+];
 
 /** Returns a name of the zone and its address, which no other name has. */
 export function numbered(domain: "allowed" | "unlisted", n: number): { name: string; address: string } {
@@ -57,7 +65,7 @@ export class DnsLab {
     const { network, prober } = this.lab;
     this.node = must(network.host("node"), "the node").namespace;
     this.internet = must(network.host("internet"), "the internet").namespace;
-    for (const [name, ips] of Object.entries(PODS)) {
+    for (const [name, ips] of ALL_PODS) {
       // The Calico CNI plugin names a veth after a hash of `namespace.pod`.
       const interfaceName = `cali${hash("sha1", name.replace("/", ".")).slice(0, 11)}`;
       network.addPod({ name, host: "node", interfaceName, addresses: ips.map(addressOf), ports: [] });
@@ -109,18 +117,23 @@ export class DnsLab {
     return this.node.run(() => execaSync`nft ${command}`).stdout;
   }
 
-  /** Writes a policy that allows DNS and `domainNames`, if there are any, and denies all other egress. */
-  write(domainNames: readonly string[], edit = (resource: Resource): Resource => resource): void {
+  /** Writes a policy that allows DNS, `domainNames` and `networks`, and denies all other egress. */
+  write(
+    domainNames: readonly string[],
+    edit = (resource: Resource): Resource => resource,
+    networks: readonly string[] = [],
+  ): void {
     const port = (protocol: string, number: number): object => ({ [protocol]: { destinationPort: { number } } });
     const everywhere = [{ networks: ["0.0.0.0/0", "::/0"] }];
-    const byName = { action: "Accept", to: [{ domainNames }], protocols: [port("tcp", ALLOWED_PORT)] };
+    const protocols = [port("tcp", ALLOWED_PORT), { tcp: { destinationPort: { range: SPARE_PORTS } } }];
+    const byName = { action: "Accept", to: [{ domainNames }], protocols };
     const resources: Resource[] = [
       ...["shop", "tenant", "other", "kube-system"].map((name) => ({
         apiVersion: "v1",
         kind: "Namespace",
         metadata: { name, labels: { egress: name === "shop" || name === "tenant" ? "restricted" : "open" } },
       })),
-      ...Object.entries(PODS).map(([id, ips]) => {
+      ...ALL_PODS.map(([id, ips]) => {
         const [namespace = "", name = ""] = id.split("/");
         return runningPod({ namespace, name, labels: {}, node: "node", ips });
       }),
@@ -141,6 +154,7 @@ export class DnsLab {
           egress: [
             { action: "Accept", to: everywhere, protocols: [port("udp", 53), port("tcp", 53)] },
             ...(domainNames.length > 0 ? [byName] : []),
+            ...(networks.length > 0 ? [{ action: "Accept", to: [{ networks }] }] : []),
             { action: "Deny", to: everywhere },
           ],
         },

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import type { RemoteInfo, Socket } from "node:dgram";
-import { once } from "node:events";
-import { setTimeout } from "node:timers/promises";
+import { on, once } from "node:events";
 import { seededRandom } from "@bulrush/base";
 import { readLearnedAddresses } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
+import { waitFor } from "@bulrush/testkit";
 import { type Answer, decode, encode, type Packet, TRUNCATED_RESPONSE } from "dns-packet";
-import { DNS_SERVICE, DnsLab, numbered } from "../../harness/lab/dns-lab.ts";
+import { DNS_SERVICE, DnsLab, FLOODING_PODS, numbered } from "../../harness/lab/dns-lab.ts";
 import type { ScenarioFigures } from "../scenario.ts";
 
 const ATTACKER = "tenant/attacker";
@@ -53,6 +53,7 @@ export function dnsAttacks(seed: number, lookups: number): Promise<ScenarioFigur
     async (dns) => {
       const trusted = dns.udpSocket(dns.internet, TRUSTED, 53);
       await forge(dns, trusted);
+      await overtake(dns, trusted);
       const figures = await flood(dns, trusted, seed, lookups);
       dns.lab.agent.assertRunning();
       return figures;
@@ -81,6 +82,30 @@ async function forge(dns: DnsLab, trusted: Socket): Promise<void> {
   await dns.expect(VICTIM, ["198.19.3.4"], false);
 }
 
+/** Queues the victim's query behind 480 queries of other pods, and checks that it does not wait for them. */
+async function overtake(dns: DnsLab, trusted: Socket): Promise<void> {
+  const arrivals = on(trusted, "message", { signal: AbortSignal.timeout(30_000) });
+  process.kill(dns.lab.agent.pid, "SIGSTOP");
+  try {
+    for (const pod of FLOODING_PODS) {
+      const socket = dns.udpSocket(dns.pod(pod));
+      for (let i = 0; i < 60; i++) await send(socket, query(NAME, 0));
+    }
+    await send(dns.udpSocket(dns.pod(VICTIM)), query(NAME, 1));
+  } finally {
+    process.kill(dns.lab.agent.pid, "SIGCONT");
+  }
+  let ahead = 0;
+  for await (const [message] of arrivals) {
+    if ((message as Buffer).readUInt16BE(0) === 1) break;
+    assert.ok(++ahead < 100, "the victim's query waited for the flood");
+  }
+}
+
+function send(socket: Socket, message: Buffer): Promise<unknown> {
+  return new Promise((resolve) => socket.send(message, 53, TRUSTED, resolve));
+}
+
 /** Floods the queue with garbage, and with lookups that each return 30 new addresses, while the victim resolves names. */
 async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number): Promise<ScenarioFigures> {
   const random = seededRandom(seed);
@@ -98,18 +123,17 @@ async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number
     const response = reply("", { id, answers });
     trusted.send(id % 2 === 0 ? response : corrupt(response), port, address);
   });
-  const attacker = dns.udpSocket(dns.pod(ATTACKER));
+  const attackers = ([ATTACKER, ...FLOODING_PODS] as const).map((pod) => dns.udpSocket(dns.pod(pod)));
   const victim = dns.udpSocket(dns.pod(VICTIM));
   const first = await dns.resolve(VICTIM, numbered("allowed", 0).name);
   let sent = 0;
   const delaysMs: number[] = [];
   for (let n = 1; n <= lookups; n++) {
-    for (let i = 0; i < 20; i++, sent += 2) {
-      attacker.send(query(NAME, (sent / 2) & 0xffff), 53, TRUSTED);
-      attacker.send(corrupt(query(NAME, 0)), 53, TRUSTED);
-    }
-    // Yield, so that the flood is under way when the victim's query arrives.
-    await setTimeout(2);
+    for (const attacker of attackers)
+      for (let i = 0; i < 4; i++, sent += 2) {
+        await send(attacker, query(NAME, (sent / 2) & 0xffff));
+        await send(attacker, corrupt(query(NAME, 0)));
+      }
     const startMs = performance.now();
     victim.send(query(numbered("allowed", n).name, n), 53, DNS_SERVICE[4]);
     const [message] = (await once(victim, "message", { signal: AbortSignal.timeout(30_000) })) as [Buffer];
@@ -119,8 +143,8 @@ async function flood(dns: DnsLab, trusted: Socket, seed: number, lookups: number
   }
   trusted.removeAllListeners("message");
   await dns.expect(VICTIM, first, true);
-  // The queue is first in, first out, so the flood's last reply has been handled after this lookup.
-  await dns.resolve(VICTIM, numbered("allowed", 0).name);
+  // A pod's packets stay in order, so the attacker's last reply has been handled after this lookup.
+  await waitFor("the attacker's packets are handled", () => dns.resolve(ATTACKER, numbered("allowed", 0).name));
   const nft = dns.node.run(openNftConnection);
   const held = readLearnedAddresses(nft, 0).filter(({ pod }) => pod === ATTACKER).length;
   nft.close();

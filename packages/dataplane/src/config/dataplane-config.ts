@@ -26,6 +26,8 @@ export interface MarkBits {
    * currently evaluating.
    */
   readonly scratch1: number;
+  /** Bit of the conntrack mark, not the packet mark, for a connection that a domain name rule admitted. */
+  readonly resolved: number;
 }
 
 /** The agent's parsed settings and the values that the dataplane derives from them. */
@@ -38,7 +40,7 @@ export type DataplaneConfig = Readonly<ReturnType<typeof dataplaneConfig>>;
 export function dataplaneConfig(settings: FelixConfig) {
   const bits = Array.from({ length: 32 }, (_, shift) => 2 ** shift).filter((bit) => settings.NftablesMarkMask & bit);
   const [accept = 0, pass = 0, drop = 0, scratch0 = 0, scratch1 = 0, spareBit = 0] = bits;
-  const marks: MarkBits = { accept, pass, drop, relay: drop, scratch0, scratch1 };
+  const marks: MarkBits = { accept, pass, drop, relay: drop, scratch0, scratch1, resolved: scratch1 };
   const wireguard = byFamily(
     spareBit !== 0 && settings.WireguardEnabled,
     spareBit !== 0 && settings.WireguardEnabledV6 && settings.Ipv6Support,

@@ -63,9 +63,11 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     onGap: () => recheck.noteEnforcementGap(),
     hasOtherEnforcer: () => hasFelixIptablesRules(host.kernel),
   });
-  const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale);
-  const pods = new PodAttachments(host, discovery, policy);
   const domainNames = new DomainNames(host, policy);
+  const recheck = new FlowRecheck(host, policy.managers, discovery.isInputStale, (flow, set) =>
+    domainNames.isResolved(flow, set),
+  );
+  const pods = new PodAttachments(host, discovery, policy);
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const routes = new RoutesManager(host, migrations);
   const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));

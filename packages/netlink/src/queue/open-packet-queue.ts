@@ -8,12 +8,12 @@ import { openMonitor, sendSubscription } from "../socket/open-monitor.ts";
 import { errnoOf, systemError } from "../system/errno.ts";
 
 /** Message types, attributes and values from linux/netfilter/nfnetlink_queue.h. NFNL_SUBSYS_QUEUE is 3. */
-const NFQNL_MSG = { PACKET: 0x300, CONFIG: 0x302, VERDICT_BATCH: 0x303 } as const;
+const NFQNL_MSG = { PACKET: 0x300, VERDICT: 0x301, CONFIG: 0x302, VERDICT_BATCH: 0x303 } as const;
 const NFQA = { PACKET_HDR: 1, VERDICT_HDR: 2, PAYLOAD: 10 } as const;
 const NFQA_CFG = { CMD: 1, PARAMS: 2, QUEUE_MAXLEN: 3 } as const;
 const NFQNL_CFG_CMD_BIND = 1;
 const NFQNL_COPY_PACKET = 2;
-const NF_ACCEPT = 1;
+const NF_VERDICT = { drop: 0, accept: 1 } as const;
 const NF_INET_PRE_ROUTING = 0;
 
 /** Bytes copied of each packet. With its attributes, a packet must fit in the monitor's 64 KiB buffer. */
@@ -24,14 +24,16 @@ const MAX_QUEUED_PACKETS = 4096;
 export interface QueuedPacket {
   /** Whether the packet was queued from the prerouting hook. */
   readonly isPrerouting: boolean;
-  /** The packet, from its IP header on. Valid only during the callback. */
+  /** The packet, from its IP header on. */
   readonly bytes: Uint8Array;
+  /** Lets the packet continue unchanged, or drops it. Call it exactly once. Does nothing after the queue has closed. */
+  readonly release: (verdict: keyof typeof NF_VERDICT) => void;
 }
 
 export interface PacketQueueOptions {
   /** The NFQUEUE number, from 0 to 65535. */
   readonly queue: number;
-  /** Inspects a packet. The packet continues unchanged when the callback returns. */
+  /** Receives a packet, which the kernel holds until it is released. Packets may be released in any order. */
   readonly onPacket: (packet: QueuedPacket) => void;
   /** Called when an unrecoverable error has closed the queue. */
   readonly onError: (error: NetlinkError) => void;
@@ -51,14 +53,17 @@ export interface PacketQueue {
 export function openPacketQueue({ onError, onPacket, queue }: PacketQueueOptions): PacketQueue {
   const writer = new MessageWriter(128);
   let socket = -1;
+  let held = 0;
 
-  /** Accepts the packet and all earlier ones, so that a lost message cannot leave a packet in the queue. */
-  function accept(id: number): void {
+  function release(id: number, action: keyof typeof NF_VERDICT): void {
+    if (monitor.isClosing) return;
+    // A batch verdict also covers earlier packets, so that a lost message cannot leave a packet in the queue.
+    const isBatch = --held === 0 && action === "accept";
     writer.reset();
-    writer.message(NFQNL_MSG.VERDICT_BATCH, NLM_F.REQUEST, 0);
+    writer.message(isBatch ? NFQNL_MSG.VERDICT_BATCH : NFQNL_MSG.VERDICT, NLM_F.REQUEST, 0);
     writeNfgen(writer, 0, queue);
     const verdict = Buffer.alloc(8);
-    verdict.writeUInt32BE(NF_ACCEPT);
+    verdict.writeUInt32BE(NF_VERDICT[action]);
     verdict.writeUInt32BE(id, 4);
     writer.attrBytes(NFQA.VERDICT_HDR, verdict);
     writer.endMessage();
@@ -82,8 +87,9 @@ export function openPacketQueue({ onError, onPacket, queue }: PacketQueueOptions
       while (!monitor.isClosing && reader.next()) {
         const packet = decodePacket(reader);
         if (packet === undefined) continue;
-        onPacket(packet);
-        accept(packet.id);
+        const { bytes, id, isPrerouting } = packet;
+        held++;
+        onPacket({ bytes, isPrerouting, release: (action) => release(id, action) });
       }
     },
     onBurst() {},
@@ -102,14 +108,14 @@ function writeBind(writer: MessageWriter, queue: number): void {
   writer.endMessage();
 }
 
-function decodePacket(message: MessageReader): (QueuedPacket & { readonly id: number }) | undefined {
+function decodePacket(message: MessageReader): (Omit<QueuedPacket, "release"> & { readonly id: number }) | undefined {
   if (message.type !== NFQNL_MSG.PACKET) return undefined;
   let header: Buffer | undefined;
   let bytes: Uint8Array = new Uint8Array(0);
   const attributes = message.attributes(NFGEN_BYTES);
   while (attributes.next())
     if (attributes.type === NFQA.PACKET_HDR) header = Buffer.from(attributes.bytes());
-    else if (attributes.type === NFQA.PAYLOAD) bytes = attributes.bytes();
+    else if (attributes.type === NFQA.PAYLOAD) bytes = Buffer.from(attributes.bytes());
   // struct nfqnl_msg_packet_hdr: be32 packet_id, be16 hw_protocol, u8 hook.
   return header && { id: header.readUInt32BE(0), isPrerouting: header[6] === NF_INET_PRE_ROUTING, bytes };
 }

@@ -2,6 +2,7 @@ import { unreachable } from "@bulrush/base";
 import { addressBytes, parseAddress } from "@bulrush/ip";
 import type { Expression } from "../expression/expression.ts";
 import { NAT_FULLY_RANDOM } from "../expression/masq.ts";
+import { CT_KEY } from "../expression/ct.ts";
 import { META_KEY } from "../expression/meta.ts";
 import { queueExpression } from "../expression/queue.ts";
 import { xtUdpExpression } from "../expression/xt-udp.ts";
@@ -76,7 +77,7 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
       out.push({ name: "lookup", sreg: REG_1, set: statement.map, map: true, inverted: false });
       return;
     case "set-mark":
-      compileSetMark(out, statement.mask, statement.value);
+      compileSetMark(out, statement);
       return;
     case "log":
       checkPrefix(statement.prefix);
@@ -122,12 +123,14 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
   }
 }
 
-function compileSetMark(out: Expression[], mask: number, value: number): void {
+function compileSetMark(out: Expression[], { mask, of, value }: Extract<Statement, { kind: "set-mark" }>): void {
+  const mark =
+    of === "ct" ? ({ name: "ct", key: CT_KEY.mark } as const) : ({ name: "meta", key: META_KEY.mark } as const);
   if ((value & ~mask) !== 0) throw invalid("mark outside its mask", `0x${value.toString(16)}`);
   if (mask >>> 0 === 0xffffffff) out.push({ name: "immediate", dreg: REG_1, data: littleEndian(value >>> 0, 4) });
   else
     out.push(
-      { name: "meta", direction: "load", key: META_KEY.mark, register: REG_1 },
+      { ...mark, direction: "load", register: REG_1 },
       {
         name: "bitwise",
         sreg: REG_1,
@@ -137,7 +140,7 @@ function compileSetMark(out: Expression[], mask: number, value: number): void {
         op: 0,
       },
     );
-  out.push({ name: "meta", direction: "set", key: META_KEY.mark, register: REG_1 });
+  out.push({ ...mark, direction: "set", register: REG_1 });
 }
 
 function checkUint32(label: string, value: number): void {

@@ -31,7 +31,7 @@ function formatStatement(statement: Statement, family: TableFamily): string {
       return `${formatOperand(statement.key)} vmap @${statement.map}`;
 
     case "set-mark":
-      return formatSetMark(statement.mask, statement.value);
+      return formatSetMark(`${statement.of ?? "meta"} mark`, statement.mask, statement.value);
     case "log": {
       const prefix = statement.prefix === "" ? "" : ` prefix ${quoted(statement.prefix)}`;
       return `log${prefix}${statement.level === "info" ? " level info" : ""}`;
@@ -66,12 +66,12 @@ function formatStatement(statement: Statement, family: TableFamily): string {
   }
 }
 
-function formatSetMark(mask: number, value: number): string {
+function formatSetMark(mark: string, mask: number, value: number): string {
   const keep = ~mask >>> 0;
-  if (keep === 0) return `meta mark set ${hex32(value)}`;
-  if (value === mask) return `meta mark set meta mark | ${hex32(value)}`;
+  if (keep === 0) return `${mark} set ${hex32(value)}`;
+  if (value === mask) return `${mark} set ${mark} | ${hex32(value)}`;
   const set = value === 0 ? "" : ` | ${hex32(value)}`;
-  return `meta mark set meta mark & ${hex32(keep)}${set}`;
+  return `${mark} set ${mark} & ${hex32(keep)}${set}`;
 }
 
 function formatReason(reason: Extract<Statement, { kind: "reject" }>["with"], family: TableFamily): string {

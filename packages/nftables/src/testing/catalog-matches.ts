@@ -33,6 +33,12 @@ export const CATALOG_MATCHES: readonly CatalogEntry[] = [
   ),
   entry(
     IPS,
+    [{ kind: "set-mark", of: "ct", mask: 0x10000, value: 0x10000 }],
+    "ct mark set ct mark | 0x00010000",
+    "ct load 3 1; bitwise 1 1 0xfffffeff 0x00000100; ct set 3 1",
+  ),
+  entry(
+    IPS,
     [{ kind: "set-mark", mask: 0x10000, value: 0 }],
     "meta mark set meta mark & 0xfffeffff",
     "meta load 3 1; bitwise 1 1 0xfffffeff 0x00000000; meta set 3 1",

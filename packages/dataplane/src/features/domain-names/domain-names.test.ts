@@ -9,6 +9,7 @@ import { PacketEvaluator } from "../flow-recheck/packet-evaluator.ts";
 import { domainSet, matchDomainNames } from "../policy/render/rule/domain-match.ts";
 import { ACCEPT, DROP, equals, meta, port, verdict } from "../policy/render/statements.ts";
 import { parseQuery, parseReply } from "./dns-message.ts";
+import { FairQueue } from "./fair-queue.ts";
 import type { LearnedAddress } from "./learned-addresses.ts";
 import { Lookups } from "./lookups.ts";
 import { MessageStream } from "./message-stream.ts";
@@ -191,7 +192,7 @@ test("an address is rewritten only to extend its life, and a failed write is not
   assert.throws(() => pod.learn([entry(1, 90_000)], 0, fail));
 });
 
-test("the recheck keeps a flow whose address has expired, unless the rest of the rule excludes it", () => {
+test("a domain name rule matches a tracked flow only if its address counts as resolved and the rest of the rule matches", () => {
   const match = matchDomainNames(["example.com"], 4);
   assert.ok(match.kind === "all");
   const set = { ...domainSet("example.com", 4), elements: new Set<string>() };
@@ -219,6 +220,7 @@ test("the recheck keeps a flow whose address has expired, unless the rest of the
   } as const;
   assert.equal(evaluator.evaluate({ ...flow, destinationPort: 443 }, [["c"]]), "accept");
   assert.equal(evaluator.evaluate({ ...flow, destinationPort: 80 }, [["c"]]), "drop");
+  assert.equal(evaluator.evaluate({ ...flow, destinationPort: 443, isResolved: () => false }, [["c"]]), "drop");
 });
 
 test("a kernel that cannot queue is reported while a rule selects a pod, and the rule keeps its empty set", async () => {
@@ -239,4 +241,26 @@ test("a kernel that cannot queue is reported while a rule selects a pod, and the
   await host.send(dataplane, workload("a", { ipv4_nets: ["10.65.0.7/32"] }));
   await host.advance(1000);
   assert.deepEqual(problems(), []);
+});
+
+test("the fair queue shares time and not turns, and a new owner goes first", () => {
+  const queue = new FairQueue<string>(Infinity);
+  for (let i = 0; i < 100; i++) for (const owner of ["slow", "fast"]) queue.push(owner, owner, 1);
+  const served: string[] = [];
+  const serve = (): void => queue.serve((owner) => (served.push(owner), owner === "slow" ? 10 : 1));
+  for (let i = 0; i < 50; i++) serve();
+  assert.equal(served.filter((owner) => owner === "slow").length, 5);
+  queue.push("new", "new", 1);
+  serve();
+  assert.equal(served.at(-1), "new");
+});
+
+test("a full fair queue evicts the newest items of the largest backlog, and keeps each owner's order", () => {
+  const queue = new FairQueue<string>(30);
+  for (const item of ["a1", "a2", "a3"]) assert.deepEqual(queue.push("a", item, 10), []);
+  assert.deepEqual(queue.push("b", "b1", 5), ["a3"]);
+  assert.deepEqual(queue.push("a", "a4", 10), ["a4"]);
+  const served: string[] = [];
+  while (!queue.isEmpty) queue.serve((item) => (served.push(item), 1));
+  assert.deepEqual(served, ["a1", "b1", "a2"]);
 });

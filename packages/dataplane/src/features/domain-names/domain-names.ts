@@ -1,7 +1,7 @@
 import { CodedError, messageOf, pushAll } from "@bulrush/base";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import { patternsMatching } from "@bulrush/model";
-import type { PacketQueue, QueuedPacket } from "@bulrush/netlink";
+import type { Flow, PacketQueue, QueuedPacket } from "@bulrush/netlink";
 import { failedWith, type Statement } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
@@ -10,6 +10,7 @@ import { DomainPatterns } from "../policy/managers/domain-patterns.ts";
 import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { boundedName } from "../policy/render/names.ts";
 import { domainSet } from "../policy/render/rule/domain-match.ts";
+import { FairQueue } from "./fair-queue.ts";
 import {
   type LearnedAddress,
   MAX_POD_LENGTH,
@@ -19,7 +20,7 @@ import {
 import type { Answer, Lookups } from "./lookups.ts";
 import { PodAddresses } from "./pod-addresses.ts";
 import { DNS_QUEUE, familyOf, probeQueue, QueueTable } from "./queue-table.ts";
-import { parseSegment } from "./segment.ts";
+import { parseSegment, type Segment } from "./segment.ts";
 
 const SERVICE_PREFIX = "k8s-service:";
 const MAX_TTL_SECONDS = 86_400;
@@ -27,6 +28,14 @@ const RETRY_MS = 10_000;
 const WARNING_INTERVAL_MS = 60_000;
 /** Elements per transaction outside a lookup, chosen to fit in the smallest netlink send buffer. */
 const BATCH_ELEMENTS = 250;
+/**
+ * Limit on the packets that wait for inspection. With the overhead, it is at most half of the kernel's queue, so that a
+ * flood loses its own packets here before the kernel drops those of other pods.
+ */
+const BACKLOG_BYTES = 2 * 1024 * 1024;
+const PACKET_OVERHEAD_BYTES = 1024;
+/** How long to inspect packets before reading new ones, which may belong to a pod without a backlog. */
+const TURN_MS = 1;
 
 /** A local pod that a domain name rule selects. */
 interface Pod {
@@ -41,8 +50,8 @@ interface Pod {
 /**
  * Learns addresses from DNS for the pods that domain name rules select.
  *
- *     query ──> NFQUEUE ──> Lookups (remember) ──> release
- *     reply ──> NFQUEUE ──> Lookups (match) ──> PodAddresses ──> the pattern's set ──> release
+ *     query ──> NFQUEUE ──> FairQueue ──> Lookups (remember) ──> release
+ *     reply ──> NFQUEUE ──> FairQueue ──> Lookups (match) ──> PodAddresses ──> the pattern's set ──> release
  *
  * Elements expire in the kernel, and packets bypass the queue while it is unbound, so neither depends on the agent.
  * Without a selected pod there is no queue or table, and the DNS library is not loaded.
@@ -64,6 +73,8 @@ export class DomainNames implements Reconciler {
   #statement: Statement | undefined;
   #nextProbeMs = -Infinity;
   #queue: PacketQueue | undefined;
+  readonly #backlog = new FairQueue<{ readonly packet: QueuedPacket; readonly segment: Segment }>(BACKLOG_BYTES);
+  #nextTurn: NodeJS.Immediate | undefined;
   #warnedAtMs = -Infinity;
 
   constructor(host: Host, policy: PolicyReconciler) {
@@ -129,7 +140,24 @@ export class DomainNames implements Reconciler {
     }
   }
 
+  /**
+   * Returns whether a tracked flow's destination counts as a member of a pattern's set. It does if the pod is known to
+   * have resolved it, even if it has expired. It also does if a domain name rule admitted the flow, because expired
+   * addresses are forgotten at a restart or eviction, unless the name is known not to match the pattern.
+   */
+  isResolved({ mark, original, reply }: Flow, set: string): boolean {
+    const pod = this.#podsByAddress.get(original.source);
+    if (pod === undefined) return false;
+    const ends = { podAddress: original.source, address: reply.source };
+    if (pod.learned.has({ ...ends, set })) return true;
+    const name = pod.learned.withdrawnName(ends);
+    if (name !== undefined) return setsFor(pod, name).includes(set);
+    return (mark & this.#host.config.marks.resolved) !== 0;
+  }
+
   async stop(): Promise<void> {
+    // Closing the queue drops the packets that it holds.
+    this.#inspectBacklog(Infinity);
     const queue = this.#queue;
     this.#queue = undefined;
     await queue?.close();
@@ -160,7 +188,7 @@ export class DomainNames implements Reconciler {
     for (const entry of learned.entries) {
       const pod = this.#podsByAddress.get(entry.podAddress);
       if (pod?.learned === learned && (sets ??= new Set(pod.sets.values())).has(entry.set)) continue;
-      learned.forget(entry);
+      learned.withdraw(entry);
       this.#orphans.push(entry);
     }
   }
@@ -227,12 +255,38 @@ export class DomainNames implements Reconciler {
     };
   }
 
-  #onPacket({ bytes, isPrerouting: isQuery }: QueuedPacket): void {
-    const segment = parseSegment(bytes);
-    const pod = segment && this.#podsByAddress.get(isQuery ? segment.source : segment.destination);
-    if (segment === undefined || pod?.lookups === undefined) return;
-    const nowMs = this.#host.clock.monotonicMs();
-    if (isQuery) pod.lookups.onQuery(segment, nowMs, (name) => setsFor(pod, name).length > 0);
+  #onPacket(packet: QueuedPacket): void {
+    const segment = parseSegment(packet.bytes);
+    const pod = segment && this.#podOf(segment, packet);
+    if (segment === undefined || pod === undefined) return packet.release("accept");
+    const evicted = this.#backlog.push(pod.name, { packet, segment }, packet.bytes.length + PACKET_OVERHEAD_BYTES);
+    for (const item of evicted) item.packet.release("drop");
+    this.#nextTurn ??= setImmediate(() => this.#inspectBacklog(TURN_MS));
+  }
+
+  #podOf({ destination, source }: Segment, { isPrerouting: isQuery }: QueuedPacket): Pod | undefined {
+    return this.#podsByAddress.get(isQuery ? source : destination);
+  }
+
+  /** Inspects and releases waiting packets for about `durationMs`, and schedules another turn if some remain. */
+  #inspectBacklog(durationMs: number): void {
+    const { clock } = this.#host;
+    clearImmediate(this.#nextTurn);
+    const endMs = clock.monotonicMs() + durationMs;
+    while (!this.#backlog.isEmpty && clock.monotonicMs() < endMs)
+      this.#backlog.serve(({ packet, segment }) => {
+        const startMs = clock.monotonicMs();
+        this.#inspect(segment, packet, startMs);
+        packet.release("accept");
+        return clock.monotonicMs() - startMs;
+      });
+    this.#nextTurn = this.#backlog.isEmpty ? undefined : setImmediate(() => this.#inspectBacklog(TURN_MS));
+  }
+
+  #inspect(segment: Segment, packet: QueuedPacket, nowMs: number): void {
+    const pod = this.#podOf(segment, packet);
+    if (pod?.lookups === undefined) return;
+    if (packet.isPrerouting) pod.lookups.onQuery(segment, nowMs, (name) => setsFor(pod, name).length > 0);
     else for (const answer of pod.lookups.onReply(segment, nowMs)) this.#learn(pod, answer, nowMs);
   }
 

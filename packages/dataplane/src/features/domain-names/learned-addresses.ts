@@ -24,7 +24,7 @@ export interface LearnedAddress {
 export const MAX_POD_LENGTH = 120;
 const MAX_NAME_LENGTH = 128;
 
-export function keyOf({ address, podAddress, set }: LearnedAddress): string {
+export function keyOf({ address, podAddress, set }: Pick<LearnedAddress, "set" | "podAddress" | "address">): string {
   return `${set} ${podAddress} ${address}`;
 }
 

@@ -1,5 +1,6 @@
 import { HEADER_BYTES, parseQuery, parseReply, type Question, type ResolvedAddress } from "./dns-message.ts";
 import { MessageStream } from "./message-stream.ts";
+import { putRecent } from "./put-recent.ts";
 import type { Segment } from "./segment.ts";
 
 /** Limits for one pod. At a limit, the oldest query or connection is forgotten. */
@@ -75,11 +76,4 @@ function messagesOf(
 ): Buffer[] {
   const messages = tcp === undefined ? [payload] : (stream?.push(tcp.sequence, payload) ?? []);
   return messages.filter(({ length }) => length >= HEADER_BYTES && length <= maxBytes);
-}
-
-/** Makes the entry the most recent one, and evicts the least recent one if the map exceeds `limit`. */
-function putRecent<V>(map: Map<string, V>, key: string, value: V, limit: number): void {
-  map.delete(key);
-  map.set(key, value);
-  if (map.size > limit) map.delete(map.keys().next().value ?? "");
 }

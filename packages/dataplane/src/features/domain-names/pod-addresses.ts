@@ -1,4 +1,5 @@
 import { keyOf, type LearnedAddress } from "./learned-addresses.ts";
+import { putRecent } from "./put-recent.ts";
 
 /** Maximum number of learned addresses for one pod. Beyond it, the least recently resolved ones are evicted. */
 export const MAX_ADDRESSES = 1000;
@@ -6,6 +7,8 @@ export const MAX_ADDRESSES = 1000;
 const GRACE_MS = 2000;
 /** Maximum number of elements to write for one pod in one second. */
 const MAX_WRITES_PER_SECOND = 5000;
+
+type Ends = Pick<LearnedAddress, "podAddress" | "address">;
 
 /** Writes a change to the kernel atomically, or throws. */
 export type WriteAddresses = (change: { added: LearnedAddress[]; removed: LearnedAddress[] }) => void;
@@ -17,6 +20,8 @@ export type WriteAddresses = (change: { added: LearnedAddress[]; removed: Learne
  */
 export class PodAddresses {
   readonly #entries = new Map<string, LearnedAddress>();
+  /** The name of each pair of addresses whose pattern the pod has lost, oldest first. */
+  readonly #withdrawn = new Map<string, string>();
   #window = { startMs: -Infinity, writes: 0 };
 
   get entries(): LearnedAddress[] {
@@ -29,8 +34,20 @@ export class PodAddresses {
     this.#entries.set(keyOf(entry), entry);
   }
 
-  forget(entry: LearnedAddress): void {
+  /** Returns true for a recorded element, even if it has expired. */
+  has(element: Ends & Pick<LearnedAddress, "set">): boolean {
+    return this.#entries.has(keyOf(element));
+  }
+
+  /** Forgets an element that the pod may no longer use, and remembers its name for {@link withdrawnName}. */
+  withdraw(entry: LearnedAddress): void {
     this.#entries.delete(keyOf(entry));
+    putRecent(this.#withdrawn, endsKey(entry), entry.name, MAX_ADDRESSES);
+  }
+
+  /** Returns the name that resolved to an address, if the address was withdrawn. */
+  withdrawnName(ends: Ends): string | undefined {
+    return this.#withdrawn.get(endsKey(ends));
   }
 
   /**
@@ -59,7 +76,11 @@ export class PodAddresses {
     const evicted = this.#evict(size - MAX_ADDRESSES, wanted, nowMs);
     this.#window.writes += added.length;
     write({ added, removed: [...removed, ...evicted] });
-    for (const entry of evicted) this.forget(entry);
+    for (const entry of evicted) {
+      this.#entries.delete(keyOf(entry));
+      // Connections to this address may belong to the evicted name and not to the withdrawn one.
+      this.#withdrawn.delete(endsKey(entry));
+    }
     for (const entry of added) this.adopt(entry);
     return true;
   }
@@ -75,4 +96,8 @@ export class PodAddresses {
     }
     return [...expired, ...live].slice(0, count);
   }
+}
+
+function endsKey({ address, podAddress }: Ends): string {
+  return `${podAddress} ${address}`;
 }

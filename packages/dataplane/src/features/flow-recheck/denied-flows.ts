@@ -26,6 +26,8 @@ export interface RecheckInputs {
   /** Returns true for an external interface or tunnel. A remote host's packets may arrive on any of these uplinks. */
   readonly isUplink: (interfaceName: string) => boolean;
   readonly isWorkload: (interfaceName: string) => boolean;
+  /** Returns true if the flow's destination counts as a member of a set that is learned from DNS. */
+  readonly isResolved: (flow: Flow, set: string) => boolean;
   /** The programmed nftables table of each IP family. */
   readonly tables: ReadonlyMap<Family, TableState>;
 }
@@ -41,12 +43,15 @@ export interface RecheckInputs {
  * other conntrack zones are kept too. Throws if routes cannot be listed.
  */
 export function createFlowEvaluator(inputs: RecheckInputs): (flow: Flow) => FlowAction {
-  const { interfaces, isUplink, isWorkload, routes, tables } = inputs;
+  const { interfaces, isResolved, isUplink, isWorkload, routes, tables } = inputs;
   const uplinks = [...interfaces.all()].flatMap(({ name, up }) => (up && isUplink(name) ? [name] : []));
   const checks = new Map<Family, (flow: Flow) => boolean>();
   for (const [family, table] of tables) {
     const routeLookup = new RouteLookup(routes, family, interfaces);
-    checks.set(family, cachedDenialCheck({ routeLookup, evaluator: new PacketEvaluator(table), uplinks, isWorkload }));
+    checks.set(
+      family,
+      cachedDenialCheck({ routeLookup, evaluator: new PacketEvaluator(table), uplinks, isWorkload }, isResolved),
+    );
   }
   return (flow) => {
     const isDenied = checks.get(flow.family);
@@ -84,20 +89,23 @@ function decideAction(flow: Flow, isDenied: (flow: Flow) => boolean): FlowAction
  * Returns a function that tests whether policy denies a flow. Flows that differ only in their source port share one
  * evaluation, unless the outcome depends on that port.
  */
-function cachedDenialCheck(context: EvaluationContext): (flow: Flow) => boolean {
+function cachedDenialCheck(
+  context: EvaluationContext,
+  isResolved: RecheckInputs["isResolved"],
+): (flow: Flow) => boolean {
   const cache = new Map<string, Outcome>();
   return (flow) => {
     if (isExempt(flow)) return false;
-    const { original, protocol, reply, status } = flow;
+    const { mark, original, protocol, reply, status } = flow;
     const { destination, destinationPort, source } = original;
-    const key = `${protocol} ${status} ${source} ${destination} ${destinationPort} ${reply.source} ${reply.sourcePort}`;
+    const key = `${protocol} ${status} ${mark} ${source} ${destination} ${destinationPort} ${reply.source} ${reply.sourcePort}`;
     let outcome = cache.get(key);
     if (outcome === undefined) {
       const anySourcePort = { source, destination, ...(destinationPort !== undefined && { destinationPort }) };
-      outcome = outcomeOf({ ...flow, original: anySourcePort }, context);
+      outcome = outcomeOf({ ...flow, original: anySourcePort }, context, isResolved);
       if (cache.size < MAX_CACHED_OUTCOMES) cache.set(key, outcome);
     }
-    return (outcome === "unknown" ? outcomeOf(flow, context) : outcome) === "drop";
+    return (outcome === "unknown" ? outcomeOf(flow, context, isResolved) : outcome) === "drop";
   };
 }
 
@@ -105,7 +113,7 @@ function cachedDenialCheck(context: EvaluationContext): (flow: Flow) => boolean 
  * Returns `drop` if policy denies the flow on every interface that it could use. With asymmetric routing, packets can
  * arrive on any uplink, and each uplink can have a different host endpoint.
  */
-function outcomeOf(flow: Flow, context: EvaluationContext): Outcome {
+function outcomeOf(flow: Flow, context: EvaluationContext, isResolved: RecheckInputs["isResolved"]): Outcome {
   const { routeLookup, uplinks } = context;
   const { original, reply } = flow;
   // Policy sees the destination after DNAT and the source before SNAT. That includes the flows of IPVS, whose chain
@@ -116,7 +124,7 @@ function outcomeOf(flow: Flow, context: EvaluationContext): Outcome {
   const [inInterfaces = [], outInterfaces = []] = [from, to].map((name) => (uplinks.includes(name) ? uplinks : [name]));
   for (const start of inInterfaces)
     for (const end of outInterfaces) {
-      const { outcome } = traceBetween(flow, start, end, context);
+      const { outcome } = traceBetween(flow, start, end, context, { isResolved: (set) => isResolved(flow, set) });
       if (outcome !== "drop") return outcome;
     }
   return "drop";
@@ -133,7 +141,7 @@ export function traceBetween(
   from: string,
   to: string,
   { isWorkload, evaluator, routeLookup }: EvaluationContext,
-  details: Pick<FirstPacket, "icmp" | "isLocal"> = {},
+  details: Pick<FirstPacket, "icmp" | "isLocal" | "isResolved"> = {},
 ): Trace {
   const { original, reply } = flow;
   const packet: FirstPacket = {

@@ -32,6 +32,7 @@ export class FlowRecheck implements Reconciler {
   /** Undefined unless revocation is enabled. */
   readonly #scope: RevocationScope | undefined;
   readonly #isInputStale: () => boolean;
+  readonly #isResolved: RecheckInputs["isResolved"];
   #hasCurrentInput = false;
   #isAdopted = false;
   #isDue = false;
@@ -39,7 +40,13 @@ export class FlowRecheck implements Reconciler {
   /** The value of the nftables transaction counter when the blocked flows were last evaluated against policy. */
   #generation = -1;
 
-  constructor(host: Host, ruleset: RulesetManagers, isInputStale: () => boolean) {
+  constructor(
+    host: Host,
+    ruleset: RulesetManagers,
+    isInputStale: () => boolean,
+    isResolved: RecheckInputs["isResolved"],
+  ) {
+    this.#isResolved = isResolved;
     this.#host = host;
     this.#ruleset = ruleset;
     this.#isInputStale = isInputStale;
@@ -157,6 +164,7 @@ export class FlowRecheck implements Reconciler {
     return {
       routes: kernel.routes,
       interfaces,
+      isResolved: this.#isResolved,
       isUplink: (name) => !pods.isPodInterface(name) && (config.MTUIfacePattern.test(name) || tunnels.has(name)),
       isWorkload: (name) => isWorkloadInterface(name, config.InterfacePrefix) || pods.isPodInterface(name),
       tables: new Map([...tables].map(([family, table]) => [family, table.state()])),

@@ -26,6 +26,8 @@ export interface FirstPacket {
   readonly icmp?: { readonly type: number; readonly code: number } | undefined;
   /** Returns true for an address of this host. If absent, rules that match on address types have an unknown outcome. */
   readonly isLocal?: (address: string) => boolean;
+  /** Returns true if the destination counts as a member of a set that is learned from DNS. If absent, it always does. */
+  readonly isResolved?: (set: string) => boolean;
 }
 
 /** The verdict for a packet. `unknown` means that a rule depends on information that the evaluator lacks. */
@@ -126,7 +128,7 @@ export class PacketEvaluator {
           if (statement.over) return "next";
           break;
         case "set-mark":
-          walk.mark = ((walk.mark & ~statement.mask) | statement.value) >>> 0;
+          if (statement.of === undefined) walk.mark = ((walk.mark & ~statement.mask) | statement.value) >>> 0;
           break;
         case "reject":
           return "drop";
@@ -190,7 +192,7 @@ export class PacketEvaluator {
   #matches({ left, op, right }: Extract<Statement, { kind: "match" }>, walk: Walk): Match {
     const value = this.#value(left, walk);
     if (value === undefined) return "unknown";
-    const isMatch = this.#compare(value, right);
+    const isMatch = this.#compare(value, right, walk.packet);
     if (isMatch === "unknown") return "unknown";
     return op === "==" ? isMatch : !isMatch;
   }
@@ -226,7 +228,7 @@ export class PacketEvaluator {
     }
   }
 
-  #compare(value: Literal, right: Right): Match {
+  #compare(value: Literal, right: Right, packet: FirstPacket): Match {
     switch (right.kind) {
       case "value":
         return String(value) === String(right.value);
@@ -248,6 +250,8 @@ export class PacketEvaluator {
         return cidr === undefined || address === undefined ? "unknown" : containsAddress(cidr, address);
       }
       case "set":
+        // The elements of a set with timeouts are learned from DNS, and are not part of the table's state.
+        if (this.#table.sets.get(right.name)?.timeout) return packet.isResolved?.(right.name) ?? true;
         return this.#sets.has(right.name, String(value)) ?? "unknown";
     }
   }

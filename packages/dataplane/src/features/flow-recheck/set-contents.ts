@@ -18,9 +18,7 @@ export class SetContents {
   has(name: string, key: string): boolean | undefined {
     const set = this.#sets.get(name);
     if (set === undefined) return undefined;
-    // A set with timeouts holds the addresses learned from DNS, which only Allow rules look up. An established flow may
-    // have been allowed by an address that has since expired, so every address counts as learned.
-    if (set.timeout || set.elements.has(key)) return true;
+    if (set.elements.has(key)) return true;
     if (!set.interval) return false;
     if (set.key[0] === "inet_service")
       return this.#portRangesOf(set).some(([first = 0, last = 0]) => first <= Number(key) && Number(key) <= last);

@@ -37,6 +37,12 @@ function renderRule(rule: DataplaneRule, index: number, context: RuleContext, ou
   for (const blockRule of before) out.push(blockRule);
   const { action } = rule;
   if (action === "deny" || action === "log") pushAll(out, renderFlowLog(action, index, matches, context));
+  if (rule.dst_domains !== undefined && action === "allow") {
+    // The mark tells the connection recheck that the address was once learned. It has its own rule, because setting it
+    // ends the rule for an untracked packet.
+    const bit = context.config.marks.resolved;
+    out.push({ statements: [...matches, { kind: "set-mark", of: "ct", mask: bit, value: bit }] });
+  }
   out.push({ statements: matches.concat(actionStatements(rule, context)), comment: ruleComment(index, rule) });
 }
 
