@@ -26,6 +26,7 @@ describe("dataplaneConfig()", () => {
       relay: 0x40000,
       scratch0: 0x80000,
       scratch1: 0x100000,
+      resolved: 0x100000,
     });
   });
 
@@ -75,6 +76,7 @@ describe("dataplaneConfig()", () => {
       relay: 0x20000000,
       scratch0: 0x40000000,
       scratch1: 0x80000000,
+      resolved: 0x80000000,
     });
   });
 
