@@ -29,6 +29,8 @@ const RECORDS = [
   "brief.allowed 1 A 198.19.0.10",
   "removed A 198.19.0.11",
   "www.widened A 198.19.0.12",
+  "a.narrowed A 198.19.0.14",
+  "b.narrowed A 198.19.0.14",
   ...MANY.map((address) => `many.allowed A ${address}`),
 ];
 const ENV = { FELIX_DNSMINIMUMTTL: "3", FELIX_TERMINATEDENIEDCONNECTIONS: "true" };
@@ -161,7 +163,7 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
       await waitFor(`${connection.plan.name} is kept`, () => connection.received("server") === round);
     }
   };
-  const names = ["*.allowed.test", "removed.test", "www.widened.test"];
+  const names = ["*.allowed.test", "removed.test", "www.widened.test", "*.narrowed.test"];
   const unlisted = "198.19.0.13";
   const allowUnlisted = async (): Promise<void> => {
     dns.write(names, undefined, [`${unlisted}/32`]);
@@ -179,8 +181,10 @@ async function checkRevocation(dns: DnsLab): Promise<void> {
     dns.write(names);
     dns.lab.start();
     await expect(neverResolved, [expired, removed, widened]);
-    dns.write(["*.allowed.test", "*.widened.test"]);
-    await expect(removed, [expired, widened]);
+    await dns.resolve(CLIENT, "a.narrowed.test");
+    const sharedAddress = await lookUp("b.narrowed.test");
+    dns.write(["*.allowed.test", "*.widened.test", "b.narrowed.test"]);
+    await expect(removed, [expired, widened, sharedAddress]);
   } finally {
     for (const connection of connections) connection.close();
   }

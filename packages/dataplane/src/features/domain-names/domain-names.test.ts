@@ -182,6 +182,18 @@ test("a full pod evicts expired addresses first, then the least recently resolve
   assert.equal(pod.entries.length, MAX_ADDRESSES);
 });
 
+test("a withdrawn address keeps eight recent names that resolved to it, whether or not they extended its life", () => {
+  for (const stepMs of [0, 10_000]) {
+    const pod = new PodAddresses();
+    for (const [i, name] of "abcdefghi".split("").entries())
+      pod.learn([{ ...entry(1, i * stepMs), name }], 0, () => {});
+    for (const learned of pod.entries) pod.withdraw(learned);
+    const names = pod.withdrawnNames(entry(1, 0)) ?? [];
+    assert.equal(names.length, 8);
+    for (const name of "cdefghi") assert.ok(names.includes(name), name);
+  }
+});
+
 test("an address is rewritten only to extend its life, and a failed write is not recorded", () => {
   const pod = new PodAddresses();
   const fail = (): never => assert.fail("written");
@@ -263,4 +275,16 @@ test("a full fair queue evicts the newest items of the largest backlog, and keep
   const served: string[] = [];
   while (!queue.isEmpty) queue.serve((item) => (served.push(item), 1));
   assert.deepEqual(served, ["a1", "b1", "a2"]);
+});
+
+test("owners that queue one item at a time do not starve an owner with two", () => {
+  const queue = new FairQueue<string>(Infinity);
+  for (const owner of ["victim", "victim", "a", "b"]) queue.push(owner, owner, 1);
+  const served: string[] = [];
+  for (let i = 0; i < 6; i++) {
+    queue.serve((owner) => (served.push(owner), 1));
+    const owner = served.at(-1) ?? "";
+    if (owner !== "victim") queue.push(owner, owner, 1);
+  }
+  assert.deepEqual(served.toSorted(), ["a", "a", "b", "b", "victim", "victim"]);
 });

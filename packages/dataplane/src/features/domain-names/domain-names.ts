@@ -141,17 +141,20 @@ export class DomainNames implements Reconciler {
   }
 
   /**
-   * Returns whether a tracked flow's destination counts as a member of a pattern's set. It does if the pod is known to
-   * have resolved it, even if it has expired. It also does if a domain name rule admitted the flow, because expired
-   * addresses are forgotten at a restart or eviction, unless the name is known not to match the pattern.
+   * Returns whether a tracked flow's destination counts as a member of a pattern's set. The first case that applies
+   * decides:
+   *
+   * 1. The pod has resolved the address for this set, even if it has expired: true.
+   * 2. The pod has lost a pattern that had the address: true if one of the address's names matches this set.
+   * 3. Otherwise the address may have been forgotten at a restart or eviction: true if a domain name rule marked the flow.
    */
   isResolved({ mark, original, reply }: Flow, set: string): boolean {
     const pod = this.#podsByAddress.get(original.source);
     if (pod === undefined) return false;
     const ends = { podAddress: original.source, address: reply.source };
     if (pod.learned.has({ ...ends, set })) return true;
-    const name = pod.learned.withdrawnName(ends);
-    if (name !== undefined) return setsFor(pod, name).includes(set);
+    const names = pod.learned.withdrawnNames(ends);
+    if (names !== undefined) return names.some((name) => setsFor(pod, name).includes(set));
     return (mark & this.#host.config.marks.resolved) !== 0;
   }
 

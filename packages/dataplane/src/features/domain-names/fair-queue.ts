@@ -9,12 +9,14 @@ interface Backlog<T> {
 
 /**
  * Shares processing time equally between owners, by start-time fair queuing (Goyal, Vin and Cheng, 1996). An owner
- * without a backlog goes ahead of those that have used time. The items of one owner stay in order.
+ * that has used no time recently goes ahead of those that have. The items of one owner stay in order.
  */
 export class FairQueue<T> {
   readonly #maxBytes: number;
   /** Invariant: no backlog is empty. */
   readonly #backlogs = new Map<string, Backlog<T>>();
+  /** The virtual time at which each owner's last item ended, if that time has not yet come. */
+  readonly #finishMs = new Map<string, number>();
   #bytes = 0;
   #virtualMs = 0;
 
@@ -28,7 +30,8 @@ export class FairQueue<T> {
 
   /** Adds an item. Returns the items that no longer fit, which are the newest ones of the largest backlogs. */
   push(owner: string, item: T, bytes: number): T[] {
-    const backlog = this.#backlogs.get(owner) ?? { entries: [], bytes: 0, startMs: this.#virtualMs };
+    const startMs = this.#finishMs.get(owner) ?? this.#virtualMs;
+    const backlog = this.#backlogs.get(owner) ?? { entries: [], bytes: 0, startMs };
     this.#backlogs.set(owner, backlog);
     backlog.entries.push({ item, bytes });
     backlog.bytes += bytes;
@@ -47,9 +50,13 @@ export class FairQueue<T> {
   /** Passes the next item to `handle`, which returns the time that it took in milliseconds. Throws if there is none. */
   serve(handle: (item: T) => number): void {
     const next = this.#lowest(({ startMs }) => startMs);
-    const [, backlog] = next;
+    const [owner, backlog] = next;
     this.#virtualMs = backlog.startMs;
     backlog.startMs += handle(this.#take(next, "shift"));
+    // Without this record, an owner that queues one item at a time would never be charged.
+    this.#finishMs.set(owner, backlog.startMs);
+    for (const [other, finishMs] of this.#finishMs)
+      if (this.isEmpty || finishMs <= this.#virtualMs) this.#finishMs.delete(other);
   }
 
   #lowest(rank: (backlog: Backlog<T>) => number): [string, Backlog<T>] {

@@ -7,6 +7,8 @@ export const MAX_ADDRESSES = 1000;
 const GRACE_MS = 2000;
 /** Maximum number of elements to write for one pod in one second. */
 const MAX_WRITES_PER_SECOND = 5000;
+/** Maximum number of names to remember for one address. */
+const MAX_NAMES = 8;
 
 type Ends = Pick<LearnedAddress, "podAddress" | "address">;
 
@@ -20,8 +22,10 @@ export type WriteAddresses = (change: { added: LearnedAddress[]; removed: Learne
  */
 export class PodAddresses {
   readonly #entries = new Map<string, LearnedAddress>();
-  /** The name of each pair of addresses whose pattern the pod has lost, oldest first. */
-  readonly #withdrawn = new Map<string, string>();
+  /** The latest names of each pair of addresses. Sites often share an address, and an entry has only one name. */
+  readonly #names = new Map<string, readonly string[]>();
+  /** The names of each pair of addresses whose pattern the pod has lost, oldest first. */
+  readonly #withdrawn = new Map<string, readonly string[]>();
   #window = { startMs: -Infinity, writes: 0 };
 
   get entries(): LearnedAddress[] {
@@ -32,6 +36,7 @@ export class PodAddresses {
   adopt(entry: LearnedAddress): void {
     this.#entries.delete(keyOf(entry));
     this.#entries.set(keyOf(entry), entry);
+    this.#rememberName(entry);
   }
 
   /** Returns true for a recorded element, even if it has expired. */
@@ -39,14 +44,14 @@ export class PodAddresses {
     return this.#entries.has(keyOf(element));
   }
 
-  /** Forgets an element that the pod may no longer use, and remembers its name for {@link withdrawnName}. */
+  /** Forgets an element that the pod may no longer use, and remembers its names for {@link withdrawnNames}. */
   withdraw(entry: LearnedAddress): void {
     this.#entries.delete(keyOf(entry));
-    putRecent(this.#withdrawn, endsKey(entry), entry.name, MAX_ADDRESSES);
+    putRecent(this.#withdrawn, endsKey(entry), this.#names.get(endsKey(entry)) ?? [entry.name], MAX_ADDRESSES);
   }
 
-  /** Returns the name that resolved to an address, if the address was withdrawn. */
-  withdrawnName(ends: Ends): string | undefined {
+  /** Returns the names that resolved to an address, if the address was withdrawn. */
+  withdrawnNames(ends: Ends): readonly string[] | undefined {
     return this.#withdrawn.get(endsKey(ends));
   }
 
@@ -63,6 +68,7 @@ export class PodAddresses {
       const known = this.#entries.get(key);
       if (known !== undefined && known.expiresAtMs >= entry.expiresAtMs) {
         this.adopt(known);
+        this.#rememberName(entry);
         continue;
       }
       added.push({ ...entry, expiresAtMs: entry.expiresAtMs + GRACE_MS });
@@ -83,6 +89,12 @@ export class PodAddresses {
     }
     for (const entry of added) this.adopt(entry);
     return true;
+  }
+
+  #rememberName(entry: LearnedAddress): void {
+    const key = endsKey(entry);
+    const others = this.#names.get(key)?.filter((name) => name !== entry.name) ?? [];
+    putRecent(this.#names, key, [...others, entry.name].slice(-MAX_NAMES), MAX_ADDRESSES);
   }
 
   /** Chooses `count` entries to evict. Expired ones go first, so that they never displace a live address. */
