@@ -19,3 +19,12 @@ export type {
   StatusView,
 } from "./schemas.ts";
 export { ADMIN_AUDIENCE, ADMIN_SERVICE_ACCOUNT } from "./auth.ts";
+export type {
+  BalanceEvent,
+  DeniedFlowView,
+  FleetClientsView,
+  FleetProblem,
+  FleetView,
+  FlowsView,
+  ReplicaReport,
+} from "./fleet-schemas.ts";

@@ -15,8 +15,8 @@ export function doc<Input, Output>(
   return v.pipe(schema, v.description(description));
 }
 
-const count: v.GenericSchema<number> = v.pipe(v.number(), v.integer(), v.minValue(0));
-const timestamp: v.GenericSchema<string> = v.pipe(v.string(), v.isoTimestamp());
+export const count: v.GenericSchema<number> = v.pipe(v.number(), v.integer(), v.minValue(0));
+export const timestamp: v.GenericSchema<string> = v.pipe(v.string(), v.isoTimestamp());
 const syncer = v.picklist(SYNCER_TYPES);
 const syncStatus = v.picklist(["wait-for-ready", "resync", "in-sync"]);
 const limitBasis = v.picklist(["formula", "observed"]);
@@ -27,7 +27,7 @@ const protection = v.object({
   omitted: doc(count, "Problems that did not fit in the report."),
 });
 
-const client = v.object({
+export const client = v.object({
   connectionId: doc(v.string(), "Appears in the logs of both sides."),
   hostname: v.string(),
   syncer,
@@ -70,7 +70,7 @@ const kind = v.object({
 });
 
 const latency = v.nullable(v.number());
-const propagation = v.object({ samples: count, p50Ms: latency, p90Ms: latency, p99Ms: latency, maxMs: latency });
+export const propagation = v.object({ samples: count, p50Ms: latency, p90Ms: latency, p99Ms: latency, maxMs: latency });
 export type PropagationView = Infer<typeof propagation>;
 
 const cache = v.object({

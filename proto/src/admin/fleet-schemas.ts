@@ -1,0 +1,105 @@
+/** Schemas of the admin API routes that cover all replicas, and the types derived from them. */
+import * as v from "valibot";
+import { client, count, doc, type Infer, propagation, status, timestamp } from "./schemas.ts";
+
+const certificate = v.object({
+  role: v.picklist(["server", "ca", "client"]),
+  subject: v.string(),
+  notAfter: doc(timestamp, "For the client role, the earliest expiry among the connected clients."),
+});
+
+const sample = v.object({
+  at: timestamp,
+  streams: count,
+  limit: count,
+  p50Ms: doc(v.nullable(v.number()), "Propagation latency. Null if nothing was acknowledged in the interval."),
+  p99Ms: v.nullable(v.number()),
+});
+
+const event = v.object({
+  at: timestamp,
+  kind: v.picklist(["limit", "shed"]),
+  reason: doc(v.string(), "A stable identifier of the cause."),
+  message: doc(v.string(), "The old and new limit with their inputs, or the client and its target."),
+});
+export type BalanceEvent = Infer<typeof event>;
+
+const replicaReport = v.object({
+  status,
+  streams: count,
+  limit: doc(count, "The rebalancing limit, or the upper limit if rebalancing is disabled."),
+  propagation,
+  certificates: v.array(certificate),
+  history: doc(v.array(sample), "Recent samples, oldest first."),
+  events: doc(v.array(event), "Recent limit changes and shed connections, oldest first."),
+});
+export type ReplicaReport = Infer<typeof replicaReport>;
+
+const fleetProblem = v.object({
+  severity: doc(v.picklist(["error", "warning"]), "An error makes the fleet unhealthy."),
+  kind: doc(v.string(), "A stable identifier, such as AgentMissing."),
+  subject: doc(v.string(), "The node, replica, pod or object."),
+  message: v.string(),
+  remedy: v.string(),
+});
+export type FleetProblem = Infer<typeof fleetProblem>;
+
+export const fleet = v.object({
+  healthy: v.boolean(),
+  typhas: v.array(
+    v.object({
+      name: v.string(),
+      address: doc(v.nullable(v.string()), "The sync address. Null if it is unknown."),
+      report: doc(v.nullable(replicaReport), "Null if the replica does not respond."),
+    }),
+  ),
+  agents: v.object({ expected: v.nullable(count), connected: count, missing: count, lagging: count }),
+  pods: v.object({ running: count, unprotected: count }),
+  rejectedObjects: count,
+  problems: doc(v.array(fleetProblem), "Errors first."),
+  omittedProblems: count,
+});
+export type FleetView = Infer<typeof fleet>;
+
+export const fleetClients = v.object({
+  clients: v.array(v.object({ ...client.entries, typha: doc(v.string(), "The replica's name.") })),
+  unreachable: doc(v.array(v.string()), "Replicas whose clients are missing from the list."),
+});
+export type FleetClientsView = Infer<typeof fleetClients>;
+
+const flowEnd = v.object({
+  address: v.string(),
+  namespace: v.nullable(v.string()),
+  name: doc(v.nullable(v.string()), "The pod or host endpoint. Null for an unknown address."),
+});
+
+const deniedFlow = v.object({
+  id: doc(v.string(), "The same for as long as a replica aggregates this flow."),
+  firstAt: timestamp,
+  lastAt: timestamp,
+  node: v.string(),
+  verdict: v.picklist(["deny", "log"]),
+  direction: v.picklist(["ingress", "egress"]),
+  source: flowEnd,
+  destination: flowEnd,
+  protocol: v.string(),
+  port: doc(v.nullable(count), "The destination port."),
+  tier: v.string(),
+  policy: v.string(),
+  rule: v.string(),
+  packets: doc(count, "Sampled packets since firstAt."),
+});
+export type DeniedFlowView = Infer<typeof deniedFlow>;
+
+export const flowsQuery = v.object({
+  cursor: v.exactOptional(doc(v.string(), "From an earlier response. Selects the flows that have changed since.")),
+});
+
+export const flows = v.object({
+  flows: doc(v.array(deniedFlow), "Oldest lastAt first."),
+  cursor: v.string(),
+  lostPackets: doc(count, "Sampled packets that a limit has discarded."),
+  reportingAgents: doc(count, "Connected agents that have flow logs enabled."),
+  unreachable: doc(v.array(v.string()), "Replicas whose flows are missing from the list."),
+});
+export type FlowsView = Infer<typeof flows>;
