@@ -34,7 +34,7 @@ const FOLDER_LAYERS = {
     ["cleanup", "loop", "preflight"],
     ["worker"],
   ],
-  datastore: [["api"], ["manifest", "syncer"], ["drivers"]],
+  datastore: [["api"], ["manifest", "syncer"], ["drivers", "repository"]],
   typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["admin"]],
 };
 

@@ -17,6 +17,7 @@ export { namespaceSelectorText } from "./kubernetes/label-selector.ts";
 export { convertMigration } from "./kubernetes/live-migration.ts";
 export { nodeAnnotations } from "./kubernetes/node-annotations.ts";
 export { convertKubernetesNode } from "./kubernetes/node.ts";
+export { isFinishedPod, hasPodAddress } from "./kubernetes/pod.ts";
 export { DEFAULT_ALLOW_PROFILE, parseProfileName } from "./kubernetes/profile.ts";
 export { parseWorkloadName } from "./kubernetes/workload-name.ts";
 export { builtInResources } from "./store/built-in.ts";

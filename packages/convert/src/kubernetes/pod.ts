@@ -185,6 +185,11 @@ const ADDRESS_SOURCES: readonly (readonly [field: FieldPath, read: (pod: PodReso
   ),
 ];
 
+/** Returns whether a valid pod has an IP address in its status or its annotations. */
+export function hasPodAddress(pod: PodResource): boolean {
+  return ADDRESS_SOURCES.some(([, read]) => read(pod).length > 0);
+}
+
 const NO_ADDRESSES = { networks: [], isUnconfirmed: false } as const;
 
 /**

@@ -37,13 +37,26 @@ export function isManifestName(name: string): boolean {
   return MANIFEST.test(name);
 }
 
+/** Selects the entries of a listing by their base name. */
+export interface ListFilter {
+  includesFile(name: string): boolean;
+  /** Applies to files and directories. */
+  excludes(name: string): boolean;
+}
+
+const MANIFESTS: ListFilter = { includesFile: isManifestName, excludes: () => false };
+
 /**
  * Recursively lists the `.yaml`, `.yml` and `.json` files in a directory, following symlinks. Skips names that start
  * with a dot, such as editor swap files and the internal directories of a mounted ConfigMap.
  *
  * @throws DatastoreError DATASTORE_NOT_FOUND or DATASTORE_FAILED if the root cannot be listed.
  */
-export async function listManifestFiles(root: string, maxFiles: number): Promise<DirectoryListing> {
+export async function listManifestFiles(
+  root: string,
+  maxFiles: number,
+  filter: ListFilter = MANIFESTS,
+): Promise<DirectoryListing> {
   const files: ManifestFile[] = [];
   const directories = new Map<string, string>();
   const inaccessible: string[] = [];
@@ -56,7 +69,9 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
     const identity = identityOf(await fs.stat(absolute, { bigint: true }));
     if (ancestors.includes(identity)) return;
     directories.set(absolute, identity);
-    const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareBytes);
+    const names = (await fs.readdir(absolute))
+      .filter((name) => !name.startsWith(".") && !filter.excludes(name))
+      .sort(compareBytes);
     const stats: (BigIntStats | { readonly error: unknown })[] = [];
     await pMap(
       names,
@@ -74,7 +89,7 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
         if (stat.isDirectory()) {
           if (ancestors.length + 1 < MAX_DEPTH) await walk(childAbsolute, child, [...ancestors, identity]);
           else report(child, `More than ${MAX_DEPTH} directories deep`, "ignored");
-        } else if (stat.isFile() && isManifestName(name)) {
+        } else if (stat.isFile() && filter.includesFile(name)) {
           files.push({ path: child, absolute: childAbsolute, stamp: stampOf(stat), bytes: Number(stat.size) });
         }
       } catch (error) {

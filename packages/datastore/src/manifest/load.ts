@@ -9,6 +9,7 @@ import {
   DEFAULT_MAX_FILE_BYTES,
   DEFAULT_MAX_FILES,
   failedManifest,
+  type ManifestParser,
   parseManifestBytes,
   readManifestFile,
 } from "./read-file.ts";
@@ -57,7 +58,8 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   return { resources: merged.resources, problems: [...problems, ...merged.problems] };
 }
 
-async function isDirectory(path: string): Promise<boolean> {
+/** Throws DATASTORE_NOT_FOUND or DATASTORE_FAILED if the path cannot be accessed. */
+export async function isDirectory(path: string): Promise<boolean> {
   try {
     return (await fs.stat(path)).isDirectory();
   } catch (error) {
@@ -65,7 +67,12 @@ async function isDirectory(path: string): Promise<boolean> {
   }
 }
 
-async function readStream(stream: AsyncIterable<Uint8Array>, maxBytes: number): Promise<ParsedManifest> {
+/** Reads and parses a stream of at most `maxBytes` as the file "-". */
+export async function readStream(
+  stream: AsyncIterable<Uint8Array>,
+  maxBytes: number,
+  parse?: ManifestParser,
+): Promise<ParsedManifest> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of stream) {
@@ -73,5 +80,5 @@ async function readStream(stream: AsyncIterable<Uint8Array>, maxBytes: number): 
     if (bytes > maxBytes) return failedManifest("-", `Input exceeds the limit of ${maxBytes} bytes`);
     chunks.push(chunk);
   }
-  return parseManifestBytes(Buffer.concat(chunks), "-");
+  return parseManifestBytes(Buffer.concat(chunks), "-", parse);
 }

@@ -1,3 +1,4 @@
+import { pushAll } from "@bulrush/base";
 import {
   boundedProblems,
   type ManifestResource,
@@ -38,12 +39,25 @@ const MAX_DOCUMENT_NESTING = 200;
 /** Maximum number of problems reported per file. */
 const MAX_PROBLEMS = 50;
 
+/** One object of a manifest: a document, or an item of a list. */
+export interface ManifestObject {
+  readonly value: unknown;
+  readonly position: SourcePosition;
+  /** Takes a path within `value`. */
+  readonly lineOf: LineOf;
+}
+
 /**
  * Parses YAML or JSON manifests, including multiple documents, `kind: List` and typed lists. Never throws.
  *
  * @param file The file name to use in source positions.
+ * @param read Turns each object into resources and problems.
  */
-export function parseManifest(text: string, file: string): ParsedManifest {
+export function parseManifest(
+  text: string,
+  file: string,
+  read: (object: ManifestObject) => ParsedManifest = readObject,
+): ParsedManifest {
   const resources: ManifestResource[] = [];
   const problems: Problem[] = [];
   for (const [i, document] of readYamlDocuments(text).entries()) {
@@ -52,50 +66,41 @@ export function parseManifest(text: string, file: string): ParsedManifest {
       const message = `Cannot read this document: ${document.problem}`;
       problems.push({ severity: "error", message, source: positionAt(document.line) });
     } else if (document.value !== null) {
-      readDocument(document.value, positionAt(document.lineOf([])), document.lineOf, resources, problems);
+      const { value, lineOf } = document;
+      const issue = plainDataIssue(value, MAX_DOCUMENT_NESTING);
+      if (issue !== undefined && !salvagePolicy(value)) {
+        const message = `Cannot read this document: ${issue.message}`;
+        problems.push({ severity: "error", message, source: positionAt(lineOf(issue.path)) });
+        continue;
+      }
+      for (const object of objectsOf({ value, position: positionAt(lineOf([])), lineOf })) {
+        const parsed = read(object);
+        pushAll(resources, parsed.resources);
+        pushAll(problems, parsed.problems);
+      }
     }
   }
   return { resources, problems: boundedProblems(problems, MAX_PROBLEMS).map(truncateProblem) };
 }
 
-function readDocument(
-  value: unknown,
-  position: SourcePosition,
-  lineOf: LineOf,
-  resources: ManifestResource[],
-  problems: Problem[],
-): void {
-  const issue = plainDataIssue(value, MAX_DOCUMENT_NESTING);
-  if (issue === undefined || salvagePolicy(value)) readObject(value, position, lineOf, [], resources, problems);
-  else {
-    const message = `Cannot read this document: ${issue.message}`;
-    problems.push({ severity: "error", message, source: { ...position, line: lineOf(issue.path) } });
+function* objectsOf(object: ManifestObject): Iterable<ManifestObject> {
+  const items = itemsOf(object.value);
+  if (items === undefined) yield object;
+  for (const [i, value] of items?.entries() ?? []) {
+    const lineOf: LineOf = (path) => object.lineOf(["items", i, ...path]);
+    yield* objectsOf({ value, position: { ...object.position, line: lineOf([]) }, lineOf });
   }
 }
 
-function readObject(
-  value: unknown,
-  position: SourcePosition,
-  lineOf: LineOf,
-  path: readonly (string | number)[],
-  resources: ManifestResource[],
-  problems: Problem[],
-): void {
-  const items = itemsOf(value);
-  if (items !== undefined) {
-    for (const [i, item] of items.entries()) {
-      const itemPath = [...path, "items", i];
-      readObject(item, { ...position, line: lineOf(itemPath) }, lineOf, itemPath, resources, problems);
-    }
-    return;
-  }
+/** Checks that an object can be stored, and applies its defaults. Returns at most one resource. */
+export function readObject({ value, position, lineOf }: ManifestObject): ParsedManifest {
   const issues = validateEnvelope(value);
   const sanitized = issues.length === 0 ? (value as JsonObject) : salvagePolicy(value);
   const resource = sanitized === undefined ? undefined : applyDefaults(readCrd(withoutNulls(sanitized)));
-  if (resource !== undefined)
-    resources.push({ resource, source: position, ...(issues.length > 0 && { isSalvaged: true }) });
-  for (const issue of issues)
-    problems.push(problemOf(issue, resource ?? value, { ...position, line: lineOf([...path, ...issue.path]) }));
+  return {
+    resources: resource ? [{ resource, source: position, ...(issues.length > 0 && { isSalvaged: true }) }] : [],
+    problems: issues.map((issue) => problemOf(issue, resource ?? value, { ...position, line: lineOf(issue.path) })),
+  };
 }
 
 /** Removes null fields from the top level and from `metadata`, because null is equivalent to absent. */

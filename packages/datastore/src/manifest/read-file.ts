@@ -5,15 +5,22 @@ import { type ParsedManifest, parseManifest } from "./parse.ts";
 export const DEFAULT_MAX_FILE_BYTES: number = 16 * 1024 * 1024;
 export const DEFAULT_MAX_FILES = 20_000;
 
+/** Parses the text of a manifest file. Must not throw. */
+export type ManifestParser = (text: string, file: string) => ParsedManifest;
+
 /** Parses the bytes of a manifest. Never throws. */
-export function parseManifestBytes(bytes: Uint8Array, file: string): ParsedManifest {
+export function parseManifestBytes(
+  bytes: Uint8Array,
+  file: string,
+  parse: ManifestParser = parseManifest,
+): ParsedManifest {
   let text: string;
   try {
     text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
   } catch {
     return failedManifest(file, "Not UTF-8 text");
   }
-  return parseManifest(text, file);
+  return parse(text, file);
 }
 
 /** Returns a parse result with no resources and one file-level error. */
@@ -22,13 +29,18 @@ export function failedManifest(file: string, message: string): ParsedManifest {
 }
 
 /** Reads and parses a file of at most `maxBytes`. Never throws. */
-export async function readManifestFile(absolute: string, file: string, maxBytes: number): Promise<ParsedManifest> {
+export async function readManifestFile(
+  absolute: string,
+  file: string,
+  maxBytes: number,
+  parse?: ManifestParser,
+): Promise<ParsedManifest> {
   try {
     const handle = await fs.open(absolute, "r");
     try {
       const { size } = await handle.stat();
       if (size > maxBytes) return failedManifest(file, `File size is ${size} bytes, limit is ${maxBytes}`);
-      return parseManifestBytes(await readBounded(handle, size, maxBytes), file);
+      return parseManifestBytes(await readBounded(handle, size, maxBytes), file, parse);
     } finally {
       await handle.close();
     }

@@ -511,10 +511,17 @@ const SHARED_NAMES = new Set([
   "IPPool",
 ]);
 
+/** The kinds of networking.k8s.io that are not policies. */
+const OTHER_NETWORKING_KINDS = /^(?:Ingress|IngressClass|IPAddress|ServiceCIDR|ClusterCIDR)$/;
+
+const POLICY_NAMES = [...BY_KIND.keys()].filter((kind) => kind.endsWith("NetworkPolicy"));
+
 /** Returns whether an unknown kind is more likely a typo than another project's resource. */
 export function isLikelyTypo(apiVersion: string, kind: string): boolean {
   const group = groupOf(apiVersion);
-  if (SUPPORTED_GROUPS.has(group)) return true;
+  if (SUPPORTED_GROUPS.has(group)) return !(group === "networking.k8s.io" && OTHER_NETWORKING_KINDS.test(kind));
+  // A group without a dot, such as `extensions`, belongs to Kubernetes and cannot hold another project's policy.
+  if (!group.includes(".") && (POLICY_NAMES.includes(kind) || nearestName(kind, POLICY_NAMES))) return true;
   if (!BY_KIND.has(kind)) return false;
   return group === "" || !SHARED_NAMES.has(kind) || nearestName(group, SUPPORTED_GROUPS) !== undefined;
 }

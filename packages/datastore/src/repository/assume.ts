@@ -1,0 +1,140 @@
+/** Adds what a cluster would add to the manifests of a repository: running pods, Namespaces and ServiceAccounts. */
+import { hasPodAddress, identityOf, isFinishedPod, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import {
+  applyDefaults,
+  errorAt,
+  isBlocking,
+  NAMESPACE_PROFILE_PREFIX,
+  type PodResource,
+  type Resource,
+  SERVICE_ACCOUNT_PROFILE_PREFIX,
+  validateResource,
+} from "@bulrush/model";
+import { type AddressPlan, planAddresses } from "./addresses.ts";
+import { readRepository } from "./read.ts";
+import { counted, listed, type Repository, type RepositoryOptions, type RepositoryResource } from "./repository.ts";
+import { isPodOf, WORKLOAD_KINDS } from "./workloads.ts";
+
+export interface AssumeOptions {
+  /** The nodes that receive the unscheduled pods in turn. Defaults to one node named `assumed-node`. */
+  readonly nodes?: readonly string[];
+  /** Defaults to a plan for the repository's own resources. */
+  readonly addresses?: AddressPlan;
+}
+
+/**
+ * Loads files, directories and standard input ("-") for offline analysis: {@link readRepository}, then
+ * {@link assumeCluster}. A file datastore can serve the resulting resources.
+ *
+ * @throws DatastoreError DATASTORE_NOT_FOUND if a path does not exist, or DATASTORE_FAILED if it cannot be accessed.
+ */
+export async function loadRepository(
+  paths: readonly string[],
+  options: RepositoryOptions & AssumeOptions = {},
+): Promise<Repository> {
+  return assumeCluster(await readRepository(paths, options), options);
+}
+
+/** Gives every pod a unique name, a node and an address, and adds the Namespaces, ServiceAccounts and Nodes in use. */
+export function assumeCluster(repository: Repository, options: AssumeOptions = {}): Repository {
+  const { nodes = ["assumed-node"] } = options;
+  let { addresses } = options;
+  const named = nameStandIns(withoutRunningWorkloads(repository.resources));
+  const problems: Problem[] = [];
+  const defined = new Set(named.map(({ resource }) => identityOf(resource)));
+  const profiles = new Set(
+    named.flatMap(({ resource }) => (resource.kind === "Profile" ? resource.metadata.name : [])),
+  );
+  const assumed: RepositoryResource[] = [];
+  let scheduled = 0;
+  const resources = named.map((entry): RepositoryResource => {
+    const assume = (kind: string, metadata: Resource["metadata"], profile = ""): void => {
+      const resource = applyDefaults({ apiVersion: "v1", kind, metadata });
+      if (defined.has(identityOf(resource)) || profiles.has(profile)) return;
+      defined.add(identityOf(resource));
+      if (validateResource(resource).length === 0) assumed.push({ resource, source: entry.source, isAssumed: true });
+    };
+    const { namespace, name } = entry.resource.metadata;
+    if (namespace === undefined) return entry;
+    assume("Namespace", { name: namespace }, NAMESPACE_PROFILE_PREFIX + namespace);
+    if (!isPod(entry) || validateResource(entry.resource).some(isBlocking)) return entry;
+    let pod = entry.resource as PodResource;
+    if (isFinishedPod(pod) || pod.spec?.hostNetwork === true) return entry;
+    const account = pod.spec?.serviceAccountName ?? "default";
+    assume("ServiceAccount", { name: account, namespace }, `${SERVICE_ACCOUNT_PROFILE_PREFIX}${namespace}.${account}`);
+    if (!pod.spec?.nodeName) {
+      const nodeName = nodes[scheduled++ % nodes.length] ?? "";
+      assume("Node", { name: nodeName });
+      pod = { ...pod, spec: { ...pod.spec, nodeName } };
+    }
+    if (hasPodAddress(pod)) return { ...entry, resource: pod };
+    addresses ??= planAddresses(named.map(({ resource }) => resource));
+    const ip = addresses.addressOf(`${namespace}/${name}`);
+    if (ip === undefined) {
+      const issue = errorAt([], `No address is left in ${addresses.description}`);
+      problems.push(problemOf(resourceIdOf(pod), issue, entry.source));
+      return entry;
+    }
+    const status = { phase: "Running", podIP: ip, podIPs: [{ ip }] };
+    return { ...entry, resource: { ...pod, status }, hasAssumedAddress: true };
+  });
+  const notes = [...repository.notes];
+  const renamed = resources.flatMap(({ resource: { metadata }, workload }) =>
+    workload && workload.name !== metadata.name
+      ? `${workload.kind} ${workload.name} is ${metadata.namespace}/${metadata.name}`
+      : [],
+  );
+  if (renamed.length > 0) notes.push(`Names are in use twice: ${listed(renamed)}`);
+  const placed = resources.filter(({ hasAssumedAddress }) => hasAssumedAddress).length;
+  if (placed > 0) notes.push(`Assumed ${counted(placed, "running pod")} with addresses from ${addresses?.description}`);
+  const namespaces = assumed.flatMap(({ resource: { kind, metadata } }) =>
+    kind === "Namespace" && metadata.name !== "default" ? metadata.name : [],
+  );
+  if (namespaces.length > 0 && resources.some(isPod))
+    notes.push(`Assumed Namespaces whose only label is their name: ${listed(namespaces)}`);
+  return {
+    ...repository,
+    resources: [...resources, ...assumed],
+    problems: [...repository.problems, ...problems],
+    notes,
+  };
+}
+
+function isPod({ resource }: RepositoryResource): boolean {
+  return resource.kind === "Pod";
+}
+
+/** Removes the stand-ins of workloads whose pods, or whose controlling workload, are among the resources. */
+function withoutRunningWorkloads(resources: readonly RepositoryResource[]): readonly RepositoryResource[] {
+  const pods = Map.groupBy(
+    resources.filter((entry) => isPod(entry) && !entry.workload && !isFinishedPod(entry.resource as PodResource)),
+    ({ resource }) => resource.metadata.namespace,
+  );
+  const workloads = new Set(
+    resources.flatMap(({ resource, workload: w }) => (w ? `${resource.metadata.namespace}/${w.kind}/${w.name}` : [])),
+  );
+  return resources.filter(({ resource: { metadata }, workload }) => {
+    if (workload === undefined) return true;
+    if (workloads.has(`${metadata.namespace}/${workload.owner}`)) return false;
+    return !pods.get(metadata.namespace)?.some(({ resource }) => isPodOf(workload, resource.metadata));
+  });
+}
+
+/** Appends the workload's kind to the name of a stand-in if a Pod or a preferred kind has that name. */
+function nameStandIns(resources: readonly RepositoryResource[]): readonly RepositoryResource[] {
+  const kinds = [...WORKLOAD_KINDS.keys()];
+  const rank = ({ workload }: RepositoryResource): number => kinds.indexOf(workload?.kind ?? "");
+  const byName = Map.groupBy(resources.filter(isPod), ({ resource }) => identityOf(resource));
+  const used = new Set(byName.keys());
+  const renamed = new Map<RepositoryResource, RepositoryResource>();
+  for (const entry of [...byName.values()].flatMap((pods) => pods.sort((a, b) => rank(a) - rank(b)).slice(1))) {
+    let { resource } = entry;
+    while (used.has(identityOf(resource))) {
+      const name = `${resource.metadata.name}-${entry.workload?.kind.toLowerCase()}`;
+      resource = { ...resource, metadata: { ...resource.metadata, name } };
+    }
+    used.add(identityOf(resource));
+    renamed.set(entry, { ...entry, resource });
+  }
+  return resources.map((entry) => renamed.get(entry) ?? entry);
+}

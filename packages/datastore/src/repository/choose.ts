@@ -1,0 +1,44 @@
+/** Chooses one definition of each object that a repository defines several times. */
+import { dirname } from "node:path";
+import { identityOf, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
+import { errorAt, sameValue, validateResource } from "@bulrush/model";
+import { counted, listed, type Repository, type RepositoryResource } from "./repository.ts";
+import { asWorkloadProblem } from "./workloads.ts";
+
+/**
+ * Keeps the first definition within an input. A later input replaces an earlier one, as with `kubectl apply`.
+ * Definitions that are not used are still validated. Different definitions in one directory are an error, which does
+ * not prevent analysis.
+ */
+export function chooseDefinitions(
+  inputs: readonly (readonly RepositoryResource[])[],
+): Omit<Repository, "skippedPolicies"> {
+  const definitions = inputs.flatMap((entries, input) => entries.map((entry) => ({ entry, input })));
+  const groups = Map.groupBy(definitions, ({ entry }) => `${entry.workload?.kind} ${identityOf(entry.resource)}`);
+  const resources: RepositoryResource[] = [];
+  const problems: Problem[] = [];
+  const contested: RepositoryResource[] = [];
+  for (const group of groups.values()) {
+    const chosen = group.reduce((best, next) => (next.input > best.input ? next : best));
+    resources.push(chosen.entry);
+    const different = group.filter(({ entry }) => !sameValue(entry.resource, chosen.entry.resource));
+    if (different.length > 0) contested.push(chosen.entry);
+    for (const { entry, input } of different) {
+      const { resource, source, workload } = entry;
+      const issues = [...validateResource(resource)];
+      const { file, line } = chosen.entry.source;
+      if (input === chosen.input && dirname(file) === dirname(source.file))
+        issues.push({ ...errorAt([], `Already defined in ${file}${line > 0 ? `:${line}` : ""}`), enforceable: true });
+      for (const issue of issues) {
+        const problem = problemOf(resourceIdOf(resource), issue, source, "ignored");
+        problems.push(workload ? asWorkloadProblem(problem, workload) : problem);
+      }
+    }
+  }
+  const choices = contested.map(({ resource: { kind, metadata }, source, workload }) => {
+    const name = metadata.namespace === undefined ? metadata.name : `${metadata.namespace}/${metadata.name}`;
+    return `${workload?.kind ?? kind} ${name} from ${source.file}`;
+  });
+  const note = `Found different definitions of ${counted(choices.length, "object")}; using ${listed(choices)}. Pass one directory to choose`;
+  return { resources, problems, notes: choices.length > 0 ? [note] : [] };
+}

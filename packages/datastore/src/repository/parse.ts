@@ -1,0 +1,78 @@
+/** Parses the files of a repository, most of which are not about network policy. */
+import { isObject, type JsonObject, KINDS, lookupKind, validateEnvelope } from "@bulrush/model";
+import { type ManifestObject, type ParsedManifest, parseManifest, readObject } from "../manifest/parse.ts";
+import { isWorkload, objectAt, readWorkload, WORKLOAD_KINDS } from "./workloads.ts";
+
+export interface ParseOptions {
+  /** The namespace of namespaced objects that have none. */
+  readonly namespace: string | undefined;
+  /** Whether the text was found in a directory, and may therefore be something other than a manifest. */
+  readonly isDiscovered: boolean;
+  /** Receives the kind of each skipped object, or undefined for a document that is not a Kubernetes object. */
+  onSkipped(kind: string | undefined): void;
+}
+
+const NOTHING: ParsedManifest = { resources: [], problems: [] };
+const READ_KINDS = new Set([...KINDS.map(({ kind }) => kind), ...WORKLOAD_KINDS.keys()]);
+const POLICY_TEXT =
+  /\bkind["']?\s*:\s*["']?\w*NetworkPolicy\b|\b(?:podSelector|policyTypes)["']?\s*:|apiVersion["']?\s*:.*projectcalico/;
+
+/** Returns whether a text, which need not be valid YAML, appears to define a network policy. */
+function mentionsPolicy(text: string): boolean {
+  return POLICY_TEXT.test(text);
+}
+
+/** Like `parseManifest`, but reads workloads as stand-in Pods and skips what belongs to other tools. Never throws. */
+export function parseRepositoryFile(text: string, file: string, options: ParseOptions): ParsedManifest {
+  const parsed = parseManifest(text, file, (object) => readRepositoryObject(object, options));
+  const isUnreadable = parsed.problems.length > 0 && parsed.problems.every(({ path }) => path === undefined);
+  if (!isUnreadable || !options.isDiscovered || parsed.resources.length > 0 || mayBeRelevant(text)) return parsed;
+  options.onSkipped(undefined);
+  return NOTHING;
+}
+
+/** Returns whether a text that cannot be parsed may have been meant as a manifest of a kind that is read. */
+function mayBeRelevant(text: string): boolean {
+  const kinds = Array.from(text.matchAll(/\bkind["']?\s*:\s*["']?(\w+)/g), ([, kind]) => kind ?? "");
+  return (
+    mentionsPolicy(text) ||
+    (kinds.length === 0 ? /\bapiVersion\b/.test(text) : kinds.some((kind) => READ_KINDS.has(kind)))
+  );
+}
+
+function readRepositoryObject(object: ManifestObject, options: ParseOptions): ParsedManifest {
+  const value = objectAt(object.value);
+  const { apiVersion, kind } = value;
+  if (typeof apiVersion !== "string" || typeof kind !== "string") {
+    if (!options.isDiscovered || [object.value].flat().some(resemblesResource)) return readObject(object);
+    options.onSkipped(undefined);
+    return NOTHING;
+  }
+  const namespaced = { ...object, value: withNamespace(value, options.namespace) };
+  if (isWorkload(value)) return readWorkload(namespaced);
+  const info = lookupKind(apiVersion, kind);
+  if (info !== undefined) return readObject(info.namespaced ? namespaced : object);
+  if (validateEnvelope(value).some(({ severity }) => severity === "error")) return readObject(object);
+  options.onSkipped(kind);
+  return NOTHING;
+}
+
+/** Returns whether an object that is not a complete manifest was meant as one of a kind that is read. */
+function resemblesResource(value: unknown): boolean {
+  if (!isObject(value)) return false;
+  const { kind, apiVersion, metadata, spec, items } = value;
+  if (typeof kind === "string")
+    return READ_KINDS.has(kind.replace(/List$/, "")) || kind === "List"
+      ? (metadata ?? spec ?? items) !== undefined
+      : false;
+  return (
+    (apiVersion !== undefined && metadata !== undefined) ||
+    (spec !== undefined && mentionsPolicy(JSON.stringify(value)))
+  );
+}
+
+function withNamespace(value: JsonObject, namespace: string | undefined): JsonObject {
+  const { metadata } = value;
+  if (namespace === undefined || !isObject(metadata) || (metadata["namespace"] ?? "") !== "") return value;
+  return { ...value, metadata: { ...metadata, namespace } };
+}

@@ -1,0 +1,158 @@
+import { basename, dirname, join } from "node:path";
+import { pushAll } from "@bulrush/base";
+import { type Problem, truncateProblem } from "@bulrush/convert";
+import pMap from "p-map";
+import { FILE_CONCURRENCY, type ManifestFile } from "../manifest/list-files.ts";
+import { isDirectory, readStream } from "../manifest/load.ts";
+import type { ParsedManifest } from "../manifest/parse.ts";
+import {
+  DEFAULT_MAX_FILE_BYTES,
+  DEFAULT_MAX_FILES,
+  failedManifest,
+  type ManifestParser,
+  readManifestFile,
+} from "../manifest/read-file.ts";
+import { chooseDefinitions } from "./choose.ts";
+import { buildKustomization, KUSTOMIZATION_NAMES } from "./kustomize.ts";
+import { readLayout, type ToolDirectory } from "./layout.ts";
+import { parseRepositoryFile } from "./parse.ts";
+import { counted, listed, type Repository, type RepositoryOptions } from "./repository.ts";
+
+const BUILD_CONCURRENCY = 4;
+const NOTHING: ParsedManifest = { resources: [], problems: [] };
+
+/**
+ * Reads files, directories and standard input ("-") as a policy author keeps them. Builds Kustomize directories, skips
+ * Helm charts and other tools' files, and reads workloads as stand-in Pods that have no node, address or unique name
+ * yet. Malformed manifests are reported in `problems`.
+ *
+ * @throws DatastoreError DATASTORE_NOT_FOUND if a path does not exist, or DATASTORE_FAILED if it cannot be accessed.
+ */
+export async function readRepository(paths: readonly string[], options: RepositoryOptions = {}): Promise<Repository> {
+  const reader = new RepositoryReader(options);
+  const inputs: (readonly ParsedManifest[])[] = [];
+  for (const path of paths) inputs.push(await reader.read(path));
+  const chosen = chooseDefinitions(inputs.map((files) => files.flatMap(({ resources }) => resources)));
+  return {
+    resources: chosen.resources,
+    problems: [...inputs.flat().flatMap(({ problems }) => problems), ...chosen.problems],
+    notes: [...reader.notes(), ...chosen.notes],
+    skippedPolicies: [...reader.skippedPolicies].sort(),
+  };
+}
+
+/** Reads paths, and records what it builds and skips. */
+class RepositoryReader {
+  readonly skippedPolicies = new Set<string>();
+  readonly #options: RepositoryOptions;
+  readonly #maxBytes: number;
+  readonly #foreignKinds: string[] = [];
+  readonly #otherFiles = new Set<string>();
+  readonly #built: string[] = [];
+  readonly #unbuilt: string[] = [];
+  readonly #charts: string[] = [];
+  readonly #unusedPolicies: string[] = [];
+
+  constructor(options: RepositoryOptions) {
+    this.#options = options;
+    this.#maxBytes = options.maxFileBytes ?? DEFAULT_MAX_FILE_BYTES;
+  }
+
+  async read(path: string): Promise<readonly ParsedManifest[]> {
+    if (path === "-")
+      return [await readStream(this.#options.stdin ?? process.stdin, this.#maxBytes, this.#parser(false))];
+    if (await isDirectory(path)) return this.#readDirectory(path);
+    if (KUSTOMIZATION_NAMES.includes(basename(path))) return this.#readDirectory(dirname(path));
+    return [await readManifestFile(path, basename(path), this.#maxBytes, this.#parser(false))];
+  }
+
+  notes(): readonly string[] {
+    // Other projects' policies come first, because they can make a verdict wrong.
+    const kinds = this.#foreignKinds.toSorted().sort((a, b) => Number(isPolicyKind(b)) - Number(isPolicyKind(a)));
+    const skipped = [
+      ...(kinds.length > 0 ? [`${counted(kinds.length, "object")} of other kinds (${listed(kinds)})`] : []),
+      ...(this.#otherFiles.size > 0 ? [`${counted(this.#otherFiles.size, "file")} without Kubernetes objects`] : []),
+    ];
+    const note = (names: readonly string[], text: (names: string) => string): readonly string[] =>
+      names.length > 0 ? [text(listed(names.toSorted()))] : [];
+    return [
+      ...note(this.#built, (names) => `Built with Kustomize: ${names}`),
+      ...note(
+        this.#unbuilt,
+        (names) =>
+          `Skipped Kustomize directories: ${names}. Install kustomize or kubectl, or pipe the built manifests to -f -`,
+      ),
+      ...note(this.#unusedPolicies, (names) => `Skipped policies that no built kustomization includes: ${names}`),
+      ...note(this.#charts, (names) => `Skipped Helm charts: ${names}. Pipe the output of helm template to -f -`),
+      ...(skipped.length > 0 ? [`Skipped ${skipped.join(" and ")}`] : []),
+    ];
+  }
+
+  #parser(isDiscovered: boolean): ManifestParser {
+    return (text, file) =>
+      parseRepositoryFile(text, file, {
+        namespace: this.#options.namespace,
+        isDiscovered,
+        onSkipped: (kind) => {
+          if (kind === undefined) this.#otherFiles.add(file);
+          else this.#foreignKinds.push(kind);
+          if (kind !== undefined && isPolicyKind(kind)) this.skippedPolicies.add(kind);
+        },
+      });
+  }
+
+  async #readDirectory(root: string): Promise<readonly ParsedManifest[]> {
+    const { plain, builds, charts, unused, problems } = await readLayout(
+      root,
+      this.#options.maxFiles ?? DEFAULT_MAX_FILES,
+    );
+    for (const { file, inputs } of charts) {
+      const name = join(root, dirname(file.path));
+      this.#charts.push(name);
+      if ((await this.#policyFiles(inputs)).length > 0) this.skippedPolicies.add(name);
+    }
+    const unusedPolicies = (await this.#policyFiles(unused)).map(({ path }) => join(root, path));
+    pushAll(this.#unusedPolicies, unusedPolicies);
+    for (const name of unusedPolicies) this.skippedPolicies.add(name);
+    const built = await pMap(builds, (build) => this.#build(root, build), { concurrency: BUILD_CONCURRENCY });
+    const parse = this.#parser(true);
+    const read = await pMap(plain, ({ absolute, path }) => readManifestFile(absolute, path, this.#maxBytes, parse), {
+      concurrency: FILE_CONCURRENCY,
+    });
+    return [{ resources: [], problems }, ...read, ...built];
+  }
+
+  async #build(root: string, { file, inputs }: ToolDirectory): Promise<ParsedManifest> {
+    const name = join(root, dirname(file.path));
+    const result = await buildKustomization(dirname(file.absolute), this.#options.env ?? process.env);
+    if (result === undefined) {
+      this.#unbuilt.push(name);
+      if ((await this.#policyFiles(inputs)).length > 0) this.skippedPolicies.add(name);
+      return NOTHING;
+    }
+    if ("error" in result)
+      return { resources: [], problems: failedManifest(file.path, result.error).problems.map(truncateProblem) };
+    this.#built.push(name);
+    const { resources, problems } = this.#parser(false)(result.output, file.path);
+    // Lines of the output are not lines of any file.
+    const withoutLine = <T extends Pick<Problem, "source">>(item: T): T => ({
+      ...item,
+      source: { ...item.source, line: 0 },
+    });
+    return { resources: resources.map(withoutLine), problems: problems.map(withoutLine) };
+  }
+
+  async #policyFiles(files: readonly ManifestFile[]): Promise<readonly ManifestFile[]> {
+    const found: ManifestFile[] = [];
+    for (const file of files)
+      await readManifestFile(file.absolute, file.path, this.#maxBytes, (text) => {
+        if (/^kind:\s*["']?\w*NetworkPolicy\b/m.test(text)) found.push(file);
+        return NOTHING;
+      });
+    return found;
+  }
+}
+
+function isPolicyKind(kind: string): boolean {
+  return kind.endsWith("NetworkPolicy");
+}

@@ -1,0 +1,54 @@
+import type { ManifestResource, Problem } from "@bulrush/convert";
+import type { StringMap } from "@bulrush/model";
+import type { LoadOptions } from "../manifest/load.ts";
+
+/** An object with a pod template, such as a Deployment. */
+export interface Workload {
+  readonly kind: string;
+  readonly name: string;
+  /** The `matchLabels` of its selector. */
+  readonly selector: StringMap;
+  /** Its controller as `Kind/name`, such as the Deployment of a ReplicaSet. */
+  readonly owner?: string;
+}
+
+/** A resource that is in a repository, or that a cluster running the repository would have. */
+export interface RepositoryResource extends ManifestResource {
+  /** Set on a stand-in: the Pod that stands for all pods of this workload. `source` is the workload's position. */
+  readonly workload?: Workload;
+  /** Set on a Pod whose address is assumed. */
+  readonly hasAssumedAddress?: true;
+  /** Set on a Namespace, ServiceAccount or Node that no manifest defines. `source` is that of its first user. */
+  readonly isAssumed?: true;
+}
+
+/** The resources of a repository. They are for analysis only and must never be written to a cluster. */
+export interface Repository {
+  /** The resources without duplicates. */
+  readonly resources: readonly RepositoryResource[];
+  readonly problems: readonly Problem[];
+  /** What was built, skipped, chosen or assumed, as one line of text per topic. */
+  readonly notes: readonly string[];
+  /** Where policies were skipped: charts, Kustomize directories and files, and other projects' policy kinds. */
+  readonly skippedPolicies: readonly string[];
+}
+
+export interface RepositoryOptions extends LoadOptions {
+  /** The namespace of namespaced objects that have none. Defaults to `default`. */
+  readonly namespace?: string;
+  /** The environment of Kustomize, whose PATH is searched for it. Defaults to that of this process. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
+}
+
+const MAX_LISTED = 5;
+
+/** Joins distinct names for a note, and counts those beyond the first five. */
+export function listed(names: Iterable<string>): string {
+  const all = [...new Set(names)];
+  return all.slice(0, MAX_LISTED).join(", ") + (all.length > MAX_LISTED ? ` and ${all.length - MAX_LISTED} more` : "");
+}
+
+/** Formats a count with a noun whose plural ends in "s". */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
