@@ -15,3 +15,19 @@ export type {
   SideVerdict,
 } from "./flow/flow.ts";
 export { resolveFlow } from "./flow/packet.ts";
+export { AddressTraits } from "./classes/address-traits.ts";
+export { classifyEndpoints, type Endpoint, type EndpointVersions } from "./classes/endpoint-classes.ts";
+export { classifyExternal, type ExternalClass } from "./classes/external-addresses.ts";
+export { allRules, type PolicyChain, setIdsOf } from "./classes/policy-chain.ts";
+export { TrafficClassifier } from "./classes/traffic-classes.ts";
+export {
+  isAllTraffic,
+  samplePacket,
+  type Traffic,
+  type TrafficSet,
+  trafficText,
+  unionOf,
+} from "./classes/traffic-set.ts";
+export { CONNECTIVITY_LIMITS, computeConnectivity } from "./connectivity/compute-connectivity.ts";
+export type { Connection, Connectivity, ConnectivityOptions, Peer } from "./connectivity/connectivity.ts";
+export { networkPeers } from "./connectivity/peers.ts";

@@ -141,7 +141,7 @@ test("diff groups equivalent pods into one class and compares flows within the c
   );
   assert.match(out, /^- allow -> deny {2}n\/w1 \(and 3 like it\) -> n\/w2 \(and 3 like it\) {2}all traffic$/m);
   const withNewPod = await runCli(["diff", "--against", pods, "-f", manifest("more", pod("new", "10.0.0.5", "w"))]);
-  assert.match(withNewPod.out, /added endpoints, not compared: one\/k8s\/n\/new\/eth0/);
+  assert.match(withNewPod.out, /^added endpoints: n\/new$/m);
 });
 
 test("diff detects changes at host endpoints", async () => {

@@ -27,7 +27,7 @@ export const diff: Command = {
   ],
   description: [
     "Compare connection verdicts before and after a change, using the agents' calculation graph. The baseline is the --against manifests or, with --live, the configured datastore. The proposed state is the baseline with -f applied and --delete removed. With --prune, the proposed state contains only the -f manifests.",
-    "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. One connection is evaluated for each affected pair of endpoint classes and each traffic class, so a result such as `shop/web (and 3 like it)` covers the whole class. Added and removed pods are listed but not compared. Services are compared through their backends. The output reports any limit that made the comparison incomplete.",
+    "Pods, host endpoints, addresses, protocols and ports are grouped into classes that no rule can distinguish. One connection is evaluated for each affected pair of endpoint classes and each traffic class, so a result such as `shop/web (and 3 like it)` covers the whole class. For an added or removed workload, its allowed connections are the change. Services are compared through their backends. The output reports any limit that made the comparison incomplete.",
     "With --enforce-staged, the proposed state enforces all staged policies, including those from -f. Each staged policy replaces the policy of the same name, or deletes it if stagedAction is Delete.",
     "Exit codes follow diff(1): 0 if no connection changes, 1 if any does, and 2 on error. The exit code is also 2 if no change was found but the comparison was incomplete or a manifest was invalid.",
   ],
@@ -57,7 +57,7 @@ async function runDiff(args: Arguments, io: CommandIo): Promise<number> {
   const before = await readBaseline(args, io);
   const applied = await readProposedState(before, args, io);
   const after = args.has("enforce-staged") ? await withStagedEnforced(applied, args, io) : applied;
-  const result = compareStates(await explainerFor(before), await explainerFor(after), maxFlows);
+  const result = compareStates((await explainerFor(before)).core, (await explainerFor(after)).core, maxFlows);
   const invalidSummary = summarizeInvalid([...before.problems, ...after.problems]);
   const incomplete = [
     ...(invalidSummary === undefined ? [] : [`${invalidSummary}: fail-closed fallbacks were compared where available`]),

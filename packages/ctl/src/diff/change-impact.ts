@@ -1,8 +1,9 @@
 import type { DataplaneState } from "@bulrush/calc";
-import type { DataplaneRule, TierInfo } from "@bulrush/proto";
+import { type PolicyChain, setIdsOf } from "@bulrush/explain";
+import type { DataplaneRule } from "@bulrush/proto";
 
 /** The dataplane state before and after a change. */
-export interface StatePair {
+interface StatePair {
   readonly before: DataplaneState;
   readonly after: DataplaneState;
 }
@@ -12,24 +13,13 @@ interface RuleLists {
   readonly outbound_rules: readonly DataplaneRule[];
 }
 
-const DIRECTIONS = ["egress", "ingress"] as const;
+export const DIRECTIONS = ["egress", "ingress"] as const;
 export type Direction = (typeof DIRECTIONS)[number];
 
 /** Determines which endpoints a policy change can affect. */
 export interface ChangeImpact {
   /** Returns the directions in which an endpoint's verdicts may change, given its old and new policy chains. */
   affectedDirections(before: PolicyChain, after: PolicyChain): readonly Direction[];
-}
-
-/** The tiers and profiles that apply to one endpoint, in evaluation order. */
-export interface PolicyChain {
-  readonly tiers: readonly TierInfo[];
-  readonly profiles: readonly string[];
-  /**
-   * Serialized endpoint attributes, other than policies and profiles, that affect verdicts. A change to them affects
-   * both ingress and egress.
-   */
-  readonly attributes: string;
 }
 
 /** Finds the policies, profiles and IP sets that differ between the old and new dataplane states. */
@@ -75,29 +65,12 @@ function orderOf({ tiers, profiles }: PolicyChain, direction: Direction): string
 }
 
 /** Returns the names of all policies and profiles that apply to an endpoint. */
-export function chainNames({ tiers, profiles }: PolicyChain): string[] {
+function chainNames({ tiers, profiles }: PolicyChain): string[] {
   const ids = tiers.flatMap(({ ingress_policies, egress_policies }) => [...ingress_policies, ...egress_policies]);
   return [
     ...ids.map(({ kind, namespace, name }) => (namespace === "" ? `${kind}/${name}` : `${kind}/${namespace}/${name}`)),
     ...profiles.map((name) => `profile/${name}`),
   ];
-}
-
-/** Returns the rules of a policy ("kind/namespace/name") or profile ("profile/name"). */
-export function rulesNamed(state: DataplaneState, name: string): readonly DataplaneRule[] {
-  const lists = name.startsWith("profile/")
-    ? state.profiles.get(name.slice("profile/".length))
-    : state.policies.get(name)?.policy;
-  return lists === undefined ? [] : rulesOf(lists);
-}
-
-function rulesOf({ inbound_rules, outbound_rules }: RuleLists): readonly DataplaneRule[] {
-  return [...inbound_rules, ...outbound_rules];
-}
-
-/** Returns the IDs of all IP sets that a rule references. */
-export function setIdsOf(rule: DataplaneRule): readonly string[] {
-  return Object.entries(rule).flatMap(([field, value]) => (field.endsWith("_ids") ? (value as readonly string[]) : []));
 }
 
 function mapReplacer(_name: string, value: unknown): unknown {

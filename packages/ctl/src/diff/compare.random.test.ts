@@ -140,7 +140,7 @@ test("compareStates() reports every flow whose verdict changes, and only verdict
       await explainerOf([...pods, ...policies]),
       await explainerOf([...pods, ...updatedPolicies]),
     ];
-    const comparison = compareStates(before, after, 1_000_000);
+    const comparison = compareStates(before.core, after.core, 1_000_000);
     assert.deepEqual(comparison.incomplete, [], `seed ${seed}`);
     counts.changes += comparison.changes.length;
     for (let i = 0; i < FLOWS; i++) {
@@ -177,11 +177,10 @@ function explainerOf(resources: readonly Resource[]): Promise<Explainer> {
 }
 
 function hasTraffic({ traffic }: FlowChange, flow: Flow): boolean {
-  return traffic.some(({ protocol, ports, icmp }) => {
-    if (protocol === 253) return flow.protocol === 47 || flow.protocol === "sctp";
+  return traffic.some(({ protocol, ports, icmpTypes }) => {
+    if (protocol === "other") return flow.protocol === 47;
     if (protocol !== flow.protocol) return false;
-    if (ports !== undefined)
-      return ports.some(({ first, last }) => first <= (flow.port ?? 0) && (flow.port ?? 0) <= last);
-    return icmp === undefined || icmp.type === flow.icmp?.type;
+    const value = flow.port ?? flow.icmp?.type ?? 0;
+    return (ports ?? icmpTypes)?.some(({ first, last }) => first <= value && value <= last) ?? true;
   });
 }

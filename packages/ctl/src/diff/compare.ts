@@ -1,12 +1,19 @@
-import type { FlowVerdict, Outcome } from "@bulrush/explain";
-import type { PortRange } from "@bulrush/proto";
-import type { Explainer } from "../flow/explain-input.ts";
+import {
+  AddressTraits,
+  allRules,
+  type Explainer,
+  type FlowVerdict,
+  isAllTraffic,
+  type Outcome,
+  samplePacket,
+  type Traffic,
+  TrafficClassifier,
+  unionOf,
+} from "@bulrush/explain";
 import { decidedBy } from "../flow/print-verdict.ts";
-import { type EndpointClass, classifyEndpoints } from "./endpoint-classes.ts";
+import { analyzeImpact } from "./change-impact.ts";
+import { comparedClasses, type EndpointClass } from "./compared-classes.ts";
 import { type CandidateFlow, countFlows, flowsOf } from "./flows.ts";
-import { analyzeImpact, rulesNamed } from "./change-impact.ts";
-import { type Traffic, classifyTraffic } from "./traffic.ts";
-import { AddressTraits } from "./address-traits.ts";
 
 /** A change in the verdict or deciding rule on one side of a flow. */
 export interface SideChange {
@@ -23,14 +30,8 @@ interface SideDecision {
   readonly by: string;
 }
 
-/** A protocol, with ports or an ICMP type, whose verdict changed. */
-export interface ChangedTraffic {
-  /** Protocol name or number. 253 represents every protocol that no rule mentions. */
-  readonly protocol: string | number;
-  /** Destination ports, merged; absent for protocols without ports. */
-  readonly ports?: readonly PortRange[];
-  readonly sourcePort?: number;
-  readonly icmp?: NonNullable<Traffic["icmp"]>;
+/** Traffic whose verdict changed. */
+export interface ChangedTraffic extends Traffic {
   readonly ipVersions: readonly (4 | 6)[];
 }
 
@@ -46,8 +47,9 @@ export interface FlowChange {
    */
   readonly fromCount: number;
   readonly toCount: number;
-  readonly before: FlowVerdict["verdict"];
-  readonly after: FlowVerdict["verdict"];
+  /** The verdicts, of which exactly one is "allow". A verdict is "absent" if the source or destination does not exist. */
+  readonly before: FlowVerdict["verdict"] | "absent";
+  readonly after: FlowVerdict["verdict"] | "absent";
   readonly sides: readonly SideChange[];
   readonly traffic: readonly ChangedTraffic[];
   /**
@@ -65,7 +67,9 @@ export interface Comparison {
   readonly incomplete: readonly string[];
   readonly endpointClasses: number;
   readonly trafficClasses: number;
-  /** IDs of endpoints that exist only in the new state. `removed` lists the endpoints only in the old state. */
+  /** For each class that `changes` names, the workloads that own its pods, or its address ranges. */
+  readonly members: Readonly<Record<string, readonly string[]>>;
+  /** Names of the endpoints that exist only in the new state. `removed` lists the endpoints only in the old state. */
   readonly added: readonly string[];
   readonly removed: readonly string[];
 }
@@ -73,115 +77,111 @@ export interface Comparison {
 /**
  * Finds the flows whose verdict differs between two cluster states. Endpoints, addresses and traffic are grouped into
  * classes that no rule can distinguish, and one representative flow is evaluated for each pair of endpoint classes and
- * each traffic class. The result is exhaustive unless `incomplete` reports a limit. Endpoints that exist in only one
- * state are not compared.
+ * each traffic class. The result is exhaustive unless `incomplete` reports a limit. For an endpoint that exists in only
+ * one state, the flows that this state allows are the changes.
  */
 export function compareStates(before: Explainer, after: Explainer, maxFlows: number): Comparison {
-  const pair = { before: before.state, after: after.state };
-  const affected = analyzeImpact(pair);
-  const policyNames = [...pair.before.policies.keys(), ...pair.after.policies.keys()];
-  const profiles = [...pair.before.profiles.keys(), ...pair.after.profiles.keys()].map((name) => `profile/${name}`);
-  const states = [pair.before, pair.after];
-  const rulesOf = (names: Iterable<string>) =>
-    [...new Set(names)].flatMap((name) => states.flatMap((state) => rulesNamed(state, name)));
-  const nets = rulesOf([...policyNames, ...profiles]).flatMap((rule) => [
-    ...(rule.src_net ?? []),
-    ...(rule.dst_net ?? []),
-    ...(rule.not_src_net ?? []),
-    ...(rule.not_dst_net ?? []),
-  ]);
-  const endpoints = classifyEndpoints(pair, new AddressTraits(pair, nets), affected);
-  // Include the policies of endpoints that the change does not affect, because their port rules also apply to traffic
-  // from the endpoints that it does affect.
-  const relevantNames = endpoints.classes.flatMap((endpoint) => endpoint.policyNames);
-  const { classes: traffic, incomplete } = classifyTraffic(rulesOf(relevantNames), states);
+  const pair = [before, after] as const;
+  const states = [before.state, after.state];
+  const rules = pair.flatMap(({ state, failsafe }) => allRules(state, failsafe));
+  const impact = analyzeImpact({ before: before.state, after: after.state });
+  const { classes, added, removed } = comparedClasses(pair, new AddressTraits(states, rules), impact);
+  const classifier = new TrafficClassifier(states);
+  const traffic = classifier.classify(rules);
   const pending = new Map<string, PendingChange>();
-  const total = countFlows(endpoints.classes, traffic.length);
+  const total = countFlows(classes, traffic.length);
   let evaluatedFlows = 0;
-  for (const [source, target, flow] of flowsOf(endpoints.classes, traffic)) {
+  for (const candidate of flowsOf(classes, traffic)) {
     if (evaluatedFlows >= maxFlows) break;
     evaluatedFlows++;
-    const [a, b] = [before.explain(flow.flow), after.explain(flow.flow)];
-    if (a.verdict !== b.verdict) merge(pending, source, target, flow, a, b);
+    const [a, b] = pair.map((explainer, i) => {
+      const [source, destination] = [candidate.source.ends[i], candidate.to.ends[i]];
+      if (source === undefined || destination === undefined) return undefined;
+      return explainer.explain({
+        source,
+        destination,
+        ...samplePacket(candidate.traffic),
+        ipVersion: candidate.ipVersion,
+      });
+    });
+    if ((a?.verdict === "allow") !== (b?.verdict === "allow")) merge(pending, candidate, a, b);
   }
-  const reasons = [
-    ...incomplete,
-    ...(rulesOf(relevantNames).some((rule) => rule.dst_domains) ? ["flows to domain names are not compared"] : []),
-    ...(evaluatedFlows === total ? [] : [`${evaluatedFlows} of ${total} flows were evaluated: raise --max-flows`]),
-  ];
+  const changes = [...pending.values()];
   return {
-    changes: [...pending.values()].map((change) => changeOf(change, traffic.length)),
+    changes: changes.map(changeOf),
     evaluatedFlows,
-    incomplete: reasons,
-    endpointClasses: endpoints.classes.length,
+    incomplete: [
+      ...classifier.incomplete,
+      ...(rules.some((rule) => rule.dst_domains) ? ["flows to domain names are not compared"] : []),
+      ...(evaluatedFlows === total ? [] : [`${evaluatedFlows} of ${total} flows were evaluated: raise --max-flows`]),
+    ],
+    endpointClasses: classes.length,
     trafficClasses: traffic.length,
-    added: endpoints.added,
-    removed: endpoints.removed,
+    members: Object.fromEntries(
+      changes.flatMap(({ from, to, source, target }) => [
+        [from, source.members],
+        [to, target.members],
+      ]),
+    ),
+    added,
+    removed,
   };
 }
 
-/**
- * A {@link FlowChange} under construction. `hits` lists each combination of traffic and IP version whose verdict
- * changed.
- */
-interface PendingChange extends Omit<FlowChange, "traffic" | "isAllTraffic"> {
-  readonly families: number;
-  readonly hits: { readonly traffic: Traffic; readonly ipVersion: 4 | 6 }[];
+/** A {@link FlowChange} under construction. */
+interface PendingChange extends Pick<FlowChange, "from" | "to" | "before" | "after" | "sides"> {
+  readonly source: EndpointClass;
+  readonly target: EndpointClass;
+  /** The traffic classes whose verdict changed, by IP version. */
+  readonly hits: Readonly<Record<4 | 6, Traffic[]>>;
 }
 
 function merge(
   pending: Map<string, PendingChange>,
-  source: EndpointClass,
-  target: EndpointClass,
-  { traffic, ipVersion, toName }: CandidateFlow,
-  before: FlowVerdict,
-  after: FlowVerdict,
+  { source, target, to, traffic, ipVersion }: CandidateFlow,
+  before: FlowVerdict | undefined,
+  after: FlowVerdict | undefined,
 ): void {
   const sides = sideChanges(before, after);
   const key = JSON.stringify([source.name, target.name, sides]);
-  const existing = pending.get(key);
-  if (existing !== undefined) {
-    existing.hits.push({ traffic, ipVersion });
-    return;
-  }
-  pending.set(key, {
+  const change = pending.get(key) ?? {
     from: source.name,
-    to: toName,
-    fromCount: source.count,
-    toCount: target.count,
-    before: before.verdict,
-    after: after.verdict,
+    to: to.name,
+    before: before?.verdict ?? "absent",
+    after: after?.verdict ?? "absent",
     sides,
-    families: source.families.filter((family) => target.families.includes(family)).length,
-    hits: [{ traffic, ipVersion }],
-  });
+    source,
+    target,
+    hits: { 4: [], 6: [] },
+  };
+  pending.set(key, change);
+  change.hits[ipVersion].push(traffic);
 }
 
-/** Builds a {@link FlowChange}, merging traffic that differs only in destination port or IP version. */
-function changeOf({ hits, families, ...change }: PendingChange, trafficClasses: number): FlowChange {
-  const merged = new Map<string, { traffic: Traffic; ports: PortRange[]; versions: Set<4 | 6> }>();
-  for (const { traffic, ipVersion } of hits) {
-    const key = JSON.stringify([traffic.protocol, traffic.sourcePort, traffic.icmp]);
-    const existing = merged.get(key) ?? { traffic, ports: [], versions: new Set() };
-    merged.set(key, existing);
-    if (traffic.ports !== undefined) existing.ports.push(traffic.ports);
-    existing.versions.add(ipVersion);
-  }
+/** Builds a {@link FlowChange}, merging adjacent traffic classes and IP versions with the same traffic. */
+function changeOf({ from, to, source, target, hits, ...change }: PendingChange): FlowChange {
+  const sets = source.families
+    .filter((family) => target.families.includes(family))
+    .map((family) => ({ family, set: unionOf(hits[family]) }));
+  const merged = new Map<string, ChangedTraffic>();
+  for (const { family, set } of sets)
+    for (const traffic of set) {
+      const key = JSON.stringify(traffic);
+      merged.set(key, { ...traffic, ipVersions: [...(merged.get(key)?.ipVersions ?? []), family] });
+    }
   return {
+    from,
+    to,
+    fromCount: source.count,
+    toCount: target.count,
     ...change,
-    traffic: [...merged.values()].map(({ traffic: { protocol, sourcePort, icmp }, ports, versions }) => ({
-      protocol,
-      ...(ports.length > 0 && { ports: mergedPorts(ports) }),
-      ...(sourcePort !== undefined && { sourcePort }),
-      ...(icmp !== undefined && { icmp }),
-      ipVersions: [...versions].sort((a, b) => a - b),
-    })),
-    isAllTraffic: hits.length === trafficClasses * families,
+    traffic: [...merged.values()],
+    isAllTraffic: sets.every(({ set }) => isAllTraffic(set)),
   };
 }
 
 /** Returns the sides of a flow whose verdict or deciding rule changed. */
-export function sideChanges(before: FlowVerdict, after: FlowVerdict): SideChange[] {
+export function sideChanges(before: FlowVerdict | undefined, after: FlowVerdict | undefined): SideChange[] {
   const [a, b] = [sidesOf(before), sidesOf(after)];
   const out: SideChange[] = [];
   for (const side of new Set([...a.keys(), ...b.keys()])) {
@@ -194,7 +194,7 @@ export function sideChanges(before: FlowVerdict, after: FlowVerdict): SideChange
 
 const ABSENT: SideDecision = { verdict: "absent", by: "" };
 
-function sidesOf({ egress, ingress, hosts = [] }: FlowVerdict): ReadonlyMap<string, SideDecision> {
+function sidesOf({ egress, ingress, hosts = [] }: Partial<FlowVerdict> = {}): ReadonlyMap<string, SideDecision> {
   const out = new Map<string, SideDecision>();
   const add = (side: string, outcome: Outcome | undefined): void => {
     if (outcome === undefined) return;
@@ -205,14 +205,4 @@ function sidesOf({ egress, ingress, hosts = [] }: FlowVerdict): ReadonlyMap<stri
   add("ingress", ingress);
   for (const host of hosts) add(`${host.direction} (${host.stage}) at host endpoint ${host.endpoint}`, host);
   return out;
-}
-
-function mergedPorts(ports: readonly PortRange[]): readonly PortRange[] {
-  const merged: { first: number; last: number }[] = [];
-  for (const { first, last } of ports.toSorted((a, b) => a.first - b.first)) {
-    const lastRange = merged.at(-1);
-    if (lastRange !== undefined && first <= lastRange.last + 1) lastRange.last = Math.max(lastRange.last, last);
-    else merged.push({ first, last });
-  }
-  return merged;
 }

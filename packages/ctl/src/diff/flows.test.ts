@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Traffic } from "@bulrush/explain";
 import fc from "fast-check";
-import type { EndpointClass } from "./endpoint-classes.ts";
+import type { EndpointClass } from "./compared-classes.ts";
 import { countFlows, flowsOf } from "./flows.ts";
-import type { Traffic } from "./traffic.ts";
 
-const OTHER = { name: "other", end: { address: "10.0.0.2" } };
+const OTHER = { name: "other", ends: [undefined, undefined] } as const;
 
 const endpointClass: fc.Arbitrary<EndpointClass> = fc
   .record({
@@ -15,18 +15,18 @@ const endpointClass: fc.Arbitrary<EndpointClass> = fc
   })
   .map(({ families, affectedDirections, hasOther }) => ({
     name: "one",
-    end: { address: "10.0.0.1" },
+    ends: OTHER.ends,
     ...(hasOther && { other: OTHER }),
     count: hasOther ? 2 : 1,
     families,
     affectedDirections,
-    policyNames: [],
+    members: [],
   }));
 
 test("countFlows() equals the number of flows that flowsOf() yields", () => {
   fc.assert(
     fc.property(fc.array(endpointClass, { maxLength: 12 }), fc.nat({ max: 4 }), (endpoints, kinds) => {
-      const traffic = Array.from({ length: kinds }, (_, i): Traffic => ({ protocol: i }));
+      const traffic = Array.from({ length: kinds }, (): Traffic => ({ protocol: "tcp" }));
       assert.equal(countFlows(endpoints, kinds), [...flowsOf(endpoints, traffic)].length);
     }),
   );
@@ -35,11 +35,11 @@ test("countFlows() equals the number of flows that flowsOf() yields", () => {
 test("countFlows() handles more flows than could be enumerated", () => {
   const end: EndpointClass = {
     name: "one",
-    end: { address: "10.0.0.1" },
+    ends: OTHER.ends,
     count: 1,
     families: [4, 6],
     affectedDirections: ["egress"],
-    policyNames: [],
+    members: [],
   };
   // 20,000 groups of equivalent endpoints, in every ordered pair, with two IP versions and 1,500 kinds of traffic.
   assert.equal(

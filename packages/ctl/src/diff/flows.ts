@@ -1,42 +1,29 @@
-import type { Flow } from "@bulrush/explain";
-import type { EndpointClass } from "./endpoint-classes.ts";
-import type { Traffic } from "./traffic.ts";
+import type { Traffic } from "@bulrush/explain";
+import type { ComparedEnd, EndpointClass } from "./compared-classes.ts";
 
 /** One representative of a group of flows that every policy rule treats identically. */
 export interface CandidateFlow {
-  readonly flow: Flow;
+  readonly source: EndpointClass;
+  readonly target: EndpointClass;
+  /** The member of `target` to evaluate, which is never the source itself. */
+  readonly to: ComparedEnd;
   readonly traffic: Traffic;
   readonly ipVersion: 4 | 6;
-  readonly toName: string;
 }
 
 /**
  * Yields the flows to compare before and after a change. An `EndpointClass` groups endpoints that policy treats alike.
  * Each affected pair of groups gets one flow per entry of `traffic` and per IP version that both groups have.
  */
-export function* flowsOf(
-  endpoints: readonly EndpointClass[],
-  traffic: readonly Traffic[],
-): Iterable<readonly [source: EndpointClass, target: EndpointClass, candidate: CandidateFlow]> {
+export function* flowsOf(endpoints: readonly EndpointClass[], traffic: readonly Traffic[]): Iterable<CandidateFlow> {
   for (const source of endpoints)
     for (const target of endpoints) {
       if (!source.affectedDirections.includes("egress") && !target.affectedDirections.includes("ingress")) continue;
       const to = source === target ? target.other : target;
       if (to === undefined) continue;
       for (const trafficClass of traffic)
-        for (const ipVersion of source.families) {
-          if (!target.families.includes(ipVersion)) continue;
-          const flow: Flow = {
-            source: source.end,
-            destination: to.end,
-            protocol: trafficClass.protocol,
-            ipVersion,
-            ...(trafficClass.ports !== undefined && { port: trafficClass.ports.first }),
-            ...(trafficClass.sourcePort !== undefined && { sourcePort: trafficClass.sourcePort }),
-            ...(trafficClass.icmp !== undefined && { icmp: trafficClass.icmp }),
-          };
-          yield [source, target, { flow, traffic: trafficClass, ipVersion, toName: to.name }];
-        }
+        for (const ipVersion of source.families)
+          if (target.families.includes(ipVersion)) yield { source, target, to, traffic: trafficClass, ipVersion };
     }
 }
 

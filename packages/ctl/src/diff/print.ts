@@ -1,7 +1,7 @@
 import { pushAll } from "@bulrush/base";
+import { trafficText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
-import type { ChangedTraffic, Comparison, FlowChange, SideChange } from "./compare.ts";
-import { OTHER_PROTOCOL } from "./traffic.ts";
+import type { Comparison, FlowChange, SideChange } from "./compare.ts";
 
 /** Formats a comparison as text: each changed flow with its deciding rules, followed by a summary. */
 export function comparisonText(comparison: Comparison, out: Output): string {
@@ -10,8 +10,8 @@ export function comparisonText(comparison: Comparison, out: Output): string {
   // Changes that differ only in their source are printed on one line.
   for (const group of Map.groupBy(changes, groupKey).values()) pushAll(lines, [...changeLines(group, out), ""]);
   lines.push(formatSummary(comparison));
-  if (added.length > 0) lines.push(`added endpoints, not compared: ${formatTruncatedList(added)}`);
-  if (removed.length > 0) lines.push(`removed endpoints, not compared: ${formatTruncatedList(removed)}`);
+  if (added.length > 0) lines.push(`added endpoints: ${formatTruncatedList(added)}`);
+  if (removed.length > 0) lines.push(`removed endpoints: ${formatTruncatedList(removed)}`);
   for (const reason of incomplete) lines.push(out.style("yellow", `incomplete: ${reason}`));
   return `${lines.join("\n")}\n`;
 }
@@ -23,10 +23,11 @@ function groupKey({ to, sides, traffic }: FlowChange): string {
 function changeLines(changes: readonly FlowChange[], out: Output): string[] {
   const [change] = changes;
   if (change === undefined) return [];
+  const transition = `${change.before} -> ${change.after}`;
   const verdict =
-    change.after === "allow" ? out.style("green", "+ deny -> allow") : out.style("red", "- allow -> deny");
+    change.after === "allow" ? out.style("green", `+ ${transition}`) : out.style("red", `- ${transition}`);
   const from = changes.map((member) => formatClass(member.from, member.fromCount)).join(", ");
-  const traffic = change.isAllTraffic ? "all traffic" : change.traffic.map(trafficText).join("; ");
+  const traffic = changedTrafficText(change);
   return [
     `${verdict}  ${from} -> ${formatClass(change.to, change.toCount)}  ${traffic}`,
     ...change.sides.map((side) => `    ${sideText(side)}`),
@@ -38,26 +39,18 @@ function formatClass(name: string, count: number): string {
   return count === 1 ? name : `${name} (and ${count - 1} like it)`;
 }
 
-/** Formats traffic, for example "TCP 80, 443-65535". The full port range is omitted. */
-function trafficText({ protocol, ports, sourcePort, icmp, ipVersions }: ChangedTraffic): string {
-  const isAll = ports?.length === 1 && ports[0]?.first === 1 && ports[0].last === 65535;
-  const parts = [protocolText(protocol)];
-  if (ports !== undefined && !isAll)
-    parts.push(ports.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`)).join(", "));
-  if (sourcePort !== undefined) parts.push(`from port ${sourcePort}`);
-  if (icmp !== undefined) parts.push(`type ${icmp.type}${icmp.code === undefined ? "" : ` code ${icmp.code}`}`);
-  if (ipVersions.length === 1 && ipVersions[0] === 6) parts.push("over IPv6");
-  return parts.join(" ");
-}
-
-function protocolText(protocol: string | number): string {
-  if (protocol === OTHER_PROTOCOL) return "other protocols";
-  return typeof protocol === "number" ? `protocol ${protocol}` : protocol.toUpperCase();
+/** Formats the traffic of a change, for example "TCP 80, 443-65535; UDP over IPv6". */
+export function changedTrafficText({ isAllTraffic, traffic }: FlowChange): string {
+  if (isAllTraffic) return "all traffic";
+  return traffic
+    .map((entry) => `${trafficText([entry])}${entry.ipVersions.includes(4) ? "" : " over IPv6"}`)
+    .join("; ");
 }
 
 function sideText({ side, before, after }: SideChange): string {
-  const formatDecision = ({ verdict, by }: SideChange["before"]): string =>
-    verdict === "absent" ? "not evaluated" : `${verdict} by ${by}`;
+  const formatDecision = ({ verdict, by }: SideChange["before"]): string => `${verdict} by ${by}`;
+  if (before.verdict === "absent") return `${side}: ${formatDecision(after)}`;
+  if (after.verdict === "absent") return `${side}: was ${formatDecision(before)}`;
   return `${side}: was ${formatDecision(before)}; now ${formatDecision(after)}`;
 }
 

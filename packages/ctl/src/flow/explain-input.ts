@@ -21,6 +21,8 @@ export interface Explainer {
   /** The cluster state as v1 key-value pairs. */
   readonly updates: readonly Update[];
   readonly ends: KnownEnds;
+  /** The underlying explainer, for analyses of the whole cluster. */
+  readonly core: FlowExplainer;
   /**
    * Expands a flow whose destination is a Service into one flow per backend, or reports a problem. Other flows are
    * unchanged.
@@ -58,6 +60,7 @@ export async function explainerFor({ updates, resources }: Omit<ClusterState, "p
       return { ...targets, note };
     },
     ends: knownEnds(explainer.state, updates, pods),
+    core: explainer,
     state: explainer.state,
     explain: (flow, full = false) => explainer.explain(flow, full),
   };

@@ -93,7 +93,8 @@ function evaluateHairpin(
   };
 }
 
-function evaluateWorkload(
+/** Evaluates the egress or ingress policy of one workload. */
+export function evaluateWorkload(
   context: MatchContext,
   workload: StateWorkload,
   direction: Direction,

@@ -1,5 +1,6 @@
 import { CalcGraph, type CalcGraphConfig, DataplaneState } from "@bulrush/calc";
 import type { Update } from "@bulrush/model";
+import type { WorkloadEndpointID } from "@bulrush/proto";
 import { LabelDirectory } from "./label-directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
 import type { FailsafePorts } from "./failsafe.ts";
@@ -23,16 +24,17 @@ export interface ExplainerOptions {
 export class Explainer {
   /** The accumulated output of the calculation graph. Callers must not modify it. */
   readonly state: DataplaneState = new DataplaneState();
+  /** The ports that host endpoints always allow. */
+  readonly failsafe: FailsafePorts;
   readonly #graph: CalcGraph;
   readonly #directory = new LabelDirectory();
-  readonly #failsafe: FailsafePorts;
   readonly #deletedByStaged: ReadonlySet<string>;
   #isInSync = false;
 
   constructor(options: ExplainerOptions = {}) {
     const { config, failsafe } = options;
     this.#deletedByStaged = options.deletedByStaged ?? new Set();
-    this.#failsafe = failsafe ?? { inbound: [], outbound: [] };
+    this.failsafe = failsafe ?? { inbound: [], outbound: [] };
     this.#graph = new CalcGraph({
       hostname: "*",
       sink: (message) => {
@@ -52,6 +54,14 @@ export class Explainer {
   }
 
   /**
+   * Returns the workload that owns a pod, as `namespace/name`. Typha serves no owner references, so the name is the pod's
+   * `generateName` without the suffix of a ReplicaSet or a CronJob's Job. A pod without a `generateName` owns itself.
+   */
+  ownerOf(id: WorkloadEndpointID): string {
+    return this.#directory.ownerOf(id);
+  }
+
+  /**
    * Returns the verdict of a flow, including the host endpoints on its path.
    *
    * @param full Also reports failing selector terms, the next matching rule, the effect of staged policies, and the
@@ -59,7 +69,7 @@ export class Explainer {
    * @throws FlowError if the flow is malformed or names an unknown endpoint.
    */
   explain(flow: Flow, full = false): FlowVerdict {
-    const details: ExplainDetails = { hosts: this.#failsafe, describeIpSet: (id) => this.#graph.describeIpSet(id) };
+    const details: ExplainDetails = { hosts: this.failsafe, describeIpSet: (id) => this.#graph.describeIpSet(id) };
     if (!full) return explainFlow(this.state, flow, details);
     return explainFlow(this.state, flow, {
       ...details,

@@ -21,7 +21,7 @@ export interface FailsafePorts {
 /**
  * ICMPv6 types for multicast listener, router and neighbor discovery, which IPv6 requires (RFC 4890, section 4.4.1).
  */
-const LINK_LOCAL_TYPES: ReadonlySet<number> = new Set([130, 131, 132, 133, 134, 135, 136, 143]);
+export const LINK_LOCAL_TYPES: ReadonlySet<number> = new Set([130, 131, 132, 133, 134, 135, 136, 143]);
 
 /** Returns the reason why a failsafe rule exempts the packet from policy, or undefined if no failsafe rule matches. */
 export function failsafeReason(

@@ -60,7 +60,7 @@ export function knownEnds(
 }
 
 /** Returns true for a domain name. A numeric last label indicates a mistyped address instead. */
-function isDomainName(text: string): boolean {
+export function isDomainName(text: string): boolean {
   return isDomainPattern(text) && !/^\*|\.\d+\.?$/.test(text);
 }
 

@@ -34,6 +34,7 @@ interface LabeledItem {
   readonly labels: LabelMap;
   readonly profiles: readonly string[];
   readonly nets: readonly Cidr[];
+  readonly generateName?: string | undefined;
 }
 
 /**
@@ -56,7 +57,7 @@ export class LabelDirectory {
     });
     this.#dispatcher.on("WorkloadEndpoint", (key, value) => {
       const item = value && labeledItem(key.workload, value, [...(value.ipv4_nets ?? []), ...(value.ipv6_nets ?? [])]);
-      this.#setItem(workloadKey(key), item);
+      this.#setItem(workloadKey(key), item && { ...item, generateName: value?.generate_name });
     });
     this.#dispatcher.on("HostEndpoint", (key, value, path) => {
       const nets = [...(value?.expected_ipv4_addrs ?? []), ...(value?.expected_ipv6_addrs ?? [])];
@@ -77,6 +78,19 @@ export class LabelDirectory {
   /** Applies datastore updates, which may arrive in any order. */
   onUpdates(updates: readonly Update[]): void {
     for (const update of updates) this.#dispatcher.dispatch(update);
+  }
+
+  /** See `Explainer.ownerOf`. */
+  ownerOf(id: WorkloadEndpointID): string {
+    const item = this.#items.get(workloadKey(id));
+    if (item?.generateName === undefined || item.generateName === "") return id.workload;
+    const labels = this.#labelsOf(item);
+    const hash = labels.get("pod-template-hash");
+    let name = item.generateName.replace(/-$/, "");
+    if (hash !== undefined && name.endsWith(`-${hash}`)) name = name.slice(0, -hash.length - 1);
+    // An indexed Job adds the index to `generateName`. A CronJob names its Jobs after the minutes since 1970.
+    name = (labels.get("batch.kubernetes.io/job-name") ?? labels.get("job-name"))?.replace(/-\d{8}$/, "") ?? name;
+    return id.workload.slice(0, id.workload.indexOf("/") + 1) + name;
   }
 
   /** IDs of the policies that staged policies would replace. */

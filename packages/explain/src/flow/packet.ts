@@ -84,7 +84,7 @@ export function resolveFlow(state: DataplaneState, flow: Flow): ResolvedFlow {
 }
 
 /** An endpoint's first IPv4 address and first IPv6 address. */
-interface Addresses {
+export interface Addresses {
   readonly 4: Address | undefined;
   readonly 6: Address | undefined;
 }
@@ -114,7 +114,7 @@ function resolveEnd(state: DataplaneState, end: FlowEnd): ResolvedEnd {
   return { workload, host: undefined, address: undefined };
 }
 
-function endAddresses(state: DataplaneState, { address, workload, host }: ResolvedEnd): Addresses {
+export function endAddresses(state: DataplaneState, { address, workload, host }: ResolvedEnd): Addresses {
   if (address !== undefined) return { 4: address, 6: address };
   if (host !== undefined)
     return {
@@ -135,7 +135,7 @@ function defaultVersion(from: Addresses, to: Addresses): 4 | 6 {
   return both(6) && !both(4) ? 6 : 4;
 }
 
-function parseProtocol(protocol: string | number, ipVersion: 4 | 6): number {
+export function parseProtocol(protocol: string | number, ipVersion: 4 | 6): number {
   const number = typeof protocol === "number" || /^\d+$/.test(protocol) ? Number(protocol) : protocolNumber(protocol);
   if (number === undefined || !Number.isInteger(number) || number < 0 || number > 255)
     throw invalidFlowError(

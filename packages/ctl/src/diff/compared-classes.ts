@@ -1,0 +1,111 @@
+import { must } from "@bulrush/base";
+import {
+  type AddressTraits,
+  classifyEndpoints,
+  classifyExternal,
+  type Endpoint,
+  type EndpointVersions,
+  type Explainer,
+  type ExternalClass,
+  type FlowEnd,
+  networkPeers,
+  type PolicyChain,
+} from "@bulrush/explain";
+import { formatAddress, formatCidr, isHostCidr } from "@bulrush/ip";
+import { type ChangeImpact, DIRECTIONS, type Direction } from "./change-impact.ts";
+
+/** One source or destination, before and after a change. An end is undefined where the endpoint does not exist. */
+export interface ComparedEnd {
+  readonly name: string;
+  readonly ends: readonly [before: FlowEnd | undefined, after: FlowEnd | undefined];
+}
+
+/** A group of flow sources or destinations that every rule treats alike, named after the member that represents it. */
+export interface EndpointClass extends ComparedEnd {
+  /** A second member, used to evaluate flows within the class. */
+  readonly other?: ComparedEnd;
+  readonly count: number;
+  /** The workloads that own the pods of the class, or its address ranges. */
+  readonly members: readonly string[];
+  readonly families: readonly (4 | 6)[];
+  /** The directions in which the endpoints' verdicts may differ between the two states. */
+  readonly affectedDirections: readonly Direction[];
+}
+
+type ExplainerPair = readonly [before: Explainer, after: Explainer];
+
+/** Returns the classes of workloads, host endpoints and external addresses, and the names of unmatched endpoints. */
+export function comparedClasses(
+  pair: ExplainerPair,
+  traits: AddressTraits,
+  impact: ChangeImpact,
+): {
+  readonly classes: readonly EndpointClass[];
+  readonly added: readonly string[];
+  readonly removed: readonly string[];
+} {
+  const endpoints = classifyEndpoints(pair, traits, true);
+  const external = classifyExternal(
+    pair.map(({ state }) => state),
+    traits,
+  );
+  const missingFrom = (index: number): string[] =>
+    endpoints.flat().flatMap((versions) => (versions[index] === undefined ? comparedEnd(pair, versions).name : []));
+  return {
+    classes: [...endpoints.map((members) => endpointClass(pair, members, impact)), ...external.map(addressClass)],
+    added: missingFrom(0),
+    removed: missingFrom(1),
+  };
+}
+
+function endpointClass(pair: ExplainerPair, members: readonly EndpointVersions[], impact: ChangeImpact): EndpointClass {
+  const [first, second] = [must(members[0], "class member"), members[1]];
+  const [before, after] = first;
+  const families = new Set(first.flatMap((endpoint) => endpoint?.addresses.map(({ family }) => family) ?? []));
+  const owners = members.map((versions) => {
+    const [explainer, { id, resolved }] = latest(pair, versions);
+    return resolved.workload === undefined ? id : explainer.ownerOf(resolved.workload.id);
+  });
+  return {
+    ...comparedEnd(pair, first),
+    ...(second !== undefined && { other: comparedEnd(pair, second) }),
+    count: members.length,
+    members: [...new Set(owners)].sort(),
+    // Rules without CIDRs apply to a host endpoint even if its address is unknown.
+    families: families.size === 0 ? [4] : [...families],
+    affectedDirections: before && after ? impact.affectedDirections(pathOf(before), pathOf(after)) : DIRECTIONS,
+  };
+}
+
+function latest(pair: ExplainerPair, [before, after]: EndpointVersions): readonly [Explainer, Endpoint] {
+  return after === undefined ? [pair[0], must(before, "endpoint")] : [pair[1], after];
+}
+
+function comparedEnd(pair: ExplainerPair, versions: EndpointVersions): ComparedEnd {
+  const [{ state }, { id, resolved }] = latest(pair, versions);
+  const pod = resolved.workload?.id.workload;
+  return {
+    name: pod !== undefined && state.endpointsOfWorkload(pod).length === 1 ? pod : id,
+    ends: [versions[0]?.end, versions[1]?.end],
+  };
+}
+
+/** Returns everything about an endpoint that decides its verdicts, including its node's policy and its addresses. */
+function pathOf({ chain, hostTiers, addresses, resolved }: Endpoint): PolicyChain {
+  const attributes = JSON.stringify([chain.attributes, addresses, resolved.workload?.id.hostname]);
+  return { tiers: [...chain.tiers, ...hostTiers], profiles: chain.profiles, attributes };
+}
+
+function addressClass({ address, blocks }: ExternalClass): EndpointClass {
+  const text = formatAddress(address);
+  const [{ cidr, parent }] = blocks;
+  const inNetwork = isHostCidr(cidr) ? text : `${text} (in ${formatCidr(cidr)})`;
+  return {
+    name: parent === undefined ? `other addresses (${text})` : inNetwork,
+    ends: [{ address: text }, { address: text }],
+    count: 1,
+    members: networkPeers(new Set(blocks)).map(([{ id }]) => id),
+    families: [address.family],
+    affectedDirections: [],
+  };
+}
